@@ -61,12 +61,11 @@ export class Connection implements Session {
     const { socket, core, served } = parts
     this.#parts = parts
     this.core = core
-    this.outbox = new Outbox(socket)
+    this.outbox = new Outbox(socket, () => this.#onRoom())
     this.#frames = new FrameReader(limits.amqpFrameBytesMax, (...frame) => this.#onFrame(...frame))
     this.#timer = setTimeout(() => socket.destroy(), limits.amqpLoginMs)
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
-    socket.on('drain', () => this.#onDrain())
     socket.on('error', () => undefined)
     socket.once('close', () => void this.#onClosed())
     served.holds(() => this.#sum(({ deliveries }) => deliveries.heldCount))
@@ -237,7 +236,7 @@ export class Connection implements Session {
     else this.outbox.heartbeat()
   }
 
-  #onDrain(): void {
+  #onRoom(): void {
     for (const channel of this.#channels.values()) channel.onRoom()
   }
 

@@ -54,16 +54,23 @@ export class Outbox {
   #chunks: Uint8Array[] = []
   #chunkBytes = 0
   #willSend = false
+  readonly #onRoom: () => void
+  /** `isFull` was true since the last call of `onRoom`, so a consumer may be waiting. */
+  #isRoomAwaited = false
   /** The largest frame, as agreed. */
   frameMax: number = limits.amqpFrameBytesMax
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, onRoom: () => void) {
     this.#socket = socket
+    this.#onRoom = onRoom
+    socket.on('drain', () => this.#announceRoom())
   }
 
-  /** Whether the client reads too slowly for more messages. The socket then emits `drain`. */
+  /** Whether the client reads too slowly for more messages. `onRoom` is called when that is over. */
   get isFull(): boolean {
-    return this.#socket.writableLength + this.#chunkBytes + this.#writer.size > limits.amqpUnsentBytesMax
+    const isFull = this.#socket.writableLength + this.#chunkBytes + this.#writer.size > limits.amqpUnsentBytesMax
+    this.#isRoomAwaited ||= isFull
+    return isFull
   }
 
   /** Fields that are left out are 0, false or empty. */
@@ -132,6 +139,13 @@ export class Outbox {
     if (chunks.length > 1) this.#socket.cork()
     for (const chunk of chunks) this.#socket.write(chunk)
     if (chunks.length > 1) this.#socket.uncork()
+    // A socket that takes all bytes at once emits no `drain`. The next turn lets other connections go first.
+    if (this.#isRoomAwaited && !this.#socket.writableNeedDrain) setImmediate(() => this.#announceRoom())
+  }
+
+  #announceRoom(): void {
+    this.#isRoomAwaited = false
+    this.#onRoom()
   }
 
   #cut(): void {
