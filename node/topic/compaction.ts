@@ -8,11 +8,12 @@ import type { Clock, StateDb } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { TopicRegistry } from '../registry/topics.ts'
 import type { TopicLog } from '../store/topic-log.ts'
-import type { CodecName, FeedId, PeerId, Receipt, TopicName } from '../types.ts'
+import type { CodecName, PeerId, Receipt, TopicName } from '../types.ts'
 import type { RecordInput } from '../wire/body.ts'
 import { AgeClock } from './age-clock.ts'
 import { copyOf } from './compaction-copy.ts'
 import { type Scan, scanLog } from './compaction-scan.ts'
+import { SentCopies } from './compaction-sent.ts'
 import { openBatch } from './message.ts'
 import type { ReplicaPlacement } from './placement.ts'
 import { compactSegmentBytes, stricter } from './retention.ts'
@@ -177,28 +178,28 @@ export class Compaction {
     const { clock, registry, publish } = this.#options
     const { topic } = log
     watched.needed = 0
-    const safe: Record<FeedId, number> = {}
+    // If no copy can be written, the log does not change, and still has to be read again.
+    watched.changes = -1
     const confirm = this.#othersToHave(topic)
-    let sent: Promise<Receipt>[] = []
-    const settle = async () => {
-      for (const { feed, index } of await Promise.all(sent)) safe[feed] = Math.max(index, safe[feed] ?? 0)
-      sent = []
-    }
+    const deletedAt = registry.deletedAt(topic)
+    const isDeleted = () => registry.deletedAt(topic) !== deletedAt || registry.isDeleted(topic)
+    const copies = new SentCopies()
     const wanted = live.filter((offset) => offset < copyUpTo)
     try {
-      for (let next = 0; next < wanted.length && !registry.isDeleted(topic); ) {
+      for (let next = 0; next < wanted.length && !copies.hasFailed; ) {
         await clock.breathe()
         const at = await log.at(wanted[next] as number)
-        if (at === undefined || 'damaged' in at) break
+        // A copy would create a deleted topic again.
+        if (at === undefined || 'damaged' in at || isDeleted()) break
         const records = openBatch(at.batch)
         for (; (wanted[next] ?? at.nextOffset) < at.nextOffset; next++)
           if (records !== undefined)
-            sent.push(publish(topic, copyOf(at.batch.head, records, (wanted[next] as number) - at.offset), confirm))
-        if (sent.length >= copiesAtOnce) await settle()
+            copies.add(publish(topic, copyOf(at.batch.head, records, (wanted[next] as number) - at.offset), confirm))
+        if (copies.pending >= copiesAtOnce) await copies.settle()
       }
-      await settle()
+      await copies.settle()
     } finally {
-      if (Object.keys(safe).length > 0) await registry.addSafeCopies(topic, safe)
+      if (Object.keys(copies.safe).length > 0 && !isDeleted()) await registry.addSafeCopies(topic, copies.safe)
     }
   }
 

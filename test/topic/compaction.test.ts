@@ -131,4 +131,46 @@ for (const seed of [1, 4])
     deadlineMs: 120_000,
   })
 
+const interruptions: Record<string, (peer: SimulatedPeer) => Promise<void>> = {
+  'the peer closes': (peer) => peer.close(),
+  'the topic is deleted': (peer) => peer.topic('prices').delete(),
+  'the disk is full': (peer) => peer.fillDisk(),
+}
+
+for (const [name, interrupt] of Object.entries(interruptions))
+  test(
+    `a compaction gives up without ending the process when ${name}`,
+    async ({ use }) => {
+      const unhandled: unknown[] = []
+      const note = (error: unknown) => unhandled.push(error)
+      process.on('unhandledRejection', note)
+      use(() => process.off('unhandledRejection', note))
+      await simulate({ peers: 1, seed: 3, limitMs: 3_600_000 }, async (world) => {
+        const [a] = world.peers
+        const prices = a.topic<Price>('prices')
+        for (let i = 0; i < 200; i++) await prices.publish({ amount: i, filler: '' }, { key: `cold-${i}` })
+        // More than the cache holds, so compaction waits for the disk between two copies.
+        const filler = fillerOf(world, 100_000)
+        await prices.publishMany(
+          Array.from({ length: 450 }, (_, amount) => ({ key: 'hot', value: { amount, filler: `${amount}${filler}` } })),
+        )
+        const before = amounts(await prices.table())
+        await prices.configure({ compact: true })
+        const records = async () => (await a.topics()).find(({ name }) => name === 'prices')?.records ?? 0
+        while ((await records()) === 650) await world.sleep(1)
+        assert.ok((await records()) < 850, 'copies are still being made')
+        await interrupt(a)
+        await world.sleep(60_000)
+        if (name === 'the topic is deleted') assert.is((await prices.table()).size, 0)
+        if (name !== 'the disk is full') return
+        assert.equal(amounts(await prices.table()), before)
+        await a.freeDisk()
+        await world.until(async () => (await bytesOf(a)) < 5e6, { withinMs: 900_000, what: 'compacted' })
+        assert.equal(amounts(await prices.table()), before)
+      })
+      assert.is(unhandled.length, 0, String(unhandled[0]))
+    },
+    { deadlineMs: 120_000 },
+  )
+
 test.run()
