@@ -198,10 +198,20 @@ export const limits = {
   peerNameBytesMax: 64,
   /** An entry of the registry. Larger: refused. Has room for 50 tags of a queue, each with 384 characters. */
   registryEntryBytesMax: 96 * KiB,
-  /** All entries together. More: new ones of other peers are refused. */
+  /** All live entries together. More: writers get `RegistryFull`. */
   registryBytesMax: 256 * MiB,
-  /** Entries of the registry, 500 B each. More: the oldest deletions are forgotten, and new settings are refused. */
+  /** Live entries of the registry, 700 B of memory each. More: writers get `RegistryFull`. */
   registryEntriesMax: 100_000,
+  /** Entries of other peers are accepted up to this multiple of both limits. More: refused, and reported. */
+  registryOverfillMax: 4,
+  /** Deletions and the entries that they ended, 200 B of disk each. More: all peers forget the oldest tenth. */
+  registryEndedMax: 200_000,
+  /** A deletion is remembered at least this long, so that it reaches all connected peers first. */
+  registryEndedMsMin: 60 * second,
+  /** Lookups of ended entries that are cached, 600 B each. More: the oldest is read from the disk again. */
+  registryCachedMax: 1_024,
+  /** A backup reads and writes files in pieces of this size, which bounds its memory. */
+  backupPieceBytes: 1 * MiB,
   /** The route of a message or binding, as in AMQP. Longer: refused with `InvalidOption`. */
   routeBytesMax: 255,
   /** How long `delete` and `configure` wait until friends know of it. */
