@@ -15,6 +15,8 @@ export interface ErrorData {
   QueueTooLong: { queue: string }
   /** Too few other peers stored the record in time. It is on disk here, and is still sent. */
   ConfirmTimeout: { wanted: number; copies: number; timeoutMs: number; feed: string; seq: number }
+  /** The mesh has as many settings, bindings and names as its registry has room for. `entry` was not written. */
+  RegistryFull: { entry: string; limit: number; limitBytes: number }
   /** The disk is full. Stored records are not affected. */
   StorageFull: { path: string }
   /** The disk failed in another way. */

@@ -15,6 +15,7 @@ export const severeEvents = [
   'topic-full',
   'limit-reached',
   'file-refused',
+  'entry-skipped',
 ] as const satisfies PeerEvent['type'][]
 
 export class EventStream<E> {

@@ -15,6 +15,7 @@ import { PatternGroups } from './group/pattern/pattern-groups.ts'
 import type { Discovery } from './host/discovery.ts'
 import { createHost, type Host } from './host/host.ts'
 import { limits } from './limits.ts'
+import { logEntries } from './log/entries.ts'
 import { Logs } from './log/logs.ts'
 import { Mesh } from './mesh/mesh.ts'
 import { describeRecord } from './mesh/record-info.ts'
@@ -29,10 +30,10 @@ import { Absences } from './queue/temporary/absences.ts'
 import { TemporaryQueues } from './queue/temporary/queues.ts'
 import type { Entry } from './registry/entry.ts'
 import { RegistryExchange } from './registry/exchange.ts'
-import { QueueRegistry } from './registry/queues.ts'
+import { QueueRegistry, queueKind } from './registry/queues.ts'
 import { Registry } from './registry/registry.ts'
-import { configuredBy, type Deletion, deletionOf, TopicRegistry } from './registry/topics.ts'
-import { existenceIn, isOver } from './routing/entries.ts'
+import { configuredBy, type Deletion, deletionOf, TopicRegistry, topicKinds } from './registry/topics.ts'
+import { routingKinds } from './routing/entries.ts'
 import { Routing } from './routing/routing.ts'
 import { openStore, type Store } from './store/store.ts'
 import { Sync } from './sync/sync.ts'
@@ -207,9 +208,15 @@ class RunningPeer implements Peer {
     const entries = await Registry.open({
       key,
       state: store.state,
+      clock,
       hybrid,
+      kinds: [...topicKinds, queueKind, ...routingKinds],
       onEntry: (entry) => this.#onRegistryEntry(entry),
-      isOver: (entry) => isOver(entry, existenceIn(entries, registry, isHere)),
+      onDropped: (name) => this.#rooms?.routing.onDropped(name),
+      isOver: ({ name, value }) => name.startsWith(logEntries) && value === '',
+      isHere,
+      onLimit: this.#onLimit,
+      onSkipped: (skipped) => this.#emit({ type: 'entry-skipped', ...skipped, time: clock.now() }),
     })
     const exchange = new RegistryExchange({
       registry: entries,
@@ -732,7 +739,7 @@ class RunningPeer implements Peer {
     const { host, placement, topics, groups } = this.#rooms
     const { topic, by } = deletion
     if (deletion.subscription !== undefined) return topics.onDeleted(deletion)
-    const log = new Map(placement.held()).get(topic)?.log
+    const log = placement.openedLog(topic)
     const event = { topic, by, records: log?.records ?? 0, own: log?.recordsOf(host.id) ?? 0 }
     const removing = placement.onDeleted()
     await Promise.all([topics.onDeleted(deletion), groups.onDeleted(deletion)])

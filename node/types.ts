@@ -1014,6 +1014,8 @@ export type PeerEvent =
   | { type: 'limit-reached'; limit: string; topic?: TopicName; reason: string; time: number }
   /** Changed users or certificates are of no use. Protocols go on with the old ones. */
   | { type: 'file-refused'; reason: string; time: number }
+  /** An entry of the registry, such as a binding or the settings of a topic, is malformed and has no effect. */
+  | { type: 'entry-skipped'; entry: string; author?: PeerId; reason: string; time: number }
 
 export interface DrainOptions {
   /** The longest time, ms. Default 8,000, since containers are killed after 10 s. */

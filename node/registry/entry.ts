@@ -4,6 +4,7 @@
  *   message SignedEntry { bytes entry = 1; bytes signature = 2; }   // over 'grapevine entry 1\n' + entry
  *   message Entry { bytes key = 1; string name = 2; uint64 time = 3; uint32 tick = 4; string value = 5; }
  */
+import { GrapevineError } from '../errors.ts'
 import type { Stamp } from '../feed/hlc.ts'
 import { limits } from '../limits.ts'
 import type { PeerId } from '../types.ts'
@@ -31,6 +32,17 @@ export function signEntry(name: string, value: string, { time, tick }: Stamp, ke
     .bytes(2, key.sign(Buffer.concat([domain, entry])))
     .finish()
   return { name, value, time, tick, author: peerIdOf(key.publicKey), bytes }
+}
+
+/** Throws `InvalidOption` for an entry that other peers would refuse, or that has a `problem` of its kind. */
+export function checkOwnEntry({ name, time, bytes }: Entry, problem: string | undefined): void {
+  const { registryEntryBytesMax: bytesMax, timeMsMax } = limits
+  const refusal = (message: string) => new GrapevineError('InvalidOption', message, { option: name })
+  if (bytes.length > bytesMax)
+    throw refusal(`the settings of ${name} take ${bytes.length} bytes: at most ${bytesMax} are allowed`)
+  const reason = printable.test(name) ? problem : 'its name has characters that cannot be printed'
+  if (reason !== undefined) throw refusal(`${JSON.stringify(name)} cannot be saved: ${reason}`)
+  if (time > timeMsMax) throw refusal(`${name} cannot be changed: its last change is dated beyond any date`)
 }
 
 /** Checks size and shape. Throws `WireError`. */

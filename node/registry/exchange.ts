@@ -1,7 +1,9 @@
 /**
  * Passes entries of the registry on to all friends, and finds lost ones by comparing prints with them.
  *
- *   message Exchange { bytes print = 1; bool ask = 2; bytes buckets = 3; repeated bytes entries = 4; }
+ *   message Exchange { bytes print = 1; bool ask = 2; bytes buckets = 3; repeated bytes entries = 4;
+ *                      uint64 contact = 5;   // 1 + the sender's time of contact; version 0.1.0 sends none
+ *                      bool ended = 6; }     // the entries have ended
  *
  * A print that differs is answered with the prints of all buckets, and these with the entries of buckets that differ.
  */
@@ -14,7 +16,9 @@ import { sameBytes } from '../wire/bytes.ts'
 import { WireError } from '../wire/error.ts'
 import { MessageReader, MessageWriter } from '../wire/protobuf.ts'
 import { bucketCount, differingBuckets, printBytes } from './buckets.ts'
+import { Difference } from './difference.ts'
 import type { Entry } from './entry.ts'
+import { horizonEntry } from './horizon.ts'
 import type { Registry } from './registry.ts'
 
 export interface ExchangeOptions {
@@ -25,16 +29,29 @@ export interface ExchangeOptions {
   onMisbehaved(peer: PeerId, reason: string): void
 }
 
+/** What is known of the registry at the other end of a link. */
+interface Friend {
+  /** Another object with each print that it sends. */
+  print?: Uint8Array
+  /** Its time of contact. Undefined for version 0.1.0. */
+  contactTime?: number
+  /** Once both had the same entries, new ones arrive as they are written. */
+  wasLevel?: boolean
+  isGettingEntries?: boolean
+  readonly difference: Difference
+}
+
 export class RegistryExchange {
   readonly #options: ExchangeOptions
-  readonly #prints = new WeakMap<Link, Uint8Array>()
+  readonly #friends = new WeakMap<Link, Friend>()
   readonly #timer: Timer
   readonly #waiters = new Set<{ isDone(): boolean; resolve(): void }>()
+  #isClosed = false
 
   constructor(options: ExchangeOptions) {
     this.#options = options
     this.#timer = options.clock.every(limits.shuffleMs, () => {
-      void options.registry.saveAgain().catch(() => undefined)
+      this.#tidy()
       const links = options.links()
       const link = links[Math.floor(options.random.float() * links.length)]
       if (link !== undefined) this.#ask(link)
@@ -48,9 +65,8 @@ export class RegistryExchange {
   /** Resolves when all friends that answer have the entry, or after `limits.registryTellMs`. */
   async publish(entry: Entry): Promise<void> {
     this.#spread([entry])
-    const { links } = this.#options
     // Earlier versions have no registry and never answer.
-    const asked = links().filter((link) => this.#prints.has(link))
+    const asked = this.#options.links().filter((link) => this.#friendAt(link).print !== undefined)
     await this.#until(() => asked.every((link) => !link.open || this.#isLevel(link)))
   }
 
@@ -63,41 +79,72 @@ export class RegistryExchange {
   }
 
   onMessage(link: Link, bytes: Uint8Array): void {
-    void this.#onMessage(link, new MessageReader(bytes)).catch((error) => {
+    void this.#onMessage(link, bytes).catch((error) => {
       if (!(error instanceof WireError)) throw error
       this.#options.onMisbehaved(link.peer, error.message)
     })
   }
 
-  close(): void {
+  async close(): Promise<void> {
+    this.#isClosed = true
     this.#timer.cancel()
-    this.#wake()
+    for (const { resolve } of this.#waiters) resolve()
+    await this.#options.registry.contact.save().catch(() => undefined)
   }
 
-  async #onMessage(link: Link, message: MessageReader): Promise<void> {
-    const { registry } = this.#options
+  async #onMessage(link: Link, bytes: Uint8Array): Promise<void> {
+    const message = new MessageReader(bytes)
+    const friend = this.#friendAt(link)
     const [entries, asks] = [message.all(4), message.bool(2)]
-    if (entries.length > 0) {
-      const news = await registry.accept(entries)
-      if (news.length > 0) this.#spread(news, link)
-      this.#tell(link)
-    }
+    if (message.has(1)) friend.print = message.bytes(1, printBytes).slice()
+    if (message.has(5)) friend.contactTime = message.int(5) - 1
+    if (friend.wasLevel) this.#options.registry.contact.renew()
+    if (entries.length > 0) await this.#onEntries(link, entries, message.bool(6))
     if (message.has(3)) {
-      const theirs = message.bytes(3, bucketCount * printBytes)
-      const differing = differingBuckets(registry.prints, theirs)
-      this.#sendEntries(link, registry.in(differing))
+      // A disk that cannot be read ends the sending. The next comparison begins again.
+      this.#sendDifference(link, message.bytes(3, bucketCount * printBytes)).catch(() => undefined)
       if (asks) this.#sendBuckets(link, false)
     }
-    if (!message.has(1)) return
-    this.#prints.set(link, message.bytes(1, printBytes).slice())
-    this.#wake()
-    if (!asks) return
+    if (this.#isLevel(link)) this.#onLevel(friend)
+    for (const { isDone, resolve } of this.#waiters) if (isDone()) resolve()
+    if (!asks || !message.has(1)) return
     if (this.#isLevel(link)) this.#tell(link)
     else this.#sendBuckets(link, true)
   }
 
+  async #onEntries(link: Link, entries: readonly Uint8Array[], areEnded: boolean): Promise<void> {
+    const origin = this.#friendAt(link).contactTime === undefined ? 'unsure' : areEnded ? 'ended' : 'live'
+    const { news, fault } = await this.#options.registry.accept(entries, origin)
+    if (news.length > 0) this.#spread(news, link)
+    if (news.some(({ name }) => name === horizonEntry)) this.#tidy()
+    if (fault !== undefined) throw fault
+    this.#tell(link)
+  }
+
+  #onLevel(friend: Friend): void {
+    const { registry, links } = this.#options
+    const isCurrent = ({ contactTime = 0 }: Friend) => registry.contact.isCurrent(contactTime)
+    if (isCurrent(friend)) registry.contact.onLevel('current')
+    else if (!friend.contactTime && !links().some((link) => isCurrent(this.#friendAt(link))))
+      registry.contact.onLevel('new')
+    else return
+    friend.wasLevel = true
+  }
+
+  /** A failure, as on a full disk, is left to the next call. */
+  #tidy(): void {
+    this.#options.registry.tidy().then(
+      (horizon) => {
+        if (horizon === undefined || this.#isClosed) return
+        this.#spread([horizon])
+        this.#tidy()
+      },
+      () => undefined,
+    )
+  }
+
   async #until(isDone: () => boolean): Promise<void> {
-    if (isDone()) return
+    if (isDone() || this.#isClosed) return
     const { promise, resolve } = Promise.withResolvers<void>()
     const waiter = { isDone, resolve }
     this.#waiters.add(waiter)
@@ -107,53 +154,91 @@ export class RegistryExchange {
     this.#waiters.delete(waiter)
   }
 
+  #friendAt(link: Link): Friend {
+    const friend = this.#friends.get(link) ?? { difference: new Difference() }
+    this.#friends.set(link, friend)
+    return friend
+  }
+
   #isLevel(link: Link): boolean {
-    const theirs = this.#prints.get(link)
-    return theirs !== undefined && sameBytes(theirs, this.#options.registry.total)
+    const { print } = this.#friendAt(link)
+    return print !== undefined && sameBytes(print, this.#options.registry.total)
   }
 
+  /** Comparing brings what does not fit into a link's buffer. */
   #spread(entries: readonly Entry[], except?: Link): void {
-    for (const link of this.#options.links()) if (link !== except) this.#sendEntries(link, entries)
+    for (const link of this.#options.links())
+      if (link !== except && (entries.length === 1 || link.hasRoom)) this.#sendEntries(link, entries, false)
   }
 
-  /** Comparing brings what no longer fits into the link's buffer. */
-  #sendEntries(link: Link, entries: Iterable<Entry>): void {
-    let message = new MessageWriter()
-    let size = 0
-    let hasRoom = true
-    for (const { bytes } of entries) {
-      if (!hasRoom) return
-      message.bytes(4, bytes)
-      size += bytes.length
-      if (size < limits.frameBytesMax / 2) continue
-      hasRoom = send(link, message.finish())
-      message = new MessageWriter()
-      size = 0
+  async #sendDifference(link: Link, theirs: Uint8Array): Promise<void> {
+    const { registry } = this.#options
+    const friend = this.#friendAt(link)
+    if (friend.isGettingEntries) return
+    friend.isGettingEntries = true
+    try {
+      const { buckets, since } = friend.difference.endedToSend({
+        mine: registry.prints,
+        theirs,
+        endedCount: registry.counts.ended,
+        contactTime: Math.min(registry.contact.time, friend.contactTime ?? 0),
+        now: this.#options.clock.now(),
+      })
+      await this.#stream(link, [registry.liveIn(differingBuckets(registry.prints, theirs))], false)
+      if (buckets.size > 0) await this.#stream(link, registry.endedIn(buckets, since), true)
+    } finally {
+      friend.isGettingEntries = false
     }
-    if (size > 0) send(link, message.finish())
+  }
+
+  /** Sends the next message when the friend has saved the last one, so that its other writes do not wait behind all. */
+  async #stream(link: Link, batches: AsyncIterable<Entry[]> | Iterable<Entry>[], areEnded: boolean): Promise<void> {
+    const friend = this.#friendAt(link)
+    let entries: Entry[] = []
+    let size = 0
+    for await (const batch of batches) {
+      for (const entry of batch) {
+        entries.push(entry)
+        size += entry.bytes.length
+        if (size < limits.frameBytesMax / 2) continue
+        const { print } = friend
+        this.#sendEntries(link, entries, areEnded)
+        entries = []
+        size = 0
+        await this.#until(() => friend.print !== print)
+        await link.writable()
+        if (!link.open || this.#isClosed) return
+      }
+    }
+    if (size > 0) this.#sendEntries(link, entries, areEnded)
+  }
+
+  #sendEntries(link: Link, entries: readonly Entry[], areEnded: boolean): void {
+    const message = new MessageWriter().bool(6, areEnded)
+    for (const { bytes } of entries) message.bytes(4, bytes)
+    this.#send(link, message)
   }
 
   #sendBuckets(link: Link, asks: boolean): void {
-    send(link, new MessageWriter().bool(2, asks).bytes(3, this.#options.registry.prints).finish())
+    this.#send(link, this.#withHorizon().bool(2, asks).bytes(3, this.#options.registry.prints))
   }
 
   #ask(link: Link): void {
-    send(link, this.#print().bool(2, true).finish())
+    this.#send(link, this.#withHorizon().bytes(1, this.#options.registry.total).bool(2, true))
   }
 
   #tell(link: Link): void {
-    send(link, this.#print().finish())
+    this.#send(link, new MessageWriter().bytes(1, this.#options.registry.total))
   }
 
-  #print(): MessageWriter {
-    return new MessageWriter().bytes(1, this.#options.registry.total)
+  /** A friend must know the horizon before it answers with entries, in case it is stale. */
+  #withHorizon(): MessageWriter {
+    const { entry } = this.#options.registry.horizon
+    return entry === undefined ? new MessageWriter() : new MessageWriter().bytes(4, entry.bytes)
   }
 
-  #wake(): void {
-    for (const { isDone, resolve } of this.#waiters) if (isDone()) resolve()
+  #send(link: Link, message: MessageWriter): void {
+    message.int(5, this.#options.registry.contact.time + 1)
+    link.send(encodeFriendFrame({ type: 'registry', message: message.finish() }))
   }
-}
-
-function send(link: Link, message: Uint8Array): boolean {
-  return link.send(encodeFriendFrame({ type: 'registry', message }))
 }

@@ -1,15 +1,30 @@
 /** Settings of queues that only a protocol knows, such as tags. All peers share them; the core does not read them. */
+import type { z } from 'zod'
 import type { TopicName } from '../types.ts'
+import { isTopicName } from '../wire/topic.ts'
 import type { Entry } from './entry.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
 import type { Registry } from './registry.ts'
-import type { TopicRegistry } from './topics.ts'
+import { deletionsOf, type TopicRegistry } from './topics.ts'
 
 const queueEntries = 'queue/'
+
+export const queueKind: EntryKind = {
+  prefix: queueEntries,
+  problemOf: (path) => {
+    const [queue = '', ...about] = path.split('/')
+    return isTopicName(queue) && about.length === 1 ? undefined : invalidName
+  },
+  deletionsOf: (path) => deletionsOf(path.split('/')[0] ?? ''),
+}
 
 export class QueueRegistry {
   readonly #registry: Registry
   readonly #topics: TopicRegistry
   readonly #tell: (entry: Entry) => Promise<void>
+  readonly #shapes = new Map<string, z.ZodType>()
+  /** Whether an entry has its shape. Kept, since protocols ask for each request. */
+  readonly #checked = new WeakMap<Entry, boolean>()
 
   /** `tell` resolves when friends have the entry. */
   constructor(registry: Registry, topics: TopicRegistry, tell: (entry: Entry) => Promise<void>) {
@@ -18,10 +33,16 @@ export class QueueRegistry {
     this.#tell = tell
   }
 
+  /** From now on, `get` and `names` skip and report the values about this that are not JSON of this shape. */
+  expect(about: string, shape: z.ZodType): void {
+    this.#shapes.set(about, shape)
+  }
+
   /** `about` names the protocol, and what it keeps. Undefined if there is nothing, or the queue was deleted since. */
   get(queue: TopicName, about: string): string | undefined {
     const entry = this.#registry.get(`${queueEntries}${queue}/${about}`)
-    return entry !== undefined && entry.time > this.#topics.deletedAt(queue) ? entry.value : undefined
+    if (entry === undefined || entry.time <= this.#topics.deletedAt(queue)) return undefined
+    return this.#hasShape(entry, this.#shapes.get(about)) ? entry.value : undefined
   }
 
   /** Whether it was deleted and nobody has used it since. */
@@ -29,7 +50,7 @@ export class QueueRegistry {
     return this.#topics.isDeleted(queue)
   }
 
-  /** Makes a deleted queue anew. Rejects with `InvalidOption` if the value is too large for an entry. */
+  /** Makes a deleted queue anew. Rejects with `RegistryFull`, and `InvalidOption` if the value is too large. */
   async set(queue: TopicName, about: string, value: string): Promise<void> {
     await this.#topics.use(queue)
     const name = `${queueEntries}${queue}/${about}`
@@ -43,5 +64,15 @@ export class QueueRegistry {
       .filter((name) => name.endsWith(end))
       .map((name) => name.slice(queueEntries.length, -end.length) as TopicName)
       .filter((queue) => this.get(queue, about) !== undefined)
+  }
+
+  #hasShape(entry: Entry, shape: z.ZodType | undefined): boolean {
+    if (shape === undefined) return true
+    const known = this.#checked.get(entry)
+    if (known !== undefined) return known
+    const isValid = parseValue(shape, entry.value) !== undefined
+    this.#checked.set(entry, isValid)
+    if (!isValid) this.#registry.alerts.skipped(entry, invalidValue)
+    return isValid
   }
 }

@@ -1,170 +1,297 @@
 /**
  * The registry: signed entries by name that every peer has. Of each name the newest entry counts.
  *
- * Owns the table in memory and its copy in the state database. `exchange.ts` passes entries between peers, `topics.ts`
- * says what they mean. Refuses entries without a valid signature. See docs/architecture/registry.md.
+ *     table     live entries in memory, prints      stored    all entries on disk
+ *     horizon   forgets old ended entries           contact   notices that deletions were missed
+ *     exchange  passes entries between peers        kind      the rules of each kind of entry
+ *
+ * Refuses entries without a valid signature, and new names of this peer's writers when it is full. Hides malformed
+ * entries from readers. See docs/architecture/registry.md.
  */
-import { GrapevineError } from '../errors.ts'
 import type { HybridClock } from '../feed/hlc.ts'
 import { limits } from '../limits.ts'
-import type { StateDb } from '../ports.ts'
+import type { Clock, StateDb } from '../ports.ts'
 import { storageError } from '../store/log-tail.ts'
+import type { PeerId } from '../types.ts'
+import { sameBytes } from '../wire/bytes.ts'
 import { WireError } from '../wire/error.ts'
 import type { SigningKey } from '../wire/key.ts'
-import { bucketCount, bucketOf, mixInto, printBytes, totalOf } from './buckets.ts'
-import { type Entry, isEntrySigned, isNewer, openEntry, printOf, signEntry } from './entry.ts'
+import { type AlertOptions, RegistryAlerts } from './alerts.ts'
+import { bucketOf } from './buckets.ts'
+import { Contact } from './contact.ts'
+import { checkOwnEntry, type Entry, isEntrySigned, isNewer, openEntry, signEntry } from './entry.ts'
+import { Horizon, horizonEntry } from './horizon.ts'
+import { type EntryKind, EntryKinds } from './kind.ts'
+import { StoredEntries } from './stored.ts'
+import { EntryTable } from './table.ts'
 
-export interface RegistryOptions {
+export interface RegistryOptions extends AlertOptions {
   key: SigningKey
   state: StateDb
+  clock: Clock
   hybrid: HybridClock
+  kinds: readonly EntryKind[]
   /** Called before the entry is on disk. */
   onEntry(entry: Entry): void
-  /** Whether an entry no longer counts, apart from deletions, so that it may be forgotten. */
+  /** The entry of this name no longer counts, and readers get no other in its place. */
+  onDropped(name: string): void
+  /** Whether an entry no longer counts for a reason that `kinds` do not know. Asked often, and during `open`. */
   isOver(entry: Entry): boolean
+  isHere(peer: PeerId): boolean
 }
+
+/** `ended`: the sender knows that the entries have ended. `unsure`: its version may keep what others forgot. */
+export type Origin = 'live' | 'ended' | 'unsure'
 
 /** Names of deletions begin with this. */
 export const goneEntries = 'gone/'
-/** State entries of the registry's entries. */
-const prefix = 'registry/'
 
 export class Registry {
   readonly #options: RegistryOptions
-  readonly #entries = new Map<string, Entry>()
-  #bytes = 0
-  /** Entries that are being saved, or that a full disk refused. */
-  readonly #unsaved = new Set<Entry>()
-  /** Entries up to this one do not come back. */
-  #newestForgotten: Entry | undefined
-  readonly prints = new Uint8Array(bucketCount * printBytes)
-  #total: Uint8Array | undefined
+  readonly #kinds: EntryKinds
+  readonly #stored: StoredEntries
+  readonly #table: EntryTable
+  readonly #malformed = new WeakSet<Entry>()
+  readonly alerts: RegistryAlerts
+  readonly horizon: Horizon
+  readonly contact: Contact
+  /** Live entries of absent authors, as last counted. They do not fill the registry. */
+  #abandoned = { count: 0, bytes: 0 }
+  #tidying: Promise<Entry | undefined> | undefined
 
   private constructor(options: RegistryOptions) {
+    const { state, clock } = options
     this.#options = options
+    this.#kinds = new EntryKinds(options.kinds)
+    this.#stored = new StoredEntries(state, clock)
+    this.#table = new EntryTable(this.#stored, this.#kinds)
+    this.alerts = new RegistryAlerts(options)
+    this.horizon = new Horizon(this.#table, this.#stored, clock)
+    this.contact = new Contact({
+      table: this.#table,
+      horizon: this.horizon,
+      state,
+      clock,
+      onStale: (from, to) => this.alerts.stale(from, to),
+      onDropped: ({ name }) => options.onDropped(name),
+    })
   }
 
   static async open(options: RegistryOptions): Promise<Registry> {
     const registry = new Registry(options)
-    for await (const [, bytes] of options.state.iterator({ gte: prefix, lt: `${prefix}\uffff` })) {
-      try {
-        registry.#set(openEntry(bytes))
-      } catch (error) {
-        // A damaged entry comes back from friends.
-        if (!(error instanceof WireError)) throw error
-      }
-    }
+    await registry.#load()
     return registry
   }
 
-  /** One print for all entries. Kept, because everybody who waits for friends compares it. */
+  get prints(): Uint8Array {
+    return this.#table.prints
+  }
+
+  /** One print for all entries, and another object after each change. */
   get total(): Uint8Array {
-    this.#total ??= totalOf(this.prints)
-    return this.#total
+    return this.#table.total
   }
 
+  get counts(): { live: number; ended: number } {
+    return { live: this.#table.live.size, ended: this.#table.endedCount }
+  }
+
+  /** Also returns an ended entry, until it is forgotten. */
   get(name: string): Entry | undefined {
-    return this.#entries.get(name)
+    const live = this.#table.live.get(name)
+    if (live !== undefined) return this.#malformed.has(live) ? undefined : live
+    try {
+      const ended = this.#table.find(name)
+      return ended !== undefined && this.#kinds.problemOf(ended) === undefined ? ended : undefined
+    } catch {
+      // The database is closed: the peer is closing, or its disk has failed and no write succeeds either.
+      return undefined
+    }
   }
 
+  /** The names of live entries. */
   *names(prefix: string): Generator<string> {
-    for (const name of this.#entries.keys()) if (name.startsWith(prefix)) yield name
+    for (const [name, entry] of this.#table.live) if (name.startsWith(prefix) && !this.#malformed.has(entry)) yield name
   }
 
-  /** Entries whose prints are in one of these buckets. */
-  *in(buckets: ReadonlySet<number>): Generator<Entry> {
-    for (const entry of this.#entries.values()) if (buckets.has(bucketOf(entry.name))) yield entry
+  /** The live entries in these buckets that friends may have. */
+  *liveIn(buckets: ReadonlySet<number>): Generator<Entry> {
+    const { live, withheld } = this.#table
+    for (const entry of live.values()) if (buckets.has(bucketOf(entry.name)) && !withheld.has(entry)) yield entry
+  }
+
+  /** The ended entries in these buckets after `since` (ms). Deletions come first, so that nothing seems to be back. */
+  async *endedIn(buckets: ReadonlySet<number>, since: number): AsyncGenerator<Entry[]> {
+    for (const range of ['deletions', 'others'] as const) {
+      for await (const entries of this.#stored.read(range)) {
+        const after = Math.max(since, this.horizon.time)
+        const { live } = this.#table
+        yield entries.filter(({ name, time }) => time > after && !live.has(name) && buckets.has(bucketOf(name)))
+      }
+    }
   }
 
   /**
    * Writes an entry that is newer than any known one of this name, and than `after` (ms). Rejects with `StorageFailed`,
-   * `StorageFull`, `InvalidOption`.
+   * `StorageFull`, `InvalidOption`, and unless `mayOverfill` with `RegistryFull`. Removals always have room.
    */
-  async put(name: string, value: string, after = 0): Promise<Entry> {
-    const known = this.#entries.get(name)
-    const stamp = this.#options.hybrid.stamp()
-    const time = Math.max(stamp.time, Math.max(known?.time ?? 0, after) + 1)
-    const entry = signEntry(name, value, { time, tick: stamp.tick }, this.#options.key)
-    if (entry.bytes.length > limits.registryEntryBytesMax) {
-      const message = `the settings of ${name} take ${entry.bytes.length} bytes: at most ${limits.registryEntryBytesMax} are allowed`
-      throw new GrapevineError('InvalidOption', message, { option: name })
-    }
-    await this.#take(entry).catch((error) => {
+  async put(name: string, value: string, after = 0, { mayOverfill = false } = {}): Promise<Entry> {
+    try {
+      const known = this.#table.find(name)
+      const stamp = this.#options.hybrid.stamp()
+      const time = Math.max(stamp.time, Math.max(known?.time ?? 0, after, this.horizon.time) + 1)
+      const entry = signEntry(name, value, { time, tick: stamp.tick }, this.#options.key)
+      checkOwnEntry(entry, this.#kinds.problemOf(entry))
+      const isLive = this.#isLive(entry)
+      if (isLive && !mayOverfill && !this.#hasRoomFor(entry, 1)) throw this.alerts.full(name)
+      await this.#take(entry, isLive)
+      return entry
+    } catch (error) {
       throw storageError(error, 'state')
-    })
-    return entry
+    }
   }
 
-  /** Returns the entries that were news. Throws `WireError` if one is invalid or not signed by its author. */
-  async accept(all: readonly Uint8Array[]): Promise<Entry[]> {
+  /** Returns the entries that were news, and the first fault if some were invalid or not signed by their authors. */
+  async accept(all: readonly Uint8Array[], origin: Origin): Promise<{ news: Entry[]; fault: WireError | undefined }> {
     const news: Entry[] = []
+    const saving: Promise<void>[] = []
+    let fault: WireError | undefined
     for (const bytes of all) {
-      const entry = openEntry(bytes)
-      if (!isNewer(entry, this.#entries.get(entry.name)) || !this.#hasRoomFor(entry)) continue
-      if (!isEntrySigned(entry)) throw new WireError('an entry of the registry is not signed by its author')
-      news.push(entry)
+      try {
+        const entry = openEntry(bytes)
+        const verdict = this.#judge(entry, origin)
+        if (verdict === 'skip') continue
+        news.push(entry)
+        saving.push(this.#take(entry, verdict === 'live'))
+      } catch (error) {
+        // If the disk cannot be read, a later comparison brings the entry again.
+        if (error instanceof WireError) fault ??= error
+        else if (!String((error as { code?: unknown }).code).startsWith('LEVEL_')) throw error
+      }
     }
-    await Promise.all(news.map((entry) => this.#take(entry).catch(() => undefined)))
-    return news
+    await Promise.allSettled(saving)
+    return { news, fault }
   }
 
-  /** Saves what could not be saved before. Call it now and then. */
-  async saveAgain(): Promise<void> {
-    for (const entry of this.#unsaved) {
-      const { name, bytes } = entry
-      if (this.#entries.get(name) === entry) await this.#options.state.put(`${prefix}${name}`, bytes)
-      this.#unsaved.delete(entry)
-    }
+  /** Repeats failed writes and forgets what is too old. Call it now and then. Resolves with a new horizon, if any. */
+  tidy(): Promise<Entry | undefined> {
+    this.#tidying ??= this.#tidy().finally(() => {
+      this.#tidying = undefined
+    })
+    return this.#tidying
   }
 
-  async #take(entry: Entry): Promise<void> {
-    this.#set(entry)
+  async #load(): Promise<void> {
+    const damaged: string[] = []
+    for (const range of ['deletions', 'others'] as const)
+      for await (const entries of this.#stored.read(range, (name) => damaged.push(name)))
+        for (const entry of entries) this.#add(entry, this.#isLive(entry))
+    for (const name of damaged) {
+      this.alerts.skipped({ name }, 'it is damaged on disk, and is fetched again from friends')
+      await this.#stored.write(name, null).catch(() => undefined)
+    }
+    await this.contact.load()
+    this.contact.onHorizon()
+  }
+
+  /** Throws `WireError`. */
+  #judge(entry: Entry, origin: Origin): 'live' | 'ended' | 'skip' {
+    const known = this.#table.find(entry.name)
+    if (known !== undefined && sameBytes(known.bytes, entry.bytes)) this.contact.onConfirmed(known)
+    if (!isNewer(entry, known)) return 'skip'
+    const isLive = this.#isLive(entry)
+    const isOld = entry.time <= this.horizon.time && entry.name !== horizonEntry
+    if (isOld && (!isLive || origin === 'ended' || this.#isAbandoned(entry))) return 'skip'
+    if (!isEntrySigned(entry)) throw new WireError('an entry of the registry is not signed by its author')
+    if (isOld && origin === 'unsure' && this.contact.time > 0) {
+      this.alerts.oldVersion()
+      return 'skip'
+    }
+    if (isLive && !this.#hasRoomFor(entry, limits.registryOverfillMax)) {
+      this.alerts.overfull(entry)
+      return 'skip'
+    }
+    if (isOld && known === undefined && this.contact.isCurrent() && !this.#kinds.isTemporary(entry))
+      this.alerts.late(entry)
+    return isLive ? 'live' : 'ended'
+  }
+
+  async #take(entry: Entry, isLive: boolean): Promise<void> {
+    const known = this.#table.find(entry.name)
+    if (known !== undefined) this.#table.remove(known)
+    const isValid = this.#add(entry, isLive)
+    const saving = this.#stored.write(entry.name, entry)
+    if (isValid) this.#apply(entry)
+    else this.#options.onDropped(entry.name)
+    await saving
+  }
+
+  #apply(entry: Entry): void {
+    for (const ended of this.#table.endedBy(entry)) this.#end(ended)
+    if (entry.name === horizonEntry) this.contact.onHorizon()
     this.#options.onEntry(entry)
-    const { state } = this.#options
-    this.#unsaved.add(entry)
-    await state.put(`${prefix}${entry.name}`, entry.bytes)
-    this.#unsaved.delete(entry)
-    const forgotten = this.#forgetOldest()
-    if (forgotten.length > 0) await state.batch(forgotten.map(({ name }) => ({ type: 'del', key: `${prefix}${name}` })))
   }
 
-  #set(entry: Entry): void {
-    this.#drop(this.#entries.get(entry.name))
-    this.#total = undefined
-    this.#entries.set(entry.name, entry)
-    this.#bytes += entry.bytes.length
-    mixInto(this.prints, bucketOf(entry.name), printOf(entry))
+  /** Returns false for a malformed entry. It is kept and passed on, since a later version may be able to read it. */
+  #add(entry: Entry, isLive: boolean): boolean {
+    this.#table.add(entry, isLive)
+    const problem = this.#kinds.problemOf(entry)
+    if (problem === undefined) return true
+    this.#malformed.add(entry)
+    this.alerts.skipped(entry, problem)
+    return false
   }
 
-  #hasRoomFor(entry: Entry): boolean {
-    if (this.#isForgettable(entry)) return isNewer(entry, this.#newestForgotten)
-    const known = this.#entries.get(entry.name)
+  #end(entry: Entry): void {
+    if (entry.time <= this.horizon.time) return void this.#table.forget(entry)
+    this.#table.remove(entry)
+    this.#table.add(entry, false)
+  }
+
+  #isLive(entry: Entry): boolean {
+    return !this.#kinds.isRemoval(entry) && !this.#options.isOver(entry) && !this.#table.isDeleted(entry)
+  }
+
+  #isAbandoned(entry: Entry): boolean {
+    return this.#kinds.isTemporary(entry) && !this.#options.isHere(entry.author)
+  }
+
+  /** `factor` multiplies the limits. */
+  #hasRoomFor(entry: Entry, factor: number): boolean {
+    const { live, liveBytes } = this.#table
+    const known = live.get(entry.name)
     const moreBytes = entry.bytes.length - (known?.bytes.length ?? 0)
-    if (moreBytes > 0 && this.#bytes + moreBytes > limits.registryBytesMax) return false
-    return known !== undefined || this.#entries.size < limits.registryEntriesMax
+    const fits = () =>
+      (known !== undefined || live.size - this.#abandoned.count < limits.registryEntriesMax * factor) &&
+      (moreBytes <= 0 || liveBytes - this.#abandoned.bytes + moreBytes <= limits.registryBytesMax * factor)
+    if (!fits() && factor === 1) this.#countAbandoned()
+    return fits()
   }
 
-  /** Deletions of long ago go first. Several at once, since finding the oldest takes a look at all. */
-  #forgetOldest(): Entry[] {
-    if (this.#entries.size <= limits.registryEntriesMax) return []
-    const oldest = [...this.#entries.values()]
-      .filter((entry) => this.#isForgettable(entry))
-      .sort((a, b) => (isNewer(a, b) ? 1 : -1))
-    const forgotten = oldest.slice(0, Math.ceil(limits.registryEntriesMax / 100))
-    for (const entry of forgotten) this.#drop(entry)
-    this.#newestForgotten = forgotten.at(-1) ?? this.#newestForgotten
-    return forgotten
+  #countAbandoned(): Entry[] {
+    const abandoned = [...this.#table.live.values()].filter((entry) => this.#isAbandoned(entry))
+    this.#abandoned = { count: abandoned.length, bytes: abandoned.reduce((sum, { bytes }) => sum + bytes.length, 0) }
+    return abandoned
   }
 
-  #isForgettable(entry: Entry): boolean {
-    return entry.name.startsWith(goneEntries) || this.#options.isOver(entry)
-  }
-
-  #drop(entry: Entry | undefined): void {
-    if (entry === undefined) return
-    this.#entries.delete(entry.name)
-    this.#total = undefined
-    this.#bytes -= entry.bytes.length
-    mixInto(this.prints, bucketOf(entry.name), printOf(entry))
+  async #tidy(): Promise<Entry | undefined> {
+    const { isOver, onDropped, key } = this.#options
+    for (const entry of this.#table.live.values()) {
+      if (!isOver(entry) && (entry.time > this.horizon.time || !this.#isAbandoned(entry))) continue
+      this.#end(entry)
+      onDropped(entry.name)
+    }
+    const abandoned = this.#countAbandoned()
+    if (this.#table.live.size - abandoned.length < limits.registryEntriesMax) this.alerts.onRoom()
+    await this.#stored.flush()
+    await this.contact.save()
+    await this.horizon.sweep()
+    const time = this.contact.isStale ? undefined : await this.horizon.next(abandoned)
+    if (time === undefined || time <= (this.horizon.entry?.time ?? 0)) return undefined
+    // The peer that moves the horizon has seen the deletions before it, also without friends.
+    this.contact.renew()
+    const entry = signEntry(horizonEntry, '', { time, tick: 0 }, key)
+    await this.#take(entry, true)
+    return entry
   }
 }

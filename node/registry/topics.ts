@@ -1,8 +1,9 @@
 /** Deletions and settings of topics, as the registry has them. */
 import { z } from 'zod'
 import type { FeedId, PeerId, TopicName } from '../types.ts'
-import { passingKindOf, passingTopicOf } from '../wire/topic.ts'
+import { hasWildcard, isLogTopic, isTopicName, passingKindOf, passingTopicOf } from '../wire/topic.ts'
 import type { Entry } from './entry.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
 import { goneEntries, type Registry } from './registry.ts'
 
 export interface Deletion {
@@ -38,6 +39,12 @@ const safeCopies = z.record(z.string().regex(/^[0-9a-f]{32}$/), z.int().min(0))
 const noCopies: SafeCopies = {}
 /** More do not fit an entry. Copies in older feeds are made again when they are needed. */
 const copyFeedsMax = 50
+
+export const topicKinds: EntryKind[] = [
+  { prefix: goneEntries, problemOf: problemOfDeletion, isRemoval: () => true },
+  { prefix: topicEntries, problemOf: problemIn(storedSettings), deletionsOf },
+  { prefix: copyEntries, problemOf: problemIn(safeCopies), deletionsOf },
+]
 
 export class TopicRegistry {
   readonly #registry: Registry
@@ -89,15 +96,15 @@ export class TopicRegistry {
   /** Makes a deleted topic anew, without its former settings. */
   async use(topic: TopicName): Promise<void> {
     if (!this.isDeleted(topic)) return
-    // Reading goes on while a disk is full: the entry counts already, and is saved and told later.
-    const entry = await this.#write(topic, unset).catch(() => undefined)
+    // Reading goes on while the registry or the disk is full: the entry counts already, and is saved and told later.
+    const entry = await this.#write(topic, unset, { mayOverfill: true }).catch(() => undefined)
     if (entry !== undefined) void this.#tell(entry)
   }
 
   settings(topic: TopicName): StoredSettings {
     const entry = this.#registry.get(`${topicEntries}${topic}`)
     if (entry === undefined || entry.time <= this.deletedAt(topic)) return unset
-    const known = this.#parsed.get(entry) ?? parse(entry.value)
+    const known = this.#parsed.get(entry) ?? parseValue(storedSettings, entry.value) ?? unset
     this.#parsed.set(entry, known)
     return known
   }
@@ -110,7 +117,7 @@ export class TopicRegistry {
   safeCopies(topic: TopicName): SafeCopies {
     const entry = this.#registry.get(`${copyEntries}${topic}`)
     if (entry === undefined || entry.time <= this.deletedAt(topic)) return noCopies
-    const known = this.#copies.get(entry) ?? parseCopies(entry.value)
+    const known = this.#copies.get(entry) ?? parseValue(safeCopies, entry.value) ?? noCopies
     this.#copies.set(entry, known)
     return known
   }
@@ -121,8 +128,8 @@ export class TopicRegistry {
     await this.#tell(await this.#registry.put(`${copyEntries}${topic}`, JSON.stringify(all), this.deletedAt(topic)))
   }
 
-  #write(topic: TopicName, settings: StoredSettings): Promise<Entry> {
-    return this.#registry.put(`${topicEntries}${topic}`, JSON.stringify(settings), this.deletedAt(topic))
+  #write(topic: TopicName, settings: StoredSettings, options?: { mayOverfill: boolean }): Promise<Entry> {
+    return this.#registry.put(`${topicEntries}${topic}`, JSON.stringify(settings), this.deletedAt(topic), options)
   }
 }
 
@@ -146,19 +153,23 @@ export function parentOf(topic: TopicName): TopicName | undefined {
   return undefined
 }
 
-function parse(value: string): StoredSettings {
-  try {
-    return storedSettings.parse(JSON.parse(value))
-  } catch {
-    // A later version may have changed the format. The peer's own rule still holds.
-    return unset
-  }
+/** The names of the deletions that end what is known of a topic. */
+export function deletionsOf(topic: string): string[] {
+  const own = `${goneEntries}${topic}`
+  // The settings of a log are under a name that is no topic. They end with its first partition.
+  if (isLogTopic(topic as TopicName) && topic.split('.').length === 2) return [own, `${own}.0`]
+  const parent = parentOf(topic as TopicName)
+  return parent === undefined ? [own] : [own, ...deletionsOf(parent)]
 }
 
-function parseCopies(value: string): SafeCopies {
-  try {
-    return safeCopies.parse(JSON.parse(value))
-  } catch {
-    return noCopies
+function problemOfDeletion(path: string): string | undefined {
+  const [topic = '', subscription] = path.split('/')
+  return isTopicName(topic) || (subscription !== undefined && hasWildcard(topic)) ? undefined : invalidName
+}
+
+function problemIn(shape: z.ZodType): (topic: string, value: string) => string | undefined {
+  return (topic, value) => {
+    if (!isTopicName(topic)) return invalidName
+    return parseValue(shape, value) === undefined ? invalidValue : undefined
   }
 }

@@ -4,12 +4,15 @@
  * A binding has an entry of its own, so that peers that bind at the same moment do not undo each other's.
  */
 import { z } from 'zod'
+import { limits } from '../limits.ts'
 import { temporaryEntries } from '../queue/temporary/queues.ts'
 import type { Entry } from '../registry/entry.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { TopicRegistry } from '../registry/topics.ts'
+import { deletionsOf, type TopicRegistry } from '../registry/topics.ts'
 import type { BindOptions, ExchangeSettings, PeerId, TopicName } from '../types.ts'
 import { sha256 } from '../wire/bytes.ts'
+import { isOwn, isTopicName } from '../wire/topic.ts'
 
 export const exchangeEntries = 'exchange/'
 export const goneExchangeEntries = 'gone-exchange/'
@@ -37,12 +40,27 @@ export type Binding = CheckedBinding &
     readonly time: number
   }
 
-const storedExchange = z.object({ type: z.enum(exchangeTypes), alternate: z.string().optional() })
+const storedExchange = z.object({ type: z.enum(exchangeTypes), alternate: z.string().refine(isName).optional() })
 const storedBinding = z.object({
-  route: z.string(),
+  route: z.string().max(limits.routeBytesMax),
   headers: z.record(z.string(), z.union([z.string(), z.literal(true)])).optional(),
   match: z.enum(matchKinds).optional(),
 })
+
+const isEmpty = (value: string): boolean => value === ''
+
+export const routingKinds: EntryKind[] = [
+  { prefix: goneExchangeEntries, problemOf: (name) => (isName(name) ? undefined : invalidName), isRemoval: () => true },
+  { prefix: exchangeEntries, problemOf: problemOfExchange, deletionsOf: (name) => [`${goneExchangeEntries}${name}`] },
+  {
+    prefix: bindingEntries,
+    problemOf: problemOfBinding,
+    isRemoval: isEmpty,
+    deletionsOf: deletionsOfBinding,
+    isTemporary: (path) => path.startsWith('peer/'),
+  },
+  { prefix: temporaryEntries, isRemoval: isEmpty, isTemporary: () => true },
+]
 
 export type CheckedBinding = BindOptions & { route: string }
 
@@ -64,22 +82,36 @@ export function printOf(text: string): string {
 /** Undefined for a removed binding, and one that only a later version can read. */
 export function bindingIn({ name: entry, value, time }: Entry): Binding | undefined {
   const [to, name, source] = entry.slice(bindingEntries.length).split('/')
-  const stored = parse(storedBinding, value)
+  const stored = parseValue(storedBinding, value)
   if (stored === undefined || (to !== 'queue' && to !== 'exchange' && to !== 'peer')) return undefined
   return { ...stored, entry, to, name, source, time } as Binding
 }
 
 export function exchangeIn({ value }: Entry): ExchangeSettings | undefined {
-  return parse(storedExchange, value)
+  return parseValue(storedExchange, value)
 }
 
-function parse<T>(shape: z.ZodType<T>, value: string): T | undefined {
-  if (value === '') return undefined
-  try {
-    return shape.safeParse(JSON.parse(value)).data
-  } catch {
-    return undefined
-  }
+function isName(name = ''): boolean {
+  return isTopicName(name) && !isOwn(name)
+}
+
+function problemOfExchange(name: string, value: string): string | undefined {
+  if (!isName(name)) return invalidName
+  return parseValue(storedExchange, value) === undefined ? invalidValue : undefined
+}
+
+function problemOfBinding(path: string, value: string): string | undefined {
+  const [to = '', destination, source, ...hash] = path.split('/')
+  const isKnown = ['queue', 'exchange', 'peer'].includes(to)
+  if (!isKnown || !isName(destination) || !isName(source) || hash.length !== 1) return invalidName
+  return value === '' || parseValue(storedBinding, value) !== undefined ? undefined : invalidValue
+}
+
+function deletionsOfBinding(path: string): string[] {
+  const [to, destination = '', source] = path.split('/')
+  const ofSource = `${goneExchangeEntries}${source}`
+  if (to === 'queue') return [ofSource, ...deletionsOf(destination)]
+  return to === 'exchange' ? [ofSource, `${goneExchangeEntries}${destination}`] : [ofSource]
 }
 
 /** When exchanges and queues were deleted, and which peers are in the mesh. */
@@ -97,12 +129,10 @@ export function existenceIn(registry: Registry, topics: TopicRegistry, isHere: (
   }
 }
 
-/** Whether an entry of this room, or of a temporary queue, no longer counts, so that the registry may forget it. */
+/** Whether an exchange or a binding no longer counts. */
 export function isOver({ name, value, time, author }: Entry, existence: Existence): boolean {
-  if (name.startsWith(goneExchangeEntries)) return true
   if (name.startsWith(exchangeEntries))
     return time <= existence.exchange(name.slice(exchangeEntries.length) as TopicName)
-  if (name.startsWith(temporaryEntries)) return value === '' || !existence.isHere(author)
   if (!name.startsWith(bindingEntries)) return false
   const [to, destination, source] = name.slice(bindingEntries.length).split('/') as TopicName[]
   if (value === '' || time <= existence.exchange(source as TopicName)) return true

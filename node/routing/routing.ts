@@ -93,8 +93,12 @@ export class Routing {
   }
 
   onEntry(entry: Entry): void {
-    this.#known?.onEntry(entry)
+    this.#known?.onChange(entry.name)
     this.temporary.onEntry(entry)
+  }
+
+  onDropped(entry: string): void {
+    this.#known?.onChange(entry)
   }
 
   /** Call this when a peer came or went. */
@@ -168,6 +172,7 @@ export class Routing {
     const { topicRegistry } = this.#options
     const { entry, binding } = await this.#bindingOf(destination, source, options)
     const { to, name } = destination
+    parseTopic(name)
     if (to === 'exchange' && this.#table.settings(name) === undefined) throw noExchange(name)
     if (this.#table.binding(entry) !== undefined) return
     if (to === 'queue') await topicRegistry.use(name)

@@ -1,5 +1,4 @@
 /** All exchanges with their bindings, indexed for routing. Follows the registry and changes nothing there. */
-import type { Entry } from '../registry/entry.ts'
 import { goneEntries, type Registry } from '../registry/registry.ts'
 import type { ExchangeSettings, PeerId, TopicName } from '../types.ts'
 import {
@@ -35,10 +34,11 @@ export class RoutingTable {
     this.#registry = registry
     this.#existence = existence
     for (const prefix of [exchangeEntries, bindingEntries])
-      for (const name of registry.names(prefix)) this.onEntry(registry.get(name) as Entry)
+      for (const name of registry.names(prefix)) this.onChange(name)
   }
 
-  onEntry({ name }: Entry): void {
+  /** Call this when the entry of this name was written or dropped. */
+  onChange(name: string): void {
     if (name.startsWith(bindingEntries)) this.#readBinding(name)
     else if (name.startsWith(exchangeEntries)) this.#readExchange(name.slice(exchangeEntries.length))
     else if (name.startsWith(goneEntries)) this.#readBindingsOf(`queue/${name.slice(goneEntries.length)}`)

@@ -57,7 +57,11 @@ export class TemporaryBindings implements Contract {
     const bound: Bound = { queues: new Set([queue]), told: Promise.resolve() }
     this.#bound.set(entry, bound)
     bound.told = write()
-    await bound.told
+    await bound.told.catch((error) => {
+      // An entry that only the disk refused counts all the same.
+      if (this.#options.binding(entry) === undefined && this.#bound.get(entry) === bound) this.#bound.delete(entry)
+      throw error
+    })
   }
 
   async unbind(queue: TemporaryQueue, exchange: string, options?: BindOptions): Promise<void> {

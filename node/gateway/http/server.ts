@@ -146,6 +146,7 @@ function actionOf(path = ''): string {
 
 function statusOf(error: unknown): number {
   if (isError(error, 'ApiFailed')) return error.data.status || 500
+  if (isError(error, 'RegistryFull')) return 507
   if (isError(error)) return 400
   // Malformed requests have a status of their own.
   return (error as { statusCode?: number }).statusCode ?? 500

@@ -1,0 +1,81 @@
+/** Tells the operator what the registry has skipped, refused or may have missed. */
+import { GrapevineError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import type { Clock } from '../ports.ts'
+import type { PeerId } from '../types.ts'
+import type { Entry } from './entry.ts'
+
+export interface AlertOptions {
+  clock: Clock
+  /** Reports a limit. The result ends the report. */
+  onLimit(limit: string, reason: string): () => void
+  onSkipped(skipped: { entry: string; author?: PeerId; reason: string }): void
+}
+
+const advice = 'Delete queues, exchanges, bindings or logs that are not needed.'
+const nameShownMax = 300
+
+export class RegistryAlerts {
+  readonly #options: AlertOptions
+  #endFull: (() => void) | undefined
+  #endOverfull: (() => void) | undefined
+  #lateToldAt = Number.NEGATIVE_INFINITY
+  #isOldVersionTold = false
+
+  constructor(options: AlertOptions) {
+    this.#options = options
+  }
+
+  skipped({ name, author }: { name: string; author?: PeerId }, reason: string): void {
+    this.#options.onSkipped({ entry: shownName(name), ...(author && { author }), reason })
+  }
+
+  /** Returns the error for the writer. */
+  full(name: string): GrapevineError<'RegistryFull'> {
+    const { registryEntriesMax: limit, registryBytesMax: limitBytes } = limits
+    const state = `registry is full: it has room for ${limit} settings and bindings with ${limitBytes} bytes together`
+    this.#endFull ??= this.#options.onLimit('registryEntriesMax', `The ${state}. ${advice}`)
+    const message = `${shownName(name)} was not saved, because the ${state}. ${advice}`
+    return new GrapevineError('RegistryFull', message, { entry: name, limit, limitBytes })
+  }
+
+  overfull({ name, author }: Entry): void {
+    const reason = `The registry is far beyond its limit, so this peer refuses entries that other peers have, such as ${shownName(name)} of ${author}. ${advice}`
+    this.#endOverfull ??= this.#options.onLimit('registryOverfillMax', reason)
+  }
+
+  onRoom(): void {
+    this.#endFull?.()
+    this.#endOverfull?.()
+    this.#endFull = undefined
+    this.#endOverfull = undefined
+  }
+
+  stale(from: number, to: number): void {
+    const [since, until] = [from, to].map((time) => new Date(time).toISOString())
+    const reason = `This peer was away or restored, and the mesh has forgotten the deletions from ${since} to ${until}. The peer drops the settings and bindings that the mesh no longer has, but it may still have records of topics and queues that were deleted then: look at \`grapevine topics\` and delete them again.`
+    this.#options.onLimit('registryEndedMax', reason)
+  }
+
+  /** A live entry from before the horizon has arrived only now. */
+  late({ name, author }: Entry): void {
+    const now = this.#options.clock.now()
+    if (Math.abs(now - this.#lateToldAt) < limits.registryEndedMsMin) return
+    this.#lateToldAt = now
+    const reason = `A peer that was apart from the mesh has brought entries that are older than all remembered deletions, such as ${shownName(name)} of ${author}. They count from now on: if they had been deleted, delete them again.`
+    this.#options.onLimit('registryEndedMax', reason)
+  }
+
+  oldVersion(): void {
+    if (this.#isOldVersionTold) return
+    this.#isOldVersionTold = true
+    const reason =
+      'A peer of version 0.1.0 sends entries that are older than all remembered deletions, and this peer ignores them. Upgrade that peer.'
+    this.#options.onLimit('registryEndedMax', reason)
+  }
+}
+
+/** Names end on terminals, and a damaged one may have any characters. */
+function shownName(name: string): string {
+  return name.slice(0, nameShownMax).replace(/\p{C}/gu, '?')
+}

@@ -1,0 +1,97 @@
+/** The entries of the registry in the state database. Reads see a write at once, also while a full disk refuses it. */
+import { limits } from '../limits.ts'
+import type { Clock, StateDb } from '../ports.ts'
+import { WireError } from '../wire/error.ts'
+import { type Entry, openEntry } from './entry.ts'
+
+const prefix = 'registry/'
+/** Key ranges. The names of all deletions begin with `gone/` or `gone-`. */
+const ranges = {
+  deletions: [{ gte: `${prefix}gone-`, lt: `${prefix}gone0` }],
+  others: [
+    { gte: prefix, lt: `${prefix}gone-` },
+    { gte: `${prefix}gone0`, lt: 'registry0' },
+  ],
+}
+export type EntryRange = keyof typeof ranges
+const readAtOnce = 256
+
+export class StoredEntries {
+  readonly #state: StateDb
+  readonly #clock: Clock
+  /** Writes that are under way or have failed, by name. Null removes the entry. */
+  readonly #unsaved = new Map<string, Entry | null>()
+  /** Null: there is no such entry. */
+  readonly #cache = new Map<string, Entry | null>()
+
+  constructor(state: StateDb, clock: Clock) {
+    this.#state = state
+    this.#clock = clock
+  }
+
+  /** Throws if the database cannot be read. */
+  get(name: string): Entry | undefined {
+    const known = this.#unsaved.has(name) ? this.#unsaved.get(name) : this.#cache.get(name)
+    if (known !== undefined) return known ?? undefined
+    const bytes = this.#state.getSync(`${prefix}${name}`)
+    const entry = bytes && entryIn(name, bytes)
+    if (this.#cache.size >= limits.registryCachedMax) this.#cache.delete(this.#cache.keys().next().value as string)
+    this.#cache.set(name, entry ?? null)
+    return entry
+  }
+
+  /** Saves the entry, or removes it for null. */
+  async write(name: string, entry: Entry | null): Promise<void> {
+    this.#cache.delete(name)
+    this.#unsaved.set(name, entry)
+    if (entry === null) await this.#state.del(`${prefix}${name}`)
+    else await this.#state.put(`${prefix}${name}`, entry.bytes)
+    if (this.#unsaved.get(name) === entry) this.#unsaved.delete(name)
+  }
+
+  /** Repeats the writes that have failed. */
+  async flush(): Promise<void> {
+    for (const name of [...this.#unsaved.keys()]) {
+      const entry = this.#unsaved.get(name)
+      if (entry !== undefined) await this.write(name, entry)
+    }
+  }
+
+  /** Yields the entries in batches. An entry that is written meanwhile may come twice, or in its former version. */
+  async *read(range: EntryRange, onDamaged?: (name: string) => void): AsyncGenerator<Entry[]> {
+    const isInRange = (key: string) => ranges[range].some(({ gte, lt }) => key >= gte && key < lt)
+    yield [...this.#unsaved].flatMap(([name, entry]) => (entry !== null && isInRange(`${prefix}${name}`) ? entry : []))
+    for (const bounds of ranges[range]) {
+      const iterator = this.#state.iterator(bounds)
+      try {
+        for (let rows = await iterator.nextv(readAtOnce); rows.length > 0; rows = await iterator.nextv(readAtOnce)) {
+          yield this.#entriesIn(rows, onDamaged)
+          if (rows.length === readAtOnce) await this.#clock.breathe()
+        }
+      } finally {
+        await iterator.close()
+      }
+    }
+  }
+
+  #entriesIn(rows: [key: string, bytes: Uint8Array][], onDamaged?: (name: string) => void): Entry[] {
+    return rows.flatMap(([key, bytes]) => {
+      const name = key.slice(prefix.length)
+      if (this.#unsaved.has(name)) return []
+      const entry = entryIn(name, bytes)
+      if (entry === undefined) onDamaged?.(name)
+      return entry ?? []
+    })
+  }
+}
+
+/** Undefined if the bytes are damaged. */
+function entryIn(name: string, bytes: Uint8Array): Entry | undefined {
+  try {
+    const entry = openEntry(bytes)
+    return entry.name === name ? entry : undefined
+  } catch (error) {
+    if (error instanceof WireError) return undefined
+    throw error
+  }
+}

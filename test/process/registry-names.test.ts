@@ -1,0 +1,74 @@
+/** The registry alone, on real disks. GRAPEVINE_SOAK=1 passes a million names, with the real limits. */
+import { readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import * as assert from 'uvu/assert'
+import { limits } from '../../node/limits.ts'
+import type { TopicName } from '../../node/types.ts'
+import { suite } from '../helper/suite.ts'
+import { lower, Registries } from '../registry/registries.ts'
+
+const test = suite('process')
+const isSoak = process.env.GRAPEVINE_SOAK !== undefined
+const names = isSoak ? 1_000_000 : 4_000
+const [kept, deleted] = ['kept', 'deleted'] as [TopicName, TopicName]
+const MiB = 2 ** 20
+
+function heapBytes(): number {
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  return process.memoryUsage().heapUsed
+}
+
+function bytesIn(folder: string): number {
+  const tables = readdirSync(join(folder, 'state')).filter((name) => /\.(ldb|log)$/.test(name))
+  return tables.reduce(
+    (sum, name) => sum + (statSync(join(folder, 'state', name), { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  )
+}
+
+test(
+  `${names} short-lived names pass through the registry, and what was deleted stays deleted`,
+  async ({ use, dir }) => {
+    if (!isSoak) lower(use, { registryEndedMax: 2_000 })
+    const folders = [dir(), dir(), dir()] as const
+    const mesh = use(new Registries())
+    const [a, b, away] = [await mesh.start(folders[0]), await mesh.start(folders[1]), await mesh.start(folders[2])]
+    for (const site of [b, away]) mesh.connect(a, site)
+    for (const queue of [kept, deleted]) await a.queues.set(queue, 'amqp', '{}')
+    await mesh.agree()
+    await mesh.stop(away)
+    await a.topics.delete(deleted)
+
+    await mesh.churn(a, 'first', 2_000)
+    const heapBefore = heapBytes()
+    await Promise.all([mesh.churn(a, 'of-a', (names - 2_000) / 2), mesh.churn(b, 'of-b', (names - 2_000) / 2)])
+    await mesh.pass(limits.registryEndedMsMin + 2 * limits.shuffleMs)
+    await mesh.agree()
+    const heapAfter = heapBytes()
+    assert.ok(heapAfter < heapBefore * 1.2, `the heap grew from ${heapBefore} to ${heapAfter} bytes`)
+    assert.equal([...a.alerts, ...b.alerts], [])
+
+    const back = await mesh.start(away)
+    mesh.connect(back, b)
+    await mesh.agree(3_600_000)
+    await mesh.pass(limits.shuffleMs)
+    const sentBefore = mesh.sentBytes
+    await mesh.pass(6 * limits.shuffleMs)
+    assert.ok(mesh.sentBytes - sentBefore < 5_000, 'only prints are sent')
+    for (const { registry, queues } of [a, b, back]) {
+      assert.equal(queues.names('amqp'), [kept])
+      assert.ok(registry.counts.ended <= limits.registryEndedMax)
+    }
+    assert.match(back.alerts.join('\n'), /This peer was away or restored/)
+    const diskBytes = Math.max(...folders.map(bytesIn))
+    assert.ok(diskBytes < 150 * MiB, `${diskBytes} bytes on disk`)
+    const [before, after, disk] = [heapBefore, heapAfter, diskBytes].map((bytes) => (bytes / MiB).toFixed(1))
+    if (isSoak) console.log(`heap ${before} MiB after 2,000 names, ${after} MiB after all; ${disk} MiB on disk`)
+  },
+  { deadlineMs: isSoak ? 2_300_000 : 120_000 },
+)
+
+test.run()
