@@ -17,6 +17,8 @@ export interface ErrorData {
   ConfirmTimeout: { wanted: number; copies: number; timeoutMs: number; feed: string; seq: number }
   /** The mesh has as many settings, bindings and names as its registry has room for. `entry` was not written. */
   RegistryFull: { entry: string; limit: number; limitBytes: number }
+  /** Peers that may have records did not send them in time. `waitingFor` has their ids, or addresses from `join`. */
+  ReadTimeout: { topic: string; waitingFor: string[] }
   /** The disk is full. Stored records are not affected. */
   StorageFull: { path: string }
   /** The disk failed in another way. */

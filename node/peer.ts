@@ -327,6 +327,7 @@ class RunningPeer implements Peer {
       onLimit: this.#onLimit,
       discovers: options.discover || joins || friends.remembersAny,
       joins,
+      joinAddresses: () => friends.joins().map(({ address }) => address),
       group: (topic, name, asked, codec) =>
         (hasWildcard(topic) ? patternGroups : groups).group(topic, name, asked, codec),
       respond: (topic, codec, handler, asked) => requests.respond(topic, codec, handler, asked),
@@ -741,9 +742,7 @@ class RunningPeer implements Peer {
     if (deletion.subscription !== undefined) return topics.onDeleted(deletion)
     const log = placement.openedLog(topic)
     const event = { topic, by, records: log?.records ?? 0, own: log?.recordsOf(host.id) ?? 0 }
-    const removing = placement.onDeleted()
-    await Promise.all([topics.onDeleted(deletion), groups.onDeleted(deletion)])
-    await removing
+    await Promise.all([placement.onDeleted(), topics.onDeleted(deletion), groups.onDeleted(deletion)])
     if (log !== undefined && !isOwn(topic))
       this.#emit({ type: 'topic-deleted', ...event, time: this.#parts.ports.clock.now() })
   }

@@ -123,6 +123,14 @@ export interface TableChange<T> {
 export interface Table<T> extends ReadonlyMap<string, T>, AsyncDisposable {
   /** Changes from now on, until the iteration ends. A slow reader gets only the newest change of each key. */
   changes(): AsyncIterable<TableChange<T>>
+  /** False once the table has ended, and while `connectPeer` connects again: the rows may then be out of date. */
+  readonly isLive: boolean
+  /**
+   * Resolves when the table follows its topic no more, and never rejects. The value is undefined after `close()`, and
+   * `PeerClosed` after the peer was closed; the last rows can then still be read. After any other error, such as
+   * `TopicDeleted` or `ApiFailed`, reading the table throws that error.
+   */
+  readonly ended: Promise<Error | undefined>
   /** Keeps the table as it is, and ends all iterations over its changes. */
   close(): Promise<void>
 }
@@ -163,6 +171,7 @@ export interface Topic<T> {
   /**
    * The newest value of each key, as a live map. Resolves when it has everything that this peer and its friends have.
    * A record without a value removes its key: `null` with the codec `json`, and an empty one with the others.
+   * Rejects with `ReadTimeout` if peers that may have records do not send them.
    */
   table(): Promise<Table<T>>
   /**

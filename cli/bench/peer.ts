@@ -1,7 +1,7 @@
 /** One peer of `grapevine bench`, in a process of its own. It does what the first process asks for. */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createPeer, type Peer } from '../../node/index.ts'
+import { createPeer, isError, type Peer } from '../../node/index.ts'
 import { SendWindow } from '../queue/send-window.ts'
 
 export interface Load {
@@ -70,8 +70,13 @@ export class BenchPeer {
 
   async subscribe(name: string): Promise<void> {
     const subscription = this.#open.topic(name, { codec: 'bytes' }).subscribe()
-    void this.#count(subscription.batches())
+    this.#count(subscription.batches()).catch(this.#onFailed)
     await subscription.ready
+  }
+
+  /** Records that fail are not counted, and the benchmark reports them as missing. */
+  readonly #onFailed = (error: unknown): void => {
+    if (!isError(error, 'PeerClosed')) console.error(error)
   }
 
   async #count(batches: AsyncIterable<unknown[]>): Promise<void> {
@@ -81,9 +86,9 @@ export class BenchPeer {
   async work(name: string): Promise<void> {
     const queue = this.#open.queue(name, { codec: 'bytes' })
     const work = async () => {
-      for await (const job of queue.consume({ concurrency: 256 })) void job.ack().then(() => this.#done++)
+      for await (const job of queue.consume({ concurrency: 256 })) job.ack().then(() => this.#done++, this.#onFailed)
     }
-    void work()
+    work().catch(this.#onFailed)
     await queue.stats()
   }
 

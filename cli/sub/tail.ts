@@ -50,6 +50,8 @@ export async function* lastOf(
         last.push(message)
       }
     }
+    // The subscription may fail while the held records are printed. The loop below throws that error.
+    next.catch(() => undefined)
     yield* held.values()
     held.clear()
     for (let result = await next; !result.done; result = await iterator.next()) yield result.value

@@ -46,6 +46,8 @@ export class RemoteSubscription<T> implements Subscription<T> {
   #unacked = 0
   #stopped = false
   #closing = false
+  /** The connection over which the peer last said that it has sent everything. */
+  #filledOn = 0
 
   constructor(link: Link, topic: TopicName, codec: Codec, options: InternalSubscribeOptions) {
     const { signal } = options
@@ -71,6 +73,11 @@ export class RemoteSubscription<T> implements Subscription<T> {
     if (signal?.aborted) this.#stop()
   }
 
+  /** With `marksEnd`: the connection is open, and has brought everything that the peer had when it opened. */
+  get isFilled(): boolean {
+    return this.#stream.isOpen && this.#filledOn === this.#stream.connection
+  }
+
   #onText(text: string): void {
     const message = parseJson(text, peerMessage)
     switch (message.type) {
@@ -89,6 +96,7 @@ export class RemoteSubscription<T> implements Subscription<T> {
         this.#stream.fail(errorOf(message, 500))
         return
       case 'filled':
+        this.#filledOn = this.#stream.connection
         this.#inbox.push({ messages: [], bytes: 0, connection: this.#stream.connection })
         return
       case 'end':

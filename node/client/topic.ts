@@ -209,7 +209,7 @@ export class RemoteTopic<T> implements Topic<T> {
   async table(): Promise<Table<T>> {
     parseTopic(this.name)
     const subscription = this.subscribe({ from: 'earliest', marksEnd: true })
-    return openTable({ subscription, codec: this.#codec.name })
+    return openTable({ subscription, codec: this.#codec.name, isInterrupted: () => !subscription.isFilled })
   }
 
   subscribe(options: InternalSubscribeOptions = {}): RemoteSubscription<T> {

@@ -2,6 +2,7 @@
  * A replica of one partition: votes, says what it holds, and leads when it is elected. Reaches the disk, other
  * replicas and time only through its options. Comments cite the rules in docs/architecture/logs.md.
  */
+import { isError } from '../errors.ts'
 import { FeedWriter } from '../feed/writer.ts'
 import { limits } from '../limits.ts'
 import type { Clock, Random } from '../ports.ts'
@@ -112,7 +113,7 @@ export class Partition {
     this.#election = new Election(me, promised)
     this.#saved = promised
     this.#isUnsure = promised.isUnsure
-    this.#off = log.onChange(() => void this.#read())
+    this.#off = log.onChange(() => this.#readInBackground())
   }
 
   #storedFrom(base: Base | undefined): StoredChain {
@@ -126,7 +127,7 @@ export class Partition {
     if (this.#isClosed || !isLater(base.position, this.#stored.chain.held)) return
     this.#stored = this.#storedFrom(base)
     this.#options.onChange()
-    void this.#read()
+    this.#readInBackground()
   }
 
   /** Reads what is on disk. */
@@ -273,7 +274,7 @@ export class Partition {
         this.#onLevel(message.held)
         return
       case 'behind':
-        void this.#bases.onBehind(from, message)
+        this.#bases.onBehind(from, message).catch(this.#onBackgroundError)
         return
       case 'base':
         this.#bases.onBase(from, message, this.#stored)
@@ -324,7 +325,7 @@ export class Partition {
     this.#isClosed = true
     this.#off()
     this.#endLead()
-    await this.#reading
+    await this.#reading?.catch(() => undefined)
     await this.#saving.catch(() => undefined)
     await this.#bases.idle()
   }
@@ -341,6 +342,16 @@ export class Partition {
   }
 
   /** One read at a time, until nothing is new. */
+  /** If the disk fails, the next change of the log reads again. */
+  #readInBackground(): void {
+    this.#read().catch(this.#onBackgroundError)
+  }
+
+  /** Reads fail once the log is closed or deleted, which is no error of the disk. */
+  readonly #onBackgroundError = (error: unknown): void => {
+    if (!this.#isClosed && !isError(error, 'PeerClosed')) this.#options.onFailed(error)
+  }
+
   #read(): Promise<void> {
     this.#isStale = true
     this.#reading ??= this.#readAll().finally(() => {
@@ -678,7 +689,7 @@ export class Partition {
   async #standAgain(lead: Lead, wished: readonly ReplicaId[] | undefined): Promise<void> {
     this.#wish = wished
     await lead.pause()
-    await this.#read()
+    await this.#read().catch(this.#onBackgroundError)
     const { held } = this.#stored.chain
     if (this.#lead !== lead) return
     if (held.term !== lead.opening?.term || held.seq !== lead.length) {

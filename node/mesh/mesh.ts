@@ -35,9 +35,10 @@ export class Mesh {
 
   /** The record as each peer that knows of it has it, ourselves first. */
   async record(feed: FeedId, index: number, timeoutMs: number): Promise<RecordSight[]> {
-    const asking = this.#ask({ about: 'record', feed, index }, timeoutMs, decodeRecord)
-    const own = await this.#options.describeRecord(feed, index)
-    const found = await asking
+    const [found, own] = await Promise.all([
+      this.#ask({ about: 'record', feed, index }, timeoutMs, decodeRecord),
+      this.#options.describeRecord(feed, index),
+    ])
     return own === undefined ? found : [own, ...found]
   }
 

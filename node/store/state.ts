@@ -33,7 +33,7 @@ export async function openState(folder: string | null): Promise<StateDb> {
   const handle = await open(path).catch(() => undefined)
   const release = () => {
     openFolders.delete(place)
-    void handle?.close()
+    handle?.close().catch(() => undefined)
   }
   try {
     const level = await openLevel(path).catch((error) => openAgain(path, error))

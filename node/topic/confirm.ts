@@ -10,6 +10,8 @@ export interface ConfirmOptions {
   readonly confirm: Confirm
   readonly timeoutMs: number
   readonly among?: readonly PeerId[] | undefined
+  /** The record is dropped if its topic is deleted first. Default: it creates the topic again. */
+  readonly needsTopic?: true
   /** Called once the kernel has the record, which is then left to `TopicLog.sync`. Default: it is synced before. */
   readonly onWritten?: () => void
 }

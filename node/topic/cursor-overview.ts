@@ -27,10 +27,11 @@ export async function subscriptionsOf(topic: TopicName, parts: Parts): Promise<S
   const control = controlTopicOf(topic)
   if (!placement.known().has(control)) return []
   const cursors = new Map<string, Cursor>()
+  const wasCarried = placement.isCarried(control)
   const log = await placement.carry(control, 'subscribed')
   try {
     // Read before everything that friends have is here, it would be incomplete.
-    await topics.meet(control, 'level')
+    await topics.fill({ log, wasCarried, ended: new Promise(() => undefined) })
     await readCursors(log, cursors, { ...parts, topic })
   } finally {
     placement.drop(control, 'subscribed')

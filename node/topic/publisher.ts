@@ -29,6 +29,7 @@ export interface Sink extends ConfirmOptions {
 export interface PublisherOptions {
   linger: BatchLinger | undefined
   openLog(): TopicLog | Promise<TopicLog>
+  isDeleted?(): boolean
   newWriter(): FeedWriter
   stamp(): { time: number; tick: number }
   /** Sends a batch to friends before it is written here, and returns these. `isPatient`: they may confirm it later. */
@@ -40,6 +41,8 @@ export interface PublisherOptions {
   onFailed(error: unknown): void
   seekCarriers(need: number): void
 }
+
+const deletedError = new Error('the topic was deleted before the record was written')
 
 /** A class, because V8 allocates literals in the old generation once some have outlived a collection. */
 class Run {
@@ -194,6 +197,7 @@ export class Publisher {
 
   async #publishOne({ body, runs }: OpenBatch): Promise<void> {
     try {
+      if (runs.every(({ sink }) => sink.needsTopic) && this.#options.isDeleted?.()) throw deletedError
       const log = await this.#options.openLog()
       // The log was handed to its keepers and opened anew. If the old feed went on, this peer would take its beginning
       // for removed, and never fetch it back.
@@ -214,7 +218,7 @@ export class Publisher {
       this.#confirm(runs, batch)
     } catch (error) {
       this.#writer = undefined
-      this.#options.onFailed(error)
+      if (error !== deletedError) this.#options.onFailed(error)
       for (const { sink, count, bytes, from } of runs) sink.onFailed(count, bytes, error, from)
     }
     for (const wake of this.#roomWaiters.splice(0)) wake()

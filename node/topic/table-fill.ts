@@ -1,28 +1,107 @@
-/** Waits for what friends have of a topic, before a table counts as complete. */
+/**
+ * Fetches what friends have of a topic, for reads that must be complete. A wait that times out is an error: the peer
+ * does not know what it lacks. See docs/architecture/topics.md, "Tables".
+ */
+import { GrapevineError } from '../errors.ts'
+import type { Presence } from '../presence/presence.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { Sync } from '../sync/sync.ts'
+import type { FeedId, PeerId, TopicName } from '../types.ts'
 
-/** A friend that sends nothing of the topic for this long may be gone: the table then begins without its records. */
-const stalledMs = 10_000
+export interface TopicFillOptions {
+  sync: Pick<Sync, 'friends' | 'holders' | 'settled' | 'targets' | 'unanswered' | 'until'>
+  presence: Pick<Presence, 'carriersOf'>
+  /** Resolves when this peer has a friend, or has stopped waiting for its first one. */
+  joined(ended: Promise<void>): Promise<void>
+  /** The addresses in `join`, as long as this peer has never had a friend. */
+  unreached(): string[]
+}
 
-/** Resolves when everything that friends have said to have is here, when nothing more comes, or with `ended`. */
-export async function fetched(
-  log: TopicLog,
-  sync: Pick<Sync, 'targets' | 'until'>,
-  ended: Promise<void>,
-): Promise<void> {
-  const targets = sync.targets(log.topic)
-  const missing = () => {
-    let batches = 0
-    for (const [feed, last] of targets) batches += Math.max(0, last - (log.feeds.get(feed)?.last ?? 0))
-    return batches
+export interface FillRequest {
+  log: TopicLog
+  /** This peer carried the topic before the read, so its own copy may be used while it is cut off. */
+  wasCarried: boolean
+  /** Resolves when the reader is closed. The fill then ends without an error. */
+  ended: Promise<void>
+}
+
+/** How long friends may stay silent. Longer than it takes to notice that a friend is dead. */
+const silentMs = 20_000
+
+export class TopicFill {
+  readonly #options: TopicFillOptions
+  /** Logs whose first fetch has not finished, with the peers that sent it. Such a log is no copy of its topic. */
+  readonly #unfinished = new WeakMap<TopicLog, readonly PeerId[]>()
+
+  constructor(options: TopicFillOptions) {
+    this.#options = options
   }
-  let isOver = false
-  void ended.then(() => {
-    isOver = true
-  })
-  for (let before = Number.POSITIVE_INFINITY; !isOver && missing() > 0 && missing() < before; ) {
-    before = missing()
-    await Promise.race([sync.until(() => missing() === 0, stalledMs), ended])
+
+  /** Resolves when the log has everything that friends have now. Rejects with `ReadTimeout`. */
+  async fill({ log, wasCarried, ended }: FillRequest): Promise<void> {
+    let isOver = false
+    const over = ended.then(() => {
+      isOver = true
+    })
+    const hasCopy = wasCarried && log.records > 0 && !this.#unfinished.has(log)
+    const fill = async () => {
+      await this.#options.joined(ended)
+      await this.#hear(log, hasCopy)
+      if (!hasCopy) this.#unfinished.set(log, this.#options.sync.holders(log.topic))
+      await this.#fetch(log, () => isOver)
+      if (!isOver) this.#unfinished.delete(log)
+    }
+    await Promise.race([over, fill()])
   }
+
+  /** Waits until all friends have said what they hold. Without a copy here, a carrier must be among them. */
+  async #hear(log: TopicLog, hasCopy: boolean): Promise<void> {
+    const { sync, presence, unreached } = this.#options
+    const { topic } = log
+    const carriers = [...presence.carriersOf(topic), ...(this.#unfinished.get(log) ?? [])]
+    const asked = sync.friends()
+    const isHeld = () => sync.holders(topic).length > 0
+    if (!(await sync.settled(topic, silentMs, 'heard'))) throw timedOut(topic, sync.unanswered(topic))
+    // A friend that was dropped for its silence has not answered.
+    const friends = sync.friends()
+    const dropped = asked.filter((peer) => !friends.includes(peer))
+    if (isHeld()) return
+    if (dropped.length > 0) throw timedOut(topic, dropped)
+    if (hasCopy) return
+    const awaited = () => [...new Set([...carriers, ...presence.carriersOf(topic)]), ...unreached()]
+    if (awaited().length === 0) return
+    await sync.until(() => isHeld() || awaited().length === 0, silentMs)
+    if (!isHeld() && awaited().length > 0) throw timedOut(topic, awaited())
+    await this.#hear(log, hasCopy)
+  }
+
+  async #fetch(log: TopicLog, isOver: () => boolean): Promise<void> {
+    const { sync } = this.#options
+    const { topic } = log
+    const holders = sync.holders(topic)
+    const targets = sync.targets(topic)
+    const missing = () => missingOf(log, targets)
+    for (let before = Number.POSITIVE_INFINITY; !isOver() && missing() > 0 && missing() < before; ) {
+      before = missing()
+      await sync.until(() => missing() === 0, silentMs)
+    }
+    if (missing() === 0) return
+    // Friends that are still here no longer offer batches that retention or compaction has removed meanwhile.
+    const [present, offered] = [sync.holders(topic), sync.targets(topic)]
+    const isOffered = missingOf(log, new Map([...targets].filter(([feed]) => offered.has(feed)))) > 0
+    if (isOffered || holders.some((peer) => !present.includes(peer))) throw timedOut(topic, holders)
+  }
+}
+
+/** The number of batches that the log lacks up to these targets. */
+function missingOf(log: TopicLog, targets: ReadonlyMap<FeedId, number>): number {
+  let batches = 0
+  for (const [feed, last] of targets) batches += Math.max(0, last - (log.feeds.get(feed)?.last ?? 0))
+  return batches
+}
+
+function timedOut(topic: TopicName, waitingFor: (PeerId | string)[]): GrapevineError<'ReadTimeout'> {
+  const who = waitingFor.slice(0, 3).join(', ') || 'its friends'
+  const sentence = `this peer may lack records of ${topic}, because it could not get them from ${who}: try again later`
+  return new GrapevineError('ReadTimeout', sentence, { topic, waitingFor })
 }

@@ -13,6 +13,8 @@ export interface TableParts<T> {
   codec: CodecName
   /** See `Clock.breathe`. */
   breathe?: () => Promise<void> | undefined
+  /** Whether the subscription has lost its connection, and has not caught up yet. */
+  isInterrupted?: () => boolean
 }
 
 /** Resolves when the table has everything that is there. Rejects as the iteration of a subscription does. */
@@ -28,7 +30,10 @@ class TopicTable<T> implements Table<T> {
   readonly #readers = new Set<TableChanges<T>>()
   readonly #filled = Promise.withResolvers<void>()
   readonly filled = this.#filled.promise
+  readonly #over = Promise.withResolvers<Error | undefined>()
+  readonly ended = this.#over.promise
   #ended: { error?: unknown } | undefined
+  #isClosed = false
 
   constructor(parts: TableParts<T>) {
     this.#parts = parts
@@ -39,20 +44,30 @@ class TopicTable<T> implements Table<T> {
     )
   }
 
+  get isLive(): boolean {
+    return this.#ended === undefined && !this.#isClosed && this.#parts.isInterrupted?.() !== true
+  }
+
+  /** The rows of a table that has failed are not true any more. */
+  get #readable(): TableRows<T> {
+    if (this.#ended?.error !== undefined) throw this.#ended.error
+    return this.#rows
+  }
+
   get size(): number {
-    return this.#rows.size
+    return this.#readable.size
   }
 
   has(key: string): boolean {
-    return this.#rows.has(key)
+    return this.#readable.has(key)
   }
 
   get(key: string): T | undefined {
-    return this.#rows.get(key)
+    return this.#readable.get(key)
   }
 
   keys(): MapIterator<string> {
-    return this.#rows.keys()
+    return this.#readable.keys()
   }
 
   *values(): Generator<T, undefined> {
@@ -79,6 +94,7 @@ class TopicTable<T> implements Table<T> {
   }
 
   close(): Promise<void> {
+    this.#isClosed = true
     return this.#parts.subscription.close()
   }
 
@@ -105,6 +121,7 @@ class TopicTable<T> implements Table<T> {
   #end(error?: unknown): void {
     this.#ended = { error }
     this.#filled.reject(error ?? closedError())
+    this.#over.resolve((error as Error | undefined) ?? (this.#isClosed ? undefined : closedError()))
     for (const reader of this.#readers) reader.end(error)
     this.#readers.clear()
   }

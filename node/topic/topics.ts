@@ -46,7 +46,7 @@ import { changed, settingsOf } from './settings.ts'
 import { ackStall, type OnLimit, publishStall, type Stall, StallAlerts, unackedStall } from './stall-alerts.ts'
 import { TopicSubscription } from './subscription.ts'
 import { controlTopicOf, joinMs, type OpeningPattern, type OwnFeeds, SubscriptionStart } from './subscription-start.ts'
-import { fetched } from './table-fill.ts'
+import { type FillRequest, TopicFill } from './table-fill.ts'
 import { type InternalSubscribeOptions, PublicTopic } from './topic.ts'
 
 export interface TopicsOptions {
@@ -69,6 +69,8 @@ export interface TopicsOptions {
   /** There are ways to find other peers: just after the start, a peer without friends need not be alone. */
   discovers: boolean
   joins: boolean
+  /** The addresses in `join` that do not lead to this peer itself. */
+  joinAddresses(): string[]
   // Callbacks, because groups and responders are built on topics.
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown>
   respond(topic: TopicName, codec: Codec, handler: RequestHandler, options: RespondOptions): Responder
@@ -105,6 +107,8 @@ export class Topics {
   readonly #subscriptions = new Map<TopicSubscription<unknown>, OpenSubscription>()
   readonly #cursors = new Map<string, NamedCursor>()
   readonly #start: SubscriptionStart
+  readonly #fill: TopicFill
+  #hasHadFriend = false
   readonly #patterns: Patterns
   /** `closing`: only the last acknowledgements are still written. */
   #state: 'open' | 'draining' | 'closing' | 'closed' = 'open'
@@ -118,6 +122,11 @@ export class Topics {
     const { clock, presence, placement, registry, discovers, joins } = options
     this.#isDiscovering = discovers
     this.#start = new SubscriptionStart({ ...options, ownFeeds: (topic) => this.#ownFeeds(topic) })
+    this.#fill = new TopicFill({
+      ...options,
+      joined: (ended) => this.#start.joined(ended),
+      unreached: () => (this.#hasHadFriend || options.sync.friends().length > 0 ? [] : options.joinAddresses()),
+    })
     this.#patterns = new Patterns({
       ...options,
       start: this.#start,
@@ -137,7 +146,8 @@ export class Topics {
     })
     const compaction = new Compaction({
       ...options,
-      publish: (topic, record, confirm) => this.append(topic, record, { confirm, timeoutMs: limits.confirmTimeoutMs }),
+      publish: (topic, record, confirm) =>
+        this.append(topic, record, { confirm, timeoutMs: limits.confirmTimeoutMs, needsTopic: true }),
     })
     const timers = [
       clock.after(discoveryMs, () => {
@@ -230,6 +240,15 @@ export class Topics {
     return this.#start.meet(topic, until, ended)
   }
 
+  /** Resolves when the log has everything that friends have. Rejects with `ReadTimeout`. */
+  async fill(request: FillRequest): Promise<void> {
+    await this.#fill.fill(request).catch((error) => {
+      // Closing ends all waits early.
+      this.#assertOpen()
+      throw error
+    })
+  }
+
   joined(): Promise<void> {
     return this.#start.joined()
   }
@@ -255,6 +274,7 @@ export class Topics {
 
   /** Call this when peers have come or gone: publishes may have enough copies, or need other carriers. */
   recheck(): void {
+    this.#hasHadFriend ||= this.#options.sync.friends().length > 0
     for (const [confirmations, topic] of this.#waiting) {
       confirmations.recheck()
       if (confirmations.wanted > 0) this.#options.placement.seekCarriers(topic, confirmations.wanted)
@@ -369,6 +389,7 @@ export class Topics {
     const publisher = new Publisher({
       linger,
       openLog: () => (registry.isDeleted(topic) ? undefined : placement.openedLog(topic)) ?? openLog(),
+      isDeleted: () => registry.isDeleted(topic),
       newWriter: () => {
         const onFeed = (feed: FeedId) => {
           publishing.begun = publishing.begun.concat(feed).slice(-begunMax)
@@ -426,14 +447,14 @@ export class Topics {
     }
     const currentCursor = () => (name === undefined ? undefined : this.#cursors.get(keyOf(topic, name)))
     const open = async (ended: Promise<void>) => {
+      const wasCarried = this.#options.placement.isCarried(topic)
       const source = await this.#start.open({ topic, from, cursor, currentCursor, carry, ended, keepsOffsets, pattern })
       source.copies = {
         areMade: () => this.#options.registry.settings(topic).compact !== undefined,
         deletedAt: () => this.#options.registry.deletedAt(topic),
       }
       if (options.marksEnd !== true) return source
-      await this.#start.meet(topic, 'heard', ended)
-      await fetched(source.log, this.#options.sync, ended)
+      await this.fill({ log: source.log, wasCarried, ended })
       return { ...source, end: source.log.endOffset }
     }
     const subscription = new TopicSubscription<unknown>(open, codec, options.signal, async () => {

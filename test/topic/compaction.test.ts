@@ -161,7 +161,7 @@ for (const [name, interrupt] of Object.entries(interruptions))
         assert.ok((await records()) < 850, 'copies are still being made')
         await interrupt(a)
         await world.sleep(60_000)
-        if (name === 'the topic is deleted') assert.is((await prices.table()).size, 0)
+        if (name === 'the topic is deleted') assert.equal(await a.topics(), [])
         if (name !== 'the disk is full') return
         assert.equal(amounts(await prices.table()), before)
         await a.freeDisk()

@@ -1,7 +1,7 @@
 import * as assert from 'uvu/assert'
-import { connectPeer, startGateway } from '../../node/index.ts'
+import { connectPeer, isError, startGateway } from '../../node/index.ts'
 import type { Peer, Table, TableChange } from '../../node/types.ts'
-import { simulate } from '../../sim/index.ts'
+import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../sim/index.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { refusal } from '../helper/refusal.ts'
 import { suite } from '../helper/suite.ts'
@@ -62,7 +62,9 @@ async function tells(peer: Peer): Promise<void> {
   for (const price of [6, 7, 8]) await prices.publish(price, { key: 'milk' })
   await until(() => table.get('milk') === 8, 5_000, 'the last price')
   assert.equal(await next(changes), ['milk', 8])
+  assert.is(table.isLive, true)
   await table.close()
+  assert.equal([table.isLive, await table.ended], [false, undefined])
   assert.is((await changes.next()).done, true)
   assert.is(new Map(table).get('milk'), 8)
 }
@@ -101,14 +103,106 @@ test('a table ends with its topic, and with its peer', async ({ use }) => {
   const peer = await peerOf(use)
   const prices = peer.topic('prices')
   await prices.publish(1, { key: 'tea' })
-  const deleted = (await prices.table()).changes()[Symbol.asyncIterator]()
+  const table = await prices.table()
+  const deleted = table.changes()[Symbol.asyncIterator]()
   const waiting = refusal(deleted.next())
   await prices.delete()
   assert.is((await waiting).code, 'TopicDeleted')
-  const open = (await peer.topic('others').table()).changes()[Symbol.asyncIterator]()
+  assert.ok(isError(await table.ended, 'TopicDeleted'))
+  assert.is(table.isLive, false)
+  for (const read of [() => table.get('tea'), () => table.has('tea'), () => table.size, () => [...table]])
+    assert.throws(read, (error: unknown) => isError(error, 'TopicDeleted'))
+  await peer.topic('others').publish(2, { key: 'milk' })
+  const others = await peer.topic('others').table()
+  const open = others.changes()[Symbol.asyncIterator]()
   await peer.close()
+  assert.ok(isError(await others.ended, 'PeerClosed'))
+  assert.equal([others.isLive, others.get('milk')], [false, 2])
   assert.is((await open.next()).done, true)
   assert.is((await refusal(peer.topic('others').table())).code, 'PeerClosed')
 })
+
+test('a table over the local API says that its connection is lost, and fails when the client gives up', async ({
+  use,
+}) => {
+  const peer = await peerOf(use)
+  await peer.topic('prices').publish(1, { key: 'tea' })
+  const gateway = use(await startGateway({ peer }))
+  const remote = use(await connectPeer({ api: gateway.address, token: gateway.token, patienceMs: 500 }))
+  const table = await remote.topic('prices').table()
+  await gateway.close()
+  await until(() => !table.isLive, 10_000, 'the table to notice')
+  assert.ok(isError(await table.ended, 'ApiFailed'))
+  assert.throws(
+    () => table.get('tea'),
+    (error: unknown) => isError(error, 'ApiFailed'),
+  )
+})
+
+/** One peer keeps 3,000 keys, and the other peer keeps nothing. */
+async function withOneKeeper(
+  story: (world: SimulatedWorld, keeper: SimulatedPeer, reader: SimulatedPeer) => Promise<void>,
+) {
+  await simulate({ peers: [{}, { keep: 0, role: 'guest' }] }, async (world) => {
+    const [keeper, reader] = world.peers as [SimulatedPeer, SimulatedPeer]
+    const noise = () => Array.from({ length: 20 }, () => world.random()).join()
+    for (let at = 0; at < 3_000; at += 100) {
+      const rows = Array.from({ length: 100 }, (_, i) => ({ key: `k${at + i}`, value: noise() }))
+      await keeper.topic('prices').publishMany(rows)
+    }
+    await world.sleep(5_000)
+    await story(world as SimulatedWorld, keeper, reader)
+  })
+}
+
+test('a table is refused, not empty, while the only keeper is silent', () =>
+  withOneKeeper(async (world, keeper, reader) => {
+    await keeper.pause()
+    for (let tries = 0; tries < 2; tries++) {
+      const { code, data } = await refusal(reader.topic('prices').table())
+      assert.equal([code, data], ['ReadTimeout', { topic: 'prices', waitingFor: [keeper.id] }])
+    }
+    await keeper.resume()
+    await world.connected()
+    assert.is((await reader.topic('prices').table()).size, 3_000)
+  }))
+
+test('a table is refused, not short of keys, when the only keeper dies while it sends', () =>
+  withOneKeeper(async (world, keeper, reader) => {
+    await world.link(keeper, reader, { bytesPerSecond: 100_000 })
+    const refused = refusal(reader.topic('prices').table())
+    await world.sleep(2_000)
+    await keeper.crash()
+    assert.is((await refused).code, 'ReadTimeout')
+    assert.is((await refusal(reader.topic('prices').table())).code, 'ReadTimeout')
+  }))
+
+test('a table waits for a keeper that is slow', () =>
+  withOneKeeper(async (world, keeper, reader) => {
+    await keeper.pause()
+    const opening = reader.topic('prices').table()
+    await world.sleep(7_000)
+    await keeper.resume()
+    assert.is((await opening).size, 3_000)
+  }))
+
+test('a new peer that cannot reach the peers it joins refuses a table', () =>
+  withOneKeeper(async (world, keeper, reader) => {
+    await world.partition([keeper, reader])
+    const late = await world.addPeer()
+    assert.is((await refusal(late.topic('prices').table())).code, 'ReadTimeout')
+  }))
+
+test('a keeper answers from its own copy when the others are gone', () =>
+  simulate({ peers: 3 }, async (world) => {
+    const [a, b, c] = world.peers
+    await b.publish('prices', 3, { key: 'milk' })
+    await world.converged()
+    await b.crash('power')
+    assert.equal(sorted(await a.topic('prices').table()), [['milk', 3]])
+    await c.crash('power')
+    await a.restart()
+    assert.equal(sorted(await a.topic('prices').table()), [['milk', 3]])
+  }))
 
 test.run()

@@ -60,7 +60,13 @@ export async function searchRecords(broker: Broker, query: RecordsQuery): Promis
   const holding = isArriving ? topicOf.subscribe({ from: 'latest', keepsOffsets: false }) : undefined
   try {
     await holding?.ready
-    const found = await (query.order === 'newest' ? searchBack(search) : searchOn(search))
+    const find = query.order === 'newest' ? searchBack : searchOn
+    let found = await find(search)
+    if (isArriving && found.looked === 0) {
+      // Silence does not mean that the topic is empty. This waits for the peers that carry it, or throws `ReadTimeout`.
+      await fill(topicOf)
+      found = await find({ ...search, isArriving: false, deadline: Date.now() + limits.apiSearchMs })
+    }
     const { startOffset = 0, endOffset = 0 } = (await status()) ?? {}
     const isOver = found.next === undefined || found.next <= startOffset || found.next >= endOffset
     const { next: _, ...rest } = found
@@ -68,6 +74,11 @@ export async function searchRecords(broker: Broker, query: RecordsQuery): Promis
   } finally {
     await holding?.close()
   }
+}
+
+async function fill(topic: BrokerTopic): Promise<void> {
+  const subscription = topic.subscribe({ from: 'earliest', keepsOffsets: false, marksEnd: true })
+  await subscription.ready.finally(() => subscription.close())
 }
 
 async function searchOn(search: Search): Promise<Found> {

@@ -67,6 +67,8 @@ export class ReadAhead {
         }
         if (!this.#skipCompacted(found.next)) return
       }
+    } catch {
+      // The disk has failed, or the log is closed. The next load reads the same records again.
     } finally {
       this.#isLoading = false
       if (isNew) this.#options.onReady()
