@@ -832,7 +832,7 @@ export interface TopicOptions<C extends CodecName = 'json'> {
 
 export interface FriendStatus {
   id: PeerId
-  /** What people call it. Undefined for peers of version 0.1.0. */
+  /** What people call it. Undefined for peers of release a641435. */
   name: string | undefined
   addresses: string[]
   /** Round-trip time in ms; undefined until measured. */

@@ -34,6 +34,12 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
         `${trouble.topic} has had too many publishers: what new ones send is not stored here.`,
         'Start the peer with --max-age or --max-bytes, so that old ones go, and publish through a running peer: each command with --join is a new publisher.',
       )
+    case 'entry-skipped':
+      return risk(
+        'entry-skipped',
+        `The setting ${trouble.entry} has no effect here: ${trouble.reason}.`,
+        'Write it again, delete its topic, queue or exchange, or upgrade this peer.',
+      )
     case 'file-refused':
       return wrong(
         'file-refused',

@@ -5,7 +5,8 @@ export const registryMutants: Mutant[] = [
     name: 'delete-in-memory-only',
     file: 'node/registry/registry.ts',
     find: '    this.#options.onEntry(entry)\n',
-    replace: "    this.#options.onEntry(entry)\n    if (entry.name.startsWith('gone/')) void this.#options.state.del('registry/' + entry.name)\n",
+    replace:
+      "    this.#options.onEntry(entry)\n    if (entry.name.startsWith('gone/')) void this.#options.state.del('registry/' + entry.name)\n",
     breaks: 'deletion',
     why: 'after a power cut of all peers nobody knows of a deletion',
   },

@@ -39,6 +39,7 @@ export function amqpErrorOf(error: unknown): AmqpError {
   const message = error instanceof Error ? error.message : String(error)
   if (isError(error, 'InvalidOption') || isError(error, 'InvalidTopic') || isError(error, 'GroupConflict'))
     return new AmqpError('PRECONDITION_FAILED', message)
+  if (isError(error, 'RegistryFull')) return new AmqpError('PRECONDITION_FAILED', message)
   if (isError(error, 'PeerClosed')) return new AmqpError('CONNECTION_FORCED', 'the peer is closed')
   return new AmqpError('INTERNAL_ERROR', message)
 }

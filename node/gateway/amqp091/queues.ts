@@ -2,6 +2,7 @@
  * The queues of all vhosts. Durable ones are in the core, and what only AMQP knows of them in the registry. All others
  * are in the memory of the peer that declared them, where all peers can use them.
  */
+import { z } from 'zod'
 import type { TopicName } from '../../types.ts'
 import type { Broker, QueueRegistry, SharedQueue, TemporaryQueue, TemporaryQueues } from '../contract.ts'
 import {
@@ -44,6 +45,13 @@ export interface QueuesOptions {
   onForwarding(): void
 }
 
+const storedSettings = z.looseObject({
+  durable: z.boolean(),
+  exclusive: z.boolean(),
+  autoDelete: z.boolean(),
+  arguments: z.record(z.string(), z.unknown()),
+})
+
 export class Queues {
   readonly #options: QueuesOptions
   readonly #broker: Broker
@@ -58,6 +66,7 @@ export class Queues {
     this.#broker = options.broker
     this.#registry = options.registry
     this.#temporary = options.temporary
+    options.registry.expect(settingsEntry, storedSettings)
   }
 
   /** Undefined if there is none. Throws `AmqpError` if it belongs to another connection than `user`. */
@@ -134,7 +143,7 @@ export class Queues {
     const known = this.#inMemory.get(shared.name)
     // One of another peer is opened anew each time, unless somebody consumes from it.
     if (known !== undefined && (known.is(shared) || known.consumers.size > 0)) return known
-    const settings = shared.about === '' ? undefined : JSON.parse(shared.about)
+    const settings = settingsIn(shared.about)
     const queue = new MemoryQueue({ name: amqpNameOf(shared.name), queue: shared, settings, owner })
     this.#inMemory.set(shared.name, queue)
     return queue
@@ -235,5 +244,14 @@ function checkSame({ name, settings: has }: AmqpQueue, asked: QueueSettings, vho
     if (!isKnownArgument(argument)) continue
     const [received, current] = [asked, has].map((settings) => settings.arguments[argument] ?? usual[argument])
     if (textOf(received) !== textOf(current)) throw refuse(argument, received, current)
+  }
+}
+
+/** Undefined for a queue that has no settings, or malformed ones. */
+function settingsIn(about: string): QueueSettings | undefined {
+  try {
+    return storedSettings.parse(JSON.parse(about)) as QueueSettings
+  } catch {
+    return undefined
   }
 }

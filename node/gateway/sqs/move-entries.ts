@@ -1,4 +1,5 @@
 /** The tasks of each queue of dead letters, as the registry has them for all peers. */
+import { z } from 'zod'
 import type { TopicName } from '../../types.ts'
 import type { QueueRegistry } from '../contract.ts'
 import type { MoveTask } from './tasks.ts'
@@ -7,11 +8,16 @@ const tasksEntry = 'sqs-moves'
 /** An entry of its own, so that it is not lost when the endpoint that works on the task writes at the same time. */
 const cancelEntry = 'sqs-move-cancelled'
 
+const storedTasks = z.array(
+  z.looseObject({ id: z.string(), source: z.string(), status: z.string(), moved: z.number(), startedMs: z.number() }),
+)
+
 export class MoveEntries {
   readonly #registry: QueueRegistry
 
   constructor(registry: QueueRegistry) {
     this.#registry = registry
+    registry.expect(tasksEntry, storedTasks)
   }
 
   sources(): string[] {

@@ -2,6 +2,7 @@
  * The queues of the peer as SQS has them. The core knows the visibility timeout and where dead letters go. All other
  * attributes and the tags are in the registry, for all peers. A queue that a program made without SQS has the defaults.
  */
+import { z } from 'zod'
 import { GrapevineError, isError } from '../../errors.ts'
 import type { QueueOptions, TopicName } from '../../types.ts'
 import type { Broker, BrokerQueue, Clock, QueueRegistry } from '../contract.ts'
@@ -40,6 +41,13 @@ interface Handle {
 
 const settingsEntry = 'sqs'
 const tagsEntry = 'sqs-tags'
+const texts = z.record(z.string(), z.string())
+const storedSettings = z.looseObject({
+  // Throws for an invalid policy, which counts as another shape.
+  attributes: texts.refine(({ RedrivePolicy }) => redrivePolicyOf(RedrivePolicy) !== null).optional(),
+  createdMs: z.number().optional(),
+  changedMs: z.number().optional(),
+})
 const unset: Settings = { attributes: {}, createdMs: 0, changedMs: 0 }
 /** How long a queue without settings counts as existing. */
 const knownMs = 5_000
@@ -64,6 +72,8 @@ export class Queues {
     }
     this.#broker = broker
     this.#registry = broker.queueRegistry
+    this.#registry.expect(settingsEntry, storedSettings)
+    this.#registry.expect(tagsEntry, texts)
     this.clock = broker.clock
     this.sends = new RecentAnswers(broker.clock)
     this.attempts = new RecentAnswers(broker.clock)

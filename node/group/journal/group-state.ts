@@ -23,7 +23,7 @@ import type {
 /** A message's content, with the member that sent it. */
 export type Authored<T> = T & { by: PeerId }
 
-/** All that version 0.1.0 knows. It refuses a snapshot with changes of more than three settings. */
+/** All that release a641435 knows. It refuses a snapshot with changes of more than three settings. */
 const firstSettings = ['visibilityMs', 'maxReceives', 'deadLetter']
 
 export interface GroupStateOptions {

@@ -199,7 +199,7 @@ const message = z.discriminatedUnion('type', [
       .array(change.extend({ by: peer }))
       .max(3)
       .optional(),
-    /** Changes of newer settings, apart because version 0.1.0 refuses a message with more than three `changes`. */
+    /** Changes of newer settings, apart because release a641435 refuses a message with more than three `changes`. */
     laterChanges: z
       .array(change.extend({ by: peer }))
       .max(laterSettingsMax)

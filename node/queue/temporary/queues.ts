@@ -1,7 +1,7 @@
 /**
  * Temporary queues: those of this peer, and the way to those of others. See docs/architecture/temporary-queues.md.
  */
-import { GrapevineError } from '../../errors.ts'
+import { GrapevineError, isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Random } from '../../ports.ts'
 import type { Entry } from '../../registry/entry.ts'
@@ -98,7 +98,11 @@ export class TemporaryQueues {
     if (name === undefined) return this.#create(`${prefix}${me}${id}`, undefined, options)
     const queue = this.#create(name, id, options)
     // While the disk is full, the entry counts here, and friends get it later.
-    await registry.put(`${temporaryEntries}${name}`, `${id} ${queue.about}`).then(tell, () => undefined)
+    await registry.put(`${temporaryEntries}${name}`, `${id} ${queue.about}`).then(tell, (error) => {
+      if (!isError(error, 'RegistryFull') && !isError(error, 'InvalidOption')) return
+      queue.delete()
+      throw error
+    })
     return queue
   }
 

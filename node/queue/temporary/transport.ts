@@ -24,7 +24,7 @@ export interface QueueTransportOptions {
   onMessage(from: PeerId, message: PeerMessage): void
 }
 
-/** Version 0.1.0 knows topics of replies, and keeps them like its own. A request topic can hardly have this name. */
+/** Release a641435 knows topics of replies, and keeps them like its own. A request topic can hardly have this name. */
 const inboxes = passingTopicOf('$replies.', '-temporary-queues-')
 
 export class QueueTransport {
