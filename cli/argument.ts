@@ -105,10 +105,12 @@ export function header(given: string, before: Record<string, string> = {}): Reco
 
 /** Passwords by name. A variable may have several users, each on a line. */
 export function user(given: string, before: Record<string, string> = {}): Record<string, string> {
-  const lines = given.split('\n').filter((line) => line.trim() !== '')
+  const lines = given.split(/[\r\n]/).filter((line) => !/^\s*(#|$)/.test(line))
   const users = lines.map((line) => {
-    const [name = '', password = ''] = line.trim().split(/:(.*)/)
+    const [name = '', password = ''] = line.split(/:(.*)/).map((part) => part.trim())
     if (name === '' || password === '') throw new InvalidArgumentError('Give a user as NAME:PASSWORD.')
+    if (/\s#/.test(password))
+      throw new InvalidArgumentError('Put a comment on a line of its own, not behind a password.')
     return [name, password]
   })
   return { ...before, ...Object.fromEntries(users) }

@@ -2,10 +2,11 @@
 import { isUtf8 } from 'node:buffer'
 import { GrapevineError } from '../node/index.ts'
 import { withoutMark } from './line.ts'
+import { notUtf8 } from './text.ts'
 
 const code = (character: string) => character.charCodeAt(0)
 const [quote, backslash, comma, space] = [code('"'), code('\\'), code(','), code(' ')]
-const lineEnds = [code('\n'), code('\r')]
+const [lineFeed, carriageReturn] = [code('\n'), code('\r')]
 const behind = 'it stands behind the end of the array'
 
 export async function* valuesOf(source: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
@@ -14,6 +15,7 @@ export async function* valuesOf(source: AsyncIterable<Buffer>, bytesMax: number)
   let bytes = 0
   let number = 1
   let isOver = false
+  const refusal = (why: string) => notJson(number, scanner.line, why)
   const take = (rest: Buffer) => {
     const json = Buffer.concat([...pieces, rest])
     pieces = []
@@ -25,13 +27,14 @@ export async function* valuesOf(source: AsyncIterable<Buffer>, bytesMax: number)
     for (let at = 0; at < chunk.length; at++) {
       const found = scanner.next(chunk[at] as number)
       if (found === undefined) continue
-      if (isOver) throw notJson(number, behind)
+      if (isOver) throw refusal(behind)
       isOver = found === 'end'
       const json = take(chunk.subarray(start, found === 'value' ? at + 1 : at))
       start = at + 1
-      // Blank text stands before the first element, in an empty array and between values.
-      const isNothing = found === 'begin' || found === 'value' || (found === 'end' && number === 1)
-      if (!isNothing || !isBlank(json)) yield compact(json, number++)
+      // Blank text stands before the first element, behind a comma after the last one, and between values.
+      if (isBlank(json) && found !== 'comma') continue
+      yield compact(json, refusal)
+      number++
     }
     pieces.push(chunk.subarray(start))
     bytes += chunk.length - start
@@ -41,15 +44,19 @@ export async function* valuesOf(source: AsyncIterable<Buffer>, bytesMax: number)
     }
   }
   const rest = take(Buffer.alloc(0))
-  if (scanner.isOpen) throw notJson(number, 'the input ends in the middle')
+  if (scanner.isOpen) throw refusal('the input ends in the middle')
   if (isBlank(rest)) return
-  if (isOver) throw notJson(number, behind)
-  yield compact(rest, number)
+  if (isOver) throw refusal(behind)
+  yield compact(rest, refusal)
 }
 
 /** Follows brackets and strings, and reports the byte at which a record ends. */
 class JsonScanner {
   isArray: boolean | undefined
+  /** The line of the last byte that was not a line end. */
+  line = 1
+  #lineEnds = 0
+  #last = 0
   #depth = 0
   #isText = false
   #isEscaped = false
@@ -60,6 +67,9 @@ class JsonScanner {
 
   /** `comma` and `end`: an element ended before this byte. `value`: a value outside an array ends here. */
   next(byte: number): 'begin' | 'comma' | 'end' | 'value' | undefined {
+    if (byte === carriageReturn || (byte === lineFeed && this.#last !== carriageReturn)) this.#lineEnds++
+    else if (byte !== lineFeed) this.line = this.#lineEnds + 1
+    this.#last = byte
     if (this.#isText) {
       if (this.#isEscaped) this.#isEscaped = false
       else if (byte === backslash) this.#isEscaped = true
@@ -76,18 +86,21 @@ class JsonScanner {
       return this.isArray ? 'begin' : undefined
     } else if ((byte | 32) === 0x7d) {
       if (--this.#depth === 0) return this.isArray ? 'end' : 'value'
-    } else if (this.#depth === 0 && !this.isArray && lineEnds.includes(byte)) return 'value'
+    } else if (this.#depth === 0 && !this.isArray && (byte === lineFeed || byte === carriageReturn)) return 'value'
     return undefined
   }
 }
 
 /** Removes the space between tokens, so that the same data gives the same record. Numbers keep all their digits. */
-function compact(json: Buffer, number: number): Buffer {
-  if (!isUtf8(json)) throw notJson(number, 'it is not UTF-8')
+function compact(json: Buffer, refusal: (why: string) => Error): Buffer {
+  if (!isUtf8(json)) throw refusal(notUtf8)
+  if (isBlank(json)) throw refusal('there is nothing before its comma')
   try {
     JSON.parse(json.toString())
   } catch (error) {
-    throw notJson(number, (error as Error).message)
+    throw refusal(
+      trailingCommaIn(json.toString()) < 0 ? (error as Error).message : 'it has a comma before a closing bracket',
+    )
   }
   const short = Buffer.allocUnsafe(json.length)
   let length = 0
@@ -114,6 +127,25 @@ export function startsJson(line: string): boolean {
   return ends.length > 0 && isJson(whole)
 }
 
+/** The position of the first comma before a closing bracket, or -1. */
+export function trailingCommaIn(json: string): number {
+  for (const { 0: part, index } of json.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|,(?=\s*[\]}])/g))
+    if (part === ',') return index
+  return -1
+}
+
+/** As `JSON.parse`, but a number that would lose digits, such as a 64-bit id, becomes a text with all of them. */
+export function parseExactly(json: string, isExact: (field: string) => boolean = () => true): unknown {
+  const long = /[\d.]{16}/
+  if (!long.test(json)) return JSON.parse(json)
+  return JSON.parse(json, (field, value, context?: { source?: string }) => {
+    const source = context?.source ?? ''
+    const isRounded =
+      typeof value === 'number' && long.test(source) && !(Number.isSafeInteger(value) && String(value) === source)
+    return isRounded && isExact(field) ? source : value
+  })
+}
+
 export function isJson(text: string): boolean {
   try {
     JSON.parse(text)
@@ -127,7 +159,7 @@ export function isBlank(text: Uint8Array): boolean {
   return text.every((byte) => byte <= space)
 }
 
-function notJson(number: number, why: string): GrapevineError<'CodecFailed'> {
-  const sentence = `value ${number} of the JSON cannot be read, and nothing from there on is sent: ${why}. Where it is no JSON, --codec text sends its lines`
+function notJson(number: number, line: number, why: string): GrapevineError<'CodecFailed'> {
+  const sentence = `value ${number} of the JSON, which ends in line ${line}, cannot be read: ${why}. If the input is not JSON, --codec text sends its lines`
   return new GrapevineError('CodecFailed', sentence, { codec: 'json' })
 }

@@ -45,6 +45,12 @@ export function write(data: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => process.stdout.write(shown, (error) => (error ? reject(error) : resolve())))
 }
 
+/** Says how much was sent. After a failure it is needed to go on without duplicates, so `--quiet` does not hide it. */
+export function tellCount(sentence: string, isWhole: boolean): void {
+  if (isWhole) note(sentence)
+  else tell(sentence)
+}
+
 export const newline = Buffer.from('\n')
 
 export function writeJson(value: unknown): Promise<void> {

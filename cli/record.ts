@@ -1,8 +1,10 @@
+/** Checks the values of the input, and makes records of them. */
 import { isUtf8 } from 'node:buffer'
-import type { CodecName, Headers, Outgoing } from '../node/index.ts'
-import { isBlank } from './document.ts'
-import { paint, tell } from './output.ts'
-import type { Source } from './source.ts'
+import { type CodecName, GrapevineError, type Headers, isError, limits, type Outgoing } from '../node/index.ts'
+import { isBlank, parseExactly } from './document.ts'
+import { countOf } from './output.ts'
+import { notUtf8 } from './text.ts'
+import type { Values } from './values.ts'
 
 export interface RecordRule {
   codec: CodecName | undefined
@@ -11,46 +13,79 @@ export interface RecordRule {
   headers?: Headers | undefined
 }
 
+interface Reports {
+  /** `place` is as in `line 3`. */
+  onInvalid(place: string, reason: string): void
+  onWarning?(sentence: string): void
+}
+
 interface Keyed {
   value: Uint8Array
   key?: string
 }
 
-export async function* recordsOf(
-  source: Pick<Source, 'read'>,
+const invalidShownMax = 10
+
+/** Reads all values. Throws if one is invalid, unless `skipsInvalid`, and if the input cannot be read to its end. */
+export async function checkRecords(
+  read: () => Promise<Values>,
   rule: RecordRule,
-  onBroken: () => void,
+  skipsInvalid: boolean,
+): Promise<void> {
+  const shown: string[] = []
+  let count = 0
+  const onInvalid = (place: string, reason: string) => {
+    if (count++ < invalidShownMax) shown.push(`\n  ${place} is invalid: ${reason}`)
+  }
+  try {
+    for await (const _ of recordsOf(read, rule, { onInvalid }));
+  } catch (error) {
+    if (!isError(error)) throw error
+    throw new GrapevineError(error.code, `nothing was sent: ${error.message}`, error.data, error)
+  }
+  if (count === 0 || skipsInvalid) return
+  const more = count > shown.length ? `\n  and ${count - shown.length} more` : ''
+  const sentence = `nothing was sent. Correct the input, or send the rest with --skip-invalid:${shown.join('')}${more}`
+  throw new GrapevineError('CodecFailed', sentence, { codec: rule.codec ?? 'text' })
+}
+
+export async function* recordsOf(
+  read: () => Promise<Values>,
+  rule: RecordRule,
+  { onInvalid, onWarning }: Reports,
 ): AsyncGenerator<Outgoing<Uint8Array>> {
-  const { values, noun, isJson } = await source.read()
+  const { values, noun, isJson } = await read()
   let number = 0
+  let blanks = 0
   let isList = false
   for await (const value of values) {
     number++
-    if (isJson && isBlank(value)) continue
+    const isBlankLine = noun === 'line' && rule.codec !== 'bytes' && isBlank(value)
+    if (isBlankLine && isJson) continue
+    if (isBlankLine) blanks++
     if (number === 1) isList = isJson === true && /^\s*\[\s*\{/.test(Buffer.from(value.subarray(0, 99)).toString())
     const record = recordOf(value, rule)
-    if ('broken' in record) {
-      onBroken()
-      tell(`${paint('red', `${noun} ${number}`)} is not sent: ${record.broken}`)
-    } else yield rule.headers ? { ...record, headers: rule.headers } : record
+    if ('broken' in record) onInvalid(`${noun} ${number}`, record.broken)
+    else yield rule.headers ? { ...record, headers: rule.headers } : record
   }
+  if (blanks > 0) onWarning?.(`the input has ${countOf(blanks, 'blank line')}, and each was sent as a record`)
   // A streaming program may write such arrays on purpose, so it is sent as one record. More likely it is an export.
   if (isList && number === 1)
-    tell(
+    onWarning?.(
       "the input is one line with a JSON array, and was sent as one record: name a .json file with --file to send its elements, or use `jq -c '.[]'`",
     )
 }
 
 /** Keeps the bytes unchanged; `broken` says why the value is invalid. */
 export function recordOf(value: Uint8Array, { codec, key, keyField }: RecordRule): Keyed | { broken: string } {
-  const isChecked = codec === 'json' || codec === 'text'
-  if (!isChecked && keyField === undefined) return key === undefined ? { value } : { value, key }
-  if (!isUtf8(value)) return { broken: 'it is not UTF-8' }
+  if (value.length > limits.recordBytesMax) return { broken: `it has more than ${limits.recordBytesMax} bytes` }
+  if ((codec !== 'bytes' || keyField !== undefined) && !isUtf8(value)) return { broken: notUtf8 }
   if (codec !== 'json' && keyField === undefined) return key === undefined ? { value } : { value, key }
 
+  const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString()
   let parsed: unknown
   try {
-    parsed = JSON.parse(Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString())
+    parsed = keyField === undefined ? JSON.parse(text) : parseExactly(text)
   } catch (error) {
     return { broken: `it is not JSON: ${(error as Error).message}` }
   }
@@ -59,7 +94,11 @@ export function recordOf(value: Uint8Array, { codec, key, keyField }: RecordRule
     typeof parsed === 'object' && parsed !== null && Object.hasOwn(parsed, keyField)
       ? (parsed as Record<string, unknown>)[keyField]
       : undefined
-  if (typeof found === 'string') return { value, key: found }
+  const field = `its field ${JSON.stringify(keyField)}`
   if (typeof found === 'number' || typeof found === 'boolean') return { value, key: String(found) }
-  return { broken: `its field ${JSON.stringify(keyField)} is no text, number or boolean to use as key` }
+  if (typeof found !== 'string') return { broken: `${field} is no text, number or boolean to use as key` }
+  if (!found.isWellFormed()) return { broken: `${field} has half of a surrogate pair` }
+  if (Buffer.byteLength(found) > limits.keyBytesMax)
+    return { broken: `${field} is longer than the ${limits.keyBytesMax} bytes a key may have` }
+  return { value, key: found }
 }

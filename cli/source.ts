@@ -1,10 +1,19 @@
-import { createReadStream } from 'node:fs'
+/** The input of a command that sends records: its arguments, a file or stdin. */
+import { createReadStream, fstatSync, type ReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { SingleBar } from 'cli-progress'
 import { type Command, Option } from 'commander'
-import { type CodecName, GrapevineError, limits, type PublishManyResult } from '../node/index.ts'
+import {
+  type CodecName,
+  GrapevineError,
+  type Headers,
+  limits,
+  type Outgoing,
+  type PublishManyResult,
+} from '../node/index.ts'
 import { until } from './line.ts'
-import { showsProgress } from './output.ts'
+import { paint, showsProgress, tell } from './output.ts'
+import { checkRecords, type RecordRule, recordsOf } from './record.ts'
 import { argumentOf } from './text.ts'
 import { type Values, valuesIn } from './values.ts'
 
@@ -14,13 +23,17 @@ export function addSourceOptions(command: Command): Command {
     .addOption(
       new Option(
         '--codec <name>',
-        'json, text: check each value; bytes: keep lines byte for byte, also a \\r at their end and a byte order mark (default: json for .json, .jsonl and .ndjson, else lines of any text)',
+        'json, text: check each value; bytes: keep lines byte for byte, also a \\r at their end and a byte order mark (default: json for .json, .jsonl and .ndjson, else lines of UTF-8 or UTF-16)',
       ).choices(['json', 'text', 'bytes']),
     )
+    .option('--skip-invalid', 'send the valid lines of a file that has invalid ones, instead of nothing')
 }
 
 export interface Source {
-  read(): Promise<Values>
+  /** Names invalid values on stderr and leaves them out. */
+  records(): AsyncIterable<Outgoing<Uint8Array>>
+  /** How many values were left out. */
+  skipped: number
   onProgress(result: PublishManyResult): void
   end(): void
 }
@@ -29,43 +42,82 @@ export interface SourceOptions {
   file?: string
   /** `bytes` keeps lines byte for byte. */
   codec?: CodecName
+  skipInvalid?: boolean
+  key?: string
+  keyField?: string
+  header?: Headers
+}
+
+interface Input {
+  read(): Promise<Values>
+  /** A pipe can be read only once, so it cannot be checked first. */
+  isRepeatable: boolean
+  /** For a file: its size, and how much of it was read. */
+  progress?: { size: number; bytesRead(): number }
 }
 
 /** JSON is assumed from the file's name or a key field: a line that is no JSON would be a job no worker can read. */
-export function codecOf({ codec, file = '', keyField }: SourceOptions & { keyField?: string }): CodecName | undefined {
+export function codecOf({ codec, file = '', keyField }: SourceOptions): CodecName | undefined {
   return codec ?? (keyField !== undefined || /\.(json|jsonl|ndjson)$/i.test(file) ? 'json' : undefined)
 }
 
-/** Reads arguments, else the file, else stdin. Throws `InvalidOption`. */
+/**
+ * Reads arguments, else the file, else stdin. Checks all input first unless it comes from a pipe, so that a corrected
+ * file can be sent without duplicates. Throws `InvalidOption`, `CodecFailed`, `RecordTooLarge`.
+ */
 export async function sourceOf(values: string[], options: SourceOptions, signal: AbortSignal): Promise<Source> {
-  const { file, codec } = options
-  if (values.length > 0 && file !== undefined)
-    throw new GrapevineError('InvalidOption', 'give values or --file, not both', { option: 'file' })
-  const silent = { onProgress: () => {}, end: () => {} }
-  const rule = { codec, bytesMax: limits.recordBytesMax }
-  if (values.length > 0) {
-    const given = values.map((text) => Buffer.from(codec === 'bytes' ? text : argumentOf(text)))
-    return { read: async () => ({ values: given, noun: 'value' }), ...silent }
+  const { key, keyField, header: headers, skipInvalid = false } = options
+  const rule: RecordRule = { codec: codecOf(options), key, keyField, headers }
+  const { read, isRepeatable, progress } = await inputOf(values, { file: options.file, codec: rule.codec }, signal)
+  if (isRepeatable) await checkRecords(read, rule, skipInvalid)
+  const bar = progress !== undefined && showsProgress() ? barOf(progress.size) : undefined
+  const onInvalid = (place: string, reason: string) => {
+    source.skipped++
+    tell(`${paint('red', place)} is not sent: ${reason}`)
   }
-  if (file === undefined) return { read: () => valuesIn(until(process.stdin, signal), rule), ...silent }
+  const source: Source = {
+    records: () => recordsOf(read, rule, { onInvalid, onWarning: tell }),
+    skipped: 0,
+    onProgress: ({ confirmed }) => bar?.update(progress?.bytesRead() ?? 0, { confirmed }),
+    end: () => bar?.stop(),
+  }
+  return source
+}
 
-  const found = await stat(file).catch((error: Error) => error)
+async function inputOf(values: string[], { file, codec }: SourceOptions, signal: AbortSignal): Promise<Input> {
+  if (values.length > 0) {
+    if (file !== undefined)
+      throw new GrapevineError('InvalidOption', 'give values or --file, not both', { option: 'file' })
+    const given = values.map((text) => Buffer.from(codec === 'bytes' ? text : argumentOf(text)))
+    return { read: async () => ({ values: given, noun: 'value' }), isRepeatable: true }
+  }
+  const found = file === undefined ? fstatSync(0) : await stat(file).catch((error: Error) => error)
   if (found instanceof Error || found.isDirectory()) {
     const reason = found instanceof Error ? found.message : 'it is a folder'
-    throw new GrapevineError('InvalidOption', `--file ${file} cannot be read: ${reason}`, { option: 'file' })
+    const sentence = `${file === undefined ? 'stdin' : `--file ${file}`} cannot be read: ${reason}`
+    throw new GrapevineError('InvalidOption', sentence, { option: 'file' })
   }
-  const stream = createReadStream(file, { highWaterMark: 256 * 1024 })
-  const read = () => valuesIn(until(stream, signal), { ...rule, file })
-  if (!showsProgress()) return { read, ...silent }
-  const bar = new SingleBar({
-    format: '{bar} {percentage}%  {confirmed} confirmed',
-    stream: process.stderr,
-    hideCursor: true,
-  })
-  bar.start(found.size, 0, { confirmed: 0 })
-  return {
-    read,
-    onProgress: ({ confirmed }) => bar.update(stream.bytesRead, { confirmed }),
-    end: () => bar.stop(),
+  const isFile = found.isFile()
+  const rule = { codec, bytesMax: limits.recordBytesMax, file, isFile }
+  if (file === undefined && !isFile)
+    return { read: () => valuesIn(until(process.stdin, signal), rule), isRepeatable: false }
+  let stream: ReadStream | undefined
+  const read = () => {
+    const highWaterMark = 256 * 1024
+    if (file !== undefined) stream = createReadStream(file, { highWaterMark })
+    else {
+      // The shell may have read the first lines. The check has then read from there to the end.
+      const start = stream && Math.max(0, fstatSync(0).size - stream.bytesRead)
+      stream = createReadStream('', { fd: 0, autoClose: false, start, highWaterMark })
+    }
+    return valuesIn(until(stream, signal), rule)
   }
+  return { read, isRepeatable: isFile, progress: { size: found.size, bytesRead: () => stream?.bytesRead ?? 0 } }
+}
+
+function barOf(size: number): SingleBar {
+  const format = '{bar} {percentage}%  {confirmed} confirmed'
+  const bar = new SingleBar({ format, stream: process.stderr, hideCursor: true })
+  bar.start(size, 0, { confirmed: 0 })
+  return bar
 }

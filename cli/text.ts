@@ -5,6 +5,9 @@ import { withoutMark } from './line.ts'
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
+/** Other encodings, such as Windows-1252, cannot be told apart, so they are not converted. */
+export const notUtf8 = 'it is not UTF-8 (save it as UTF-8, or send its bytes as they are with --codec bytes)'
+
 export async function* asUtf8(source: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<Buffer> {
   let head: Buffer | undefined = Buffer.alloc(0)
   let decoder: TextDecoder | undefined

@@ -13,7 +13,9 @@ export interface Values {
 export interface ValuesRule {
   codec: CodecName | undefined
   bytesMax: number
-  file?: string
+  file?: string | undefined
+  /** False for a pipe or a terminal, where each line is sent as soon as it has ended. */
+  isFile?: boolean
 }
 
 type Layout = 'text' | 'json' | 'document'
@@ -23,7 +25,21 @@ export async function valuesIn(source: AsyncIterable<Buffer>, rule: ValuesRule):
   if (codec === 'bytes') return { values: linesOf(source, { bytesMax, isExact: true }), noun: 'line' }
   const { layout, all } = await detectLayout(asUtf8(source), rule)
   if (layout === 'document') return { values: valuesOf(all, bytesMax), noun: 'value' }
-  return { values: linesOf(all, { bytesMax }), noun: 'line', isJson: layout === 'json' }
+  const lines = linesOf(all, { bytesMax })
+  if (layout === 'json') return { values: lines, noun: 'line', isJson: true }
+  return { values: rule.isFile ? withoutBlankEnd(lines) : lines, noun: 'line' }
+}
+
+/** Editors and spreadsheets leave blank lines at the end of a file. */
+async function* withoutBlankEnd(lines: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const blanks: Buffer[] = []
+  for await (const line of lines) {
+    if (isBlank(line)) blanks.push(Buffer.from(line))
+    else {
+      if (blanks.length > 0) yield* blanks.splice(0)
+      yield line
+    }
+  }
 }
 
 async function detectLayout(
@@ -51,12 +67,12 @@ async function detectLayout(
 }
 
 /** Undefined: more input is needed. */
-function layoutOf(head: Buffer, isAll: boolean, { codec, bytesMax, file }: ValuesRule): Layout | undefined {
+function layoutOf(head: Buffer, isAll: boolean, { codec, bytesMax, file, isFile }: ValuesRule): Layout | undefined {
   const lines = codec === 'json' ? 'json' : 'text'
   if (codec === 'text') return lines
   const start = head.findIndex((byte) => byte > 32)
   // An empty line typed on a terminal is meant to be sent.
-  if (start < 0) return isAll || (file === undefined && head.length > 0) ? lines : undefined
+  if (start < 0) return isAll || (file === undefined && !isFile && head.length > 0) ? lines : undefined
   const text = head.subarray(start)
   const isArray = text[0] === 0x5b
   if (!isArray && text[0] !== 0x7b) return lines
@@ -64,7 +80,7 @@ function layoutOf(head: Buffer, isAll: boolean, { codec, bytesMax, file }: Value
   const isExport = isArray && file !== undefined && /\.json$/i.test(file)
   if (end < 0 && !isAll) return text.length <= bytesMax ? undefined : isExport ? 'document' : lines
   const line = text.toString('utf8', 0, end < 0 ? text.length : end)
-  if (!isJson(line)) return startsJson(line) ? 'document' : lines
+  if (!isJson(line)) return isExport || startsJson(line) ? 'document' : lines
   if (!isExport) return 'json'
   // Either the only line of an export, or the first of several lines that are arrays.
   const isMore = end >= 0 && !isBlank(text.subarray(end))

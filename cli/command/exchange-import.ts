@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { GrapevineError } from '../../node/index.ts'
 import { folder } from '../argument.ts'
+import { parseExactly, trailingCommaIn } from '../document.ts'
 import { addPlaceOptions, type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
 import { textOf } from '../text.ts'
@@ -30,13 +31,20 @@ async function importFile(file: string, options: PlaceOptions): Promise<void> {
 
 async function definitionsIn(file: string): Promise<unknown> {
   const refuse = (reason: string, cause: unknown) =>
-    new GrapevineError('InvalidOption', `${file} ${reason}: ${(cause as Error).message}`, { option: 'file' }, cause)
-  const bytes = await readFile(file).catch((error) => {
-    throw refuse('cannot be read', error)
-  })
+    new GrapevineError('InvalidOption', `${file} ${reason}`, { option: 'file' }, cause)
+  const text = await readFile(file)
+    .then(textOf)
+    .catch((error: NodeJS.ErrnoException) => {
+      const isEncoding = error.code === 'ERR_ENCODING_INVALID_ENCODED_DATA'
+      throw refuse(`cannot be read: ${isEncoding ? 'it is not UTF-8: save it as that' : error.message}`, error)
+    })
   try {
-    return JSON.parse(textOf(bytes))
+    // Headers in bindings are compared as texts. Arguments that begin with `x-` are amounts.
+    return parseExactly(text, (field) => !field.startsWith('x-'))
   } catch (error) {
-    throw refuse('is not JSON, as `rabbitmqctl export_definitions` writes it', error)
+    const comma = trailingCommaIn(text)
+    const line = text.slice(0, comma).split(/\r\n?|\n/).length
+    const why = comma < 0 ? (error as Error).message : `line ${line} has a comma before a closing bracket`
+    throw refuse(`is not JSON, as \`rabbitmqctl export_definitions\` writes it: ${why}`, error)
   }
 }

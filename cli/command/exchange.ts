@@ -3,7 +3,7 @@ import type { BindOptions, ExchangeSettings, Headers, Peer } from '../../node/in
 import { folder, header, knownFolder } from '../argument.ts'
 import { mayDelete } from '../confirm.ts'
 import { addPlaceOptions, confirmationsFor, type PlaceOptions, withPeer } from '../open.ts'
-import { countOf, note, table, write, writeJson } from '../output.ts'
+import { countOf, note, table, tell, write, writeJson } from '../output.ts'
 import { argumentOf } from '../text.ts'
 import { addImport } from './exchange-import.ts'
 
@@ -87,7 +87,13 @@ async function publish(
     const confirm = await confirmationsFor(opened, undefined, stop)
     const asked = { ...(route && { route }), ...(key && { key }), ...(headers && { headers }), mandatory, confirm }
     const queues: number[] = []
-    for (const value of values) queues.push((await exchange.publish(argumentOf(value), asked)).queues)
+    try {
+      for (const value of values) queues.push((await exchange.publish(argumentOf(value), asked)).queues)
+    } catch (error) {
+      if (queues.length > 0 && options.json) await writeJson({ queues })
+      else if (queues.length > 0) tell(`sent ${queues.length} of ${countOf(values.length, 'value')}`)
+      throw error
+    }
     return queues
   })
   if (options.json) await writeJson({ queues: sent })

@@ -1,21 +1,15 @@
 import { type Command, Option } from 'commander'
-import type { CodecName, Headers, PublishManyResult } from '../../node/index.ts'
+import type { PublishManyResult } from '../../node/index.ts'
 import { count, header, period } from '../argument.ts'
 import { addPlaceOptions, confirmationsFor, findsOthers, openPeer, type PlaceOptions } from '../open.ts'
-import { note, writeJson } from '../output.ts'
-import { recordsOf } from '../record.ts'
-import { addSourceOptions, codecOf, sourceOf } from '../source.ts'
+import { note, tell, tellCount, writeJson } from '../output.ts'
+import { addSourceOptions, type SourceOptions, sourceOf } from '../source.ts'
 import { stopSignal } from '../stop.ts'
 import { argumentOf } from '../text.ts'
 
-interface PubOptions extends PlaceOptions {
-  key?: string
-  keyField?: string
-  header?: Headers
+interface PubOptions extends PlaceOptions, SourceOptions {
   confirm?: number
   timeout?: number
-  file?: string
-  codec?: CodecName
 }
 
 export function addPub(program: Command): void {
@@ -38,20 +32,25 @@ export function addPub(program: Command): void {
 
 async function pub(topic: string, values: string[], options: PubOptions): Promise<void> {
   const stop = stopSignal()
-  const { key, keyField, header: headers } = options
-  const codec = codecOf(options)
-  const source = await sourceOf(values, { file: options.file, codec }, stop)
+  const source = await sourceOf(values, options, stop)
   const opened = await openPeer(options, stop).catch((error) => {
     source.end()
     throw error
   })
-  const state = { broken: 0, result: { published: 0, confirmed: 0, copies: 0 } }
+  const state = { result: { published: 0, confirmed: 0, copies: 0 }, failure: undefined as unknown }
+  // What was read before the input failed is confirmed first, so that the count is exact.
+  async function* records() {
+    try {
+      yield* source.records()
+    } catch (error) {
+      state.failure = error
+    }
+  }
   try {
     const stream = opened.peer.topic<Uint8Array>(topic, { codec: 'bytes' })
     const confirm = await confirmationsFor(opened, options.confirm, stop)
     if (confirm === undefined) await findsOthers(opened, stop)
-    const records = recordsOf(source, { codec, key, keyField, headers }, () => state.broken++)
-    state.result = await stream.publishMany(records, {
+    state.result = await stream.publishMany(records(), {
       confirm,
       timeoutMs: options.timeout,
       onProgress: (result) => {
@@ -59,15 +58,21 @@ async function pub(topic: string, values: string[], options: PubOptions): Promis
         source.onProgress(result)
       },
     })
+    if (state.failure !== undefined) throw state.failure
+  } catch (error) {
+    source.end()
+    if (!options.json) tell(sentenceOf(state.result))
+    throw error
   } finally {
     source.end()
     if (options.json) await writeJson(state.result)
     await opened.end()
   }
-  if (!options.json) note(sentenceOf(state.result))
-  if (stop.aborted) note('stopped before the end of the input')
   const { published, confirmed } = state.result
-  process.exitCode = state.broken > 0 || stop.aborted || confirmed < published ? 1 : 0
+  const isWhole = source.skipped === 0 && !stop.aborted && confirmed === published
+  if (!options.json) tellCount(sentenceOf(state.result), isWhole)
+  if (stop.aborted) note('stopped before the end of the input')
+  process.exitCode = isWhole ? 0 : 1
 }
 
 function sentenceOf({ published, confirmed, copies }: PublishManyResult): string {

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import type { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import type { Command } from 'commander'
@@ -63,7 +64,9 @@ async function request(topic: string, value: string | undefined, options: Reques
 
 async function whole(input: Readable): Promise<Buffer> {
   const given = await buffer(input)
-  return buffer(asUtf8([given])).catch(() => given)
+  const value = await buffer(asUtf8([given])).catch(() => given)
+  if (!isUtf8(value)) tell('stdin is not UTF-8, and its bytes are sent as they are: if it is text, save it as UTF-8')
+  return value
 }
 
 /** Removes the line end that `echo` adds, which on Windows has two characters. */

@@ -1,16 +1,11 @@
-import type { CodecName, Headers, LogPlace } from '../../node/index.ts'
+import type { LogPlace } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
-import { countOf, note, writeJson } from '../output.ts'
+import { countOf, tellCount, writeJson } from '../output.ts'
 import { SendWindow } from '../queue/send-window.ts'
-import { recordsOf } from '../record.ts'
-import { codecOf, sourceOf } from '../source.ts'
+import { type SourceOptions, sourceOf } from '../source.ts'
 import { stopSignal } from '../stop.ts'
 
-export interface AppendArguments extends PlaceOptions {
-  file?: string
-  codec?: CodecName
-  key?: string
-  header?: Headers
+export interface AppendArguments extends PlaceOptions, SourceOptions {
   partition?: number
   expect?: number | 'none'
   timeout?: number
@@ -19,11 +14,11 @@ export interface AppendArguments extends PlaceOptions {
 export async function append(name: string, values: string[], options: AppendArguments): Promise<void> {
   const stop = stopSignal()
   const window = new SendWindow()
-  const { file, key, header: headers, partition, expect, timeout: timeoutMs, json } = options
-  const codec = codecOf(options)
-  const source = await sourceOf(values, { file, codec }, AbortSignal.any([stop, window.failed]))
+  const { key, header: headers, partition, expect, timeout: timeoutMs, json } = options
+  const source = await sourceOf(values, options, AbortSignal.any([stop, window.failed]))
   const settings = { key, headers, partition, timeoutMs }
-  const result = { asked: 0, appended: 0, broken: 0 }
+  const result = { asked: 0, appended: 0 }
+  let isWhole = false
   let written = Promise.resolve()
   const onPlace = (place: LogPlace) => {
     result.appended++
@@ -38,7 +33,7 @@ export async function append(name: string, values: string[], options: AppendArgu
         // With `--expect`, each record comes right behind the one before.
         let before = expect === 'none' ? null : expect
         try {
-          for await (const { value } of recordsOf(source, { codec, key, keyField: undefined }, () => result.broken++)) {
+          for await (const { value } of source.records()) {
             if (stop.aborted || window.failed.aborted) break
             result.asked++
             if (before === undefined) await window.add(log.append(value, settings).then(onPlace), value.length)
@@ -56,9 +51,10 @@ export async function append(name: string, values: string[], options: AppendArgu
       },
       stop,
     )
+    isWhole = result.appended === result.asked && source.skipped === 0 && !stop.aborted
   } finally {
     source.end()
-    if (!json) note(`appended ${countOf(result.appended, 'record')}`)
+    if (!json) tellCount(`appended ${countOf(result.appended, 'record')}`, isWhole)
   }
-  if (result.appended < result.asked || result.broken > 0 || stop.aborted) process.exitCode = 1
+  if (!isWhole) process.exitCode = 1
 }

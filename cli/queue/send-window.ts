@@ -27,8 +27,9 @@ export class SendWindow {
       })
   }
 
-  /** Rejects with the first failure. */
+  /** Rejects with the first failure, but only when all records have settled, so that the caller's count is final. */
   async settled(): Promise<void> {
+    await Promise.allSettled(this.#unconfirmed)
     await Promise.all(this.#unconfirmed)
   }
 }

@@ -1,36 +1,30 @@
-import type { CodecName, Headers, SendOptions } from '../../node/index.ts'
+import type { SendOptions } from '../../node/index.ts'
 import { confirmationsFor, type Opened } from '../open.ts'
-import { note, writeJson } from '../output.ts'
-import { recordsOf } from '../record.ts'
-import { codecOf, sourceOf } from '../source.ts'
+import { tellCount, writeJson } from '../output.ts'
+import { type SourceOptions, sourceOf } from '../source.ts'
 import { stopSignal } from '../stop.ts'
 import { type ByteQueue, type QueueCommandOptions, withQueue } from './open.ts'
 import { SendWindow } from './send-window.ts'
 
-interface SendArguments extends QueueCommandOptions {
-  file?: string
-  codec?: CodecName
+interface SendArguments extends QueueCommandOptions, SourceOptions {
   delay?: number
   priority?: number
   tenant?: string
   groupId?: string
   dedupId?: string
   expires?: number
-  header?: Headers
 }
 
 export async function send(name: string, values: string[], options: SendArguments): Promise<void> {
   const stop = stopSignal()
   const window = new SendWindow()
-  const codec = codecOf(options)
-  const source = await sourceOf(values, { file: options.file, codec }, AbortSignal.any([stop, window.failed]))
+  const source = await sourceOf(values, options, AbortSignal.any([stop, window.failed]))
   const result = { published: 0, confirmed: 0, copies: Number.POSITIVE_INFINITY }
-  let broken = 0
+  let isWhole = false
   const sendAll = async (queue: ByteQueue, opened: Opened) => {
     const settings = { ...settingsOf(options), confirm: await confirmationsFor(opened, undefined, stop) }
-    const rule = { codec, key: undefined, keyField: undefined }
     try {
-      for await (const { value } of recordsOf(source, rule, () => broken++)) {
+      for await (const { value } of source.records()) {
         if (stop.aborted || window.failed.aborted) break
         result.published++
         const sending = queue.send(value, settings).then(({ copies }) => {
@@ -49,13 +43,14 @@ export async function send(name: string, values: string[], options: SendArgument
   const fifo = options.fifo || options.groupId !== undefined
   try {
     await withQueue(name, { ...options, fifo }, sendAll, { creates: true, stop })
+    isWhole = result.confirmed === result.published && source.skipped === 0 && !stop.aborted
   } finally {
     source.end()
     const { published, confirmed, copies } = result
     if (options.json) await writeJson({ sent: published, confirmed, copies: Number.isFinite(copies) ? copies : 0 })
-    else note(`sent ${published}, confirmed ${confirmed}`)
+    else tellCount(`sent ${published}, confirmed ${confirmed}`, isWhole)
   }
-  if (result.confirmed < result.published || broken > 0 || stop.aborted) process.exitCode = 1
+  if (!isWhole) process.exitCode = 1
 }
 
 function settingsOf(options: SendArguments): SendOptions {

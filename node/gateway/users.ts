@@ -17,13 +17,16 @@ export async function passwordsOf(users: Users): Promise<{ readonly value: Passw
   return WatchedFiles.read({ paths: [users], option: 'users', isPrivate: true, parse })
 }
 
+/** Spaces around the name and the password do not count. */
 function entriesIn(text: string, path: string): [name: string, password: string][] {
-  const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
-  return lines.flatMap((line, at) => {
+  return text.split(/\r\n?|\n/).flatMap((line, at) => {
     if (/^\s*(#|$)/.test(line)) return []
-    const [, name, password] = /^([^:]+):(.+)$/.exec(line) ?? []
     // The line may be a password, so it is not shown.
-    if (name === undefined || password === undefined) throw refusal(`${path}:${at + 1} is not NAME:PASSWORD`)
+    const wrong = (why: string) => refusal(`${path}:${at + 1} ${why}`)
+    if (/[\0\ufffd]/.test(line)) throw wrong('is not UTF-8: save the file as that')
+    const [name = '', password = ''] = line.split(/:(.*)/s).map((part) => part.trim())
+    if (name === '' || password === '') throw wrong('is not NAME:PASSWORD')
+    if (/\s#/.test(password)) throw wrong('has a # behind a space: put a comment on a line of its own')
     return [[name, password]]
   })
 }

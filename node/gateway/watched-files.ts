@@ -109,8 +109,14 @@ async function fileOf(path: string, option: string, isPrivate: boolean): Promise
     const others = stat.uid === 0 ? 0o007 : 0o077
     if (isPrivate && process.platform !== 'win32' && (stat.mode & others) !== 0)
       throw refusal(`${option}: others can read the passwords in ${path}: run \`chmod 600 ${path}\``)
-    return { text: await file.readFile('utf8'), isFile: stat.isFile() }
+    return { text: textOf(await file.readFile()), isFile: stat.isFile() }
   } finally {
     await file.close()
   }
+}
+
+/** PowerShell saves UTF-16, with a byte order mark. */
+function textOf(bytes: Buffer): string {
+  const mark = bytes.toString('hex', 0, 2)
+  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8').decode(bytes)
 }

@@ -119,11 +119,15 @@ story('what is no id is refused before a peer is looked for', async (here) => {
   assert.match(nonsense.stderr, '"nonsense" is no id')
 })
 
-story('broken JSON lines are named and left out, the others published, and the exit code is 1', async (here) => {
+story('broken JSON lines are named; --skip-invalid publishes the others, and the exit code is 1', async (here) => {
   const peer = await here.up('only', alone)
   const file = join(here.root, 'lines')
   writeFileSync(file, '{"a":1}\n{broken\n{"b":2}\n{"a":3}')
-  const sent = await peer.run(['pub', 'j', '--codec', 'json', '--key-field', 'a', '--file', file, '--json'])
+  const pub = ['pub', 'j', '--codec', 'json', '--key-field', 'a', '--file', file]
+  const refused = await peer.run(pub)
+  assert.is(refused.code, 1)
+  assert.match(refused.stderr, /nothing was sent.*\n.*line 2 .*JSON.*\n.*line 3 .*"a"/)
+  const sent = await peer.run([...pub, '--skip-invalid', '--json'])
   assert.equal([sent.code, JSON.parse(sent.stdout.toString()).published], [1, 2], sent.stderr)
   assert.match(sent.stderr, /line 2 .*JSON/)
   assert.match(sent.stderr, /line 3 .*"a"/)

@@ -19,7 +19,8 @@ async function* chunksOf(bytes: Uint8Array, size: number) {
 async function* recordsIn(chunks: AsyncIterable<Buffer>, rule: Partial<ValuesRule> = {}): AsyncGenerator<string> {
   const read = () => valuesIn(chunks, { codec: undefined, bytesMax: 1_000, ...rule })
   const unchecked = { codec: undefined, key: undefined, keyField: undefined }
-  for await (const { value } of recordsOf({ read }, unchecked, () => undefined)) yield Buffer.from(value).toString()
+  for await (const { value } of recordsOf(read, unchecked, { onInvalid: () => undefined }))
+    yield Buffer.from(value).toString()
 }
 
 async function read(input: string | Buffer, rule?: Partial<ValuesRule>, size = 1 << 20): Promise<string[]> {
@@ -144,7 +145,8 @@ test('a value over several lines is one record, and so is each that follows', as
 test('what is wrong in JSON over several lines is told with its number', async () => {
   const wrong: [text: string | Buffer, says: RegExp][] = [
     ['[\n1,\n2', /value 2 .*ends in the middle/],
-    ['[\n1,\n2,\n]', /value 3 /],
+    ['[\r\n1,\r\n2,\r\n,3]', /value 3 .*line 4.*nothing before its comma/],
+    ['[\n1,\n{"a":",}",\n},\n2]', /value 2 .*line 4.*comma before a closing bracket/],
     ['[\n1\n]\n[2]', /value 2 .*behind the end/],
     ['[\n1\n]\n2', /value 2 .*behind the end/],
     ['[\n1,\n{a:2}]', /value 2 /],
@@ -170,7 +172,10 @@ test(
 
     const cut = await peer.run(['queue', 'send', 'jobs', ...file('cut.json', '[\n{"id":5},\n{"id":')])
     assert.is(cut.code, 1)
-    assert.match(cut.stderr, /sent 1, confirmed 1\n.*value 2 of the JSON .*ends in the middle/)
+    assert.match(cut.stderr, /nothing was sent: value 2 of the JSON.*ends in the middle/)
+    const piped = await peer.run(['queue', 'send', 'jobs'], '[\n{"id":5},\n{"id":')
+    assert.is(piped.code, 1)
+    assert.match(piped.stderr, /sent 1, confirmed 1\n.*value 2 of the JSON.*ends in the middle/)
 
     await ok(peer.run(['pub', 'names', ...file('names.txt', Buffer.from('\ufeffJosé\r\nZoë', 'utf16le'))]))
     await ok(peer.run(['pub', 'names', '\ufeffAda\r']))

@@ -2,6 +2,7 @@
  * Creates the exchanges, queues and bindings of a RabbitMQ from its exported definitions. `definitions.ts` reads them,
  * `plan.ts` checks them against what there is. See docs/amqp.md.
  */
+import { GrapevineError, isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
 import { AmqpError } from '../amqp091/errors.ts'
@@ -67,21 +68,39 @@ async function importHere(peer: Peer, definitions: unknown): Promise<Imported> {
       else await broker.bindings.bind(core, from, options)
     })
   }
-  await each(plan.exchanges, ({ vhost, name, declaration }) => exchanges.declare(vhost, name, declaration))
-  await each(plan.queues, ({ vhost, name, settings }) => queues.declare(vhost, name, settings, importer))
-  await each(plan.bindings, bind)
-  return {
-    exchanges: plan.exchanges.length,
-    queues: plan.queues.length,
-    bindings: plan.bindings.length,
-    skipped: [...plan.skipped],
-  }
+  const done = { exchanges: 0, queues: 0, bindings: 0 }
+  await each('exchanges', plan.exchanges, done, (each) => exchanges.declare(each.vhost, each.name, each.declaration))
+  await each('queues', plan.queues, done, ({ vhost, name, settings }) =>
+    queues.declare(vhost, name, settings, importer),
+  )
+  await each('bindings', plan.bindings, done, bind)
+  return { ...done, skipped: [...plan.skipped] }
 }
 
-async function each<T>(items: readonly T[], act: (item: T) => Promise<unknown>): Promise<void> {
+type Counts = Omit<Imported, 'skipped'>
+
+/** Counts what is done. After a failure it begins nothing more, and rejects with the counts in the message. */
+async function each<T>(
+  kind: keyof Counts,
+  items: readonly T[],
+  done: Counts,
+  act: (item: T) => Promise<unknown>,
+): Promise<void> {
   const waiting = items.values()
+  const failures: unknown[] = []
   const work = async () => {
-    for (const item of waiting) await act(item)
+    for (const item of waiting) {
+      if (failures.length > 0) return
+      await act(item).then(
+        () => done[kind]++,
+        (error) => failures.push(error),
+      )
+    }
   }
   await Promise.all(Array.from({ length: limits.importedAtOnce }, work))
+  if (failures.length === 0) return
+  const [error] = failures
+  const counts = `The import stopped after ${done.exchanges} exchanges, ${done.queues} queues and ${done.bindings} bindings, and can be repeated`
+  if (isError(error)) throw new GrapevineError(error.code, `${counts}: ${error.message}`, error.data, error)
+  throw error instanceof AmqpError ? invalid(`cannot be imported. ${counts}: ${error.message}`, error) : error
 }
