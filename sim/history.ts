@@ -115,6 +115,8 @@ export class History {
   readonly peerNotes: PeerNote[] = []
   readonly faults: FaultNote[] = []
   readonly reported: ReportedEvent[] = []
+  /** @deprecated The name of `reported` in release a641435. Both are the same list. */
+  readonly told = this.reported
   readonly groups: GroupHistory
   readonly requests: RequestHistory
   readonly deletions: DeletionHistory

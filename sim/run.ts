@@ -7,7 +7,7 @@
  * The same plan gives the same trace on every machine. Only one run at a time in a process.
  */
 
-import type { Evidence, PeerView, Violation } from './check/judge.ts'
+import { type Evidence, emptyEvidence, type PeerView, type Violation } from './check/judge.ts'
 import { Judges } from './check/judges.ts'
 import { Copies } from './copies.ts'
 import { Faults } from './fault/faults.ts'
@@ -102,7 +102,7 @@ class Run {
     this.#workload = new Workload(this.#fleet, plan)
     const simulated = new SimulatedPeers(this.#fleet, new Rng(`${seed}/faults`))
     this.#faults = new Faults(this.#fleet, (event) => beginFault(simulated, event))
-    this.#evidence = { plan, history: this.#history, views: new Map(), files: new Map(), peakInFlight: 0 }
+    this.#evidence = emptyEvidence(plan, this.#history)
     this.#judges = new Judges(this.#evidence)
     this.world.network.onArrive = (from, to, bytes) => this.#copies.onArrive(from, to, bytes)
     this.#history.onPublish = ({ id, peer }) => this.#copies.onPublish(id, peer)

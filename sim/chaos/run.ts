@@ -5,7 +5,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
-import type { Evidence, Violation } from '../check/judge.ts'
+import { type Evidence, emptyEvidence, type Violation } from '../check/judge.ts'
 import { Judges } from '../check/judges.ts'
 import { Copies } from '../copies.ts'
 import { Faults } from '../fault/faults.ts'
@@ -75,7 +75,7 @@ class RealRun {
     this.#options = options
     this.#wires = wires
     this.#history = new History(() => this.#elapsed())
-    this.#evidence = { plan, history: this.#history, views: new Map(), files: new Map(), peakInFlight: 0 }
+    this.#evidence = emptyEvidence(plan, this.#history)
     this.#judges = new Judges(this.#evidence)
     const fillable = plan.timeline.flatMap((event) => ('spareBytes' in event ? [event.peer] : []))
     this.#fleet = new RealFleet({

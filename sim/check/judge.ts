@@ -41,8 +41,16 @@ export interface Evidence {
   plan: Plan
   history: History
   views: Map<string, PeerView>
+  /** @deprecated The name of `views` in release a641435. Both are the same map. */
+  sights: Map<string, PeerView>
   files: Map<string, ReadonlySet<string>>
   peakInFlight: number
+}
+
+/** Evidence at the start of a run. */
+export function emptyEvidence(plan: Plan, history: History): Evidence {
+  const views = new Map<string, PeerView>()
+  return { plan, history, views, sights: views, files: new Map(), peakInFlight: 0 }
 }
 
 export interface Judge {

@@ -1,22 +1,55 @@
 /** Caches signature checks: all peers of a simulation verify the same data in one process. */
 import crypto, { KeyObject } from 'node:crypto'
-import { syncBuiltinESMExports } from 'node:module'
+import { createRequire, syncBuiltinESMExports } from 'node:module'
 
 type Verify = (algorithm: unknown, data: unknown, key: unknown, signature: unknown, ...rest: unknown[]) => unknown
 
 /** About 500 B each. The cache is cleared when full. */
 const verdictsMax = 20_000
 
-/** Patches `verify` of node:crypto, also for modules that imported it before. Returns a function that undoes it. */
+/** Patches libsodium, and `verify` of node:crypto also for modules that imported it. The result undoes both. */
 export function rememberVerdicts(): () => void {
   const module = crypto as unknown as { verify: Verify }
   const real = module.verify
   module.verify = remembering(real)
   syncBuiltinESMExports()
+  const restoreSodium = rememberInSodium()
   return () => {
     module.verify = real
     syncBuiltinESMExports()
+    restoreSodium()
   }
+}
+
+interface Sodium {
+  crypto_sign_verify_detached(signature: Uint8Array, data: Uint8Array, key: Uint8Array): boolean
+}
+
+function rememberInSodium(): () => void {
+  let sodium: Sodium
+  try {
+    sodium = createRequire(import.meta.url)('sodium-native')
+  } catch {
+    // Without a build for this machine, peers verify with node:crypto.
+    return () => undefined
+  }
+  const real = sodium.crypto_sign_verify_detached
+  const verdicts = new Map<string, boolean>()
+  // Keys and signatures have fixed lengths.
+  sodium.crypto_sign_verify_detached = (signature, data, key) =>
+    cached(verdicts, `${latin1(key)}${latin1(signature)}${latin1(data)}`, () => real(signature, data, key))
+  return () => {
+    sodium.crypto_sign_verify_detached = real
+  }
+}
+
+function cached<V>(verdicts: Map<string, V>, question: string, verify: () => V): V {
+  const known = verdicts.get(question)
+  if (known !== undefined) return known
+  const verdict = verify()
+  if (verdicts.size >= verdictsMax) verdicts.clear()
+  verdicts.set(question, verdict)
+  return verdict
 }
 
 function remembering(real: Verify): Verify {
@@ -33,12 +66,7 @@ function remembering(real: Verify): Verify {
     if (!plain || !(data instanceof Uint8Array) || !(signature instanceof Uint8Array))
       return real(algorithm, data, key, signature, ...rest)
     const question = `${nameOf(key)} ${data.length} ${latin1(data)}${latin1(signature)}`
-    const known = verdicts.get(question)
-    if (known !== undefined) return known
-    const verdict = real(algorithm, data, key, signature)
-    if (verdicts.size >= verdictsMax) verdicts.clear()
-    verdicts.set(question, verdict)
-    return verdict
+    return cached(verdicts, question, () => real(algorithm, data, key, signature))
   }
 }
 

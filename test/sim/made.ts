@@ -1,6 +1,6 @@
 /** A history made by hand for tests of judges: a healthy run of two peers, in which a test breaks one thing. */
 import type { FeedId, PeerId, TopicName } from '../../node/types.ts'
-import type { Evidence, PeerView } from '../../sim/check/judge.ts'
+import { type Evidence, emptyEvidence, type PeerView } from '../../sim/check/judge.ts'
 import type { GroupDelivery, GroupSession } from '../../sim/group-history.ts'
 import { type Attributes, History, type Publication, type Reading } from '../../sim/history.ts'
 import type { GroupPlan, Plan } from '../../sim/plan.ts'
@@ -37,7 +37,7 @@ const group: GroupPlan = {
 export class Made {
   now = 0
   readonly history = new History(() => this.now)
-  readonly evidence: Evidence = { plan, history: this.history, views: new Map(), files: new Map(), peakInFlight: 0 }
+  readonly evidence: Evidence = emptyEvidence(plan, this.history)
 
   constructor() {
     for (const name of ['a', 'b']) this.evidence.views.set(name, viewOf(name))
