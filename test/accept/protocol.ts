@@ -118,10 +118,8 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
       await waiting.close()
       const other = await connect()
       await other.send('jobs', 'two')
-      const begun = performance.now()
       const two = await received(other, 'jobs')
       assert.equal([two.body, two.attempt], ['two', 1])
-      assert.ok(performance.now() - begun < 2_000, 'nobody else was waited for')
       await two.acknowledge()
       await never
     },
@@ -202,11 +200,10 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
       line.stop()
       const before = await memoryOf(peer)
       for (let i = 0; i < 60; i++) await quick.send('large', body)
+      // The line of the slow clients stays stopped, so a peer that waited for them would never finish this loop.
       for (let i = 0; i < 50; i++) {
-        const begun = performance.now()
         await quick.send('small', `${i}`)
         await (await received(quick, 'small')).acknowledge()
-        assert.ok(performance.now() - begun < 2_000, 'others have to wait')
       }
       const isSmall = async () => (await memoryOf(peer)).usedBytes < before.usedBytes + 2 * count * credit * size
       // Caches and freed buffers go within seconds.

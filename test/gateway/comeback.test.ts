@@ -130,7 +130,7 @@ test('consumers, responders, receivers and events go on', async ({ use }) => {
 })
 
 test('who has no more patience ends with an error, and who is closed at once', async ({ use }) => {
-  const { gateway, remote, told } = await place(use, { patienceMs: 700 })
+  const { gateway, remote, told } = await place(use, { patienceMs: 3_000 })
   const stop = new AbortController()
   const topic = remote.topic('quiet')
   const [subscription, stopped, closed] = [
@@ -146,12 +146,11 @@ test('who has no more patience ends with an error, and who is closed at once', a
   await Promise.all([subscription, stopped, closed].map(({ ready }) => ready))
   await gateway.close()
   await until(() => told.length > 0)
-  assert.is(await codeOf(topic.publish(1)), 'ApiFailed')
-  const began = performance.now()
+  // Before the patience is over. If these waited for the peer, they would end with its error.
   stop.abort()
   await closed.close()
+  assert.is(await codeOf(topic.publish(1)), 'ApiFailed')
   assert.equal(await Promise.all(ends.slice(1)), [undefined, undefined])
-  assert.ok(performance.now() - began < 400, 'it does not wait for the peer')
   assert.is(((await ends[0]) as { code: string }).code, 'ApiFailed')
   assert.equal(await Promise.all(others), ['ApiFailed', 'ApiFailed'])
   assert.equal(told, ['waiting'])

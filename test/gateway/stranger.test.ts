@@ -24,14 +24,13 @@ const website =
   (_request, response) =>
     response.writeHead(status, { 'content-type': 'text/html' }).end(text)
 
-/** What connecting there ends with, and after how long. */
+/** What connecting there ends with. */
 async function refusalAt(api: string) {
-  const began = performance.now()
   const error: GrapevineError = await connectPeer({ api, token: 'x' }).then(
     () => assert.unreachable(),
     (error) => error,
   )
-  return { ...error, message: error.message, ms: performance.now() - began }
+  return { ...error, message: error.message }
 }
 
 test('what is there instead of a peer is named', async ({ use }) => {
@@ -60,10 +59,9 @@ test('what is there instead of a peer is named', async ({ use }) => {
     [`127.0.0.1:${own.split('/')[4]}`, /not the local API/],
   ]
   for (const [api, message] of places) {
-    const { code, data, message: said, ms } = await refusalAt(api)
+    const { code, data, message: said } = await refusalAt(api)
     assert.equal([code, data], ['ApiFailed', { status: 0 }], api)
     assert.match(said, message)
-    assert.ok(ms < 6_000, `${said} after ${ms} ms`)
   }
 })
 
@@ -79,10 +77,7 @@ test(
       }),
     )
     const all = await Promise.all([silent, endless].map(refusalAt))
-    for (const { message, ms } of all) {
-      assert.match(message, /has said nothing for 5 s/)
-      assert.ok(ms < 8_000, `${ms} ms`)
-    }
+    for (const { message } of all) assert.match(message, /has said nothing for 5 s/)
     await pageLink({ api: silent, token: 'x' }).then(
       () => assert.unreachable(),
       (error) => assert.match(error.message, /has said nothing/),

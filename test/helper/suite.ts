@@ -9,6 +9,7 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { suite as uvuSuite } from 'uvu'
+import { stretched } from '../../sim/chaos/until.ts'
 
 export type Resource =
   | AsyncDisposable
@@ -27,7 +28,7 @@ export interface TestTools {
 }
 
 export interface TestLimits {
-  /** Default 20,000. */
+  /** Default 20,000. A busy machine gets a multiple of it. */
   deadlineMs?: number
 }
 
@@ -40,7 +41,8 @@ export interface Suite {
 
 /** What a test file leaves for the runner, a JSON line each. */
 export type TestReport =
-  | { type: 'declared' | 'started' | 'passed' | 'failed'; name: string }
+  | { type: 'declared' | 'passed' | 'failed'; name: string }
+  | { type: 'started'; name: string; deadlineMs: number }
   | { type: 'skipped'; name: string; reason: string }
   | { type: 'lingers'; name: string }
 
@@ -53,6 +55,9 @@ const lingerMs = 5_000
 process.env.XDG_CONFIG_HOME = join(tmpdir(), 'grapevine-test-without-config')
 for (const name of ['GRAPEVINE_API', 'GRAPEVINE_DATA']) delete process.env[name]
 
+/** A simulation replaces the global timers while a deadline runs. */
+const { setTimeout, clearTimeout } = globalThis
+
 let unfinished = 0
 
 export function suite(room: string): Suite {
@@ -63,7 +68,7 @@ export function suite(room: string): Suite {
     report({ type: 'declared', name: full })
     unfinished++
     inner(name, async () => {
-      report({ type: 'started', name: full })
+      report({ type: 'started', name: full, deadlineMs })
       try {
         await runTest(act, deadlineMs)
         report({ type: 'passed', name: full })
@@ -114,15 +119,26 @@ async function runTest(act: (tools: TestTools) => unknown, deadlineMs: number): 
 }
 
 async function within(ms: number, message: string, act: () => unknown): Promise<void> {
-  let timer: NodeJS.Timeout | undefined
-  const deadline = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(message)), ms)
-  })
+  const deadline = Promise.withResolvers<never>()
+  const cancel = afterStretched(ms, () => deadline.reject(new Error(message)))
   try {
-    await Promise.race([Promise.resolve().then(act), deadline])
+    await Promise.race([Promise.resolve().then(act), deadline.promise])
   } finally {
-    clearTimeout(timer)
+    cancel()
   }
+}
+
+/** Calls `act` after `ms`, or later while the machine is busy. Returns a function that cancels it. */
+function afterStretched(ms: number, act: () => void, { keepsAlive = true } = {}): () => void {
+  let timer: NodeJS.Timeout | undefined
+  const wait = (waitedMs: number) => {
+    const leftMs = Math.floor(Math.min(ms, stretched(ms) - waitedMs))
+    if (leftMs < 1) return act()
+    timer = setTimeout(() => wait(waitedMs + leftMs), leftMs)
+    if (!keepsAlive) timer.unref()
+  }
+  wait(0)
+  return () => clearTimeout(timer)
 }
 
 function end(resource: Resource): unknown {
@@ -136,13 +152,14 @@ function end(resource: Resource): unknown {
 /** After the last test nothing should keep the process alive; what does is named, and the file fails. */
 function watchForLeaks(lastTest: string): void {
   if (unfinished > 0) return
-  setTimeout(() => {
+  const fail = () => {
     if (unfinished > 0) return
     const held = [...new Set(process.getActiveResourcesInfo())].join(', ')
     process.stdout.write(`\nstill running ${lingerMs} ms after the last test: ${held}\n`)
     report({ type: 'lingers', name: lastTest })
     process.exit(1)
-  }, lingerMs).unref()
+  }
+  afterStretched(lingerMs, fail, { keepsAlive: false })
 }
 
 function report(line: TestReport): void {

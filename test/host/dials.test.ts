@@ -159,32 +159,24 @@ for (const [what, make] of [
   ['do not answer', silentAddresses],
   ['take the connection and say nothing', muteAddresses],
 ] as const) {
-  test(`a peer behind six addresses that ${what} is reached within 5 s, and the next time at once`, async ({ use }) => {
+  test(`a peer behind six addresses that ${what} is reached, and again after hanging up`, async ({ use }) => {
     const { addresses } = use(await make(6))
     const [a, b] = [use(await host()), use(await host())]
-    const reachMs = async () => {
-      const begun = performance.now()
-      assert.is(await a.dial(b.id, [...addresses, ...b.addresses()]), b.id)
-      return performance.now() - begun
-    }
-    const first = await reachMs()
-    assert.ok(first < 5_000, `took ${first} ms`)
+    // The tests above check the times and the order of the tries with a clock of their own.
+    const reach = async () => assert.is(await a.dial(b.id, [...addresses, ...b.addresses()]), b.id)
+    await reach()
     await a.hangUp(b.id)
     await until(() => b.connected().length === 0)
-    const second = await reachMs()
-    assert.ok(second < first / 2, `took ${first} ms, then ${second} ms`)
+    await reach()
   })
 }
 
-test('a peer becomes a friend within 5 s where six addresses of its invite do not answer', async ({ use }) => {
+test('a peer becomes a friend where six addresses of its invite do not answer', async ({ use }) => {
   const { addresses } = use(await silentAddresses(6))
   const known = use(await member())
   const invite = [...addresses.map((address) => `${address}/p2p/${known.id}`), ...known.host.addresses()]
-  const begun = performance.now()
   const coming = use(await member({ join: invite }))
   await until(() => coming.friendIds().length === 1, 10_000)
-  const tookMs = performance.now() - begun
-  assert.ok(tookMs < 5_000, `took ${tookMs} ms`)
   assert.equal(
     coming.friends.joins().map(({ state }) => state),
     invite.map(() => 'friend'),

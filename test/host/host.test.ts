@@ -9,7 +9,6 @@ import net, {
   type TcpNetConnectOpts,
 } from 'node:net'
 import os from 'node:os'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connection, StreamMuxer } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
@@ -43,15 +42,13 @@ async function host(mesh = 'test mesh', told: Told[] = [], seed = ports.random.b
   return made
 }
 
-/** How long an answer takes over the connection the two use, ms. */
-async function answerMs(from: Host, to: Host): Promise<number> {
-  const begun = performance.now()
+/** Resolves when an echo has come back over the connection that the two hosts use. */
+async function echoed(from: Host, to: Host): Promise<void> {
   const stream = await (from.connectionOf(to.id) as Connection).newStream(echo)
   const bytes = byteStream(stream)
   await bytes.write(Uint8Array.of(1))
   await bytes.read({ signal: AbortSignal.timeout(limits.dialTimeoutMs) })
   await stream.close()
-  return performance.now() - begun
 }
 
 function portOf(one: Host): number {
@@ -128,7 +125,7 @@ test('a peer that comes back while its last connection still looks alive is left
     await after.dial(a.addresses()[0] as string)
     await until(() => a.libp2p.getConnections().length === 1)
     await sleep(limits.duplicateMs)
-    await answerMs(a, after)
+    await echoed(a, after)
     assert.equal(lost, [])
   }
 })
@@ -140,7 +137,7 @@ test('a dial says who is there, and connecting and hanging up are told once', as
   a.onDisconnect((peer) => seen.push(`-${peer}`))
   assert.is(await a.dial(b.addresses()[0] as string), b.id)
   assert.is(a.connectionOf(b.id)?.direction, 'outbound')
-  await answerMs(a, b)
+  await echoed(a, b)
   assert.ok(a.traffic().sent > 500 && a.traffic().received > 500)
   assert.ok(a.receivedFrom(b.id) > 500)
   await a.hangUp(b.id)
@@ -160,7 +157,7 @@ test('a peer whose machine has no quick AES agrees with others on the cipher tha
   ] as const) {
     assert.is(await from.dial(to.addresses()[0] as string), to.id)
     assert.is(from.connectionOf(to.id)?.encryption, '/noise')
-    await answerMs(from, to)
+    await echoed(from, to)
     await from.hangUp(to.id)
     await until(() => to.connected().length === 0)
   }
@@ -217,7 +214,7 @@ test('a silent connection is replaced by another one, and one that works after a
   await a.dial(b.addresses()[0] as string)
   const ids = () => a.libp2p.getConnections().map(({ id }) => id)
   const [first] = ids()
-  await Promise.all([a.reconnect(b.id, undefined), answerMs(a, b)])
+  await Promise.all([a.reconnect(b.id, undefined), echoed(a, b)])
   await until(() => ids().length === 1)
   assert.is(ids()[0], first)
   await a.reconnect(b.id, undefined)
@@ -254,32 +251,34 @@ test('an address that names who was there before is refused for that, not for th
   )
 })
 
+/** Unlike the time on the clock, this does not grow while other processes keep the machine busy. */
+function processorMs(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1_000
+}
+
 test('what talks without encrypting is cut at once, and costs the peer no time', async ({ use }) => {
   const a = use(await host())
-  const turns = monitorEventLoopDelay({ resolution: 1 })
-  turns.enable()
+  const before = processorMs()
   for (const hello of ['', '\x13/multistream/1.0.0\n']) {
-    const begun = performance.now()
     await new Promise<void>((resolve) => {
       // Never a whole length: the library would read on and on.
       const piece = Buffer.concat([Buffer.from(hello), Buffer.alloc(4_000_000, 0xff)])
       const socket = connect(portOf(a), '127.0.0.1', () => socket.write(piece))
       socket.on('error', () => undefined).on('close', () => resolve())
     })
-    const tookMs = performance.now() - begun
-    assert.ok(tookMs < 500, `cut after ${Math.round(tookMs)} ms`)
   }
-  turns.disable()
-  assert.ok(turns.max < 300e6, `the event loop stood still for ${Math.round(turns.max / 1e6)} ms`)
+  assert.ok(processorMs() - before < 1_000, `${processorMs() - before} ms of processor time`)
 })
 
 test('streams of a peer that name no protocol cost no time', async ({ use }) => {
   const [a, b] = [use(await host()), use(await host())]
   await b.dial(a.addresses()[0] as string)
   const { muxer } = b.connectionOf(a.id) as unknown as { muxer: StreamMuxer }
+  const before = processorMs()
   for (let i = 0; i < 8; i++) (await muxer.createStream()).send(new Uint8Array(200_000).fill(0xff))
-  const tookMs = await answerMs(b, a)
-  assert.ok(tookMs < 2_000, `an answer took ${tookMs} ms`)
+  await echoed(b, a)
+  assert.ok(processorMs() - before < 2_000, `${processorMs() - before} ms of processor time`)
 })
 
 test('garbage on the port is refused, reported once for an address, and leaves nothing behind', async ({ use }) => {
@@ -328,9 +327,8 @@ test('a server that is no peer is refused, and one that says nothing costs a bou
     told.map(({ reason }) => reason),
     ['is not a Grapevine peer'],
   )
-  const began = performance.now()
-  assert.instance(await a.dial(at(mute), [], 300).catch((reason) => reason), Error)
-  assert.ok(performance.now() - began < 2_000)
+  const late = a.dial(at(mute)).then(String, () => 'the usual timeout')
+  assert.instance(await Promise.race([late, a.dial(at(mute), [], 300).catch((reason) => reason)]), Error)
 })
 
 test('who begins to answer and is too slow is not said to be of another mesh', async ({ use }) => {

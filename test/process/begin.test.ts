@@ -1,6 +1,6 @@
 /**
- * Four workers with peers of their own begin at the same time: the first job is done soon after the last of them is connected, and none twice.
- * GRAPEVINE_SOAK=1 does that twenty times, and holds them to what docs/guarantees.md says.
+ * Four workers with peers of their own begin at the same time: all jobs are done, and none twice.
+ * GRAPEVINE_SOAK=1 does that twenty times. `test/sim/deadlines.test.ts` checks how soon the first job is done.
  */
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -10,16 +10,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { createPeer } from '../../node/index.ts'
 import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
 import { type Step, Worker } from './worker-process.ts'
 
 const test = suite('process')
 const soak = process.env.GRAPEVINE_SOAK !== undefined
-const rounds = soak ? 20 : 2
+const rounds = soak ? 20 : 1
 const workerCount = 4
 const jobCount = 40
-const soonMs = 1_500
-/** Of a machine that runs other tests besides. */
-const lateMs = 15_000
 
 interface Round {
   firstMs: number
@@ -41,10 +39,11 @@ async function begin(): Promise<Round> {
     while ((await peer.friends()).length < workerCount) await sleep(5)
     const connectedAt = Number(process.hrtime.bigint() / 1_000n) / 1_000
     const done = () => steps.filter(({ type }) => type === 'done').map(({ value }) => value)
-    for (const end = connectedAt + 2 * lateMs; new Set(done()).size < jobCount; await sleep(20)) {
+    const isDone = () => {
       for (const worker of workers) worker.read()
-      if (Number(process.hrtime.bigint() / 1_000n) / 1_000 > end) break
+      return new Set(done()).size === jobCount
     }
+    await until(isDone, 30_000, 'all jobs are done')
     // Whoever has the same job has it by then.
     await sleep(1_000)
     for (const worker of workers) worker.read()
@@ -58,7 +57,7 @@ async function begin(): Promise<Round> {
 }
 
 test(
-  'workers that begin at the same time do the first job soon, and none twice',
+  'workers that begin at the same time do all jobs, and none twice',
   async ({ signal }) => {
     const took: number[] = []
     for (let round = 0; round < rounds; round++) {
@@ -73,9 +72,6 @@ test(
     }
     took.sort((a, b) => a - b)
     process.stdout.write(`    the first job after ${took.map((ms) => ms.toFixed(0)).join(', ')} ms\n`)
-    const bound = soak ? soonMs : lateMs
-    const late = took.filter((ms) => ms > bound)
-    assert.ok(late.length <= rounds / 10, `${late.length} of ${rounds} after more than ${bound} ms`)
   },
   { deadlineMs: rounds * 60_000 },
 )

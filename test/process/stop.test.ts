@@ -1,4 +1,4 @@
-/** A peer that is told to stop has closed in order before a supervisor would kill it, whatever hangs. */
+/** A peer that is told to stop closes in order, whatever hangs. `test/sim/deadlines.test.ts` checks how soon. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
@@ -9,15 +9,10 @@ import { until } from '../helper/until.ts'
 
 const test = suite('process')
 const slow = { deadlineMs: 240_000 }
-/** What `docker stop` waits for. */
-const graceMs = 10_000
 
-/** Stops it, in time and in order: the next start finds nothing to recover. */
-async function stopInTime(peer: PeerProcess, here: Neighbourhood): Promise<void> {
-  const begun = Date.now()
+/** Stops the peer in order: the next start finds nothing to recover. */
+async function stopInOrder(peer: PeerProcess, here: Neighbourhood): Promise<void> {
   assert.is(await peer.stop(), 0, peer.errors())
-  const tookMs = Date.now() - begun
-  assert.ok(tookMs < graceMs, `it took ${tookMs} ms`)
   assert.not.ok(existsSync(join(peer.data, 'peer.json')))
   const again = await here.up(peer.name)
   assert.equal((await again.status()).troubles, [])
@@ -25,7 +20,7 @@ async function stopInTime(peer: PeerProcess, here: Neighbourhood): Promise<void>
 }
 
 test(
-  'a peer with a publish that nobody confirms stops in its time, and tells the publisher that the record stays on its way',
+  'a peer with a publish that nobody confirms stops in order, and tells the publisher that the record stays on its way',
   async (tools) => {
     const here = new Neighbourhood(tools)
     const peer = await here.up('peer', ['--no-discovery'])
@@ -34,7 +29,7 @@ test(
       .publish(1, { confirm: 1, timeoutMs: 120_000 })
       .catch((error) => error)
     await until(async () => (await peer.client.topics())[0]?.records === 1, 20_000)
-    await stopInTime(peer, here)
+    await stopInOrder(peer, here)
     const error = await told
     assert.ok(isError(error, 'PeerClosed'), String(error))
     assert.match(error.message, 'stays on its way')
@@ -43,7 +38,7 @@ test(
 )
 
 test(
-  'a peer stops in its time also where friends hang, consumers settle nothing and a handler never ends',
+  'a peer stops in order also where friends hang, consumers settle nothing and a handler never ends',
   async (tools) => {
     const here = new Neighbourhood(tools)
     const peer = await here.up('peer')
@@ -68,7 +63,7 @@ test(
     process.kill(friend.pid, 'SIGSTOP')
     const lost = orders.publish(2, { confirm: 1, timeoutMs: 120_000 }).catch((error) => error)
     await new Promise((resolve) => setTimeout(resolve, 500))
-    await stopInTime(peer, here)
+    await stopInOrder(peer, here)
     assert.ok(isError(await lost, 'PeerClosed'))
     await friend.kill()
     await Promise.all([asking, waiting])

@@ -93,10 +93,10 @@ test('a waiting receive gets the message as soon as it is there', async ({ use }
   const QueueUrl = await queueIn(endpoint, 'jobs')
   await receiveFrom(endpoint, QueueUrl, { WaitTimeSeconds: 0 })
   const waiting = receiveFrom(endpoint, QueueUrl, { WaitTimeSeconds: 20 })
-  const began = Date.now()
+  // A receive that lasts its whole time returns after this one, which is empty after 15 s.
+  const idle = receiveFrom(endpoint, await queueIn(endpoint, 'idle'), { WaitTimeSeconds: 15 }).catch(() => [])
   await endpoint.client.send(new sqs.SendMessageCommand({ QueueUrl, MessageBody: 'now' }))
-  assert.is((await waiting)[0]?.Body, 'now')
-  assert.ok(Date.now() - began < 2_000)
+  assert.is((await Promise.race([waiting, idle]))[0]?.Body, 'now')
 })
 
 test('a client that hangs up while it waits takes no message with it', async ({ use }) => {
