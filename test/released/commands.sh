@@ -1,12 +1,4 @@
 # Command lines and requests written against the released version, for a peer that runs; `commands.txt` is what that version printed.
-# `say` puts a name before what a command prints, and its exit code behind it.
-say() {
-  echo "# $*" | cut -c 1-100
-  "$@" | sed 's/^/  /'
-  local code=${PIPESTATUS[0]}
-  [ "$code" = 0 ] || echo "  exit $code"
-}
-
 say grapevine pub greetings one 'two words'
 printf 'three\nfour' | say grapevine pub greetings --key k --header h=1 --confirm 0
 say grapevine sub greetings --from earliest --count 4
@@ -37,8 +29,9 @@ say grapevine queue purge jobs
 grapevine queue list --json | grep -o '"name":"jobs"'
 
 grapevine respond upper --exec 'tr a-z A-Z' --count 1 &
-sleep 4
-say grapevine request upper hello --timeout 9s
+# Requests are refused until the responder has started.
+until answer=$(say grapevine request upper hello --timeout 9s 2>/dev/null); [[ $answer != *exit* ]]; do sleep 0.2; done
+echo "$answer"
 wait $!
 say grapevine request nobody hello
 

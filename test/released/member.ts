@@ -6,18 +6,26 @@ import { writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import { type LogName, logNames, routeToJobs, useLog } from './member-logs.ts'
 
 export interface MemberOptions {
   name: string
   data: string
   listen: string
   join: string[]
+  /** Also uses ordered logs, and sends its jobs through an exchange. */
+  usesLogs: boolean
+  /** The log that this member creates. */
+  creates?: LogName | undefined
 }
 
-/** `sent`: confirmed. `heard`: by the subscription of this peer. `did` and `done`: begun and acknowledged, for the group or the queue. */
+/**
+ * `sent`: confirmed. `placed`: appended, with the offset. `heard`: read on this peer. `did` and `done`: begun and
+ * acknowledged, for the group or the queue.
+ */
 export interface MemberLine {
-  type: 'ready' | 'sent' | 'heard' | 'did' | 'done' | 'failed'
-  of: 'topic' | 'group' | 'queue'
+  type: 'ready' | 'sent' | 'placed' | 'heard' | 'did' | 'done' | 'failed'
+  of: 'topic' | 'group' | 'queue' | LogName
   value: string
 }
 
@@ -26,7 +34,7 @@ const say = (type: MemberLine['type'], of: MemberLine['of'] = 'topic', value = '
 }
 
 const [checkout = '', text = ''] = process.argv.slice(2)
-const { name, ...options } = JSON.parse(text) as MemberOptions
+const { name, usesLogs, creates, ...options } = JSON.parse(text) as MemberOptions
 const door = pathToFileURL(join(checkout, 'node/index.ts')).href
 const { createPeer } = (await import(door)) as typeof import('../../node/index.ts')
 const peer = await createPeer({ ...options, listen: [options.listen], discover: false })
@@ -34,7 +42,7 @@ const topic = peer.topic<string>('readings')
 const queue = peer.queue<string>('jobs')
 let isQuiet = false
 
-async function publish(of: 'topic' | 'queue', send: (value: string) => Promise<unknown>): Promise<void> {
+async function publish(of: MemberLine['of'], send: (value: string) => Promise<unknown>): Promise<void> {
   // The process number keeps the values of one run apart from those of the next.
   for (let at = 0; !isQuiet; at++) {
     const value = `${name}-${process.pid}-${at}`
@@ -75,8 +83,15 @@ process.once('SIGTERM', async () => {
 })
 // Stops at its standard input's end: the test may be killed.
 process.stdin.resume().once('end', () => process.exit(1))
+const send = usesLogs ? await routeToJobs(peer) : (value: string) => queue.send(value)
+if (creates !== undefined) {
+  // So that all three peers vote.
+  while ((await peer.friends()).length < 2) await sleep(50)
+  await peer.log(creates).create()
+}
+const publishing = [publish('topic', (value) => topic.publish(value)), publish('queue', send)]
+if (usesLogs) publishing.push(...logNames.map((log) => useLog(peer, log, { say, publish, isQuiet: () => isQuiet })))
 say('ready')
-const publishing = [publish('topic', (value) => topic.publish(value)), publish('queue', (value) => queue.send(value))]
 const group = topic.group('workers', { from: 'earliest' })
 await Promise.all([
   hear(),

@@ -1,6 +1,6 @@
 /** What programs of the released version print, now and then. */
 import { spawn } from 'node:child_process'
-import { mkdirSync, readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 
@@ -17,6 +17,19 @@ export async function printedBy(folder: string, command: string, args: string[])
   const code = await new Promise((resolve) => child.once('close', resolve))
   assert.is(code, 0, out)
   return out.split('\n')
+}
+
+/** Resolves with the lines that a shell script prints beside a running peer. `main` is the script of `grapevine`. */
+export function printedByCommands(folder: string, main: string, commands: string): Promise<string[]> {
+  writeFileSync(join(folder, 'grapevine'), `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`, { mode: 0o755 })
+  const script = `
+    PATH="${folder}:$PATH"
+    grapevine up --no-discovery 2>/dev/null & peer=$!
+    trap 'kill $peer; wait $peer' EXIT
+    until test -f "$XDG_DATA_HOME/grapevine/default/peer.json"; do sleep 0.1; done
+    . '${join(import.meta.dirname, 'say.sh')}'
+    . '${commands}'`
+  return printedBy(folder, 'bash', ['-c', script])
 }
 
 /** What the released version printed. */

@@ -1,37 +1,46 @@
-/** Programs, command lines and requests that were written against the released version get the same answers from this one. */
-import { writeFileSync } from 'node:fs'
+/** Programs, command lines and requests that were written against the releases get the same answers from this version. */
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
+import { main } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
-import { expected, printedBy } from './printed.ts'
+import { releasedCheckout } from './checkout.ts'
+import { expected, printedBy, printedByCommands } from './printed.ts'
 
 const test = suite('released program')
-const root = join(import.meta.dirname, '../..')
+const current = join(import.meta.dirname, '../..')
+const patient = { deadlineMs: 180_000 }
 
-test(
-  'a program that uses all of the interface',
-  async ({ dir }) => {
-    const program = join(import.meta.dirname, 'program.ts')
-    assert.equal(await printedBy(dir(), process.execPath, [program, root]), expected('program.txt'))
-  },
-  { deadlineMs: 120_000 },
-)
+for (const [release, place] of [
+  ['a641435', '.'],
+  ['98695bed', '98695bed'],
+] as const) {
+  const testProgram = (name: string, peer: string, client: string) =>
+    test(
+      name,
+      async ({ dir }) => {
+        const args = [join(import.meta.dirname, place, 'program.ts'), peer, client]
+        assert.equal(await printedBy(dir(), process.execPath, args), expected(join(place, 'program.txt')))
+      },
+      patient,
+    )
+  testProgram(`a program for ${release} runs on this version`, current, current)
 
-test(
-  'command lines and requests',
-  async ({ dir }) => {
-    const folder = dir()
-    const command = `#!/bin/sh\nexec '${process.execPath}' '${join(root, 'cli/main.ts')}' "$@"\n`
-    writeFileSync(join(folder, 'grapevine'), command, { mode: 0o755 })
-    const script = `
-      PATH="${folder}:$PATH"
-      grapevine up --no-discovery 2>/dev/null & peer=$!
-      trap 'kill $peer; wait $peer' EXIT
-      until test -f "$XDG_DATA_HOME/grapevine/default/peer.json"; do sleep 0.1; done
-      . '${join(import.meta.dirname, 'commands.sh')}'`
-    assert.equal(await printedBy(folder, 'bash', ['-c', script]), expected('commands.txt'))
-  },
-  { deadlineMs: 180_000 },
-)
+  test(
+    `command lines and requests for ${release}`,
+    async ({ dir }) => {
+      const printed = await printedByCommands(dir(), main, join(import.meta.dirname, place, 'commands.sh'))
+      assert.equal(printed, expected(join(place, 'commands.txt')))
+    },
+    patient,
+  )
+
+  const checkout = releasedCheckout(release)
+  const [oldClient, oldPeer] = [`a client of ${release} uses a new peer`, `a new client uses a peer of ${release}`]
+  if ('missing' in checkout) for (const name of [oldClient, oldPeer]) test.skip(name, checkout.missing)
+  else {
+    testProgram(oldClient, current, checkout.path)
+    testProgram(oldPeer, checkout.path, current)
+  }
+}
 
 test.run()

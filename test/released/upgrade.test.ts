@@ -1,6 +1,6 @@
 /**
- * A mesh is upgraded one peer at a time: three peers of the released version, with publishers, a group and a queue at work, are replaced by new ones.
- * Nothing that was confirmed is lost, and nothing is done twice but what was in hand.
+ * A mesh is upgraded one peer at a time: three peers of a release, with publishers, a group, a queue and ordered logs
+ * at work, are replaced by new ones. No confirmed record is lost, and no acknowledged record is done twice.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
@@ -13,12 +13,12 @@ import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { releasedCheckout } from './checkout.ts'
 import type { MemberLine, MemberOptions } from './member.ts'
-import { expected, printedBy } from './printed.ts'
+import { type LogName, logNames } from './member-logs.ts'
 
 const test = suite('released mesh')
 const current = join(import.meta.dirname, '../..')
-/** How long the peers work between two replacements: a new member of a group has its share by then. */
-const betweenMs = 6_000
+/** How much each peer sends and does between two replacements. */
+const stepsBetween = 50
 
 class Member {
   readonly #child: ChildProcess
@@ -79,13 +79,26 @@ function doneTwice(members: Member[], of: MemberLine['of']): string[] {
   return done.filter((value, at) => done.indexOf(value) !== at)
 }
 
-async function upgrade(released: string, { dir, use }: TestTools): Promise<void> {
+/** Resolves when each member has sent to everything from now on, and has worked for the group and the queue. */
+async function atWork(members: Member[], logs: readonly LogName[]): Promise<void> {
+  const before = members.map(({ lines }) => lines.length)
+  const wanted = ['sent topic', 'sent queue', 'done group', 'done queue', ...logs.map((log) => `sent ${log}`)]
+  const isAtWork = ({ lines }: Member, at: number) => {
+    const steps = lines.slice(before[at]).map(({ type, of }) => `${type} ${of}`)
+    const countOf = (step: string) => steps.filter((each) => each === step).length
+    return wanted.every((step) => countOf(step) >= (step.startsWith('sent') ? stepsBetween : 1))
+  }
+  await until(() => sleep(200).then(() => members.every(isAtWork)), 60_000, `each member has ${wanted.join(', ')}`)
+}
+
+async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTools): Promise<void> {
   const folder = dir()
   const addresses = (await freePorts(3)).map((port) => `/ip4/127.0.0.1/tcp/${port}`)
   const runs = new Map<string, Member[]>()
   const start = (name: string, at: number, checkout: string): Member => {
     const before = runs.get(name) ?? []
-    const options = { name, data: join(folder, name), listen: addresses[at] ?? '', join: addresses }
+    const creates = usesLogs && at === 0 ? logNames[before.length] : undefined
+    const options = { name, data: join(folder, name), listen: addresses[at] ?? '', join: addresses, usesLogs, creates }
     const member = new Member(checkout, options, join(folder, `${name}.${before.length}`))
     runs.set(name, [...before, member])
     use(() => member.kill())
@@ -95,12 +108,13 @@ async function upgrade(released: string, { dir, use }: TestTools): Promise<void>
   const members = names.map((name, at) => start(name, at, released))
   await Promise.all(members.map((member) => member.ready()))
   for (const [at, name] of names.entries()) {
-    await sleep(betweenMs)
+    await atWork(members, usesLogs ? logNames.slice(0, at + 1) : [])
     await members[at]?.end()
     members[at] = start(name, at, current)
     await members[at]?.ready()
   }
-  await sleep(betweenMs)
+  const logs = usesLogs ? logNames : []
+  await atWork(members, logs)
   for (const member of members) member.quiet()
 
   const all = () => [...runs.values()].flat()
@@ -112,29 +126,31 @@ async function upgrade(released: string, { dir, use }: TestTools): Promise<void>
       ),
       ...missing(readings, valuesOf(all(), 'done', 'group')).map((value) => `${value} to the group`),
       ...missing(jobs, valuesOf(all(), 'done', 'queue')).map((value) => `${value} to the queue`),
+      ...logs.flatMap((log) =>
+        members.flatMap((member) => missing(valuesOf(all(), 'placed', log), valuesOf([member], 'heard', log))),
+      ),
     ]
   }
   await until(() => left().length === 0, 40_000, 'all to have all').catch(() => undefined)
   assert.equal(left(), [], 'nothing is lost')
   for (const member of members) await member.end()
-  assert.ok(valuesOf(all(), 'sent', 'queue').length > 500, 'they were at work')
+  for (const log of logs) checkLog(all(), log)
   assert.equal([...doneTwice(all(), 'group'), ...doneTwice(all(), 'queue')], [], 'nothing is done twice')
 }
 
-const released = releasedCheckout()
-const replaced = 'three peers of the released version are replaced one at a time, and nothing is lost or done twice'
-const connects = (client: string, peer: string) => `a program of ${client} version uses a running peer of ${peer}`
-if ('missing' in released) {
-  const names = [replaced, connects('the released', 'this one'), connects('this', 'the released one')]
-  for (const name of names) test.skip(name, released.missing)
-} else {
-  const { path } = released
-  test(replaced, (tools) => upgrade(path, tools), { deadlineMs: 180_000 })
-  const program = join(import.meta.dirname, 'program.ts')
-  const uses = (peer: string, client: string) => async (tools: TestTools) =>
-    assert.equal(await printedBy(tools.dir(), process.execPath, [program, peer, client]), expected('program.txt'))
-  test(connects('the released', 'this one'), uses(current, path), { deadlineMs: 120_000 })
-  test(connects('this', 'the released one'), uses(path, current), { deadlineMs: 120_000 })
+/** Every peer has read the same records at the same offsets, and each confirmed record once, at its offset. */
+function checkLog(runs: Member[], log: LogName): void {
+  const [longest = [], ...others] = runs.map((run) => valuesOf([run], 'heard', log)).sort((a, b) => b.length - a.length)
+  for (const read of others) assert.equal(read, longest.slice(0, read.length), `all read ${log} alike`)
+  assert.equal(missing(valuesOf(runs, 'placed', log), longest), [], `${log} has all confirmed records`)
+  assert.is(new Set(longest.map((line) => line.split(' ')[1])).size, longest.length, `${log} has no record twice`)
+}
+
+for (const release of ['a641435', '98695bed'] as const) {
+  const name = `three peers of ${release} are replaced one at a time, and nothing is lost or done twice`
+  const checkout = releasedCheckout(release)
+  if ('missing' in checkout) test.skip(name, checkout.missing)
+  else test(name, (tools) => upgrade(checkout.path, release !== 'a641435', tools), { deadlineMs: 300_000 })
 }
 
 test.run()
