@@ -1,14 +1,17 @@
 /**
  * `npm test`: types, lint, unused code, and every test file in a process of its own, three at a time or more.
- * `npm test -- test/store` runs one room (or file) and no checks. A file passes when it exits with 0 and each
- * test it declared has passed, one at the least: exit codes alone are not believed (see helper/suite.ts).
+ * `npm test -- test/store` runs one room (or file) and no checks; `selection.ts` has `--quick` and `--clients`.
+ * A file passes when it exits with 0 and each test it declared has passed, one at the least: exit codes alone are not
+ * believed (see helper/suite.ts).
  */
 import { spawn } from 'node:child_process'
-import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'
-import { join, relative, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { stretched } from '../sim/chaos/until.ts'
 import type { TestReport } from './helper/suite.ts'
+import { select } from './selection.ts'
 
 interface Outcome {
   passed: number
@@ -33,19 +36,9 @@ const idleShareMin = 0.3
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
 /** As `cli/main.ts` sets: processes of other flags take turns in throwing away what the others have compiled. */
 const flags = ['--heap-growing-percent=60', '--external-memory-accounted-in-global-limit']
-/** `npm run soak` has tests of ten minutes each. */
-const fileMsMax = process.env.GRAPEVINE_SOAK ? 2_400_000 : 300_000
-
-/** Started first, so that the end of the run does not wait for them alone. */
-const longest = [
-  'test/process/',
-  'test/sim/run',
-  'test/cli/command',
-  'test/pack',
-  'test/peer/',
-  'test/docs',
-  'test/released/',
-]
+/** A process is ended if it starts or ends no test for this long beyond the deadline of its current test. */
+const stuckMs = 300_000
+const watchMs = 5_000
 
 /** Processes of tests run the package as users have it: bundled, which halves their start. */
 async function bundlePackage(files: readonly string[]): Promise<void> {
@@ -58,6 +51,7 @@ const checks: Job[] = [
   check('types', 'node_modules/typescript/bin/tsc', ['--noEmit']),
   check('types of the page', 'node_modules/typescript/bin/tsc', ['--noEmit', '-p', 'node/gateway/page']),
   check('lint', 'node_modules/@biomejs/biome/bin/biome', ['check', '.']),
+  check('promises', 'node_modules/oxlint/bin/oxlint', ['node', 'cli']),
   check('unused code', 'node_modules/knip/bin/knip.js', []),
 ]
 
@@ -78,7 +72,7 @@ function testFile(path: string): Job {
     name: path,
     async run() {
       const report = join(reports, path.replaceAll('/', '-'))
-      const { code, output } = await node([...flags, path], { GRAPEVINE_TEST_REPORT: report })
+      const { code, output } = await node([...flags, path], report)
       return judge(path, code, output, linesOf(report))
     },
   }
@@ -115,29 +109,41 @@ function linesOf(report: string): TestReport[] {
 }
 
 /** Runs this very Node; the code is a number, or in words why there is none. */
-function node(args: string[], env: Record<string, string> = {}): Promise<{ code: number | string; output: string }> {
+function node(args: string[], report?: string): Promise<{ code: number | string; output: string }> {
   return new Promise((resolve) => {
     const child = spawn(process.execPath, args, {
       cwd: root,
-      env: { ...process.env, ...env },
+      env: { ...process.env, ...(report && { GRAPEVINE_TEST_REPORT: report }) },
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: true,
     })
     const pieces: Buffer[] = []
     let why = ''
-    const timer = setTimeout(() => {
-      why = `after ${fileMsMax} ms it was ended`
+    const timer = watchProgress(report, (ms) => {
+      why = `it was ended after ${Math.round(ms / 1000)} s without progress`
       killGroup(child.pid)
-    }, fileMsMax)
+    })
     child.stdout.on('data', (piece) => pieces.push(piece))
     child.stderr.on('data', (piece) => pieces.push(piece))
     child.on('error', (error) => resolve({ code: error.message, output: '' }))
     child.on('exit', () => killGroup(child.pid))
     child.on('close', (code, signal) => {
-      clearTimeout(timer)
+      clearInterval(timer)
       resolve({ code: why || (code ?? String(signal)), output: Buffer.concat(pieces).toString() })
     })
   })
+}
+
+/** Tests have their own deadlines. This finds a process whose thread is blocked, however long its file takes. */
+function watchProgress(report: string | undefined, onStuck: (ms: number) => void): NodeJS.Timeout {
+  let [count, since] = [0, performance.now()]
+  return setInterval(() => {
+    const lines = report === undefined ? [] : linesOf(report)
+    if (lines.length !== count) [count, since] = [lines.length, performance.now()]
+    const last = lines.at(-1)
+    const waitedMs = performance.now() - since
+    if (waitedMs > stuckMs + stretched(last?.type === 'started' ? last.deadlineMs : stuckMs)) onStuck(waitedMs)
+  }, watchMs)
 }
 
 /** A child leads a process group of its own, so that whatever a test started ends with it. */
@@ -147,19 +153,6 @@ function killGroup(pid: number | undefined): void {
   } catch {
     // The group has ended by itself, as it should.
   }
-}
-
-/** Those below the folders named in `only`, or all; the longest first. */
-function filesOf(only: string[]): string[] {
-  const all = globSync('test/**/*.test.ts', { cwd: root }).sort()
-  const wanted = only.map((path) => relative(root, resolve(path)))
-  const rank = (path: string) => {
-    const place = longest.findIndex((start) => path.startsWith(start))
-    return place < 0 ? longest.length : place
-  }
-  return all
-    .filter((path) => wanted.length === 0 || wanted.some((start) => path === start || path.startsWith(`${start}/`)))
-    .sort((a, b) => rank(a) - rank(b))
 }
 
 async function worker(queue: Job[], ended: Outcome[]): Promise<void> {
@@ -207,10 +200,12 @@ async function run(job: Job): Promise<Outcome> {
 const reports = mkdtempSync(join(tmpdir(), 'grapevine-run-'))
 process.on('exit', () => rmSync(reports, { recursive: true, force: true }))
 
-const only = process.argv.slice(2)
-const files = filesOf(only)
+// Test files share what is costly to set up, such as checkouts of releases.
+process.env.GRAPEVINE_TEST_SHARED = reports
+
+const { files, hasChecks } = select(root, process.argv.slice(2))
 await bundlePackage(files)
-const queue = [...(only.length === 0 ? checks : []), ...files.map(testFile)]
+const queue = [...(hasChecks ? checks : []), ...files.map(testFile)]
 const ended: Outcome[] = []
 const workers = Array.from({ length: atOnce }, () => worker(queue, ended))
 await Promise.all([...workers, fillProcessors(queue, ended)])

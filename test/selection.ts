@@ -1,0 +1,61 @@
+/** Decides which test files a run of `test/run.ts` has, and in which order. */
+import { globSync, readFileSync } from 'node:fs'
+import { dirname, join, relative, resolve } from 'node:path'
+
+export interface Selection {
+  files: string[]
+  /** Whether types, lint and unused code are checked too. */
+  hasChecks: boolean
+}
+
+/** Tests that need Python, Go, Java or the AWS command line. They run with `--clients`, or when they are named. */
+const clients = [
+  'test/client/amqp091/programs.test.ts',
+  'test/client/sqs/boto3.test.ts',
+  'test/client/sqs/celery.test.ts',
+  'test/client/sqs/java.test.ts',
+  'test/client/sqs/users.test.ts',
+]
+
+/** Started first, so that the end of the run does not wait for them alone. */
+const longest = [
+  'test/process/',
+  'test/sim/run',
+  'test/cli/command',
+  'test/pack',
+  'test/peer/',
+  'test/docs',
+  'test/released/',
+]
+
+/** A test that imports one of these, also through other files, starts whole peers, a simulated world or processes. */
+const costly = ['node/peer.ts', 'node/index.ts', 'node/host/host.ts', 'sim/world/time.ts', 'node:child_process']
+
+function isQuick(root: string, path: string): boolean {
+  const reached = new Set([path])
+  for (const file of reached) {
+    if (costly.includes(file)) return false
+    if (!file.endsWith('.ts')) continue
+    for (const [, to = ''] of readFileSync(join(root, file), 'utf8').matchAll(/^import (?!type )[^']*'([^']+)'/gm))
+      reached.add(to.startsWith('.') ? join(dirname(file), to) : to)
+  }
+  return true
+}
+
+/** `args`: folders and files, `--quick`, `--clients`, or nothing for all tests but those of `clients`. */
+export function select(root: string, args: readonly string[]): Selection {
+  const all = globSync('test/**/*.test.ts', { cwd: root })
+    .sort()
+    .sort((a, b) => rankOf(a) - rankOf(b))
+  const usual = all.filter((path) => !clients.includes(path))
+  if (args.length === 0) return { files: usual, hasChecks: true }
+  if (args.includes('--quick')) return { files: usual.filter((path) => isQuick(root, path)), hasChecks: true }
+  const wanted = args.flatMap((arg) => (arg === '--clients' ? clients : [relative(root, resolve(arg))]))
+  const files = all.filter((path) => wanted.some((start) => path === start || path.startsWith(`${start}/`)))
+  return { files, hasChecks: false }
+}
+
+function rankOf(path: string): number {
+  const place = longest.findIndex((start) => path.startsWith(start))
+  return place < 0 ? longest.length : place
+}
