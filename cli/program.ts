@@ -11,6 +11,7 @@ import { addGroups } from './command/groups.ts'
 import { addInvite } from './command/invite.ts'
 import { addLog } from './command/log.ts'
 import { addOpen } from './command/open.ts'
+import { addPeers } from './command/peers.ts'
 import { addPub } from './command/pub.ts'
 import { addQueue } from './command/queue.ts'
 import { addRequest, addRespond } from './command/request.ts'
@@ -36,7 +37,15 @@ where none runs it is a peer of its own for as long as it takes,
 and only then may --join, --listen and --mesh say where that one belongs.`
 
 /** Errors that exit with 2: a retry cannot help until the call or the installation changes. */
-const usage = new Set(['InvalidOption', 'InvalidTopic', 'MeshOpen', 'MeshChanged', 'FolderInvalid', 'FolderTooNew'])
+const usage = new Set([
+  'InvalidOption',
+  'InvalidTopic',
+  'MeshOpen',
+  'MeshChanged',
+  'FolderInvalid',
+  'FolderTooNew',
+  'PeerRemoved',
+])
 
 /** Everything is written and closed by then; some timers of libp2p run longer. */
 const lingerMs = 100
@@ -61,6 +70,7 @@ export function grapevine(): Command {
     addRespond,
     addStatus,
     addFriends,
+    addPeers,
     addTopics,
     addTop,
     addWhy,

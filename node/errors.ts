@@ -36,6 +36,12 @@ export interface ErrorData {
   /** Listening beyond loopback needs a mesh secret or `open`. */
   MeshOpen: { address: string }
   PeerClosed: Record<string, never>
+  /** The peer of this data folder was removed from its mesh, and cannot start again. */
+  PeerRemoved: { folder: string }
+  /** Removing the peer would lose these topics, or leave these logs without a majority. */
+  RemovalRefused: { peer: string; topics: string[]; logs: string[] }
+  /** The peer has not handed over all of its votes and topics yet. That goes on. */
+  RemovalTimeout: { peer: string; votes: number; topics: number }
   /** The topic, or the queue of this name, was deleted while it was read or written. Opening it again makes it anew. */
   TopicDeleted: { topic: string }
   /** This named subscription was deleted while it was open. Opening it again makes it anew. */
@@ -68,11 +74,13 @@ export interface ErrorData {
   PartlyPublished: { exchange: string; stored: string[]; failed: string[] }
   /** There is no log with this name, as far as is known here. */
   NoLog: { log: string }
+  /** Another log has taken over the name after two meshes met. The log used so far is named `readableAs` now. */
+  LogSuperseded: { log: string; readableAs: string }
   /** The log exists with other settings. */
   LogConflict: { log: string; has: LogSettings; asked: LogSettings }
   /** `offset` is the last one instead of the expected one; null: there is no record. Nothing was appended. */
   Conflict: { log: string; partition: number; offset: number | null }
-  /** Most voters of the partition cannot be reached, so nothing can be appended. `missing` are peers. */
+  /** Most voters of a partition, or most of the peers that decide names, cannot be reached. `missing` are peers. */
   NoMajority: { log: string; partition: number; missing: string[] }
   /** The record that was to be read next, `offset`, was removed. `first` is the first one that there is. */
   OffsetRemoved: { log: string; partition: number; offset: number; first: number }

@@ -38,6 +38,11 @@ export interface PeerOptions {
   open?: boolean
   /** How many peers keep each topic, whether or not they subscribe: 0 to 16, default 3. */
   keep?: number
+  /**
+   * How many peers a new mesh starts with. The first log is created only when so many peers know each other, so that
+   * peers that start together cannot form two meshes. Default 1.
+   */
+  expectPeers?: number
   /** Topics to carry without a subscription. */
   carry?: string[]
   /** What people call this peer: up to 64 bytes. Default: the name of the machine. */
@@ -69,6 +74,7 @@ export interface CheckedOptions {
   mesh: string
   changeMesh: boolean
   keep: number
+  expectPeers: number
   carry: TopicName[]
   name?: string | undefined
   role: 'peer' | 'guest'
@@ -99,6 +105,12 @@ const shape = z.strictObject({
   changeMesh: flag(false),
   open: flag(false),
   keep: z.int().min(0).max(16).default(3).describe('takes a whole number from 0 to 16'),
+  expectPeers: z
+    .int()
+    .min(1)
+    .max(limits.cardsMax)
+    .default(1)
+    .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   carry: list('topics'),
   name: z
     .string()

@@ -2,8 +2,11 @@
  * Starts the rooms of a peer in this order, stops them in the reverse order, and connects their callbacks and events.
  * It decides nothing itself.
  *
- *   store -> host -> presence -> friends -> sync -> placement, topics -> groups -> routing, queues -> mesh -> discovery
+ *   store -> host -> presence -> friends -> sync -> members, claims -> placement, topics -> groups
+ *   -> routing, queues, logs -> mesh -> discovery
  */
+
+import { Claims } from './claim/claims.ts'
 import { GrapevineError, isError } from './errors.ts'
 import { EventStream, severeEvents } from './events.ts'
 import { HybridClock } from './feed/hlc.ts'
@@ -15,10 +18,17 @@ import { PatternGroups } from './group/pattern/pattern-groups.ts'
 import type { Discovery } from './host/discovery.ts'
 import { createHost, type Host } from './host/host.ts'
 import { limits } from './limits.ts'
-import { logEntries } from './log/entries.ts'
+import { logKind } from './log/entries.ts'
 import { Logs } from './log/logs.ts'
+import { Calls } from './members/calls.ts'
+import { MemberEntries, memberKinds } from './members/entries.ts'
+import { Holdings } from './members/holdings.ts'
+import { Members } from './members/members.ts'
+import { Departure } from './mesh/departure.ts'
 import { Mesh } from './mesh/mesh.ts'
 import { describeRecord } from './mesh/record-info.ts'
+import { Removal } from './mesh/removal.ts'
+import { Roster } from './mesh/roster.ts'
 import type { CheckedOptions } from './options.ts'
 import type { Clock, Ports } from './ports.ts'
 import { advertiseRetention } from './presence/advertised-retention.ts'
@@ -53,6 +63,7 @@ import type {
   Log,
   LogOptions,
   LogSummary,
+  Member,
   MeshPeer,
   Peer,
   PeerEvent,
@@ -62,8 +73,10 @@ import type {
   QueueOptions,
   QueueSummary,
   RecordSight,
+  RemovePeerOptions,
   RequestOptions,
   ServedProtocol,
+  Shortfall,
   Topic,
   TopicName,
   TopicOptions,
@@ -104,6 +117,8 @@ interface Rooms {
   host: Host
   presence: Presence
   friends: Friends
+  members: Members
+  claims: Claims
   sync: Sync
   placement: ReplicaPlacement
   topics: Topics
@@ -116,6 +131,10 @@ interface Rooms {
   requests: Requests
   logs: Logs
   mesh: Mesh
+  holdings: Holdings
+  roster: Roster
+  removal: Removal
+  departure: Departure
 }
 
 class RunningPeer implements Peer {
@@ -125,6 +144,8 @@ class RunningPeer implements Peer {
   /** Run in reverse order. */
   readonly #undo: (() => unknown)[] = []
   #rooms: Rooms | undefined
+  /** Follows the registry before the other rooms do. */
+  #members: Members | undefined
   #discoveries: readonly Discovery[] = []
   #measuring: Promise<string> | undefined
   #closing: Promise<void> | undefined
@@ -183,6 +204,7 @@ class RunningPeer implements Peer {
     const presence = new Presence({
       key,
       role: options.role,
+      storage: options.data === null ? 'memory' : 'disk',
       version,
       ...(options.name !== undefined && { name: options.name }),
       clock,
@@ -210,10 +232,10 @@ class RunningPeer implements Peer {
       state: store.state,
       clock,
       hybrid,
-      kinds: [...topicKinds, queueKind, ...routingKinds],
+      kinds: [...topicKinds, queueKind, ...routingKinds, logKind, ...memberKinds],
       onEntry: (entry) => this.#onRegistryEntry(entry),
       onDropped: (name) => this.#rooms?.routing.onDropped(name),
-      isOver: ({ name, value }) => name.startsWith(logEntries) && value === '',
+      isOver: () => false,
       isHere,
       onLimit: this.#onLimit,
       onSkipped: (skipped) => this.#emit({ type: 'entry-skipped', ...skipped, time: clock.now() }),
@@ -241,7 +263,35 @@ class RunningPeer implements Peer {
       (topic) => Math.max(placement.newestTime(topic), routing.newestTime(topic)),
     )
     const queueRegistry = new QueueRegistry(entries, registry, (entry) => exchange.publish(entry))
-    const friends = await createFriends({
+    const tell = (entry: Entry) => exchange.publish(entry)
+    const calls = new Calls({ me: host.id, clock, random, friends: () => friends })
+    const members = new Members({
+      me: host.id,
+      presence,
+      entries: new MemberEntries(entries, tell),
+      clock,
+      friends: () => friends,
+      searched: async () => {
+        await Promise.all([topics.joined(), ...this.#discoveries.map(({ firstLook }) => firstLook)])
+      },
+    })
+    this.#members = members
+    if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
+    const holdings = new Holdings(presence, store.state, clock)
+    this.#undo.push(() => holdings.close())
+    const claims = await Claims.open(
+      {
+        me: host.id,
+        members,
+        calls,
+        clock: host.clock,
+        random,
+        expectPeers: options.expectPeers,
+        links: () => friends.links(),
+      },
+      store.state,
+    )
+    const friends: Friends = await createFriends({
       host,
       key,
       cards: presence,
@@ -261,11 +311,22 @@ class RunningPeer implements Peer {
       onLink: (link) => {
         exchange.onLink(link)
         pulses.onFriend(link.peer)
+        claims.onLink(link)
+        calls.onLink(link)
       },
+      onCall: (link, message) => calls.onMessage(link, message),
+      isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
       onPulse: (peer, pulse) => pulses.onPulse(peer, pulse),
       onRegistryMessage: (link, message) => exchange.onMessage(link, message),
     })
     this.#undo.push(() => friends.leave())
+    this.#undo.push(() => members.close())
+    this.#undo.push(() => calls.close())
+    this.#undo.push(() => claims.close())
+    this.#undo.push(() => {
+      if (claims.arbiters.includes(host.id)) presence.announceLeaving({ isForGood: false })
+      return claims.handOver(limits.closingHandOverMs)
+    })
     const watching = clock.every(limits.clockWatchMs, () => {
       // Follows the clock, so that stamps stop at this moment if it is set back, not at our last publish.
       hybrid.stamp()
@@ -356,7 +417,6 @@ class RunningPeer implements Peer {
       deadLettersOf: (member) => queues.deadOf(member),
     })
     this.#undo.push(() => patternGroups.close())
-    const tell = (entry: Entry) => exchange.publish(entry)
     const met = async () => {
       await topics.joined()
       await exchange.level()
@@ -404,6 +464,9 @@ class RunningPeer implements Peer {
       deadLettersIn: (name) => queues.openWithCurrentSettings(name),
       sync,
       presence,
+      members,
+      claims,
+      calls,
       friends,
       hybrid,
       clock,
@@ -422,11 +485,55 @@ class RunningPeer implements Peer {
       describePeer: () => this.#about(),
       describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, groups }),
     })
+    const roster = new Roster({
+      me: host.id,
+      members,
+      holdings,
+      claims,
+      placement,
+      logs: (isLocal) => logs.statuses(isLocal),
+      isTruncated: () => members.cards().some(({ truncated }) => truncated),
+      carriersOf: (topic) => presence.carriersOf(topic),
+    })
+    const isClosed = () => this.#closing !== undefined
+    const removal = new Removal({
+      members,
+      roster,
+      calls,
+      placement,
+      clock: host.clock,
+      logs: () => logs.statuses(false),
+      isClosed,
+    })
+    const departure = new Departure({
+      me: host.id,
+      members,
+      calls,
+      presence,
+      placement,
+      sync,
+      friends,
+      clock,
+      votes: () => logs.countVotes() + Number(claims.arbiters.includes(host.id)),
+      drain: () => this.drain(),
+      onRemoved: () => {
+        this.#emit({ type: 'removed', time: clock.now() })
+        // Listeners get the event before their iteration ends.
+        clock.after(0, () => void this.close())
+      },
+    })
+    this.#undo.push(() => departure.close())
     this.#rooms = {
+      holdings,
+      roster,
+      removal,
+      departure,
       store,
       host,
       presence,
       friends,
+      members,
+      claims,
       sync,
       placement,
       topics,
@@ -442,6 +549,8 @@ class RunningPeer implements Peer {
     }
     await placement.resume(store.state)
     await logs.start()
+    await members.join()
+    departure.look()
     // A crash may have come in the middle of a deletion.
     await placement.onDeleted()
     // An earlier run may have ended without this.
@@ -525,6 +634,18 @@ class RunningPeer implements Peer {
     })
   }
 
+  peers(): Promise<Member[]> {
+    return this.#running.removal.list()
+  }
+
+  removePeer(name: string, options: RemovePeerOptions = {}): Promise<Member> {
+    return this.#running.removal.remove(name, options)
+  }
+
+  shortfalls(): Promise<Shortfall[]> {
+    return this.#running.roster.shortfalls(false)
+  }
+
   async topics(): Promise<TopicStatus[]> {
     const { placement, presence } = this.#running
     const list: TopicStatus[] = []
@@ -593,6 +714,11 @@ class RunningPeer implements Peer {
     return this.#running.routing
   }
 
+  /** Decides who owns a name. See `claim/claims.ts`. */
+  get claims(): Claims {
+    return this.#running.claims
+  }
+
   /** Queues in memory. See `gateway/contract.ts`. */
   get temporary(): TemporaryQueues {
     return this.#running.temporary
@@ -658,9 +784,17 @@ class RunningPeer implements Peer {
   }
 
   async #measure(): Promise<string> {
-    const { groups, queues } = this.#running
+    const { groups, queues, roster } = this.#running
+    const shortfalls = await roster.shortfalls(true)
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
-    const snapshot = { status, friends, topics, groups: await groups.joined(), queues: await queues.counts() }
+    const snapshot = {
+      status,
+      friends,
+      topics,
+      shortfalls,
+      groups: await groups.joined(),
+      queues: await queues.counts(),
+    }
     return (await this.#parts.ports.meter?.expose(snapshot)) ?? ''
   }
 
@@ -683,12 +817,15 @@ class RunningPeer implements Peer {
     checkNames('drain', options)
     const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
     this.#draining = true
-    const { groups, logs, patternGroups, topics } = this.#running
+    const { groups, logs, patternGroups, topics, presence, claims } = this.#running
     const late = Promise.withResolvers<void>()
     const timer = this.#parts.ports.clock.after(timeoutMs, late.resolve)
     patternGroups.end()
+    presence.announceLeaving({ isForGood: false })
+    const handingOver = Promise.allSettled([logs.handOver(timeoutMs), claims.handOver(timeoutMs)])
     await Promise.race([Promise.all([groups.drain(), logs.drain(), topics.finish()]), late.promise])
     await topics.drain(late.promise)
+    await Promise.race([handingOver, late.promise])
     timer.cancel()
   }
 
@@ -724,6 +861,8 @@ class RunningPeer implements Peer {
   }
 
   #onRegistryEntry(entry: Entry): void {
+    const removed = this.#members?.entries.onEntry(entry)
+    if (removed !== undefined) this.#onRemoval(removed)
     this.#rooms?.routing.onEntry(entry)
     this.#rooms?.temporary.onEntry(entry)
     this.#rooms?.logs.onEntry(entry)
@@ -733,6 +872,15 @@ class RunningPeer implements Peer {
     // A deleted topic may have been made anew.
     const configured = configuredBy(entry)
     if (configured !== undefined) this.#rooms?.topics.patterns.watch.onTopic(configured)
+  }
+
+  #onRemoval(peer: PeerId): void {
+    if (this.#rooms === undefined) return
+    const { members, departure, friends, holdings } = this.#rooms
+    departure.look()
+    if (members.entries.removalOf(peer) !== 'done') return
+    friends.forget(peer)
+    holdings.forget(peer).catch(() => undefined)
   }
 
   async #onDeleted(deletion: Deletion): Promise<void> {
@@ -808,6 +956,11 @@ class RunningPeer implements Peer {
     if (isGrave.has(event.type)) this.#parts.ports.log.warn(event, event.type)
     else this.#parts.ports.log.info(event, event.type)
   }
+}
+
+function removedError(folder: string): GrapevineError<'PeerRemoved'> {
+  const message = `the peer of ${folder} was removed from its mesh. To join again as a new peer, start with an empty data folder`
+  return new GrapevineError('PeerRemoved', message, { folder })
 }
 
 /** Throws `InvalidOption`. */

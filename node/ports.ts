@@ -2,7 +2,16 @@
 import type { AbstractLevel } from 'abstract-level'
 import type { Libp2pOptions } from 'libp2p'
 import type { Logger } from 'pino'
-import type { FriendStatus, GroupStatus, PeerEvent, PeerId, PeerStatus, TopicName, TopicStatus } from './types.ts'
+import type {
+  FriendStatus,
+  GroupStatus,
+  PeerEvent,
+  PeerId,
+  PeerStatus,
+  Shortfall,
+  TopicName,
+  TopicStatus,
+} from './types.ts'
 import type { Batch } from './wire/head.ts'
 
 export interface Timer {
@@ -100,6 +109,8 @@ export interface Snapshot {
   status: PeerStatus
   friends: FriendStatus[]
   topics: TopicStatus[]
+  /** Without the partitions of which this peer has no copy. */
+  shortfalls: Shortfall[]
   /** Groups with a consumer here. */
   groups: GroupStatus[]
   queues: { name: TopicName; ready: number; inFlight: number; delayed: number }[]

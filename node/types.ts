@@ -671,6 +671,34 @@ export interface AppendOptions {
   timeoutMs?: number
 }
 
+/** A record for `appendMany`. `expect` takes the records before it in the same call into account. */
+export type OutgoingLogRecord<T> = Outgoing<T> & Pick<AppendOptions, 'expect'>
+
+/** `expect` is that of the first record. */
+export type AppendManyOptions = Pick<AppendOptions, 'partition' | 'expect' | 'timeoutMs'>
+
+export interface LatestOptions {
+  /**
+   * Asks a majority of the voters, so that the answer includes every append that had resolved on any peer before this
+   * call. Default false: the answer comes from the copy on this peer.
+   */
+  linearizable?: boolean
+  /** How long to wait for other peers, ms. Default 30,000. Then `ReadTimeout`. */
+  timeoutMs?: number
+}
+
+export interface RecoverOptions {
+  /** Only says which partitions would be recovered. Default false. */
+  dryRun?: boolean
+}
+
+export interface RecoveredPartition {
+  partition: number
+  /** The offset at which the partition goes on. Records from here on that only the missing voters had are lost. */
+  end: number
+  missing: PeerId[]
+}
+
 export interface LogRecord<T> extends LogPlace {
   value: T
   key: string | undefined
@@ -800,20 +828,30 @@ export interface Log<T> {
   readonly name: string
   /**
    * Creates the log on all peers, or takes the one that there is. Rejects with `LogConflict` if that has other
-   * settings.
+   * settings, and with `NoMajority` if most of the peers that decide names cannot be reached.
    */
   create(): Promise<void>
   /**
    * Rejects with `Conflict`, `NoMajority`, `ConfirmTimeout`, `NoLog`, `InvalidOption`, `RecordTooLarge`,
-   * `CodecFailed`.
+   * `CodecFailed`, `LogSuperseded`.
    */
   append(value: T, options?: AppendOptions): Promise<LogPlace>
-  /** Appends in order, and resolves when all are committed. */
-  appendMany(values: Iterable<Outgoing<T>> | AsyncIterable<Outgoing<T>>): Promise<{ appended: number }>
+  /**
+   * Appends in order, and resolves when all records are committed. The records of each partition are appended all
+   * together or not at all, for up to 19,999 records and 15 MiB. More records, and those of an async iterable, are
+   * appended as a stream. Rejects as `append` does.
+   */
+  appendMany(
+    values: Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecord<T>>,
+    options?: AppendManyOptions,
+  ): Promise<{ appended: number }>
   /** Committed records, until the iteration ends. Rejects with `OffsetRemoved` when the next one was removed. */
   read(options?: LogReadOptions): AsyncIterable<LogRecord<T>>
-  /** The newest committed record with this key that is known here. */
-  latest(key: string): Promise<LogRecord<T> | undefined>
+  /**
+   * The newest committed record with this key that is known here, which includes all appends through this peer.
+   * Rejects with `ReadTimeout` rather than answer from a copy that is known to be behind.
+   */
+  latest(key: string, options?: LatestOptions): Promise<LogRecord<T> | undefined>
   /** The consumer group with this name. Throws `InvalidOption`. */
   group(name: string, options?: LogGroupOptions): LogGroup<T>
   /** Changes how long records stay, on all peers. */
@@ -821,6 +859,11 @@ export interface Log<T> {
   settings(): Promise<Pick<TopicSettings, 'retention' | 'compact'>>
   /** As the leaders tell it. Needs no copy. */
   status(): Promise<LogStatus>
+  /**
+   * Continues the partitions whose voters are mostly gone for good from the best surviving copy, which can lose
+   * confirmed records. Resolves with these partitions.
+   */
+  recover(options?: RecoverOptions): Promise<RecoveredPartition[]>
   /** Deletes the log on all peers. Peers that are away delete it when they come back. */
   delete(): Promise<void>
 }
@@ -1011,6 +1054,8 @@ export type PeerEvent =
   | { type: 'identity-shared'; time: number }
   /** The data folder had topics but no key, so this peer has a new id. */
   | { type: 'identity-new'; time: number }
+  /** This peer was removed from the mesh and has handed over its data. It closes next. */
+  | { type: 'removed'; time: number }
   /** The disk refuses writes. Reported every few seconds, for one topic. */
   | { type: 'storage-full'; topic: TopicName; time: number }
   | { type: 'storage-failed'; topic: TopicName; time: number; reason: string }
@@ -1025,6 +1070,40 @@ export type PeerEvent =
   | { type: 'file-refused'; reason: string; time: number }
   /** An entry of the registry, such as a binding or the settings of a topic, is malformed and has no effect. */
   | { type: 'entry-skipped'; entry: string; author?: PeerId; reason: string; time: number }
+
+/** A long-lived peer of the mesh. Guests are no members, and a peer in memory is a member only while it runs. */
+export interface Member {
+  id: PeerId
+  name: string | undefined
+  /** `stopped`: the peer ended in order. `absent`: the peer crashed, or cannot be reached. */
+  state: 'running' | 'stopped' | 'absent'
+  isRemoving: boolean
+  isInMemory: boolean
+  /** The peer is one of those that decide names. */
+  isArbiter: boolean
+  /** The topics and queues of which the peer keeps a copy. For a peer that is not running, as it last told. */
+  topics: TopicName[]
+  votes: { log: string; partition: number }[]
+  /** While the peer is being removed: what it still has to hand over. */
+  left?: { votes: number; topics: number }
+}
+
+export interface RemovePeerOptions {
+  /** Removes a peer that is not running even if data is lost with it. Default false. */
+  force?: boolean
+  /** How long to wait for its votes and copies to move, ms. Default: an hour. */
+  timeoutMs?: number
+}
+
+/** Something that has fewer running copies or voters than its settings and the number of members call for. */
+export interface Shortfall {
+  /** `topic` also stands for queues. `council`: the peers that decide names. */
+  kind: 'topic' | 'log' | 'council'
+  name: string
+  partition?: number
+  has: number
+  wanted: number
+}
 
 export interface DrainOptions {
   /** The longest time, ms. Default 8,000, since containers are killed after 10 s. */
@@ -1068,6 +1147,16 @@ export interface Peer extends AsyncDisposable {
   request<T = unknown>(topic: string, value: unknown, options?: RequestOptions): Promise<T>
   status(): Promise<PeerStatus>
   friends(): Promise<FriendStatus[]>
+  /** The members of the mesh, also absent ones, with what each holds. */
+  peers(): Promise<Member[]>
+  /**
+   * Decommissions the member with this name or id: moves its votes and copies to other members, and then forgets it.
+   * A running member closes itself. Rejects with `RemovalRefused` if data would be lost, `RemovalTimeout`,
+   * `InvalidOption`.
+   */
+  removePeer(name: string, options?: RemovePeerOptions): Promise<Member>
+  /** Everything that has fewer copies or voters than it should. */
+  shortfalls(): Promise<Shortfall[]>
   topics(): Promise<TopicStatus[]>
   /**
    * The groups of one topic, or all known ones; at most 1,000. Groups whose name and topic have more than 240
@@ -1089,7 +1178,7 @@ export interface Peer extends AsyncDisposable {
   events(): AsyncIterable<PeerEvent>
   /**
    * Ends the work in order: refuses new publishes, waits for confirmations and acknowledgements, and gives records in
-   * work up to 5 s. Resolves after `timeoutMs` at the latest; publishes that are unconfirmed then reject with
+   * work up to 5 s. Hands over the leadership and the votes of logs. Resolves after `timeoutMs` at the latest; publishes that are unconfirmed then reject with
    * `PeerClosed`, and are still sent. Throws `InvalidOption`.
    */
   drain(options?: DrainOptions): Promise<void>

@@ -16,6 +16,8 @@ const layers: string[][] = [
   ['feed', 'store'],
   ['host', 'friends', 'presence'],
   ['sync', 'registry'],
+  ['members'],
+  ['claim'],
   ['topic'],
   ['group'],
   ['queue', 'mesh'],

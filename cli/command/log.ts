@@ -7,6 +7,7 @@ import { append } from '../log/append.ts'
 import { consume } from '../log/consume.ts'
 import { dead, redrive, removeGroup, seek, showGroup } from '../log/group.ts'
 import { read } from '../log/read.ts'
+import { recover } from '../log/recover.ts'
 import { addSet } from '../log/set.ts'
 import { addPlaceOptions, type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, note, peerText, table, write, writeJson } from '../output.ts'
@@ -51,6 +52,7 @@ export function addLog(program: Command): void {
         .argParser(argumentOf)
         .conflicts(['from', 'offset', 'partition', 'count', 'idle']),
     )
+    .option('--linearizable', 'with --key: ask a majority, so that no append on any peer is missed')
     .option('--count <n>', 'end after this many records', atLeastOne)
     .option('--idle <duration>', 'end when no record came for so long', period)
     .action(read)
@@ -102,6 +104,10 @@ export function addLog(program: Command): void {
     .argument('[log]')
     .option('--group <name>', 'how far this group is in each partition')
     .action(status)
+  verb('recover', 'Continue logs whose voters are mostly gone for good, from the best surviving copy.')
+    .argument('[log]', 'default: all logs that need it')
+    .option('--yes', 'do not ask, although confirmed records may be lost')
+    .action(recover)
   verb('delete', 'Delete a log on all peers.')
     .argument('<log>')
     .option('--group <name>', 'only this group, with its progress')

@@ -14,7 +14,7 @@ import {
   startMonitor,
 } from '../../node/index.ts'
 import { openApi } from '../api.ts'
-import { age, count, duration, each, folder, size, user } from '../argument.ts'
+import { age, atLeastOne, count, duration, each, folder, size, user } from '../argument.ts'
 import { announce, defaultFolder, lastIn } from '../folder.ts'
 import { addOwnPeerOptions, type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../open.ts'
 import { isBrokenPipe, note, paint, shellWord, tell, writeJson } from '../output.ts'
@@ -31,6 +31,7 @@ interface UpOptions extends PlaceOptions {
   name?: string
   carry?: string[]
   keep?: number
+  expectPeers?: number
   monitor?: string
   serve?: Serving
   user?: Record<string, string>
@@ -75,6 +76,11 @@ export function addUp(program: Command): void {
     .option('--name <text>', 'what people call this peer (default: the name of the machine)')
     .option('--carry <topic>', 'carry a topic without subscribing to it; may be repeated', each)
     .option('--keep <n>', 'how many peers keep each topic, whoever subscribes', count)
+    .option(
+      '--expect-peers <n>',
+      'how many peers a new mesh starts with; its first log waits for them (default: 1)',
+      atLeastOne,
+    )
     .option('--max-age <duration>', 'remove records that are older, such as 30d (default: keep all)', age)
     .option(
       '--max-bytes <size>',
@@ -150,9 +156,10 @@ async function up(options: UpOptions): Promise<void> {
     if (data !== null) withdraw = await announce(data, { ...ready, token: gateway.token, mesh: secret }, stop)
     if (options.json) await writeJson({ event: 'ready', pid: process.pid, ...ready })
     else greet(ready, gateway.token, asked === defaultFolder())
-    void follow(events, options.json === true)
+    const removed = Promise.withResolvers<void>()
+    void follow(events, options.json === true, removed.resolve)
     void tellUnreached(peer, stop).catch(() => undefined)
-    await aborted(stop)
+    await Promise.race([aborted(stop), removed.promise])
     await peer.drain()
   } finally {
     try {
@@ -177,13 +184,14 @@ function servingOptionsOf({ user, users, tlsCert: cert, tlsKey: key, tlsCa: ca }
 }
 
 function start(data: string | null, options: UpOptions, stop: AbortSignal): Promise<Peer> {
-  const { name, carry, changeMesh, keep, log, maxAge, maxBytes, syncEvery, tracing } = options
+  const { name, carry, changeMesh, keep, expectPeers, log, maxAge, maxBytes, syncEvery, tracing } = options
   const settings: PeerOptions = {
     ...peerOptionsOf(options),
     data,
     changeMesh,
     carry,
     keep,
+    expectPeers,
     name,
     syncEveryMs: syncEvery,
     retention: { maxAgeMs: maxAge, maxBytes },
@@ -201,10 +209,11 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
   )
 }
 
-async function follow(events: AsyncIterable<PeerEvent>, json: boolean): Promise<void> {
+async function follow(events: AsyncIterable<PeerEvent>, json: boolean, onRemoved: () => void): Promise<void> {
   try {
     for await (const event of events) {
       const { type, ...rest } = event
+      if (type === 'removed') onRemoved()
       if (json) await writeJson({ event: type, ...rest })
       else (everyday.has(type) ? note : tell)(sentenceOf(event))
     }

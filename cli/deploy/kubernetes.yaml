@@ -54,7 +54,7 @@ spec:
           # Put the name of your registry before it. Keep a tag: an image without one is pulled at each start.
           image: grapevine:0.2.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
-          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --monitor, '0.0.0.0:9464', --log, info]
+          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --expect-peers, '3', --monitor, '0.0.0.0:9464', --log, info]
           env:
             - name: GRAPEVINE_MESH
               valueFrom:

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
-import { connectPeer, isError, type LogStatus, type Peer } from '../../node/index.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connectPeer, isError, type LogStatus, type Peer, type Shortfall } from '../../node/index.ts'
 import { defaultFolder, lastIn, tokenIn } from '../folder.ts'
 import type { Facts, Place } from './facts.ts'
 
@@ -11,6 +12,7 @@ export interface Target {
 
 const answerMs = 5_000
 const meshMs = 2_000
+const settleMs = 3_000
 
 export async function examine({ api, data }: Target): Promise<Facts> {
   const folder = data ?? defaultFolder()
@@ -54,7 +56,7 @@ async function reach(api: string, token: string): Promise<Peer | Place> {
 async function ask(peer: Peer): Promise<Facts> {
   // The time of the mesh's answer, since counting the backlog of groups and queues may take longer.
   let at = 0
-  const [status, mesh, topics, groups, queues, logs] = await Promise.all([
+  const [status, mesh, topics, groups, queues, logs, members, shortfalls] = await Promise.all([
     peer.status(),
     peer.mesh({ timeoutMs: meshMs }).finally(() => {
       at = Date.now()
@@ -63,6 +65,9 @@ async function ask(peer: Peer): Promise<Facts> {
     peer.groups(),
     peer.queues(),
     logsOf(peer),
+    // Peers of earlier versions do not list members.
+    peer.peers().catch(() => []),
+    lastingShortfalls(peer).catch(() => []),
   ])
   const disk = status.data === null ? undefined : await statfs(status.data).catch(() => undefined)
   return {
@@ -73,9 +78,20 @@ async function ask(peer: Peer): Promise<Facts> {
     groups,
     queues,
     logs,
+    members,
+    shortfalls,
     ...(disk && { freeBytes: disk.bavail * (disk.frsize ?? disk.bsize) }),
     at,
   }
+}
+
+/** Looks twice, because new topics and logs take a moment to get their copies. */
+async function lastingShortfalls(peer: Peer): Promise<Shortfall[]> {
+  const idOf = ({ kind, name, partition }: Shortfall) => `${kind} ${name} ${partition}`
+  const first = new Set((await peer.shortfalls()).map(idOf))
+  if (first.size === 0) return []
+  await sleep(settleMs)
+  return (await peer.shortfalls()).filter((shortfall) => first.has(idOf(shortfall)))
 }
 
 /** Peers of earlier versions have none. */

@@ -1,4 +1,13 @@
-import type { GroupSummary, LogStatus, MeshPeer, PeerStatus, QueueSummary, TopicStatus } from '../../node/index.ts'
+import type {
+  GroupSummary,
+  LogStatus,
+  Member,
+  MeshPeer,
+  PeerStatus,
+  QueueSummary,
+  Shortfall,
+  TopicStatus,
+} from '../../node/index.ts'
 
 export type Place =
   | { kind: 'answers' }
@@ -21,6 +30,8 @@ export interface Facts {
   groups?: GroupSummary[]
   queues?: QueueSummary[]
   logs?: LogStatus[]
+  members?: Member[]
+  shortfalls?: Shortfall[]
   freeBytes?: number
   /** This machine's clock when the other peers reported theirs. */
   at: number

@@ -13,7 +13,7 @@ export function logFindings({ logs = [], mesh = [] }: Facts): Finding[] {
     return wrong(
       'log-waits',
       `Nothing can be appended to${where} log ${name}: it waits for ${peers.join(', ')}, and most of its voters have to be there.`,
-      'Start these peers again, with their data folders. Reading goes on.',
+      'Start these peers again, with their data folders. If they are gone for good, run `grapevine log recover`. Reading goes on.',
     )
   })
 }

@@ -1,4 +1,4 @@
-import type { LogRecord } from '../../node/index.ts'
+import { GrapevineError, type LogRecord } from '../../node/index.ts'
 import { IdleTimer } from '../consume/idle-timer.ts'
 import { logJsonLine } from '../json-line.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
@@ -10,12 +10,15 @@ export interface ReadArguments extends PlaceOptions {
   offset?: number
   partition?: number
   key?: string
+  linearizable?: boolean
   count?: number
   idle?: number
 }
 
 export async function read(name: string, options: ReadArguments): Promise<void> {
-  const { from, offset, partition, key, count = Number.POSITIVE_INFINITY, idle } = options
+  const { from, offset, partition, key, linearizable, count = Number.POSITIVE_INFINITY, idle } = options
+  if (linearizable && key === undefined)
+    throw new GrapevineError('InvalidOption', '--linearizable needs --key', { option: 'linearizable' })
   const stop = stopSignal()
   const shown = (record: LogRecord<Uint8Array>) =>
     options.json ? logJsonLine(record) : Buffer.concat([record.value, newline])
@@ -24,7 +27,7 @@ export async function read(name: string, options: ReadArguments): Promise<void> 
     async ({ peer }) => {
       const log = peer.log<Uint8Array>(name, { codec: 'bytes' })
       if (key !== undefined) {
-        const record = await log.latest(key)
+        const record = await log.latest(key, linearizable ? { linearizable } : {})
         if (record !== undefined) return write(shown(record))
         note(`no record of ${name} has the key ${key}`)
         process.exitCode = 1

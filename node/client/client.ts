@@ -18,6 +18,7 @@ import type {
   Log,
   LogOptions,
   LogSummary,
+  Member,
   MeshPeer,
   Peer,
   PeerEvent,
@@ -27,7 +28,9 @@ import type {
   QueueOptions,
   QueueSummary,
   RecordSight,
+  RemovePeerOptions,
   RequestOptions,
+  Shortfall,
   Topic,
   TopicOptions,
   TopicStatus,
@@ -153,6 +156,25 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter {
 
   friends(): Promise<FriendStatus[]> {
     return this.#get('/v1/friends')
+  }
+
+  peers(): Promise<Member[]> {
+    return this.#get('/v1/peers')
+  }
+
+  async removePeer(name: string, options: RemovePeerOptions = {}): Promise<Member> {
+    this.assertOpen()
+    const stop = new AbortController()
+    const open = this.adopt({ close: () => stop.abort(connectionClosed()) })
+    try {
+      return await this.link.ask('/v1/peers/remove', { ...options, peer: name }, stop.signal)
+    } finally {
+      this.release(open)
+    }
+  }
+
+  shortfalls(): Promise<Shortfall[]> {
+    return this.#get('/v1/shortfalls')
   }
 
   topics(): Promise<TopicStatus[]> {

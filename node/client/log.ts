@@ -1,24 +1,36 @@
 /** An ordered log over the local API. */
 import { isError } from '../errors.ts'
 import type { LogRecordJson } from '../gateway/http/log.ts'
+import { base64Of } from '../gateway/http/respond.ts'
 import { endable } from '../inbox.ts'
-import { appendMany } from '../log/append-many.ts'
+import { appendMany, type BatchOptions, type EncodedRecord } from '../log/append-many.ts'
 import type { InternalReadOptions } from '../log/log.ts'
-import { checkAppendOptions, checkLogOptions, type LogChange, type LogKeeping } from '../log/settings.ts'
+import {
+  checkAppendOptions,
+  checkLatestOptions,
+  checkLogOptions,
+  checkRecoverOptions,
+  type LogChange,
+  type LogKeeping,
+} from '../log/settings.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type {
+  AppendManyOptions,
   AppendOptions,
   CodecName,
+  LatestOptions,
   Log,
   LogGroupOptions,
   LogOptions,
   LogPlace,
   LogRecord,
   LogStatus,
-  Outgoing,
+  LogSummary,
+  OutgoingLogRecord,
+  RecoveredPartition,
+  RecoverOptions,
   TopicName,
 } from '../types.ts'
-import { checkTexts } from '../validate.ts'
 import { RemoteLogGroup } from './log-group.ts'
 import { readLog } from './log-reader.ts'
 import type { PlaceOptions, RemoteOwner } from './owner.ts'
@@ -39,6 +51,8 @@ export class RemoteLog<T> implements Log<T> {
   readonly #owner: RemoteOwner
   /** For records without a key, also when the connection to the peer is a new one. */
   #partition: number | undefined
+  /** The last single append. A batch travels another way, and must not pass it. */
+  #lastAppend: Promise<unknown> | undefined
 
   constructor(owner: RemoteOwner, name: string, { codec, ...options }: LogOptions<CodecName>) {
     checkLogOptions(name, { ...options, codec })
@@ -53,9 +67,15 @@ export class RemoteLog<T> implements Log<T> {
   }
 
   async append(value: T, options?: AppendOptions): Promise<LogPlace> {
+    const appending = this.#append(this.#codec, value, options)
+    this.#lastAppend = appending
+    return await appending
+  }
+
+  async #append(codec: Codec, value: unknown, options: AppendOptions | undefined): Promise<LogPlace> {
     this.#owner.assertOpen()
     const { key, headers, partition, expect, timeoutMs } = checkAppendOptions(options)
-    const record = copyOf(recordOf(this.#codec, { value, key, headers }))
+    const record = copyOf(recordOf(codec, { value, key, headers }))
     if (key !== undefined || partition !== undefined)
       return this.#owner.appender.send(this.name, record, { partition, expect, timeoutMs })
     try {
@@ -73,8 +93,32 @@ export class RemoteLog<T> implements Log<T> {
     }
   }
 
-  appendMany(values: Iterable<Outgoing<T>> | AsyncIterable<Outgoing<T>>): Promise<{ appended: number }> {
-    return appendMany(values, (value, options) => this.append(value, options))
+  appendMany(
+    values: Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecord<T>>,
+    options?: AppendManyOptions,
+  ): Promise<{ appended: number }> {
+    return appendMany(values, options, {
+      codec: this.#codec,
+      append: (value, its) => this.#append(codecOf('bytes'), value, its),
+      appendBatch: (records, its) => this.#appendBatch(records, its),
+    })
+  }
+
+  async #appendBatch(given: readonly EncodedRecord[], { partition, timeoutMs }: BatchOptions): Promise<void> {
+    const records = given.map(({ value, ...record }) => ({ ...record, value: base64Of(value) }))
+    await this.#lastAppend?.catch(() => undefined)
+    const isKeyless = partition === undefined && records.every(({ key }) => key === undefined)
+    if (isKeyless && this.#partition === undefined) {
+      const logs = await this.#owner.link.ask<LogSummary[]>('/v1/logs')
+      const { partitions = 1 } = logs.find(({ name }) => name === this.name) ?? {}
+      this.#partition ??= Math.floor(Math.random() * partitions)
+    }
+    await this.#ask('append-many', { records, partition: isKeyless ? this.#partition : partition, timeoutMs }).catch(
+      (error) => {
+        if (isError(error, 'InvalidOption')) this.#partition = undefined
+        throw error
+      },
+    )
   }
 
   read(options: InternalReadOptions = {}): AsyncIterable<LogRecord<T>> {
@@ -82,9 +126,9 @@ export class RemoteLog<T> implements Log<T> {
     return decoded(readLog(this.#owner, this.name, options), this.#codec)
   }
 
-  async latest(key: string): Promise<LogRecord<T> | undefined> {
-    checkTexts({ key })
-    const { record } = await this.#ask<{ record?: LogRecordJson }>('latest', { key })
+  async latest(key: string, options?: LatestOptions): Promise<LogRecord<T> | undefined> {
+    checkLatestOptions(key, options)
+    const { record } = await this.#ask<{ record?: LogRecordJson }>('latest', { key, ...options })
     if (record === undefined) return undefined
     return { ...record, key, value: this.#codec.decode(Buffer.from(record.value, 'base64')) as T }
   }
@@ -104,6 +148,10 @@ export class RemoteLog<T> implements Log<T> {
   async status(): Promise<LogStatus> {
     this.#owner.assertConnected()
     return this.#owner.link.ask(`/v1/log?log=${encodeURIComponent(this.name)}`)
+  }
+
+  async recover(options?: RecoverOptions): Promise<RecoveredPartition[]> {
+    return this.#ask('recover', checkRecoverOptions(options))
   }
 
   async delete(): Promise<void> {

@@ -26,7 +26,11 @@ export interface DiallerOptions {
   knownPeers: KnownPeers
   random: Random
   onDialled: () => void
+  isRemoved(peer: PeerId): boolean
 }
+
+/** A dial that times out counts as one try, since the peer may only be busy. Any other end of a dial counts as two. */
+const triesNeeded = 2
 
 export class Dialler {
   readonly backoff: Backoff<PeerId | string>
@@ -34,6 +38,8 @@ export class Dialler {
   readonly #options: DiallerOptions
   readonly #joins = new Map<string, JoinState>()
   readonly #found = new Map<PeerId, KnownPeer>()
+  /** By peer or address, the oldest first. */
+  readonly #tries = new Map<string, number>()
   #closed = false
 
   constructor(options: DiallerOptions) {
@@ -47,11 +53,42 @@ export class Dialler {
   }
 
   found(peer: PeerId, addresses: string[]): void {
-    if (peer === this.#options.host.id) return
+    if (peer === this.#options.host.id || this.#options.isRemoved(peer)) return
     const since = this.#found.get(peer)?.since ?? this.#now()
     this.#found.delete(peer)
     this.#found.set(peer, { addresses: addresses.slice(0, limits.addressesPerCardMax), since })
     if (this.#found.size > limits.foundMax) this.#found.delete(this.#found.keys().next().value as PeerId)
+  }
+
+  onMet(peer: PeerId): void {
+    this.backoff.succeeded(peer)
+    this.#countTries(peer, triesNeeded)
+  }
+
+  /** Discovered peers without a card that were not tried yet. `isAlone`: also some remembered peers. */
+  untriedPeers(isAlone: boolean): PeerId[] {
+    const { presence, knownPeers, host, isRemoved } = this.#options
+    const remembered = isAlone ? [...knownPeers.peers.keys()].slice(-limits.rememberedTriedMax) : []
+    return [...this.#found.keys(), ...remembered].filter(
+      (peer) => peer !== host.id && !this.#isTried(peer) && !presence.card(peer) && !isRemoved(peer),
+    )
+  }
+
+  untriedJoins(): string[] {
+    const { presence, isRemoved } = this.#options
+    return [...this.#joins].flatMap(([address, { peer }]) => {
+      const isKnown = peer !== undefined && (this.#isTried(peer) || presence.card(peer) || isRemoved(peer))
+      return isKnown || this.#isTried(address) ? [] : [address]
+    })
+  }
+
+  #isTried(target: string): boolean {
+    return (this.#tries.get(target) ?? 0) >= triesNeeded
+  }
+
+  #countTries(target: string, count: number): void {
+    this.#tries.set(target, (this.#tries.get(target) ?? 0) + count)
+    if (this.#tries.size > limits.backoffsMax) this.#tries.delete(this.#tries.keys().next().value as string)
   }
 
   strangers(isFriend: (peer: PeerId) => boolean): Stranger[] {
@@ -66,13 +103,15 @@ export class Dialler {
       const known = presence.card(peer) !== undefined || this.#found.has(peer) || peer === host.id
       if (!known && !isFriend(peer)) strangers.push({ peer, from: 'remembered', since })
     }
-    return strangers
+    return strangers.filter(({ peer }) => !this.#options.isRemoved(peer))
   }
 
   /** The latest failures come last, so that dead addresses do not hide a live one. */
   joins(isFriend: (peer: PeerId) => boolean): Join[] {
     const joins: Join[] = []
     for (const [address, { peer, reached }] of [...this.#joins].sort(([, a], [, b]) => a.failedAt - b.failedAt)) {
+      // A new machine may get the address of a removed peer, so only an address that names the peer is given up.
+      if (peer !== undefined && address.includes(peer) && this.#options.isRemoved(peer)) continue
       if (peer !== undefined && (isFriend(peer) || !this.backoff.ready(peer, this.#now()))) continue
       const live = peer !== undefined && this.#options.presence.card(peer) !== undefined
       joins.push({ address, reached, live })
@@ -89,6 +128,7 @@ export class Dialler {
   }
 
   async dial(peer: PeerId, timeoutMs: number = limits.dialTimeoutMs): Promise<boolean> {
+    if (this.#options.isRemoved(peer)) return false
     return (
       (await this.#dial(peer, () => this.#options.host.dial(peer, this.addressesOf(peer), timeoutMs))) !== undefined
     )
@@ -117,6 +157,7 @@ export class Dialler {
   joinStatus(isFriend: (peer: PeerId) => boolean): JoinStatus[] {
     return [...this.#joins].flatMap(([address, { peer, failure }]): JoinStatus[] => {
       if (peer !== undefined && isFriend(peer)) return [{ address, state: 'friend' }]
+      if (peer !== undefined && this.#options.isRemoved(peer)) return []
       if (failure === undefined) return [{ address, state: 'trying' }]
       // An address of a load balancer may lead to another peer the next time.
       if (leadsToOurselves(failure)) return []
@@ -131,13 +172,16 @@ export class Dialler {
   async #dial(target: PeerId | string, act: () => Promise<PeerId>): Promise<PeerId | undefined> {
     if (this.#closed || this.dialling.has(target)) return undefined
     this.dialling.add(target)
+    const since = this.#now()
     try {
       const peer = await act()
+      this.#countTries(target, triesNeeded)
       // Otherwise an address whose peer does not become a friend would be dialled every second.
       if (target.startsWith('/')) this.backoff.hold(target, this.#now(), limits.backoffMsMin)
       return peer
     } catch {
       this.backoff.failed(target, this.#now())
+      this.#countTries(target, this.#now() - since < limits.addressDialMs ? triesNeeded : 1)
       return undefined
     } finally {
       this.dialling.delete(target)

@@ -4,7 +4,7 @@
  *   Frame { oneof { Cards cards = 1; Digest digest = 2; Want want = 3; Carry carry = 4; Ping ping = 5; Ping pong = 6;
  *                   Bye bye = 7; Ask ask = 8; Answer answer = 9; Cards renewals = 10; Want reach = 11;
  *                   Want reached = 12; Bridge bridge = 13; Bridge seek = 14; Exchange registry = 15;
- *                   Pulse pulse = 16; } }
+ *                   Pulse pulse = 16; bytes call = 17; } }
  *   Cards  { repeated { bytes card = 1; uint64 age_ms = 2; } items = 1; }     Want  { repeated bytes keys = 1; }
  *   Digest { repeated { bytes key = 1; uint64 issued = 2; } entries = 1; bool answer = 2; }
  *   Bridge { string topic = 1; repeated bytes keys = 2; bytes key = 3; }   Carry { string topic = 1; bool extra = 2; }
@@ -47,6 +47,8 @@ export type FriendFrame =
   | { type: 'bye'; reason: ByeReason }
   /** `node/registry/exchange.ts` reads the message. */
   | { type: 'registry'; message: Uint8Array }
+  /** `node/members/calls.ts` reads the message. */
+  | { type: 'call'; message: Uint8Array }
   /** See `node/group/membership/pulses.ts`. */
   | { type: 'pulse'; run: number; isWanted: boolean }
   | { type: 'ask'; id: Uint8Array; hops: number; question: Uint8Array }
@@ -69,6 +71,7 @@ const kinds = {
   seek: 14,
   registry: 15,
   pulse: 16,
+  call: 17,
 } as const
 
 const newestKind = Math.max(...Object.values(kinds))
@@ -95,7 +98,7 @@ export function cardFrames(items: Iterable<CardItem>, type: 'cards' | 'renewals'
 }
 
 function bodyOf(frame: FriendFrame): Uint8Array {
-  if (frame.type === 'registry') return frame.message
+  if (frame.type === 'registry' || frame.type === 'call') return frame.message
   const out = new MessageWriter()
   switch (frame.type) {
     case 'cards':
@@ -154,6 +157,7 @@ export function decodeFriendFrame(bytes: Uint8Array): FriendFrame | undefined {
   if (kind === undefined) throw new WireError('a friends frame is empty')
   if (kind > newestKind) return undefined
   if (kind === kinds.registry) return { type: 'registry', message: outer.bytes(kind) }
+  if (kind === kinds.call) return { type: 'call', message: outer.bytes(kind) }
   const fields = new MessageReader(outer.bytes(kind))
   switch (kind) {
     case kinds.cards:

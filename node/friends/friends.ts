@@ -50,6 +50,10 @@ export interface FriendsOptions {
   onLink(link: Link): void
   /** Throws `WireError`. */
   onRegistryMessage(link: Link, message: Uint8Array): void
+  /** Throws `WireError`. */
+  onCall(link: Link, message: Uint8Array): void
+  /** Whether the peer was removed from the mesh, and must not be dialled. */
+  isRemoved(peer: PeerId): boolean
   onPulse(peer: PeerId, pulse: { run: number; isWanted: boolean }): void
 }
 
@@ -95,7 +99,7 @@ export class Friends implements LinkHandler {
     this.#lostTrialAt = clock.now()
     this.#friendTable = new FriendTable(host, random)
     const onDialled = () => this.#decideSoon()
-    this.#dialler = new Dialler({ host, presence: cards, knownPeers, random, onDialled })
+    this.#dialler = new Dialler({ host, presence: cards, knownPeers, random, onDialled, isRemoved: options.isRemoved })
     this.#reconnect = new Reconnect({
       host,
       friendTable: this.#friendTable,
@@ -162,6 +166,28 @@ export class Friends implements LinkHandler {
 
   links(): Link[] {
     return this.#links.all()
+  }
+
+  linkTo(peer: PeerId): Link | undefined {
+    return this.#links.get(peer)
+  }
+
+  /** Whether the peer is not connected, and the last dial of it has failed. */
+  isUnreachable(peer: PeerId): boolean {
+    return this.#dialler.backoff.hasFailed(peer) && this.#host.connectionOf(peer) === undefined
+  }
+
+  /** Peers and addresses of which this peer does not know yet whether they are in the mesh. Dials those peers. */
+  untried(): string[] {
+    const unintroduced = this.#host.connected().filter((peer) => !this.#cards.card(peer) && !this.#cards.hasLeft(peer))
+    const peers = this.#dialler.untriedPeers(this.#links.all().length === 0)
+    for (const peer of peers) this.reach(peer)
+    return [...new Set([...unintroduced, ...peers, ...this.#dialler.untriedJoins()])]
+  }
+
+  /** Forgets the addresses of a peer that was removed from the mesh. */
+  forget(peer: PeerId): void {
+    this.#knownPeers.remove(peer)
   }
 
   get remembersAny(): boolean {
@@ -280,7 +306,7 @@ export class Friends implements LinkHandler {
       return
     }
     this.#friendships.clearPending(peer)
-    this.#dialler.backoff.succeeded(peer)
+    this.#dialler.onMet(peer)
     const isNew = this.#friendTable.onLinkOpen(link, this.#friendships.wasDisconnectedLately(peer))
     this.#cardBroadcast.greet(link)
     for (const [topic, extra] of this.#carryRequests.get(peer) ?? [])
@@ -339,6 +365,9 @@ export class Friends implements LinkHandler {
         return
       case 'registry':
         this.#options.onRegistryMessage(link, frame.message)
+        return
+      case 'call':
+        this.#options.onCall(link, frame.message)
         return
       case 'pulse':
         this.#options.onPulse(link.peer, { run: frame.run, isWanted: frame.isWanted })

@@ -55,6 +55,10 @@ export class KnownPeers {
     this.#save(oldest, undefined)
   }
 
+  remove(peer: PeerId): void {
+    if (this.#peers.delete(peer)) this.#save(peer, undefined)
+  }
+
   async close(): Promise<void> {
     this.#saveTimer?.cancel()
     this.#flush()

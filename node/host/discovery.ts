@@ -10,6 +10,8 @@ export interface Discovery {
   stop(): Promise<void>
   /** State of the names that we were told to join. */
   joins?(): JoinStatus[]
+  /** Resolves when the peers that could be found at the start have been dialled, if that is after `start`. */
+  readonly firstLook?: Promise<void> | undefined
 }
 
 /** Names a mesh in public without giving its secret away. */

@@ -29,6 +29,7 @@ export class DnsDiscovery implements Discovery {
   #failure: string | undefined
   #timer: Timer | undefined
   #onFound: OnFound = () => false
+  firstLook: Promise<void> | undefined
 
   constructor(name: DnsName, host: Pick<Host, 'dial' | 'id' | 'connected'>, clock: Clock, lookup: Lookup) {
     this.#name = name
@@ -39,7 +40,7 @@ export class DnsDiscovery implements Discovery {
 
   async start(_self: unknown, onFound: OnFound): Promise<void> {
     this.#onFound = onFound
-    void this.#look()
+    this.firstLook = this.#look()
     this.#timer = this.#clock.every(limits.nameMs, () => void this.#look())
   }
 

@@ -1,21 +1,87 @@
-/** `Log.appendMany` on top of `append`, for logs here and over the local API. */
-import type { AppendOptions, Outgoing } from '../types.ts'
+/** `Log.appendMany`, for logs here and over the local API: decides between one atomic batch and a stream of appends. */
+import { GrapevineError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import type { Codec } from '../topic/codec.ts'
+import type { AppendManyOptions, AppendOptions, OutgoingLogRecord } from '../types.ts'
 import { checkValues } from '../validate.ts'
+import { recordSize } from '../wire/body.ts'
+import { checkAppendManyOptions, checkAppendOptions } from './settings.ts'
 
-/** How many records are on their way. */
+export type EncodedRecord = OutgoingLogRecord<Uint8Array>
+export type BatchOptions = Pick<AppendOptions, 'partition' | 'timeoutMs'>
+
+export interface AppendTarget {
+  readonly codec: Codec
+  append(value: Uint8Array, options: AppendOptions): Promise<unknown>
+  /** Appends the records of each partition all together, or not at all. */
+  appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<unknown>
+}
+
+type Values<T> = Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecord<T>>
+
+/** How many records of a stream are on their way. */
 const windowMax = 5_000
+/** The last record of a batch has the notes of the leader. */
+export const batchCountMax = limits.batchRecordsMax - 1
 
-/** Rejects with the first failure. */
 export async function appendMany<T>(
-  values: Iterable<Outgoing<T>> | AsyncIterable<Outgoing<T>>,
-  append: (value: T, options: AppendOptions) => Promise<unknown>,
+  values: Values<T>,
+  given: AppendManyOptions | undefined,
+  target: AppendTarget,
 ): Promise<{ appended: number }> {
   checkValues(values)
+  const { expect, ...options } = checkAppendManyOptions(given)
+  const encode = encoder(target.codec, expect)
+  if (!(Symbol.iterator in values)) return stream(values, encode, options, target)
+  const source = values[Symbol.iterator]()
+  const records: EncodedRecord[] = []
+  let bytes = 0
+  const fits = () => records.length <= batchCountMax && bytes <= limits.logBatchBytesMax
+  // An array is checked to its end before anything is sent. Other iterables may have no end.
+  while (fits() || Array.isArray(values)) {
+    const { done, value } = source.next()
+    if (done) break
+    const record = encode(value)
+    bytes += recordSize(record)
+    records.push(record)
+  }
+  if (fits()) {
+    if (records.length > 0) await target.appendBatch(records, options)
+    return { appended: records.length }
+  }
+  if (records.length > 1 && records.some(({ expect }) => expect !== undefined)) throw tooLarge(bytes)
+  const first = await stream(records, (record) => record, options, target)
+  const rest = await stream({ [Symbol.iterator]: () => source }, encode, options, target)
+  return { appended: first.appended + rest.appended }
+}
+
+/** `first`: what the first record expects, unless it says so itself. */
+function encoder<T>(codec: Codec, first: AppendOptions['expect']): (record: OutgoingLogRecord<T>) => EncodedRecord {
+  let usual = first
+  return ({ value, key, headers, expect = usual }) => {
+    usual = undefined
+    if (key !== undefined || headers !== undefined || expect !== undefined) checkAppendOptions({ key, headers, expect })
+    return { value: codec.encode(value), key, headers, expect }
+  }
+}
+
+/** Rejects with the first failure. */
+async function stream<R>(
+  values: Iterable<R> | AsyncIterable<R>,
+  encode: (value: R) => EncodedRecord,
+  options: BatchOptions,
+  target: AppendTarget,
+): Promise<{ appended: number }> {
   let [pending, appended] = [0, 0]
   let failure: { error: unknown } | undefined
   let wake = () => {}
-  const onSettled = () => {
+  const onAppended = () => {
+    appended++
     pending--
+    wake()
+  }
+  const onFailed = (error: unknown) => {
+    failure ??= { error }
     wake()
   }
   const fallBelow = async (count: number) => {
@@ -25,19 +91,21 @@ export async function appendMany<T>(
       })
     if (failure !== undefined) throw failure.error
   }
-  for await (const { value, key, headers } of values) {
+  for await (const each of values) {
+    const { value, key, headers, expect } = encode(each)
     pending++
-    append(value, { key, headers })
-      .then(
-        () => appended++,
-        (error) => {
-          failure ??= { error }
-        },
-      )
-      .then(onSettled)
-    // Half of them, so that those that follow travel together.
-    if (pending >= windowMax || failure !== undefined) await fallBelow(windowMax / 2)
+    target.append(value, { ...options, key, headers, expect }).then(onAppended, onFailed)
+    // Nothing may follow a record that is refused.
+    if (expect !== undefined) await fallBelow(1)
+    // Half of the window, so that the next records travel together.
+    else if (pending >= windowMax || failure !== undefined) await fallBelow(windowMax / 2)
   }
   await fallBelow(1)
   return { appended }
+}
+
+function tooLarge(bytes: number): GrapevineError<'RecordTooLarge'> {
+  const limitBytes = limits.logBatchBytesMax
+  const message = `records with \`expect\` are appended in one batch, which has room for ${batchCountMax} records and ${limitBytes} bytes: nothing was appended. Append fewer at once`
+  return new GrapevineError('RecordTooLarge', message, { bytes, limitBytes })
 }

@@ -22,11 +22,17 @@ export interface AppenderOptions {
   isSending(): boolean
   /** The voters that cannot be reached. */
   missing(): readonly PeerId[]
+  /** The leader has said that the records before this offset are committed. */
+  onCommitted(end: number): void
 }
+
+type Expect = number | null | undefined
 
 interface Pending {
   readonly record: Omit<RecordInput, 'time'>
-  readonly expect: number | null | undefined
+  readonly expect: Expect
+  /** The number of the last record that is appended together with this one. */
+  readonly last: number
   readonly endsAt: number
   readonly timeoutMs: number
   /** A leader may have it. */
@@ -48,6 +54,8 @@ export class Appender {
   #isFlushing = false
   #answeredAt = 0
   #leaderlessSince: number | undefined
+  #room: PromiseWithResolvers<void> | undefined
+  #failure: { error: unknown } | undefined
 
   constructor(options: AppenderOptions) {
     this.#options = options
@@ -58,30 +66,59 @@ export class Appender {
   }
 
   /** Resolves with the offset. Throws `RecordTooLarge`, `QueueFull`. */
-  append(record: Omit<RecordInput, 'time'>, expect: number | null | undefined, timeoutMs: number): Promise<number> {
+  append(record: Omit<RecordInput, 'time'>, expect: Expect, timeoutMs: number): Promise<number> {
     recordSize(record)
-    const now = this.#options.clock.now()
     if (this.#pending.size >= limits.logPendingMax) {
       const message = `${limits.logPendingMax} records wait for partition ${this.#options.partition} of log ${this.#options.log}: await earlier appends, or use appendMany, which waits by itself`
       throw new GrapevineError('QueueFull', message, { limitBytes: limits.publishQueueBytesMax })
     }
+    return this.#enqueue(record, expect, this.#next, timeoutMs)
+  }
+
+  /** Appends all records or none. They must fit one batch. Waits while too many earlier records have no answer. */
+  async appendAll(
+    records: readonly (Omit<RecordInput, 'time'> & { expect?: Expect })[],
+    timeoutMs: number,
+  ): Promise<void> {
+    while (this.#pending.size + records.length > limits.logPendingMax && this.#pending.size > 0) {
+      this.#room ??= Promise.withResolvers()
+      await this.#room.promise
+    }
+    const last = this.#next + records.length - 1
+    await Promise.all(records.map((record) => this.#enqueue(record, record.expect, last, timeoutMs)))
+  }
+
+  #enqueue(record: Omit<RecordInput, 'time'>, expect: Expect, last: number, timeoutMs: number): Promise<number> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure.error)
+    const now = this.#options.clock.now()
     if (this.#pending.size === 0) this.#answeredAt = now
+    // Records that belong together time out together.
+    const before = this.#pending.get(this.#next - 1)
+    const endsAt = before?.last === last ? before.endsAt : now + timeoutMs
     return new Promise((resolve, reject) => {
-      const pending = { record, expect, endsAt: now + timeoutMs, timeoutMs, wasSent: false, resolve, reject }
-      this.#pending.set(this.#next++, pending)
+      this.#pending.set(this.#next++, { record, expect, last, endsAt, timeoutMs, wasSent: false, resolve, reject })
       this.#flushSoon()
     })
   }
 
+  #onRoom(): void {
+    this.#room?.resolve()
+    this.#room = undefined
+  }
+
   onOutcomes(outcomes: readonly AppendOutcome[]): void {
     this.#answeredAt = this.#options.clock.now()
+    let last = -1
     for (const outcome of outcomes) {
+      last = Math.max(last, 'offset' in outcome ? outcome.offset : (outcome.conflict ?? -1))
       const pending = this.#pending.get(outcome.number)
       if (pending === undefined) continue
       this.#pending.delete(outcome.number)
       if ('offset' in outcome) pending.resolve(outcome.offset)
       else pending.reject(this.#conflict(pending, outcome.conflict))
     }
+    this.#options.onCommitted(last + 1)
+    this.#onRoom()
   }
 
   /** Another peer leads, or the link to the leader is new: asks for everything again. */
@@ -111,6 +148,7 @@ export class Appender {
         pending.reject(this.#noMajority())
       }
     }
+    this.#onRoom()
     if (this.#options.isSending()) this.#answeredAt = now
     // A message may have been lost with its link.
     if (now - this.#answeredAt > limits.logLeaseMs) {
@@ -120,7 +158,10 @@ export class Appender {
     this.#flush()
   }
 
+  /** Rejects all appends, also later ones. */
   close(error: unknown): void {
+    this.#failure = { error }
+    this.#onRoom()
     for (const { reject } of this.#pending.values()) reject(error)
     this.#pending.clear()
   }
@@ -156,17 +197,21 @@ export class Appender {
     }
   }
 
-  /** As many as fit one message. */
+  /** As many records as fit one message. Records that belong together are never split. */
   #nextPart(): Append['items'] {
     const items: Append['items'][number][] = []
     let bytes = 0
-    for (let number = this.#unsent; number < this.#next; number++) {
+    for (let number = this.#unsent, last = 0; number < this.#next; number++) {
       const pending = this.#pending.get(number)
       if (pending === undefined) continue
       const { record, expect } = pending
       bytes += recordSize(record)
-      if (items.length > 0 && (bytes > limits.batchBytesMax || items.length >= partMax)) break
-      items.push({ number, record, ...(expect !== undefined && { expect }) })
+      const together = number > last ? pending.last - number + 1 : 0
+      const isFull = bytes > limits.batchBytesMax || items.length >= partMax
+      // The size of several records is not known here, so they begin a message.
+      if (items.length > 0 && (together > 1 || (together === 1 && isFull))) break
+      last = pending.last
+      items.push({ number, record, ...(expect !== undefined && { expect }), ...(together > 1 && { together }) })
     }
     return items
   }

@@ -71,6 +71,12 @@ export class BaseKeeper {
     }
   }
 
+  /** Drops a base that a recovery has made void. */
+  async clear(): Promise<void> {
+    this.#base = undefined
+    await this.#stored.clear()
+  }
+
   async #keys(): Promise<Map<string, number>> {
     const keys = new Map<string, number>()
     for await (const { records, count, offsetOf } of this.#stored.parts())

@@ -10,7 +10,7 @@ import { MessageReader, MessageWriter } from '../wire/protobuf.ts'
 import { decodeRemoval, encodeRemoval } from './batch-notes.ts'
 import type { ChainBase } from './chain.ts'
 import type { ContentBase } from './contents.ts'
-import { decodeOpening, encodeOpening, isElected, type Opening, readFeedId } from './opening.ts'
+import { decodeOpening, encodeOpening, isElected, isFounder, type Opening, readFeedId } from './opening.ts'
 import type { RegisterChange } from './registers.ts'
 import type { ReplicaId } from './replica-id.ts'
 
@@ -40,7 +40,7 @@ export function withOpening(topic: TopicName, openings: readonly Opening[], next
 export function isBaseElected(topic: TopicName, creator: ReplicaId, { openings }: BaseState): boolean {
   return openings.every((opening, at) => {
     const previous = openings[at - 1]
-    return previous === undefined ? opening.leader === creator : isElected(topic, opening, previous)
+    return previous === undefined ? isFounder(opening, creator) : isElected(topic, opening, previous)
   })
 }
 

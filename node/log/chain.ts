@@ -48,6 +48,8 @@ export class Chain {
   readonly #terms = new Map<number, TermFeed>()
   readonly #stretches: Stretch[] = []
   #waiting: readonly TermFeed[] = []
+  /** The openings of recoveries, the newest first. */
+  #recoveries: readonly Opening[] = []
   #base = beginning
   #held = beginning
   #committed = beginning
@@ -130,6 +132,7 @@ export class Chain {
     const { offset } = opening
     const added: TermFeed = { feed, opening, starts: [offset], skipped: 0, end: offset, state: 'waiting' }
     this.#terms.set(opening.term, added)
+    if (opening.isRecovery) this.#recoveries = [opening, ...this.#recoveries].sort((a, b) => b.term - a.term)
     this.#waiting = this.#waiting.concat(added)
     this.#complete()
     return true
@@ -143,6 +146,19 @@ export class Chain {
     feed.end += records
     if (term === this.#held.term) this.#held = { term, seq: lengthOf(feed) }
     if (this.#waiting.length > 0) this.#complete()
+  }
+
+  /** The recovery that went on without this batch, if there is one. The batch may have been committed before. */
+  voidedBy(position: Position): Opening | undefined {
+    let termMax = Number.POSITIVE_INFINITY
+    for (const recovery of this.#recoveries) {
+      // A later recovery has made this one void.
+      if (recovery.term > termMax) continue
+      if (position.term >= recovery.term) return undefined
+      if (isLater(position, recovery.after)) return recovery
+      termMax = recovery.after.term
+    }
+    return undefined
   }
 
   /** Whether everything up to there is here. */
@@ -160,7 +176,7 @@ export class Chain {
 
   /** Counts everything up to there as committed. False if some of it is missing here. */
   commit(position: Position): boolean {
-    if (!this.has(position)) return false
+    if (!this.has(position) || this.voidedBy(position) !== undefined) return false
     if (!isLater(position, this.#committed)) return true
     this.#committed = position
     const last = this.#stretches.at(-1)

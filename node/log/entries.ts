@@ -1,14 +1,16 @@
 /**
  * Logs as entries of the registry. Each log has an id, so that one that is made again under an old name begins empty.
- * If two parts of the mesh made logs of one name while they were apart, the first keeps the name; the other can be
+ * If two meshes made logs of one name while they were apart, the older log keeps the name, and the other log can be
  * read as `name@id`.
  */
 import { z } from 'zod'
-import type { Entry } from '../registry/entry.ts'
+import { limits } from '../limits.ts'
+import { type Entry, openEntry } from '../registry/entry.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { LogSettings, LogSummary, TopicName } from '../types.ts'
-import { logNameOf, logTopicOf } from '../wire/topic.ts'
-import type { ReplicaId } from './replica-id.ts'
+import { isTopicName, logNameOf, logTopicOf } from '../wire/topic.ts'
+import { type ReplicaId, readReplicaId } from './replica-id.ts'
 
 export interface LogEntry extends Readonly<LogSettings> {
   /** 16 hex digits. */
@@ -19,13 +21,22 @@ export interface LogEntry extends Readonly<LogSettings> {
   readonly created: number
 }
 
-export const logEntries = 'log/'
+const logEntries = 'log/'
 const stored = z.object({
-  partitions: z.number().int().positive(),
+  partitions: z.number().int().positive().max(limits.logPartitionsMax),
   replicas: z.union([z.literal(1), z.literal(3), z.literal(5)]),
-  creator: z.string(),
+  creator: z.string().transform(readReplicaId),
   created: z.number(),
 })
+
+export const logKind: EntryKind = {
+  prefix: logEntries,
+  isRemoval: (value) => value === '',
+  problemOf: (path, value) => {
+    if (refOf(`${logEntries}${path}`) === undefined) return invalidName
+    return value === '' || parseValue(stored, value) !== undefined ? undefined : invalidValue
+  },
+}
 
 export class LogEntries {
   readonly #registry: Registry
@@ -34,6 +45,8 @@ export class LogEntries {
   /** The logs of each name, as the registry was at `#asOf`. Kept, because each append looks its log up. */
   readonly #byName = new Map<string, readonly LogEntry[]>()
   #asOf: Uint8Array | undefined
+  /** The entry names of the logs that were looked up by their ids. */
+  readonly #byId = new Map<string, string>()
 
   /** `tell` resolves when friends have the entry. */
   constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
@@ -55,17 +68,50 @@ export class LogEntries {
   }
 
   ofTopic(topic: TopicName): LogEntry | undefined {
-    const id = topic.split('.')[1]
-    for (const name of this.#registry.names(logEntries)) if (name.endsWith(`/${id}`)) return this.#read(name)
-    return undefined
+    const id = topic.split('.')[1] ?? ''
+    const name = this.#byId.get(id) ?? [...this.#registry.names(logEntries)].find((each) => each.endsWith(`/${id}`))
+    const entry = name === undefined ? undefined : this.#read(name)
+    if (name !== undefined && entry !== undefined) this.#byId.set(id, name)
+    else this.#byId.delete(id)
+    return entry
   }
 
   all(): LogEntry[] {
     return [...this.#registry.names(logEntries)].flatMap((name) => this.#read(name) ?? [])
   }
 
-  async add({ name, id, ...rest }: LogEntry): Promise<void> {
-    await this.#tell(await this.#registry.put(`${logEntries}${name}/${id}`, JSON.stringify(rest)))
+  /** Signs the entry of a new log, as text for a claim. Throws `RegistryFull`. */
+  draft({ name, id, ...rest }: LogEntry): string {
+    return Buffer.from(this.#registry.draft(`${logEntries}${name}/${id}`, JSON.stringify(rest)).bytes).toString(
+      'base64',
+    )
+  }
+
+  /** Reads the result of `draft`. Undefined if it is malformed. */
+  read(signed: string): LogEntry | undefined {
+    try {
+      return parse(openEntry(Buffer.from(signed, 'base64')))
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Adds the result of `draft` to the registry. The entry keeps its time, so it cannot undo a deletion. */
+  async publish(signed: string): Promise<void> {
+    const { news, fault } = await this.#registry.accept([Buffer.from(signed, 'base64')], 'live')
+    if (fault !== undefined) throw fault
+    await Promise.all(news.map((entry) => this.#tell(entry)))
+  }
+
+  isDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): boolean {
+    return this.#registry.get(`${logEntries}${name}/${id}`)?.value === ''
+  }
+
+  /** The log that an entry of the registry is about, if it is about one. */
+  onEntry({ name }: Entry): Pick<LogEntry, 'name' | 'id'> | undefined {
+    const ref = refOf(name)
+    if (ref !== undefined) this.#byId.delete(ref.id)
+    return ref
   }
 
   async remove({ name, id }: LogEntry): Promise<void> {
@@ -104,13 +150,13 @@ export function settingsNameOf({ id }: LogEntry): TopicName {
   return logNameOf(id)
 }
 
-function parse({ name: entryName, value }: Entry): LogEntry | undefined {
-  const [name, id] = entryName.slice(logEntries.length).split('/')
-  try {
-    const { creator, ...rest } = stored.parse(JSON.parse(value))
-    return { name: name as TopicName, id: id as string, creator: creator as ReplicaId, ...rest }
-  } catch {
-    // A later version may have changed the format.
-    return undefined
-  }
+function parse({ name, value }: Entry): LogEntry | undefined {
+  const [ref, settings] = [refOf(name), parseValue(stored, value)]
+  return ref && settings && { ...ref, ...settings }
+}
+
+function refOf(entryName: string): Pick<LogEntry, 'name' | 'id'> | undefined {
+  if (!entryName.startsWith(logEntries)) return undefined
+  const [, name = '', id] = /^([^/]+)\/([0-9a-f]{16})$/.exec(entryName.slice(logEntries.length)) ?? []
+  return id !== undefined && isTopicName(name) ? { name: name as TopicName, id } : undefined
 }

@@ -27,6 +27,8 @@ export interface Append {
   readonly items: readonly (AppendItem & { readonly record: Omit<RecordInput, 'time'> })[]
 }
 
+type Item = Append['items'][number]
+
 export type OnOutcomes = (outcomes: AppendOutcome[]) => void
 
 export interface LeadOptions {
@@ -60,8 +62,10 @@ class OpenBatch {
     return this.keys.length
   }
 
-  hasRoom(bytes: number): boolean {
-    return this.count + 1 < limits.batchRecordsMax && (this.count === 0 || this.bytes + bytes <= limits.batchBytesMax)
+  hasRoom(bytes: number, count: number): boolean {
+    return (
+      this.count + count < limits.batchRecordsMax && (this.count === 0 || this.bytes + bytes <= limits.batchBytesMax)
+    )
   }
 
   add({ publisher, floor }: Append, number: number, record: Omit<RecordInput, 'time'>, bytes: number): void {
@@ -173,36 +177,67 @@ export class Lead {
 
   /** Throws `RecordTooLarge`. */
   append(append: Append, onOutcomes: OnOutcomes): void {
+    const { items } = append
+    this.#options.stored.contents.forget(append.publisher, append.floor)
+    for (let from = 0, to = 0; from < items.length; from = to) {
+      to = from + (items[from]?.together ?? 1)
+      // First whether the records are there already, then what they expect, both in everything that is here (8).
+      let first = from
+      while (first < to && this.#answerIfKnown(append, items[first] as Item, onOutcomes)) first++
+      if (first < to && !this.#refuse(items, first, to, onOutcomes)) this.#add(append, first, to, onOutcomes)
+    }
+    this.#flush()
+    this.#run()
+  }
+
+  #answerIfKnown({ publisher, floor }: Append, { number }: Item, onOutcomes: OnOutcomes): boolean {
+    // A publisher that was answered does not ask again, so this request was on its way for long.
+    if (number < floor) return true
+    const known = this.#options.stored.contents.find(publisher, number)
+    if (known !== undefined) {
+      this.#answer({ end: known + 1, outcome: { number, offset: known }, onOutcomes })
+      return true
+    }
+    return false
+  }
+
+  /** Refuses all of the records if one of them expects something else. Each record comes behind those before it. */
+  #refuse(items: Append['items'], from: number, to: number, onOutcomes: OnOutcomes): boolean {
     const { contents } = this.#options.stored
-    contents.forget(append.publisher, append.floor)
-    for (const { number, expect, record } of append.items) {
-      // A publisher that was answered does not ask again, so this request was on its way for long.
-      if (number < append.floor) continue
-      // First whether it is there already, then what it expects, both in everything that is here (8).
-      const known = contents.find(append.publisher, number)
-      if (known !== undefined) {
-        this.#answer({ end: known + 1, outcome: { number, offset: known }, onOutcomes })
-        continue
-      }
+    const offsets = to - from > 1 ? new Map<string | undefined, number>() : undefined
+    for (let at = from; at < to; at++) {
+      const { number, expect, record } = items[at] as Item
       const last = (record.key === undefined ? contents.end - 1 : contents.last(record.key)) ?? -1
-      const expected = expect === undefined ? last : (expect ?? -1)
-      if (expected !== last) {
-        const outcome = { number, conflict: last < 0 ? null : last }
-        // Refused only once the reason is committed: another leader might not have it.
-        if (last > expected) this.#answer({ end: last + 1, outcome, onOutcomes })
-        // The publisher knows of a later record. Perhaps another replica leads by now, and has it.
-        else this.confirm(() => onOutcomes([outcome]))
-        continue
-      }
-      const bytes = recordSize(record)
-      this.#batchFor(bytes).add(append, number, record, bytes)
-      this.#queuedBytes += bytes
+      const before = offsets?.get(record.key) ?? last
+      const expected = expect === undefined ? before : (expect ?? -1)
+      offsets?.set(record.key, contents.end + at - from).set(undefined, contents.end + at - from)
+      if (expected === before) continue
+      // The record with the conflict comes first, because the publisher reports the first refusal.
+      const numbers = new Set([number, ...items.slice(from, to).map((item) => item.number)])
+      const outcomes = [...numbers].map((each) => ({ number: each, conflict: last < 0 ? null : last }))
+      // Refused only once the reason is committed: another leader might not have it.
+      if (last > expected) for (const outcome of outcomes) this.#answer({ end: last + 1, outcome, onOutcomes })
+      // The publisher knows of a later record. Perhaps another replica leads by now, and has it.
+      else this.confirm(() => onOutcomes(outcomes))
+      return true
+    }
+    return false
+  }
+
+  /** Puts the records into one batch, which is committed as a whole. */
+  #add(append: Append, from: number, to: number, onOutcomes: OnOutcomes): void {
+    const { contents } = this.#options.stored
+    let total = 0
+    for (let at = from; at < to; at++) total += recordSize((append.items[at] as Item).record)
+    const batch = this.#batchFor(total, to - from)
+    this.#queuedBytes += total
+    for (let at = from; at < to; at++) {
+      const { number, record } = append.items[at] as Item
+      batch.add(append, number, record, to - from === 1 ? total : recordSize(record))
       const offset = contents.end
       contents.add(append.publisher, number, record.key)
       this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
     }
-    this.#flush()
-    this.#run()
   }
 
   /** Tells what the register has then, once that is committed. */
@@ -266,9 +301,9 @@ export class Lead {
     else this.#tellSoon()
   }
 
-  #batchFor(bytes: number): OpenBatch {
+  #batchFor(bytes: number, count = 1): OpenBatch {
     const last = this.#queue.at(-1)
-    if (last?.hasRoom(bytes)) return last
+    if (last?.hasRoom(bytes, count)) return last
     const batch = new OpenBatch()
     this.#queue.push(batch)
     return batch

@@ -1,37 +1,41 @@
 /** The log that programs use: checks options, encodes values, and finds the partition. */
 import { crc32 } from 'node:zlib'
-import { GrapevineError } from '../errors.ts'
+import { closedError, GrapevineError, isError } from '../errors.ts'
 import { endable } from '../inbox.ts'
 import { limits } from '../limits.ts'
 import type { Codec } from '../topic/codec.ts'
 import type {
+  AppendManyOptions,
   AppendOptions,
   CodecName,
+  LatestOptions,
   Log,
   LogGroupOptions,
-  LogPartition,
   LogPlace,
   LogReadOptions,
   LogRecord,
   LogStatus,
-  Outgoing,
+  OutgoingLogRecord,
+  RecoveredPartition,
+  RecoverOptions,
   TopicName,
 } from '../types.ts'
 import { checkSignal } from '../validate.ts'
-import type { RecordInput } from '../wire/body.ts'
 import { logTopicOf } from '../wire/topic.ts'
-import { appendMany } from './append-many.ts'
+import { appendMany, type BatchOptions, type EncodedRecord } from './append-many.ts'
 import type { Appender } from './appender.ts'
-import { type LogEntry, topicsOf } from './entries.ts'
+import type { LogEntry } from './entries.ts'
 import { PublicLogGroup } from './group/group.ts'
 import type { LogPart } from './log-part.ts'
 import type { Logs } from './logs.ts'
 import type { Partition } from './partition.ts'
-import { peerOf } from './replica-id.ts'
 import {
   type CheckedLogOptions,
+  checkAppendManyOptions,
   checkAppendOptions,
+  checkLatestOptions,
   checkReadOptions,
+  checkRecoverOptions,
   keepingOf,
   type LogChange,
   type LogKeeping,
@@ -46,6 +50,9 @@ export interface InternalReadOptions extends LogReadOptions {
 
 export type PartitionOffsets = readonly (readonly [partition: number, offset: number])[]
 
+/** No log reaches this offset, so an append that expects it is always refused. */
+const unreachableOffset = 2 ** 52
+
 export class PublicLog<T> implements Log<T> {
   readonly name: string
   readonly #codec: Codec
@@ -55,6 +62,8 @@ export class PublicLog<T> implements Log<T> {
   #finding: Promise<LogEntry> | undefined
   /** For records without a key. */
   #partition: number | undefined
+  /** The log that this handle has used last. */
+  #usedId: string | undefined
 
   constructor(name: string, codec: Codec, options: CheckedLogOptions, logs: Logs) {
     this.name = name
@@ -65,22 +74,48 @@ export class PublicLog<T> implements Log<T> {
 
   /** `codec`: that of its records. */
   async create(codec: CodecName = this.#codec.name): Promise<void> {
-    await this.#logs.create(this.name as TopicName, { ...this.#options, codec })
+    const { id } = await this.#logs.create(this.name as TopicName, { ...this.#options, codec })
+    this.#usedId = id
+    this.#use(this.#logs.entries.find(this.name))
   }
 
   async append(value: T, options?: AppendOptions): Promise<LogPlace> {
+    return await this.#append(this.#codec.encode(value), options)
+  }
+
+  async #append(value: Uint8Array, options: AppendOptions | undefined): Promise<LogPlace> {
     const { key, headers, partition: asked, expect, timeoutMs } = checkAppendOptions(options)
-    const record: Omit<RecordInput, 'time'> = { value: this.#codec.encode(value), key, headers }
-    const entry = this.#known() ?? (await this.#findInTurn())
+    const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
+    const partition = this.#partitionOf(entry, asked, key)
+    const offset = await this.#appenderOf(entry, partition).append({ value, key, headers }, expect, timeoutMs)
+    this.#logs.naming.check(this.name, entry.id)
+    return { partition, offset }
+  }
+
+  appendMany(
+    values: Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecord<T>>,
+    options?: AppendManyOptions,
+  ): Promise<{ appended: number }> {
+    return appendMany(values, options, {
+      codec: this.#codec,
+      append: (value, its) => this.#append(value, its),
+      appendBatch: (records, its) => this.#appendBatch(records, its),
+    })
+  }
+
+  async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<void> {
+    const { partition, timeoutMs } = checkAppendManyOptions(options)
+    const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
+    const parts = Map.groupBy(records, ({ key }) => this.#partitionOf(entry, partition, key))
+    await Promise.all([...parts].map(([number, part]) => this.#appenderOf(entry, number).appendAll(part, timeoutMs)))
+    this.#logs.naming.check(this.name, entry.id)
+  }
+
+  #writable(entry: LogEntry): LogEntry {
     // Only a log that has lost its name is named by its id.
     if (this.name !== entry.name && this.#logs.entries.summaryOf(entry).isReadOnly)
       throw this.#noLog(`${this.name} can only be read: another log has the name, so append to ${entry.name}`)
-    const partition = this.#partitionOf(entry, asked, key)
-    return { partition, offset: await this.#appenderOf(entry, partition).append(record, expect, timeoutMs) }
-  }
-
-  appendMany(values: Iterable<Outgoing<T>> | AsyncIterable<Outgoing<T>>): Promise<{ appended: number }> {
-    return appendMany(values, (value, options) => this.append(value, options))
+    return entry
   }
 
   read({ next, onStart, ...options }: InternalReadOptions = {}): AsyncIterable<LogRecord<T>> {
@@ -92,16 +127,43 @@ export class PublicLog<T> implements Log<T> {
     return endable(this.#read(from, partition, end.promise, { next, onStart }), end.resolve)
   }
 
-  async latest(key: string): Promise<LogRecord<T> | undefined> {
+  async latest(key: string, options?: LatestOptions): Promise<LogRecord<T> | undefined> {
+    const { linearizable, timeoutMs } = checkLatestOptions(key, options)
+    const { reads, naming } = this.#logs
     const entry = await this.#find()
     const number = this.#partitionOf(entry, undefined, key)
     const partition = await this.#copyOf(entry, number)
-    const { chain, contents } = partition.stored
-    const offset = contents.lastBefore(key, chain.committedEnd)
-    if (offset === undefined) return undefined
-    const found = await partition.read(offset)
-    const record = found && recordsIn<T>(found, number, this.#codec, offset).next().value
-    return record?.offset === offset ? record : undefined
+    if (linearizable && (await this.#askLeader(entry, partition, key, timeoutMs)) === null) return undefined
+    await reads.catchUp(partition, timeoutMs)
+    naming.check(this.name, entry.id)
+    const lastOffset = () => partition.stored.contents.lastBefore(key, partition.stored.chain.committedEnd)
+    for (let offset = lastOffset(); offset !== undefined; offset = lastOffset()) {
+      const found = await partition.read(offset)
+      const record = found && recordsIn<T>(found, number, this.#codec, offset).next().value
+      if (record?.offset === offset) return record
+      // Unless the record was removed meanwhile, it is damaged here and has to come from another peer.
+      if (lastOffset() === offset) throw reads.failure(partition)
+    }
+    return undefined
+  }
+
+  /**
+   * The last offset of a key, as a majority of the voters confirms it. This is an append that is bound to be refused,
+   * which leaders of all versions answer.
+   */
+  async #askLeader(entry: LogEntry, partition: Partition, key: string, timeoutMs: number): Promise<number | null> {
+    const appender = this.#appenderOf(entry, this.#partitionOf(entry, undefined, key))
+    return appender.append({ value: new Uint8Array(0), key }, unreachableOffset, timeoutMs).catch((error: unknown) => {
+      if (isError(error, 'Conflict')) return error.data.offset
+      throw isError(error, 'ConfirmTimeout') || isError(error, 'NoMajority')
+        ? this.#logs.reads.failure(partition)
+        : error
+    })
+  }
+
+  async recover(options?: RecoverOptions): Promise<RecoveredPartition[]> {
+    const { dryRun } = checkRecoverOptions(options)
+    return this.#logs.recovery.recover(await this.#lookUp(), dryRun)
   }
 
   async configure(change: LogChange = {}, codec: CodecName = this.#codec.name): Promise<LogKeeping> {
@@ -114,19 +176,11 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async status(): Promise<LogStatus> {
-    const entry = await this.#find()
-    const views = await Promise.all(topicsOf(entry).map((topic) => this.#logs.view(topic)))
-    const state = views.map((view, partition): LogPartition => {
-      if (view === undefined) return { partition, leader: undefined, term: 0, voters: [], copies: [], end: 0 }
-      const { leader, term, missing, end } = view
-      const voters = view.voters.map((voter) => ({ peer: peerOf(voter), isThere: !missing.includes(voter) }))
-      const copies = view.copies.map(({ replica, end }) => ({ peer: peerOf(replica), end }))
-      return { partition, leader: leader && peerOf(leader), term, voters, copies, end }
-    })
-    return { ...this.#logs.entries.summaryOf(entry), state, groups: [...(views[0]?.groups ?? [])].sort() }
+    return this.#logs.status(await this.#lookUp())
   }
 
   group(name: string, options: LogGroupOptions = {}): PublicLogGroup<T> {
+    const startOf = (partition: Partition, from: LogReadOptions['from']) => this.#logs.reads.startOf(partition, from)
     const parts = { logs: this.#logs, codec: this.#codec, find: () => this.#find(), startOf }
     return new PublicLogGroup<T>(this.name as TopicName, name, options, parts)
   }
@@ -137,7 +191,21 @@ export class PublicLog<T> implements Log<T> {
 
   /** Undefined while earlier appends wait for it. */
   #known(): LogEntry | undefined {
-    return this.#finding === undefined ? this.#logs.entries.find(this.name) : undefined
+    return this.#finding === undefined ? this.#use(this.#logs.entries.find(this.name)) : undefined
+  }
+
+  /** Throws `LogSuperseded` if the name stood for another log so far, and `PeerClosed`. */
+  #use<E extends LogEntry | undefined>(entry: E): E {
+    const { naming, isClosed } = this.#logs
+    if (isClosed) throw closedError()
+    if (entry === undefined || this.name !== entry.name) return entry
+    if (this.#usedId !== entry.id) {
+      if (this.#usedId !== undefined) naming.check(this.name, this.#usedId)
+      this.#appenders.clear()
+    }
+    naming.use(entry)
+    this.#usedId = entry.id
+    return entry
   }
 
   /** Keeps appends in their order. */
@@ -148,13 +216,18 @@ export class PublicLog<T> implements Log<T> {
     return this.#finding
   }
 
-  /** Waits a moment for a log that another peer has just made. Rejects with `NoLog`. */
   async #find(): Promise<LogEntry> {
+    return this.#use(await this.#lookUp())
+  }
+
+  /** Waits a moment for a log that another peer has just made. Rejects with `NoLog`. */
+  async #lookUp(): Promise<LogEntry> {
     const { entries, clock } = this.#logs
     for (const end = clock.now() + limits.logKnownMs; ; ) {
+      if (this.#logs.isClosed) throw closedError()
       const entry = entries.find(this.name)
       if (entry !== undefined) return entry
-      if (clock.now() >= end || this.#logs.isClosed) break
+      if (clock.now() >= end) break
       await new Promise<void>((resolve) => void clock.after(limits.logTickMs, resolve))
     }
     throw this.#noLog(`there is no log ${this.name}, as far as is known here: create it`)
@@ -166,6 +239,11 @@ export class PublicLog<T> implements Log<T> {
 
   #offsetRemoved(partition: number, offset: number, first: number): GrapevineError<'OffsetRemoved'> {
     const message = `record ${offset} of partition ${partition} of log ${this.name} was removed: the first one is ${first}`
+    return new GrapevineError('OffsetRemoved', message, { log: this.name, partition, offset, first })
+  }
+
+  #rewound(partition: number, offset: number, first: number): GrapevineError<'OffsetRemoved'> {
+    const message = `partition ${partition} of log ${this.name} was recovered without the records from ${first} on, which this reader has seen: read again from there`
     return new GrapevineError('OffsetRemoved', message, { log: this.name, partition, offset, first })
   }
 
@@ -212,7 +290,8 @@ export class PublicLog<T> implements Log<T> {
         const known = next.find(([read]) => read === number)?.[1]
         // The beginning may move before the first record is read.
         const isFirst = known === undefined && typeof from !== 'number'
-        return { number, partition, next: known ?? (await startOf(partition, from)), isFirst }
+        const start = known ?? (await this.#logs.reads.startOf(partition, from))
+        return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }
       }),
     )
     onStart?.(readers.map(({ number, next }) => [number, next]))
@@ -229,7 +308,12 @@ export class PublicLog<T> implements Log<T> {
           wake = resolve
         })
         let isIdle = true
+        this.#logs.naming.check(this.name, entry.id)
         for (const reader of readers) {
+          for (const end of reader.partition.rewinds.slice(reader.rewinds)) {
+            if (end < reader.next) throw this.#rewound(reader.number, reader.next, end)
+            reader.rewinds++
+          }
           const { start } = reader.partition
           if (reader.next < start) {
             if (!reader.isFirst) throw this.#offsetRemoved(reader.number, reader.next, start)
@@ -276,24 +360,4 @@ function* recordsIn<T>(
       time: part.timeOf(at),
     }
   }
-}
-
-/** When the first record from this offset on was appended. */
-function timeIn(part: LogPart | undefined, offset: number): number {
-  return part === undefined ? 0 : part.timeOf(Math.min(part.indexFrom(offset), part.count - 1))
-}
-
-async function startOf(partition: Partition, from: LogReadOptions['from']): Promise<number> {
-  const { committedEnd } = partition.stored.chain
-  if (from === 'earliest') return partition.start
-  if (typeof from === 'number') return from
-  if (!(from instanceof Date)) return committedEnd
-  let [low, high] = [partition.start, committedEnd]
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
-    const time = timeIn(await partition.read(middle), middle)
-    if (time < from.getTime()) low = middle + 1
-    else high = middle
-  }
-  return low
 }

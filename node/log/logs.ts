@@ -3,17 +3,22 @@
  *
  *     entries      logs in the registry                     log        what programs use
  *     remotes      /grapevine/log/1, who can be reached     appender   retries, whoever leads
+ *     naming       which log has a name                     reads      no answers from a copy that is behind
+ *     voter-choice which replicas should vote               recovery   going on without a majority
  *     registers    small named values beside the records    group/     members that share the partitions
  *     partition    a replica: votes, holds, leads           stored-chain, chain, contents   what is in the log
  *
  * Batches travel and are stored like those of topics. Refuses to say that something is held, or to vote, before that
  * is on disk; nothing relies on time.
  */
+import type { Claims } from '../claim/claims.ts'
 import { closedError, GrapevineError } from '../errors.ts'
 import type { HybridClock } from '../feed/hlc.ts'
 import type { Friends } from '../friends/friends.ts'
 import type { Host } from '../host/host.ts'
 import { limits } from '../limits.ts'
+import type { Calls } from '../members/calls.ts'
+import type { Members } from '../members/members.ts'
 import type { Clock, Random, StateDb, Timer } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { RedriveParts } from '../queue/redrive.ts'
@@ -27,12 +32,12 @@ import { AgeClock } from '../topic/age-clock.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { CodecName, LogOptions, LogSummary, PeerId, TopicName } from '../types.ts'
+import type { CodecName, LogOptions, LogStatus, LogSummary, PeerId, TopicName } from '../types.ts'
 import { WireError } from '../wire/error.ts'
 import type { SigningKey } from '../wire/key.ts'
 import { isLogTopic } from '../wire/topic.ts'
 import { Appender, noMajority } from './appender.ts'
-import { LogEntries, type LogEntry, logEntries, settingsNameOf, topicsOf } from './entries.ts'
+import { LogEntries, type LogEntry, settingsNameOf, topicsOf } from './entries.ts'
 import { Coordinator } from './group/coordinator.ts'
 import { GroupEvents } from './group/events.ts'
 import type { LogMember } from './group/member.ts'
@@ -41,17 +46,22 @@ import type { Append } from './lead.ts'
 import { PublicLog } from './log.ts'
 import { isMajority } from './majority.ts'
 import type { AppendOutcome, LogMessage, RegisterRequest } from './message.ts'
+import { Naming } from './naming.ts'
 import { Partition, type Promised } from './partition.ts'
 import { beginning } from './position.ts'
+import { Reads } from './reads.ts'
+import { Recovery } from './recovery.ts'
 import { type RegisterAnswer, RegisterRequests } from './register-requests.ts'
 import type { Register } from './registers.ts'
 import { Remotes } from './remotes.ts'
 import { peerOf, type ReplicaId, replicaIdOf } from './replica-id.ts'
 import { appendOf, requestOf } from './requests.ts'
 import { type CheckedLogOptions, changedKeeping, checkLogOptions, type LogChange, logConflict } from './settings.ts'
+import { statusOf } from './status.ts'
 import type { BaseFiles } from './stored-base.ts'
 import { type PartitionView, Views } from './views.ts'
-import { chooseVoters } from './voters.ts'
+import { VoterChoice } from './voter-choice.ts'
+import { Waits } from './waits.ts'
 
 export interface LogsOptions {
   host: Host
@@ -69,6 +79,9 @@ export interface LogsOptions {
   deadLettersIn(name: TopicName): Promise<RedriveParts['dead']>
   sync: Sync
   presence: Presence
+  members: Members
+  claims: Claims
+  calls: Calls
   friends: Pick<Friends, 'reach'>
   hybrid: HybridClock
   clock: Clock
@@ -85,7 +98,6 @@ const folderKey = 'log/folder'
 const promisePrefix = 'log/promised/'
 const basePrefix = 'log/base/'
 const fetchMs = 1_000
-const lookMs = 10
 const lastWordsMs = 500
 /** An answer that nobody has asked for: the list of members of a group has changed. Requests have ids from 1. */
 const membersChanged = 0
@@ -109,17 +121,44 @@ export class Logs {
   /** The last known leader and term of each partition. */
   readonly #leads = new Map<TopicName, string>()
   readonly #fetching = new Set<TopicName>()
-  readonly #silentSince = new Map<ReplicaId, number>()
+  readonly #voterChoice: VoterChoice
+  readonly #waits: Waits
+  readonly naming: Naming
+  readonly reads: Reads
+  readonly recovery: Recovery
   /** Only where logs are used. */
   #ticking: Timer | undefined
   readonly #ageClock: AgeClock
   #folder = ''
   #remotes: Remotes | undefined
-  #isClosed = false
 
   constructor(options: LogsOptions) {
     this.#options = options
     this.entries = new LogEntries(options.registry, options.tell)
+    const { entries } = this
+    const { clock, random } = options
+    const waits = new Waits(clock)
+    this.#waits = waits
+    const shared = {
+      ...options,
+      entries,
+      waits,
+      me: () => this.me,
+      isThere: (replica: ReplicaId) => this.isThere(replica),
+    }
+    const newId = () => Buffer.from(random.bytes(8)).toString('hex')
+    this.naming = new Naming({ ...shared, newId, now: () => clock.now() })
+    this.#voterChoice = new VoterChoice({ ...shared, hasDisk: !options.isMemory, remotes: () => this.#remotes })
+    this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.open(topic) })
+    this.reads = new Reads({
+      ...shared,
+      partition: (topic) => this.#partitions.get(topic),
+      nameOf: (topic) => entries.ofTopic(topic)?.name,
+      joined: () => options.topics.joined(),
+      ownView: (partition) => this.#viewOf(partition),
+      askOthers: (topic) => this.#views.of(topic),
+      onChange: (topic, act) => this.onChange(topic, act),
+    })
     this.#ageClock = new AgeClock(options.clock.now())
     this.#views = new Views(options.clock, (topic) => this.#ask(topic))
     this.#registerRequests = new RegisterRequests({
@@ -169,6 +208,7 @@ export class Logs {
       const topic = key.slice(promisePrefix.length) as TopicName
       if (this.entries.ofTopic(topic) !== undefined) void this.open(topic).catch(() => undefined)
     }
+    for (const entry of this.entries.all()) this.#openIfCreator(entry)
   }
 
   log<T>(name: string, options: LogOptions<CodecName> = {}): PublicLog<T> {
@@ -179,6 +219,24 @@ export class Logs {
   list(): LogSummary[] {
     const all = this.entries.all().map((entry) => this.entries.summaryOf(entry))
     return all.sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** As the leaders tell it. */
+  async status(entry: LogEntry): Promise<LogStatus> {
+    return statusOf(this.entries.summaryOf(entry), await Promise.all(topicsOf(entry).map((topic) => this.view(topic))))
+  }
+
+  /** `isLocal`: asks no other peer, and leaves out the partitions without a copy here. */
+  async statuses(isLocal: boolean): Promise<LogStatus[]> {
+    if (!isLocal) return Promise.all(this.entries.all().map((entry) => this.status(entry)))
+    return this.entries.all().map((entry) => {
+      const partitions = topicsOf(entry).map((topic) => this.#partitions.get(topic))
+      const status = statusOf(
+        this.entries.summaryOf(entry),
+        partitions.map((each) => each && this.#viewOf(each)),
+      )
+      return { ...status, state: status.state.filter(({ voters }) => voters.length > 0) }
+    })
   }
 
   get random(): Random {
@@ -206,36 +264,31 @@ export class Logs {
     return replicaIdOf(this.#options.host.id, this.#folder)
   }
 
-  /** Rejects with `LogConflict`. */
+  /** Rejects with `LogConflict`, `NoMajority`. */
   async create(name: TopicName, { settings, isGiven, change, codec }: CheckedLogOptions): Promise<LogEntry> {
-    const { random, clock, met } = this.#options
-    if (this.entries.find(name) === undefined) await met()
-    const known = this.entries.find(name)
-    if (known !== undefined) {
-      const conflict = isGiven ? logConflict(name, settings, known) : undefined
-      if (conflict !== undefined) throw conflict
-      return known
-    }
-    const id = Buffer.from(random.bytes(8)).toString('hex')
-    const entry: LogEntry = { ...settings, id, name, creator: this.me, created: clock.now() }
-    const topics = topicsOf(entry)
+    const { entry, unpublished } = await this.naming.claim(name, settings)
+    const topics = entry.creator === this.me && unpublished !== undefined ? topicsOf(entry) : []
     await Promise.all(topics.map((topic) => this.open(topic, entry)))
-    const isOpen = () => topics.every((topic) => this.#partitions.get(topic)?.isOpenCommitted === true)
-    await this.#until(isOpen, limits.confirmTimeoutMs)
-    if (!isOpen()) throw new GrapevineError('StorageFailed', `log ${name} could not be written`, { path: name })
-    if (Object.keys(change).length > 0) await this.configure(entry, change, codec)
-    await this.entries.add(entry)
+    const isOpen = () => topics.every((topic) => this.#partitions.get(topic)?.stored.chain.committed.term !== 0)
+    if (!(await this.#waits.until(isOpen, limits.confirmTimeoutMs)))
+      throw this.isClosed
+        ? closedError()
+        : new GrapevineError('StorageFailed', `log ${name} could not be written`, { path: name })
+    if (unpublished !== undefined) {
+      if (Object.keys(change).length > 0) await this.configure(entry, change, codec)
+      await this.entries.publish(unpublished)
+    }
+    const conflict = isGiven ? logConflict(name, settings, entry) : undefined
+    if (conflict !== undefined) throw conflict
     // So that a program that has created the log can rely on all voters.
-    const hasVoters = () => topics.every((topic) => this.#hasEnoughVoters(topic))
-    await this.#until(hasVoters, limits.logLeaseMs)
+    await this.#waits.until(() => topics.every((topic) => this.#hasEnoughVoters(topic)), limits.logLeaseMs)
+    this.naming.forget(name)
     return entry
   }
 
-  async #until(isDone: () => boolean, timeoutMs: number): Promise<void> {
-    const { clock } = this.#options
-    const end = clock.now() + timeoutMs
-    while (!isDone() && clock.now() < end && !this.#isClosed)
-      await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+  /** Another peer may have published a log whose creator had not opened it yet. */
+  #openIfCreator(entry: LogEntry): void {
+    if (entry.creator === this.me) for (const topic of topicsOf(entry)) this.open(topic).catch(() => undefined)
   }
 
   #hasEnoughVoters(topic: TopicName): boolean {
@@ -259,10 +312,12 @@ export class Logs {
   async delete(entry: LogEntry): Promise<void> {
     await this.entries.remove(entry)
     await Promise.all(topicsOf(entry).map((topic) => this.#options.topicRegistry.delete(topic)))
+    this.naming.release(entry).catch(() => undefined)
   }
 
   /** The copy of a partition on this peer. Rejects with `NoLog`. */
   open(topic: TopicName, known?: LogEntry): Promise<Partition> {
+    if (this.isClosed) return Promise.reject(closedError())
     const open = this.#partitions.get(topic)
     if (open !== undefined) return Promise.resolve(open)
     const opening = this.#opening.get(topic) ?? this.#open(topic, known)
@@ -279,7 +334,9 @@ export class Logs {
   onChange(topic: TopicName, act: () => void): () => void {
     const listeners = this.#listeners.get(topic) ?? new Set()
     this.#listeners.set(topic, listeners.add(act))
-    return () => listeners.delete(act)
+    return () => {
+      if (listeners.delete(act) && listeners.size === 0) this.#listeners.delete(topic)
+    }
   }
 
   isThere(replica: ReplicaId): boolean {
@@ -293,6 +350,7 @@ export class Logs {
 
   /** As the leader tells it. Without one, as it is known here. */
   async view(topic: TopicName): Promise<PartitionView | undefined> {
+    if (this.isClosed) throw closedError()
     const partition = this.#partitions.get(topic)
     const here = partition && this.#viewOf(partition)
     if (here !== undefined && (here.leader === undefined || here.leader === this.me)) return here
@@ -308,6 +366,7 @@ export class Logs {
       publisher,
       clock,
       send: (append) => {
+        if (this.isClosed) appender.close(closedError())
         this.#appenders.set(publisher, { topic, appender })
         this.#beginTicking()
         return this.#send(topic, append, appender)
@@ -317,6 +376,7 @@ export class Logs {
         return leader !== undefined && this.#remotes?.isSending(leader) === true
       },
       missing: () => this.#missing(topic),
+      onCommitted: (end) => this.reads.onCommitted(topic, end),
     })
     return appender
   }
@@ -327,6 +387,7 @@ export class Logs {
     request: RegisterRequest,
     timeoutMs: number = limits.confirmTimeoutMs,
   ): Promise<RegisterAnswer> {
+    if (this.isClosed) return Promise.reject(closedError())
     this.#beginTicking()
     return this.#registerRequests.ask(topic, request, timeoutMs)
   }
@@ -346,7 +407,7 @@ export class Logs {
   async #meetLeader(partition: Partition): Promise<void> {
     const view = await this.#views.of(partition.topic)
     const isLevel = () => view?.leader !== undefined && partition.stored.chain.committedEnd >= view.end
-    await this.#until(isLevel, fetchMs)
+    await this.#waits.until(isLevel, fetchMs)
   }
 
   /** Members of groups hand over their partitions. */
@@ -354,34 +415,82 @@ export class Logs {
     await Promise.all([...this.members].map((member) => member.leave()))
   }
 
+  /** Resolves when this peer has handed over the leads and votes that others can take, or after `timeoutMs`. */
+  async handOver(timeoutMs: number): Promise<void> {
+    await this.#waits.until(() => ![...this.#partitions.values()].some((each) => this.#isHandingOver(each)), timeoutMs)
+  }
+
+  /** On how many partitions this peer votes or leads. */
+  countVotes(): number {
+    return [...this.#partitions.values()].filter(({ isLeading, electors }) => isLeading || electors.includes(this.me))
+      .length
+  }
+
+  #isHandingOver({ topic, voters, electors, leader, isLeading, isReplaceable }: Partition): boolean {
+    const { members } = this.#options
+    if (!isLeading && !electors.includes(this.me)) return false
+    if (!isMajority(voters, (voter) => this.isThere(voter))) return false
+    // A leader of an older version changes no voters for a peer that leaves.
+    if (leader !== undefined && members.cardOf(peerOf(leader))?.storage === undefined) return false
+    const isStaying = (voter: ReplicaId) => this.isThere(voter) && members.departureOf(peerOf(voter)) === undefined
+    const wished = this.#wish(topic, voters)
+    if (!wished.some(isStaying)) return false
+    const isChanging =
+      wished.length !== 2 && (wished.length !== voters.length || wished.some((each) => !voters.includes(each)))
+    return isChanging || isLeading || leader === undefined || !isReplaceable || electors.length !== voters.length
+  }
+
   /** Resolves when friends have been asked for what is missing here. */
   async catchUp(topic: TopicName): Promise<void> {
     await this.#options.sync.settled(topic, fetchMs, 'level')
   }
 
-  /** Closes the partitions of a deleted log. */
-  onEntry({ name, value }: Entry): void {
-    if (!name.startsWith(logEntries) || value !== '') return
-    const id = name.split('/')[2]
-    for (const [topic, partition] of this.#partitions) {
-      if (topic.split('.')[1] !== id) continue
-      this.#partitions.delete(topic)
-      this.#leads.delete(topic)
-      void partition.close()
-      const { state } = this.#options.store
-      void state.del(`${promisePrefix}${topic}`).catch(() => undefined)
-      void filesIn(state, `${basePrefix}${topic}/`)
-        .clear('')
-        .catch(() => undefined)
-      this.#changed(topic)
+  onEntry(registryEntry: Entry): void {
+    const ref = this.entries.onEntry(registryEntry)
+    if (ref === undefined) return
+    const entry = this.entries.find(`${ref.name}@${ref.id}`)
+    if (entry === undefined) {
+      this.#onDeleted(ref)
+      return
     }
+    if (this.#remotes !== undefined) this.#openIfCreator(entry)
+    // Readers of a log that has lost its name end with an error.
+    for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.#changed(topic)
+  }
+
+  #onDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): void {
+    const isOfLog = (topic: TopicName) => topic.split('.')[1] === id
+    if (this.entries.find(name) === undefined) this.naming.forget(name)
+    const error = new GrapevineError('NoLog', `log ${name} was deleted`, { log: name })
+    for (const { topic, appender } of this.#appenders.values()) if (isOfLog(topic)) appender.close(error)
+    for (const topic of new Set([...this.#partitions.keys(), ...this.#told.keys()].filter(isOfLog))) {
+      const partition = this.#partitions.get(topic)
+      this.#partitions.delete(topic)
+      this.#changed(topic)
+      this.#leads.delete(topic)
+      this.#told.delete(topic)
+      this.reads.forget(topic)
+      if (partition !== undefined) this.#remove(partition).catch(() => undefined)
+    }
+  }
+
+  async #remove(partition: Partition): Promise<void> {
+    const { store, placement } = this.#options
+    const { topic } = partition
+    await partition.close()
+    placement.drop(topic, 'carried')
+    await store.state.del(`${promisePrefix}${topic}`)
+    await filesIn(store.state, `${basePrefix}${topic}/`).clear('')
   }
 
   async close(): Promise<void> {
     for (const member of this.members) member.close()
     this.groupEvents.close()
-    await this.#until(() => [...this.#partitions.values()].every(({ isReplaceable }) => isReplaceable), lastWordsMs)
-    this.#isClosed = true
+    await this.#waits.until(
+      () => [...this.#partitions.values()].every(({ isReplaceable }) => isReplaceable),
+      lastWordsMs,
+    )
+    this.#waits.isClosed = true
     this.#ticking?.cancel()
     this.#views.close()
     this.#registerRequests.close(closedError())
@@ -393,7 +502,7 @@ export class Logs {
   }
 
   get isClosed(): boolean {
-    return this.#isClosed
+    return this.#waits.isClosed
   }
 
   async #open(topic: TopicName, known?: LogEntry): Promise<Partition> {
@@ -424,6 +533,7 @@ export class Logs {
       stamp: () => hybrid.stamp(),
       send: (to, message) => void this.#remotes?.send(to, topic, message),
       isAlive: (replica) => this.isThere(replica),
+      isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
       ranked: (replicas) => {
         const peers = presence.ranked(topic, replicas.map(peerOf))
         return replicas.toSorted((a, b) => peers.indexOf(peerOf(a)) - peers.indexOf(peerOf(b)))
@@ -436,9 +546,13 @@ export class Logs {
       onFailed: (error) => onStorageError(topic, error),
     })
     await partition.open()
-    if (this.#isClosed) {
+    if (this.isClosed) {
       await partition.close()
       throw closedError()
+    }
+    if (this.entries.isDeleted(entry)) {
+      await this.#remove(partition)
+      throw new GrapevineError('NoLog', `log ${entry.name} was deleted`, { log: entry.name })
     }
     this.#partitions.set(topic, partition)
     this.#beginTicking()
@@ -447,7 +561,7 @@ export class Logs {
   }
 
   #beginTicking(): void {
-    if (!this.#isClosed) this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.#tick())
+    if (!this.isClosed) this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.#tick())
   }
 
   #tick(): void {
@@ -490,32 +604,7 @@ export class Logs {
   }
 
   #wish(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
-    const { isMemory, clock, presence } = this.#options
-    const replicas = this.entries.ofTopic(topic)?.replicas ?? 1
-    const all = [{ replica: this.me, hasDisk: !isMemory }, ...(this.#remotes?.candidates() ?? [])]
-    // Peers in memory vote only where there are no others.
-    const withDisk = all.filter(({ hasDisk }) => hasDisk)
-    const there = (withDisk.length > 0 ? withDisk : all).filter(({ replica }) => isPeer(presence, replica, this.me))
-    const ranks = presence.ranked(
-      topic,
-      there.map(({ replica }) => peerOf(replica)),
-    )
-    const candidates = there.map(({ replica }) => replica)
-    candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
-    const now = clock.now()
-    const isGone = (voter: ReplicaId) => {
-      if (this.isThere(voter)) {
-        this.#silentSince.delete(voter)
-        return false
-      }
-      const since = this.#silentSince.get(voter) ?? now
-      this.#silentSince.set(voter, since)
-      return now - since > limits.logAbsentMs
-    }
-    // One that is away may have had a disk.
-    const isStopgap = (voter: ReplicaId) =>
-      withDisk.length > 0 && all.some((each) => each.replica === voter && !each.hasDisk)
-    return chooseVoters({ voters, replicas, candidates, isGone, isStopgap })
+    return this.#voterChoice.wish(topic, voters, this.entries.ofTopic(topic)?.replicas ?? 1)
   }
 
   #missing(topic: TopicName): readonly PeerId[] {
@@ -524,11 +613,12 @@ export class Logs {
     return missing.map(peerOf)
   }
 
-  #viewOf({ term, leader, voters, copies, stored }: Partition): PartitionView {
+  #viewOf({ term, leader, voters, copies, stored, isLeading, isOpenCommitted }: Partition): PartitionView {
     const missing = voters.filter((voter) => !this.isThere(voter))
     const present = copies.filter(({ replica }) => voters.includes(replica) || this.isThere(replica))
     const groups = groupsIn(stored.registers.committedNames()).slice(0, limits.logGroupsListedMax)
-    return { term, leader, voters, missing, end: stored.chain.committedEnd, copies: present, groups }
+    const isOpening = isLeading && !isOpenCommitted
+    return { term, leader, voters, missing, isOpening, end: stored.chain.committedEnd, copies: present, groups }
   }
 
   /** False if no leader can be reached. */
@@ -664,10 +754,6 @@ export class Logs {
     this.#told.set(topic, view)
     if (view.leader !== undefined && view.leader !== known?.leader) this.#changed(topic)
   }
-}
-
-function isPeer(presence: Presence, replica: ReplicaId, me: ReplicaId): boolean {
-  return replica === me ? presence.self().role === 'peer' : presence.card(peerOf(replica))?.role === 'peer'
 }
 
 function filesIn(state: StateDb, folder: string): BaseFiles {

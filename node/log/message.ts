@@ -29,6 +29,8 @@ export interface AppendItem {
   readonly number: number
   /** The last offset of the record's key, or of the partition if it has none. Null: there is to be none. */
   readonly expect?: number | null
+  /** This many records, from this one on, are appended all together or not at all. Older versions ignore it. */
+  readonly together?: number
 }
 
 /** `conflict`: the record was refused, since this is the last offset instead of the expected one. */
@@ -172,6 +174,7 @@ function bodyOf(message: LogMessage): Uint8Array {
       for (const { replica, end } of message.copies)
         out.bytes(5, new MessageWriter().text(1, replica).int(2, end).finish())
       for (const group of message.groups) out.text(7, group)
+      if (message.isOpening) out.bool(8, true)
       return out.int(6, message.end).finish()
     case 'copy':
     case 'ask':
@@ -246,6 +249,7 @@ const decoders: { [T in LogMessage['type']]: (m: MessageReader) => LogMessage } 
       return { replica: readReplicaId(copy.text(1)), end: copy.int(2) }
     }),
     end: m.int(6),
+    ...(m.bool(8) && { isOpening: true }),
     groups: m.all(7).map((name) => Buffer.from(name).toString()),
   }),
 }
@@ -295,9 +299,10 @@ const [anything, nothing, firstOffset] = [0, 1, 2]
 
 function encodeRequest({ publisher, floor, body, items }: AppendRequest): Uint8Array {
   const out = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex')).int(2, floor)
-  for (const { number, expect } of items) {
+  for (const { number, expect, together } of items) {
     const code = expect === undefined ? anything : expect === null ? nothing : expect + firstOffset
-    out.bytes(3, new MessageWriter().int(1, number).int(2, code).finish())
+    const item = new MessageWriter().int(1, number).int(2, code)
+    out.bytes(3, (together === undefined ? item : item.int(3, together)).finish())
   }
   return out.bytes(4, body).finish()
 }
@@ -306,7 +311,8 @@ function decodeRequest(m: MessageReader): AppendRequest {
   const items = m.all(3).map((each): AppendItem => {
     const item = new MessageReader(each)
     const [number, code] = [item.int(1), item.int(2)]
-    return code === anything ? { number } : { number, expect: code === nothing ? null : code - firstOffset }
+    const read = code === anything ? { number } : { number, expect: code === nothing ? null : code - firstOffset }
+    return item.has(3) ? { ...read, together: item.int(3) } : read
   })
   return { publisher: readPublisher(m), floor: m.int(2), body: m.bytes(4), items }
 }

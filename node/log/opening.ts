@@ -28,6 +28,8 @@ export interface Opening {
   readonly before: readonly ReplicaId[]
   /** None in the first feed of a partition. */
   readonly votes: readonly SignedVote[]
+  /** An operator had this leader go on without votes. Everything behind `after` in earlier terms is void. */
+  readonly isRecovery?: true
 }
 
 const domain = Buffer.from('grapevine log vote 1\n')
@@ -53,9 +55,15 @@ export function isVoteSigned(topic: TopicName, term: number, candidate: ReplicaI
   return verifySignature(publicKeyOf(peerOf(voter)), voteBytes(topic, term, candidate, voter), signature)
 }
 
+/** Whether this leader may open the first feed of a partition. */
+export function isFounder({ leader, isRecovery }: Opening, creator: ReplicaId): boolean {
+  return leader === creator || isRecovery === true
+}
+
 /** Whether a majority of the voters of the feed before elected this leader. `previous`: that feed's opening. */
 export function isElected(topic: TopicName, opening: Opening, previous: Opening): boolean {
-  const { term, leader, votes } = opening
+  const { term, leader, votes, isRecovery } = opening
+  if (isRecovery) return true
   const signed = votes.filter((vote) => isVoteSigned(topic, term, leader, vote)).map(({ voter }) => voter)
   return isMajority(previous.voters, (voter) => signed.includes(voter))
 }
@@ -69,7 +77,7 @@ export function encodeOpening(opening: Opening): Uint8Array {
   for (const voter of opening.before) out.text(8, voter)
   for (const { voter, signature } of opening.votes)
     out.bytes(9, new MessageWriter().text(1, voter).bytes(2, signature).finish())
-  return out.finish()
+  return (opening.isRecovery ? out.bool(10, true) : out).finish()
 }
 
 /** Throws `WireError`. */
@@ -88,6 +96,7 @@ export function decodeOpening(bytes: Uint8Array): Opening {
       const vote = new MessageReader(each)
       return { voter: readReplicaId(vote.text(1)), signature: vote.bytes(2, 64) }
     }),
+    ...(m.bool(10) && { isRecovery: true }),
   }
   const { term, after, continues, voters, before, votes } = opening
   if (after.term >= term || after.term > 0 !== (continues !== undefined) || after.term > 0 !== after.seq > 0)

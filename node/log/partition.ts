@@ -59,6 +59,8 @@ export interface PartitionOptions {
   others(): readonly ReplicaId[]
   /** Whether the replica was heard lately. */
   isAlive(replica: ReplicaId): boolean
+  /** Whether the peer of the replica is about to stop, or is being removed. */
+  isLeaving(replica: ReplicaId): boolean
   /** The replicas by rank, highest first. */
   ranked(replicas: readonly ReplicaId[]): ReplicaId[]
   /** The voters that there should be, instead of these. */
@@ -72,6 +74,9 @@ export interface PartitionOptions {
   onChange(): void
   onFailed(error: unknown): void
 }
+
+/** A recovery begins a new block of terms, beyond any term that the lost voters can have reached. */
+const termsPerRecovery = 1_000_000
 
 export class Partition {
   readonly #options: PartitionOptions
@@ -102,7 +107,10 @@ export class Partition {
   #aheadTerm = 0
   #lastTime = 0
   #retainedAt = 0
+  #invitedAt = Number.NEGATIVE_INFINITY
   #isClosed = false
+  /** The offsets from which recoveries have replaced records that readers could see here. */
+  readonly rewinds: number[] = []
 
   constructor(options: PartitionOptions) {
     this.#options = options
@@ -152,6 +160,36 @@ export class Partition {
     this.#election.stand()
     await this.#promise()
     this.#begin({ after: beginning, continues: undefined, offset: 0, voters: [me], before: [me], votes: [] })
+  }
+
+  /** Goes on behind everything that is held here as the only voter, without an election (11). */
+  async recover(): Promise<void> {
+    const { me } = this.#options
+    if (this.#election.isCandidate && this.#election.ballot.term % termsPerRecovery === 0) return
+    this.#endLead()
+    const newest = Math.max(this.#election.ballot.term, this.term)
+    const term = (Math.floor(newest / termsPerRecovery) + 1) * termsPerRecovery
+    this.#election.follow(term - 1)
+    this.#election.stand()
+    this.#isUnsure = false
+    this.#triesAt = this.#options.clock.now() + limits.confirmTimeoutMs
+    await this.#promise()
+    if (this.#isClosed || this.#election.ballot.term !== term) return
+    const { chain } = this.#stored
+    const place = { after: chain.held, continues: chain.feed(chain.held.term), offset: chain.endOf(chain.held) }
+    this.#begin({ ...place, voters: [me], before: [me], votes: [], isRecovery: true })
+  }
+
+  /** Changes with each recovery of the partition. */
+  get recoveredIn(): number {
+    return Math.floor(this.term / termsPerRecovery)
+  }
+
+  /** The replicas without which no leader may be elected. Before the first feed, that is the creator. */
+  get electors(): readonly ReplicaId[] {
+    const { chain } = this.#stored
+    if (chain.held.term === 0) return [this.#options.creator]
+    return chain.committed.term === chain.held.term ? this.voters : this.#electors()
   }
 
   get topic(): TopicName {
@@ -280,7 +318,8 @@ export class Partition {
         this.#bases.onBase(from, message, this.#stored)
         return
       case 'invite':
-        if (message.term === this.term && this.isVoter && !this.isLeading) void this.#stand()
+        if (message.term === this.term && this.isVoter && !this.isLeading && !this.#election.isCandidate)
+          void this.#stand()
         return
       default:
         // The others are for `logs.ts`.
@@ -364,8 +403,23 @@ export class Partition {
     while (this.#isStale && !this.#isClosed) {
       this.#isStale = false
       await this.#stored.read()
-      this.#onStored()
+      const { chain } = this.#stored
+      const recovery = chain.voidedBy(chain.committed)
+      if (recovery === undefined) this.#onStored()
+      else await this.#rewind(recovery)
     }
+  }
+
+  /** Reads the log again, since a recovery went on without records that count as committed here. */
+  async #rewind({ offset }: Opening): Promise<void> {
+    const { chain } = this.#stored
+    this.#endLead()
+    await this.#bases.idle()
+    if (chain.voidedBy(chain.base) !== undefined) await this.#bases.clear()
+    this.#stored = this.#storedFrom(await this.#bases.load())
+    this.rewinds.push(offset)
+    this.#isStale = true
+    this.#options.onChange()
   }
 
   #onStored(): void {
@@ -643,7 +697,7 @@ export class Partition {
   }
 
   #lookAsLeader(lead: Lead): void {
-    const { clock, me, isAlive, send, ranked, wish } = this.#options
+    const { clock, me, isAlive, isLeaving, send, ranked, wish } = this.#options
     const now = clock.now()
     const { voters, term } = lead.opening as Opening
     const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
@@ -671,16 +725,22 @@ export class Partition {
     const added = wished.filter((replica) => !voters.includes(replica))
     const isOther = wished.length !== voters.length || added.length > 0
     for (const replica of added) if (!isLevel(replica)) send(replica, { type: 'copy' })
-    const mayChange = isOther && wished.length % 2 === 1 && wished.every((each) => isThere(each) && isLevel(each))
+    const isReady = (replica: ReplicaId) => isThere(replica) && isLevel(replica)
+    const mayChange = isOther && wished.length % 2 === 1 && added.every(isReady) && isMajority(wished, isReady)
     if (mayChange) {
       void this.#standAgain(lead, wished)
       return
     }
-    const there = voters.filter(isThere)
+    const there = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
     const first = there.find((voter) => voter === this.#sources.main) ?? ranked(there)[0]
-    const isDue = now - this.#leadSince >= limits.logLeadMsMin || !voters.includes(me)
-    if (first !== undefined && first !== me && isDue && isLevel(first)) {
-      this.#leadSince = now
+    const mustGo = !there.includes(me) && now - this.#invitedAt >= limits.logVoteMs
+    if (
+      first !== undefined &&
+      first !== me &&
+      (mustGo || now - this.#leadSince >= limits.logLeadMsMin) &&
+      isLevel(first)
+    ) {
+      this.#leadSince = this.#invitedAt = now
       send(first, { type: 'invite', term })
     }
   }

@@ -4,7 +4,7 @@ import { BodyBuilder, recordSize } from '../wire/body.ts'
 import { WireError } from '../wire/error.ts'
 import { openRecords } from '../wire/record.ts'
 import type { Append } from './lead.ts'
-import type { AppendRequest } from './message.ts'
+import type { AppendItem, AppendRequest } from './message.ts'
 
 export function requestOf({ publisher, floor, items }: Append): AppendRequest {
   const body = new BodyBuilder()
@@ -13,7 +13,7 @@ export function requestOf({ publisher, floor, items }: Append): AppendRequest {
     publisher,
     floor,
     body: body.use((raw) => raw.slice()),
-    items: items.map(({ number, expect }) => (expect === undefined ? { number } : { number, expect })),
+    items: items,
   }
 }
 
@@ -22,6 +22,10 @@ export function appendOf({ publisher, floor, body, items }: AppendRequest): Appe
   if (items.length === 0) throw new WireError('a request to append nothing')
   const records = openRecords(body, items.length)
   records.check()
+  const isWhole = ({ together = 1 }: AppendItem, at: number) => together >= 1 && at + together <= items.length
+  // A request with a single record may be larger.
+  const isSmall = items.length === 1 || (items.length < limits.batchRecordsMax && body.length <= limits.recordBytesMax)
+  if (!items.every(isWhole) || !isSmall) throw new WireError('records that belong together do not fit one batch')
   return {
     publisher,
     floor,

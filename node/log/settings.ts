@@ -5,11 +5,14 @@ import { limits } from '../limits.ts'
 import type { StoredSettings } from '../registry/topics.ts'
 import { changed, settingsOf } from '../topic/settings.ts'
 import type {
+  AppendManyOptions,
   AppendOptions,
   CodecName,
+  LatestOptions,
   LogOptions,
   LogReadOptions,
   LogSettings,
+  RecoverOptions,
   TopicChange,
   TopicSettings,
 } from '../types.ts'
@@ -50,6 +53,11 @@ const appendOptions = z.strictObject({
     .default(limits.confirmTimeoutMs)
     .describe('takes a time in ms above 0'),
 })
+
+const appendManyOptions = appendOptions.pick({ partition: true, expect: true, timeoutMs: true })
+const flag = z.boolean().default(false).describe('takes true or false')
+const latestOptions = appendOptions.pick({ timeoutMs: true }).extend({ linearizable: flag })
+const recoverOptions = z.strictObject({ dryRun: flag })
 
 const readOptions = z.strictObject({
   from: z
@@ -104,6 +112,22 @@ export function checkAppendOptions(options: AppendOptions | undefined): CheckedA
   const checked = checkOptions(appendOptions, options)
   checkTexts(checked)
   return checked
+}
+
+/** Throws `InvalidOption`. */
+export function checkAppendManyOptions(options: AppendManyOptions = {}): z.output<typeof appendManyOptions> {
+  return checkOptions(appendManyOptions, options)
+}
+
+/** Throws `InvalidOption`. */
+export function checkLatestOptions(key: string, options: LatestOptions = {}): z.output<typeof latestOptions> {
+  checkTexts({ key })
+  return checkOptions(latestOptions, options)
+}
+
+/** Throws `InvalidOption`. */
+export function checkRecoverOptions(options: RecoverOptions = {}): z.output<typeof recoverOptions> {
+  return checkOptions(recoverOptions, options)
 }
 
 /** Throws `InvalidOption`. */

@@ -103,6 +103,11 @@ export class StoredBase {
     return bytes && { bytes, count: (index as Index).sums.length }
   }
 
+  async clear(): Promise<void> {
+    this.#present = this.#former = undefined
+    await this.#files.clear('')
+  }
+
   /** Begins to write another one. */
   async write(): Promise<BaseWriter> {
     const generation = (this.#present?.generation ?? 0) + 1

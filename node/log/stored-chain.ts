@@ -11,7 +11,7 @@ import { type Base, openingOf } from './base.ts'
 import { type BatchNotes, decodeNotes, type Removal, removesMore } from './batch-notes.ts'
 import { Chain } from './chain.ts'
 import { type ContentBatch, Contents } from './contents.ts'
-import { isElected, type Opening } from './opening.ts'
+import { isElected, isFounder, type Opening } from './opening.ts'
 import { beginning, latest, type Position } from './position.ts'
 import { type RegisterChange, Registers } from './registers.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
@@ -75,7 +75,7 @@ export class StoredChain {
     const { base } = options
     this.contents = new Contents(options.publishersMax, base)
     const isValid = (opening: Opening, previous: Opening | undefined) => {
-      if (previous === undefined) return opening.leader === options.creator
+      if (previous === undefined) return isFounder(opening, options.creator)
       return isElected(options.topic, opening, previous)
     }
     this.chain = new Chain(isValid, base && { ...base, opening: openingOf(base) })

@@ -12,6 +12,8 @@ export interface PartitionView {
   readonly missing: readonly ReplicaId[]
   /** The offset after the last committed record. */
   readonly end: number
+  /** The leader does not know yet what its predecessors have committed, so `end` may be too low. */
+  readonly isOpening?: boolean
   /** The names of groups, of the first partition. */
   readonly groups: readonly string[]
   /** The offset up to which each replica has the log; empty unless the leader tells it. */

@@ -33,6 +33,11 @@ export class Exposition {
     const peersKnown = gauge('peers_known', 'Live peers that are known, but for this one')
     const friends = gauge('friends', 'Peers it is connected to')
     const roundTrip = gauge('friend_round_trip_seconds', 'To each friend and back', 'friend')
+    const lacking = gauge(
+      'under_replicated',
+      'Topics, log partitions and councils with too few copies or voters',
+      'kind',
+    )
     const topics = gauge('topics', 'Topics of which something is held here')
     const stored = gauge('stored_bytes', 'On disk, or in memory where there is none')
     const sent = counter('network_sent_bytes_total', 'To other peers')
@@ -62,6 +67,8 @@ export class Exposition {
       peersKnown.set(status.peersKnown)
       friends.set(status.friends)
       topics.set(status.topics)
+      for (const kind of ['topic', 'log', 'council'])
+        lacking.set({ kind }, snapshot.shortfalls.filter((each) => each.kind === kind).length)
       stored.set(status.bytes.stored)
       setTotal(sent, {}, status.bytes.sent)
       setTotal(received, {}, status.bytes.received)

@@ -26,6 +26,7 @@ export interface PresenceOptions {
   role: 'peer' | 'guest'
   version: string
   name?: string
+  storage?: Card['storage']
   clock: Clock
   random: Random
   addresses: () => string[]
@@ -54,6 +55,13 @@ interface Row {
   readonly frozenAt: number | undefined
 }
 
+interface Forgotten extends Pick<Row, 'behindMs' | 'frozenAt'> {
+  readonly issued: number
+  readonly until: number
+  /** The last card of the peer was its farewell. */
+  readonly hasLeft: boolean
+}
+
 export class Presence {
   readonly #options: PresenceOptions
   readonly #id: PeerId
@@ -61,7 +69,7 @@ export class Presence {
   readonly #carriers = new Map<TopicName, Set<PeerId>>()
   #topicCount = 0
   /** Dropped peers. Only a card issued after `issued` brings them back. */
-  readonly #forgotten = new Map<PeerId, Pick<Row, 'behindMs' | 'frozenAt'> & { issued: number; until: number }>()
+  readonly #forgotten = new Map<PeerId, Forgotten>()
   /** Cached until a peer comes or goes, since ranking takes a hash for each peer. */
   readonly #keepers = new Map<TopicName, { count: number; peers: PeerId[] }>()
   readonly #changeListeners = new Set<(peer: PeerId) => void>()
@@ -82,10 +90,13 @@ export class Presence {
   readonly #reachedLimits = new Set<string>()
   #own: SignedCard
   #gone = false
+  #role: Card['role']
+  #isLeaving = false
 
   constructor(options: PresenceOptions) {
     this.#options = options
     this.#id = peerIdOf(options.key.publicKey)
+    this.#role = options.role
     this.#lookedAt = options.clock.now()
     this.#own = this.#sign(this.#ttlMs())
     this.#scheduleRenewal()
@@ -111,6 +122,20 @@ export class Presence {
 
   card(peer: PeerId): Card | undefined {
     return this.#rows.get(peer)?.card
+  }
+
+  /** Whether the peer has said farewell, and has not come back since. */
+  hasLeft(peer: PeerId): boolean {
+    return this.#forgotten.get(peer)?.hasLeft === true
+  }
+
+  /** Tells the mesh that this peer is about to stop. A peer that leaves for good is a guest from now on. */
+  announceLeaving({ isForGood }: { isForGood: boolean }): void {
+    if (this.#isLeaving && (!isForGood || this.#role === 'guest')) return
+    this.#isLeaving = true
+    if (isForGood) this.#role = 'guest'
+    this.#rankAnew()
+    this.#issue()
   }
 
   /** The friend that brought the newest card of a peer, and so has a way to it. */
@@ -141,13 +166,15 @@ export class Presence {
     const known = this.#keepers.get(topic)
     if (known !== undefined && known.count >= count) return known.peers.slice(0, count)
     const peers = this.#rank(topic).slice(0, count)
-    if (this.#keepers.size >= limits.topicsMax) this.#keepers.clear()
+    // Rankings of deleted topics are dropped here.
+    const rankingsMax = Math.min(limits.topicsMax, 2 * (this.#carriers.size + this.#topics.length) + 100)
+    if (this.#keepers.size >= rankingsMax) this.#keepers.clear()
     this.#keepers.set(topic, { count, peers })
     return [...peers]
   }
 
   #rank(topic: TopicName): PeerId[] {
-    const peers: PeerId[] = this.#options.role === 'guest' ? [] : [this.#id]
+    const peers: PeerId[] = this.#role === 'guest' ? [] : [this.#id]
     for (const { card } of this.#rows.values()) if (card.role === 'peer') peers.push(card.peer)
     return this.ranked(topic, peers)
   }
@@ -321,13 +348,13 @@ export class Presence {
   }
 
   #drop(row: Row): void {
-    const { peer, issued } = row.card
+    const { peer, issued, ttlMs } = row.card
     this.#rows.delete(peer)
     if (isRanked(row)) this.#rankAnew()
     this.#unlist(row)
     this.#forgotten.delete(peer)
     const until = this.#now() + limits.cardTtlMsMax
-    this.#forgotten.set(peer, { issued, behindMs: row.behindMs, frozenAt: row.frozenAt, until })
+    this.#forgotten.set(peer, { issued, behindMs: row.behindMs, frozenAt: row.frozenAt, until, hasLeft: ttlMs === 0 })
     if (this.#forgotten.size > limits.cardsMax) this.#forgotten.delete(this.#forgotten.keys().next().value as PeerId)
     this.#notify(peer)
   }
@@ -391,7 +418,7 @@ export class Presence {
   }
 
   #sign(ttlMs: number): SignedCard {
-    const { key, role, version, name, retention } = this.#options
+    const { key, version, name, storage, retention } = this.#options
     const before = this.#own as SignedCard | undefined
     const time = this.#now()
     const issued = Math.max(time, (before?.card.issued ?? 0) + 1, this.#outbid + 1)
@@ -400,7 +427,12 @@ export class Presence {
     const isSame = this.#listed?.topics === this.#topics && sameList(this.#listed.addresses, addresses)
     if (before !== undefined && isSame) return renewCard(before, when, key)
     this.#listed = { topics: this.#topics, addresses }
-    const draft = { addresses, role, version, ...(name && { name }), ...when, ...retention }
+    const about = {
+      ...(name && { name }),
+      ...(storage && { storage }),
+      ...(this.#isLeaving && { isLeaving: true as const }),
+    }
+    const draft = { addresses, role: this.#role, version, ...about, ...when, ...retention }
     const whole = signCard({ ...draft, topics: this.#topics }, key)
     this.#unlisted = []
     if (!whole.card.truncated) return whole
@@ -458,6 +490,8 @@ function saysOther(a: Card, b: Card): boolean {
     a.role === b.role &&
     a.version === b.version &&
     a.name === b.name &&
+    a.storage === b.storage &&
+    a.isLeaving === b.isLeaving &&
     a.truncated === b.truncated &&
     a.maxAgeMs === b.maxAgeMs &&
     a.maxBytes === b.maxBytes &&

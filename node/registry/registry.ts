@@ -137,18 +137,23 @@ export class Registry {
    */
   async put(name: string, value: string, after = 0, { mayOverfill = false } = {}): Promise<Entry> {
     try {
-      const known = this.#table.find(name)
-      const stamp = this.#options.hybrid.stamp()
-      const time = Math.max(stamp.time, Math.max(known?.time ?? 0, after, this.horizon.time) + 1)
-      const entry = signEntry(name, value, { time, tick: stamp.tick }, this.#options.key)
-      checkOwnEntry(entry, this.#kinds.problemOf(entry))
-      const isLive = this.#isLive(entry)
-      if (isLive && !mayOverfill && !this.#hasRoomFor(entry, 1)) throw this.alerts.full(name)
-      await this.#take(entry, isLive)
+      const entry = this.draft(name, value, after, { mayOverfill })
+      await this.#take(entry, this.#isLive(entry))
       return entry
     } catch (error) {
       throw storageError(error, 'state')
     }
+  }
+
+  /** Signs an entry as `put` does, and does not write it. Any peer can `accept` it later. */
+  draft(name: string, value: string, after = 0, { mayOverfill = false } = {}): Entry {
+    const known = this.#table.find(name)
+    const stamp = this.#options.hybrid.stamp()
+    const time = Math.max(stamp.time, Math.max(known?.time ?? 0, after, this.horizon.time) + 1)
+    const entry = signEntry(name, value, { time, tick: stamp.tick }, this.#options.key)
+    checkOwnEntry(entry, this.#kinds.problemOf(entry))
+    if (this.#isLive(entry) && !mayOverfill && !this.#hasRoomFor(entry, 1)) throw this.alerts.full(name)
+    return entry
   }
 
   /** Returns the entries that were news, and the first fault if some were invalid or not signed by their authors. */

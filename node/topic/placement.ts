@@ -179,6 +179,11 @@ export class ReplicaPlacement {
     return this.#keepers.carriers(topic)
   }
 
+  /** How many peers are to keep the topic. */
+  keepOf(topic: TopicName): number {
+    return this.#keepers.countOf(topic)
+  }
+
   /** The live peers that are to keep the topic. */
   keepersOf(topic: TopicName): PeerId[] {
     return this.#options.presence.keepersOf(topic, this.#keepers.countOf(topic))

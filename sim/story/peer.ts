@@ -10,6 +10,7 @@ import type {
   Log,
   LogOptions,
   LogSummary,
+  Member,
   MeshPeer,
   Message,
   Peer,
@@ -22,7 +23,9 @@ import type {
   QueueSummary,
   Receipt,
   RecordSight,
+  RemovePeerOptions,
   RequestOptions,
+  Shortfall,
   StartPosition,
   Topic,
   TopicOptions,
@@ -258,6 +261,18 @@ export class SimulatedPeer implements Peer {
 
   friends(): Promise<FriendStatus[]> {
     return this.#ask((peer) => peer.friends())
+  }
+
+  peers(): Promise<Member[]> {
+    return this.#ask((peer) => peer.peers())
+  }
+
+  removePeer(name: string, options?: RemovePeerOptions): Promise<Member> {
+    return this.#ask((peer) => peer.removePeer(name, options))
+  }
+
+  shortfalls(): Promise<Shortfall[]> {
+    return this.#ask((peer) => peer.shortfalls())
   }
 
   topics(): Promise<TopicStatus[]> {

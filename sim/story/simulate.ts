@@ -6,7 +6,7 @@ import { SimulatedWorld } from './world.ts'
 
 /** Options of one simulated peer and its machine. */
 export interface SimulatedPeerOptions
-  extends Pick<PeerOptions, 'keep' | 'carry' | 'role' | 'retention' | 'confirmTimeoutMs'> {
+  extends Pick<PeerOptions, 'keep' | 'expectPeers' | 'carry' | 'role' | 'retention' | 'confirmTimeoutMs'> {
   /** Default `p0`, `p1`, … */
   name?: string
   /** Keeps data in memory only, so a crash loses everything. */

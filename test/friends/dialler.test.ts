@@ -14,6 +14,7 @@ test('an address to join that failed comes after the others, and keeps its place
   const clock = handClock()
   const dial = () => Promise.reject(new Error('nobody is there'))
   const dialler = new Dialler({
+    isRemoved: () => false,
     host: { clock, dial } as unknown as Host,
     presence: {} as Presence,
     knownPeers: {} as KnownPeers,
@@ -44,6 +45,7 @@ test('a peer is dialled where it was found, also when its card names other addre
   const peer = 'ann' as PeerId
   const [near, far] = ['/ip4/169.254.7.7/tcp/4001', '/ip4/127.0.0.1/tcp/4001']
   const dialler = new Dialler({
+    isRemoved: () => false,
     host: { clock, id: 'me' } as unknown as Host,
     presence: { card: () => ({ addresses: [far] }) } as unknown as Presence,
     knownPeers: { peers: new Map() } as unknown as KnownPeers,

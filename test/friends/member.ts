@@ -69,6 +69,8 @@ export async function member(options: MemberOptions = {}): Promise<Member> {
     onCarryRequest: (topic, extra) => carryRequests.push({ topic, extra }),
     onBridgeRequest: () => undefined,
     onQuestion: (question) => Buffer.from(`${Buffer.from(question)} of ${host.id}`),
+    onCall: () => {},
+    isRemoved: () => false,
     onLink: () => undefined,
     onRegistryMessage: () => undefined,
   })

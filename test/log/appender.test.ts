@@ -19,7 +19,7 @@ function appenderTo(leader: (append: Append) => boolean) {
     isSending: () => false,
     missing: () => [],
   }
-  const appender = new Appender(parts)
+  const appender = new Appender({ ...parts, onCommitted: () => {} })
   const append = () => appender.append({ value: new Uint8Array(1) }, undefined, 30_000)
   const pass = async (seconds: number) => {
     for (let tick = 0; tick < seconds * 5; tick++) {

@@ -12,7 +12,7 @@ import { Partition, type Promised } from '../../node/log/partition.ts'
 import { beginning } from '../../node/log/position.ts'
 import { type ReplicaId, replicaIdOf } from '../../node/log/replica-id.ts'
 import { describe, type PartitionLog } from '../../node/log/stored-chain.ts'
-import { chooseVoters } from '../../node/log/voters.ts'
+import { chooseVoters } from '../../node/members/voters.ts'
 import type { RetentionRule } from '../../node/store/topic-log.ts'
 import type { FeedId, PeerId, TopicName } from '../../node/types.ts'
 import { sha256 } from '../../node/wire/bytes.ts'
@@ -277,6 +277,7 @@ export class Machine {
       stamp: () => ({ time: Math.floor(time.now()), tick: cluster.ticks++ }),
       send: (to, message) => cluster.send(this, to, message),
       isAlive: (replica) => cluster.hears(this, replica),
+      isLeaving: () => false,
       ranked: (replicas) => [...replicas].sort(),
       wish: (voters) => cluster.wish(this, voters),
       sendBatch: (batch) => {
@@ -459,7 +460,15 @@ export class Cluster {
     if (this.wished?.length === this.replicas) return this.wished.map(({ id }) => id)
     const candidates = this.machines.map(({ id }) => id).filter((id) => this.hears(machine, id))
     const isGone = (voter: ReplicaId) => !this.hears(machine, voter)
-    return chooseVoters({ voters, replicas: this.replicas, candidates, isGone, isStopgap: () => false })
+    return chooseVoters({
+      voters,
+      replicas: this.replicas,
+      candidates,
+      isGone,
+      isThere: (voter) => candidates.includes(voter),
+      isStopgap: () => false,
+      departureOf: () => undefined,
+    })
   }
 
   send(from: Machine, to: ReplicaId, message: LogMessage): void {

@@ -1,6 +1,6 @@
 /** Who votes on a partition, as peers come and go. */
 import * as assert from 'uvu/assert'
-import { chooseVoters } from '../../node/log/voters.ts'
+import { chooseVoters } from '../../node/members/voters.ts'
 import { addressesOf, friendly, peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -8,11 +8,36 @@ import { until } from '../helper/until.ts'
 const test = suite('log')
 
 /** Names in capitals have a disk. */
-function votersOf(voters, candidates, gone = '') {
-  const isGone = (voter) => gone.includes(voter)
-  const isStopgap = (voter) => /[a-z]/.test(voter)
-  return chooseVoters({ voters: [...voters], replicas: 3, candidates: [...candidates], isGone, isStopgap }).join('')
+function votersOf(voters, candidates, gone = '', { stopped = '', removed = '', replicas = 3 } = {}) {
+  return chooseVoters({
+    voters: [...voters],
+    replicas,
+    candidates: [...candidates],
+    isThere: (voter) => candidates.includes(voter),
+    isGone: (voter) => gone.includes(voter),
+    isStopgap: (voter) => /[a-z]/.test(voter),
+    departureOf: (voter) => (removed.includes(voter) ? 'removed' : stopped.includes(voter) ? 'stopped' : undefined),
+  }).join('')
 }
+
+test('a voter that stops in order is replaced at once, and the voters shrink only to keep a majority', () => {
+  assert.is(votersOf('ABC', 'ABD', '', { stopped: 'C' }), 'ABD')
+  assert.is(votersOf('ABC', 'AB', '', { stopped: 'C' }), 'ABC')
+  assert.is(votersOf('ABC', 'AD', '', { stopped: 'BC' }), 'ADB')
+  assert.is(votersOf('ABC', 'A', '', { stopped: 'BC' }), 'A')
+  assert.is(votersOf('ABCDE', 'ABCD', '', { stopped: 'E', replicas: 5 }), 'ABC')
+  assert.is(votersOf('ABC', '', '', { stopped: 'ABC' }), 'ABC')
+})
+
+test('the voters do not shrink to one while a crashed voter may still run', () => {
+  assert.is(votersOf('ABC', 'A', '', { stopped: 'B' }), 'ABC')
+  assert.is(votersOf('ABC', 'A', 'C', { stopped: 'B' }), 'ABC')
+})
+
+test('a removed voter loses its vote even if nobody can take it', () => {
+  assert.is(votersOf('ABC', 'AB', '', { removed: 'C' }), 'A')
+  assert.is(votersOf('A', 'B', '', { removed: 'A' }), 'B')
+})
 
 test('an odd number votes, which never shrinks by itself', () => {
   assert.is(votersOf('A', 'A'), 'A')

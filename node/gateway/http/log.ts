@@ -31,6 +31,19 @@ const appendBody = publishedValue(
   }),
 )
 
+const appendManyBody = logRef.extend({
+  records: z.array(
+    z.strictObject({
+      value: z.base64(),
+      key: z.string().optional(),
+      headers: z.record(z.string(), z.string()).optional(),
+      expect: z.int().nullable().optional(),
+    }),
+  ),
+  partition: z.int().optional(),
+  timeoutMs: z.number().optional(),
+})
+
 const groupRef = logRef.extend({ group: z.string() })
 const deadBody = groupRef.extend({ deadLetter: z.string().optional(), max: z.number().optional() })
 
@@ -70,12 +83,32 @@ export function logRoutes(broker: Broker): Route[] {
     }),
     route({
       method: 'POST',
+      path: '/v1/log/append-many',
+      summary: 'Appends records whose values are base64. The records of one partition are appended all or not at all.',
+      answers: '{ appended }',
+      body: appendManyBody,
+      handle: ({ body: { log, records, ...options } }) =>
+        broker.log(log).appendMany(
+          records.map((record) => ({ ...record, value: valueBytes(record.value, 'base64') })),
+          options,
+        ),
+    }),
+    route({
+      method: 'POST',
+      path: '/v1/log/recover',
+      summary: 'Continues partitions whose voters are mostly gone for good from the best surviving copy.',
+      answers: 'RecoveredPartition[]',
+      body: logRef.extend({ dryRun: z.boolean().optional() }),
+      handle: ({ body: { log, ...options } }) => broker.log(log).recover(options),
+    }),
+    route({
+      method: 'POST',
       path: '/v1/log/latest',
-      summary: 'The newest record with a key.',
+      summary: 'The newest record with a key. With `linearizable`, as a majority of the voters confirms it.',
       answers: '{ record }, with its value as base64, or {} if there is none',
-      body: logRef.extend({ key: z.string() }),
-      async handle({ body: { log, key } }): Promise<{ record?: LogRecordJson }> {
-        const record = await broker.log(log).latest(key)
+      body: logRef.extend({ key: z.string(), linearizable: z.boolean().optional(), timeoutMs: z.number().optional() }),
+      async handle({ body: { log, key, ...options } }): Promise<{ record?: LogRecordJson }> {
+        const record = await broker.log(log).latest(key, options)
         return record === undefined ? {} : { record: { ...record, value: base64Of(record.value) } }
       },
     }),

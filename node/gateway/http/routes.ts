@@ -14,6 +14,7 @@ import { serveAppend } from './log-append.ts'
 import { serveRead } from './log-read.ts'
 import { monitorRoutes } from './monitor.ts'
 import { describeApi } from './openapi.ts'
+import { peerRoutes } from './peers.ts'
 import { servePublish } from './publish.ts'
 import { queueRoutes } from './queue.ts'
 import { recordRoutes } from './records.ts'
@@ -66,6 +67,7 @@ export function routesOf(broker: Broker, sessions: Sessions, history: History, s
       query: whyQuery,
       handle: ({ query: { id, timeoutMs } }) => peer.why(id, { timeoutMs }),
     }),
+    ...peerRoutes(peer),
     ...topicRoutes(broker),
     ...groupRoutes(broker),
     ...queueRoutes(broker, served),

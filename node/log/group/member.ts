@@ -164,6 +164,14 @@ export class LogMember {
   async #reportOnce(): Promise<void> {
     const now = this.#clock.now()
     this.#reportAt = now
+    const { logs, log, topics } = this.#options
+    const entry = logs.entries.ofTopic(topics[0] as TopicName)
+    try {
+      if (entry !== undefined) logs.naming.check(log, entry.id)
+    } catch (error) {
+      this.fail(error as GrapevineError)
+      return
+    }
     try {
       const { register } = await this.#ask(false)
       if (register === undefined && this.#list.version > 0) {
@@ -178,7 +186,6 @@ export class LogMember {
       this.#evaluate()
     } catch {
       // The partition has no leader at the moment, unless the log is gone.
-      const { logs, log, topics } = this.#options
       if (logs.entries.ofTopic(topics[0] as TopicName) !== undefined) return
       this.fail(new GrapevineError('NoLog', `log ${log} was deleted`, { log }))
     }

@@ -1,0 +1,33 @@
+import type { RecoveredPartition } from '../../node/index.ts'
+import { mayLose } from '../confirm.ts'
+import { type PlaceOptions, withPeer } from '../open.ts'
+import { note, peerText, writeJson } from '../output.ts'
+
+type Stuck = RecoveredPartition & { log: string }
+
+/** Without a name, recovers all logs that need it. */
+export async function recover(name: string | undefined, options: PlaceOptions & { yes?: boolean }): Promise<void> {
+  await withPeer(options, async ({ peer }, stop) => {
+    const run = async (names: readonly string[], dryRun: boolean): Promise<Stuck[]> => {
+      const each = async (log: string) => (await peer.log(log).recover({ dryRun })).map((found) => ({ log, ...found }))
+      return (await Promise.all(names.map(each))).flat()
+    }
+    let names = name === undefined ? (await peer.logs()).map((log) => log.name) : [name]
+    if (!options.yes) {
+      const stuck = await run(names, true)
+      const question = { verb: 'recover', object: 'without these records', declined: 'nothing is recovered' }
+      if (!(await mayLose({ reasons: stuck.map(riskOf), yes: false, stop }, question))) return
+      names = [...new Set(stuck.map(({ log }) => log))]
+    }
+    const recovered = await run(names, false)
+    if (options.json) return writeJson(recovered)
+    for (const partition of recovered) note(`recovered: ${riskOf(partition)}`)
+    if (recovered.length === 0) note('nothing needs to be recovered: most voters of each partition are there')
+    else note('Do not start the lost peers again. Remove each with `grapevine peers remove`')
+  })
+}
+
+function riskOf({ log, partition, end, missing }: Stuck): string {
+  const peers = missing.map((id) => peerText({ id })).join(', ')
+  return `partition ${partition} of log ${log} goes on at offset ${end}, and loses any later records that only ${peers} had`
+}

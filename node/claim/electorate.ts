@@ -1,0 +1,56 @@
+/** Says whose answers the election of a council needs. Pure. Comments cite the rules in docs/architecture/claims.md. */
+import { hash } from 'node:crypto'
+import { limits } from '../limits.ts'
+import type { KnownMember } from '../members/members.ts'
+import type { PeerId } from '../types.ts'
+import type { Council, Verdict } from './message.ts'
+
+export interface Election {
+  readonly council: Council
+  /** The members that this peer knows. */
+  readonly known: readonly KnownMember[]
+  /** The verdicts of the peers that have agreed so far. */
+  readonly agreed: ReadonlyMap<PeerId, Verdict>
+  isLost(peer: PeerId, hasDisk: boolean): boolean
+  /** The peer is present, but cannot be dialled or cannot answer. */
+  isExcused(peer: PeerId): boolean
+}
+
+export interface Electorate {
+  readonly peers: readonly PeerId[]
+  readonly hasQuorum: boolean
+}
+
+export function electorateOf(election: Election): Electorate {
+  const { council, agreed, isLost } = election
+  const { arbiters, inMemory } = council
+  const able = arbiters.filter(
+    (peer) => !isLost(peer, !inMemory.includes(peer)) && agreed.get(peer)?.hasTable !== false,
+  )
+  if (!isMajority(able.length, arbiters.length)) return wholeMesh(election)
+  return { peers: able, hasQuorum: isMajority(able.filter((peer) => agreed.has(peer)).length, arbiters.length) }
+}
+
+/** For the first council, and after most arbiters were lost (7). */
+function wholeMesh({ known, agreed, isLost, isExcused }: Election): Electorate {
+  const union = new Map<PeerId, KnownMember>()
+  for (const member of [...known, ...[...agreed.values()].flatMap((verdict) => verdict.known ?? [])])
+    if (!union.get(member.peer)?.isPresent && !isLost(member.peer, true)) union.set(member.peer, member)
+  const members = foremost([...union.values()])
+  const peers = members.map(({ peer }) => peer)
+  const hasPresent = members.every(({ peer, isPresent }) => !isPresent || agreed.has(peer) || isExcused(peer))
+  return { peers, hasQuorum: hasPresent && isMajority(peers.filter((peer) => agreed.has(peer)).length, peers.length) }
+}
+
+/** The members that speak for a large mesh. All peers rank members alike. */
+export function foremost<T extends { peer: PeerId }>(members: readonly T[]): T[] {
+  return members
+    .map((member) => ({ member, rank: hash('sha256', `council\n${member.peer}`) }))
+    .sort((a, b) => (a.rank < b.rank ? -1 : 1))
+    .slice(0, limits.electorsMax)
+    .map(({ member }) => member)
+}
+
+export function isMajority(count: number, of: number): boolean {
+  return 2 * count > of
+}

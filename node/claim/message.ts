@@ -1,0 +1,99 @@
+/** The requests that arbiters answer. docs/architecture/claims.md says what each is for. */
+import { z } from 'zod'
+import { limits } from '../limits.ts'
+import type { Subject } from '../members/calls.ts'
+import type { PeerId } from '../types.ts'
+
+const whole = z.int().min(0)
+const id = z.string().regex(/^[0-9a-f]{0,16}$/)
+const peer = z
+  .string()
+  .regex(/^[A-Za-z0-9]{40,64}$/)
+  .transform((text) => text as PeerId)
+const name = z.string().min(1).max(limits.claimNameBytesMax)
+
+/** `by` is a random id of the attempt, so that no two attempts have the same ballot. */
+const ballot = z.object({ round: whole, by: id })
+export type Ballot = z.infer<typeof ballot>
+
+export const council = z.object({
+  /** Counts the councils of a mesh. 0: there is no council yet. */
+  epoch: whole,
+  id,
+  /** The id of the first council. It differs between meshes that began apart. */
+  origin: id,
+  arbiters: z.array(peer).max(limits.councilSizeMax),
+  /** The arbiters without a disk. */
+  inMemory: z.array(peer).max(limits.councilSizeMax),
+})
+export type Council = z.infer<typeof council>
+export const noCouncil: Council = { epoch: 0, id: '', origin: '', arbiters: [], inMemory: [] }
+
+const holder = z.object({
+  /** A random id of the call that made the claim. */
+  id,
+  peer,
+  value: z.string().max(limits.claimValueBytesMax),
+  lease: z.object({ session: id, ms: whole.max(limits.claimLeaseMsMax) }).optional(),
+})
+export type Holder = z.infer<typeof holder>
+
+/** The state of a name. A released name has no holder, and keeps its fencing token. */
+const ownership = z.object({ token: whole, holder: holder.optional() })
+export type Ownership = z.infer<typeof ownership>
+
+const proposal = z.object({ ballot, ownership })
+export type Proposal = z.infer<typeof proposal>
+
+const row = z.tuple([name, proposal])
+export type Row = z.infer<typeof row>
+
+const succession = z.object({ ballot, next: council })
+export type Succession = z.infer<typeof succession>
+
+const question = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('greet') }),
+  z.object({ type: z.literal('prepare'), name, ballot }),
+  z.object({ type: z.literal('accept'), name, ballot, ownership }),
+  z.object({ type: z.literal('renew'), session: id }),
+  z.object({ type: z.literal('seal'), ballot }),
+  z.object({ type: z.literal('read'), from: whole }),
+  z.object({ type: z.literal('install'), next: council, rows: z.array(row), isLast: z.boolean() }),
+  z.object({ type: z.literal('elect'), ballot, next: council }),
+])
+export type Question = z.infer<typeof question>
+
+const verdict = z.object({
+  /** `outbid`: a higher ballot was promised. `sealed`: the council is being replaced. `unable`: no table is here. */
+  outcome: z.enum(['granted', 'outbid', 'sealed', 'unable', 'full']),
+  /** With `outbid`: the round of the promise. */
+  round: whole.optional(),
+  accepted: proposal.optional(),
+  /** How long the holder of a lease has not renewed it, at least. */
+  silentMs: whole.optional(),
+  succession: succession.optional(),
+  hasTable: z.boolean().optional(),
+  known: z.array(z.object({ peer, hasDisk: z.boolean(), isPresent: z.boolean() })).optional(),
+  rows: z.array(row).optional(),
+  isLast: z.boolean().optional(),
+})
+export type Verdict = z.infer<typeof verdict>
+
+/** Each message names the newest council that its sender knows. */
+export const claimCalls: Subject<{ council: Council; question: Question }, { council: Council; verdict: Verdict }> = {
+  name: 'claim',
+  request: z.object({ council, question }),
+  answer: z.object({ council, verdict }),
+}
+
+export function isHigher(a: Ballot, b: Ballot | undefined): boolean {
+  return b === undefined || a.round > b.round || (a.round === b.round && a.by > b.by)
+}
+
+/** The rows from `from` on that fit one message. */
+export function pageOf(rows: readonly Row[], from: number): { rows: Row[]; isLast: boolean } {
+  let to = from
+  for (let bytes = 0; to < rows.length && bytes < limits.frameBytesMax / 2; to++)
+    bytes += Buffer.byteLength(JSON.stringify(rows[to]))
+  return { rows: rows.slice(from, to), isLast: to >= rows.length }
+}

@@ -1,0 +1,130 @@
+/**
+ * Changes the owner of one name by compare-and-set on the council. Comments cite the rules in
+ * docs/architecture/claims.md.
+ */
+import { limits } from '../limits.ts'
+import type { Random } from '../ports.ts'
+import type { CouncilKeeper } from './council.ts'
+import { isMajority } from './electorate.ts'
+import { type Council, type Holder, isHigher, type Ownership, type Proposal, type Question } from './message.ts'
+import { hasRefusal, highestRound, type Round } from './rounds.ts'
+
+export interface Change {
+  readonly name: string
+  /** Returns the next holder, or `holder` itself. `isExpired`: the lease of the holder has run out. */
+  next(holder: Holder | undefined, isExpired: boolean): Holder | undefined
+}
+
+/** Fencing tokens of a council are above those of all earlier councils. */
+const tokensPerEpoch = 2 ** 28
+
+export class Proposer {
+  readonly #keeper: CouncilKeeper
+  readonly #random: Random
+  readonly #change: Change
+  #round = 0
+  #needsElection = false
+  /** The peers that the last attempt waited for. */
+  missing: readonly string[] = []
+  /** The council has as many names as it may have. */
+  isFull = false
+
+  constructor(keeper: CouncilKeeper, random: Random, change: Change) {
+    this.#keeper = keeper
+    this.#random = random
+    this.#change = change
+  }
+
+  /** Undefined if `signal` aborts first. The change may still take effect then. */
+  async run(signal: AbortSignal): Promise<Ownership | undefined> {
+    const keeper = this.#keeper
+    const { rounds } = keeper
+    const stopped = new Promise((resolve) => signal.addEventListener('abort', resolve))
+    for (let tries = 0; !signal.aborted && !keeper.term.aborted && !this.isFull; tries++) {
+      const { council, term } = keeper
+      if (keeper.isVacant || this.#needsElection) {
+        this.#needsElection = false
+        await Promise.race([keeper.elect(), stopped])
+        this.missing = keeper.missing
+      } else {
+        const ms = Math.min(limits.claimAttemptMsMax, limits.claimAttemptMsMin * 2 ** tries)
+        const decided = await rounds.within(ms, [signal, term], (over) => this.#attempt(council, over))
+        if (decided !== undefined) return decided
+      }
+      // Rivals wait for different times, so that one of them gets through both phases.
+      const backoffMs = Math.min(limits.claimRetryMsMax, limits.claimRetryMsMin * 2 ** tries)
+      await rounds.pause(backoffMs * (0.5 + this.#random.float()), [signal, term])
+      if (term.aborted) this.#needsElection = false
+    }
+    return undefined
+  }
+
+  async #attempt(council: Council, signal: AbortSignal): Promise<Ownership | undefined> {
+    const { name, next } = this.#change
+    const firstToken = council.epoch * tokensPerEpoch
+    const first = this.#round === 0 ? next(undefined, false) : undefined
+    if (first !== undefined && (await this.#takeUnused(council, { token: firstToken + 1, holder: first }, signal)))
+      return { token: firstToken + 1, holder: first }
+    const ballot = { round: ++this.#round, by: this.#keeper.newId() }
+    const prepared = await this.#ask(council, { type: 'prepare', name, ballot }, signal)
+    if (prepared === undefined) return undefined
+    const verdicts = [...prepared.agreed.values()]
+    const best = verdicts.reduce<Proposal | undefined>(
+      (best, { accepted }) => (accepted && isHigher(accepted.ballot, best?.ballot) ? accepted : best),
+      undefined,
+    )
+    const before = best?.ownership ?? { token: 0 }
+    const agreeing = verdicts.filter(({ accepted }) => accepted && best && !isHigher(best.ballot, accepted.ballot))
+    const leaseMs = before.holder?.lease?.ms ?? Number.POSITIVE_INFINITY
+    const isExpired = agreeing.length === verdicts.length && verdicts.every(({ silentMs = 0 }) => silentMs >= leaseMs)
+    const holder = next(before.holder, isExpired)
+    // A proposal that a whole quorum has accepted is decided. Any other proposal has to be written again (2).
+    const isFast = best?.ballot.round === 0 && best.ballot.by !== ''
+    const { length } = council.arbiters
+    if (holder === before.holder && (isFast ? agreeing.length === length : isMajority(agreeing.length, length)))
+      return before
+    const ownership = holder === before.holder ? before : { token: Math.max(firstToken, before.token) + 1, holder }
+    return (await this.#ask(council, { type: 'accept', name, ballot, ownership }, signal)) && ownership
+  }
+
+  /** Takes a name that nobody has asked for in one round trip, if all arbiters answer (3). */
+  async #takeUnused(council: Council, ownership: Ownership, signal: AbortSignal): Promise<boolean> {
+    const { rounds } = this.#keeper
+    const { arbiters } = council
+    const ballot = { round: 0, by: this.#keeper.newId() }
+    const question: Question = { type: 'accept', name: this.#change.name, ballot, ownership }
+    const round = await rounds.within(limits.claimFastMs, [signal], (quick) =>
+      rounds.run({
+        signal: quick,
+        ask: (peer, over) => rounds.ask(peer, council, question, over),
+        next: ({ agreed, refused }) => (refused.size > 0 || agreed.size === arbiters.length ? undefined : arbiters),
+      }),
+    )
+    this.#round = highestRound(round)
+    return round.agreed.size === arbiters.length
+  }
+
+  /** Undefined without a majority (1). */
+  async #ask(council: Council, question: Question, signal: AbortSignal): Promise<Round | undefined> {
+    const keeper = this.#keeper
+    const { arbiters } = council
+    const isWon = ({ agreed }: Round) => isMajority(agreed.size, arbiters.length)
+    const isLost = (round: Round) =>
+      hasRefusal(round, 'outbid') ||
+      hasRefusal(round, 'sealed') ||
+      !isMajority(arbiters.length - round.refused.size, arbiters.length) ||
+      keeper.isVacant
+    const round = await keeper.rounds.run({
+      signal,
+      ask: (peer, over) => keeper.rounds.ask(peer, council, question, over),
+      next: (sofar) => (isWon(sofar) || isLost(sofar) ? undefined : arbiters),
+    })
+    if (isWon(round)) return round
+    this.#round = Math.max(this.#round, highestRound(round))
+    this.missing = arbiters.filter((peer) => !round.agreed.has(peer))
+    this.isFull = hasRefusal(round, 'full')
+    // The peer that sealed the council may have died, so after some tries this peer completes the election.
+    this.#needsElection = hasRefusal(round, 'unable') || (hasRefusal(round, 'sealed') && this.#round > 3)
+    return undefined
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * Elects the first council, and replaces a council by the next. Comments cite the rules in
+ * docs/architecture/claims.md.
+ */
+import { limits } from '../limits.ts'
+import type { KnownMember, Members } from '../members/members.ts'
+import { chooseVoters } from '../members/voters.ts'
+import type { PeerId } from '../types.ts'
+import { electorateOf, foremost } from './electorate.ts'
+import { type Ballot, type Council, isHigher, type Proposal, pageOf, type Row, type Verdict } from './message.ts'
+import { hasRefusal, highestRound, type Round, type Rounds } from './rounds.ts'
+
+export interface SuccessionOptions {
+  readonly me: PeerId
+  readonly members: Members
+  readonly rounds: Rounds
+  /** How many members the first council waits for. */
+  readonly expectPeers: number
+  newId(): string
+  onElected(council: Council): void
+}
+
+export class Succession {
+  readonly #options: SuccessionOptions
+  #round = 0
+  /** Peers that did not take the table in the last attempt, and are passed over in the next. */
+  #unfit: readonly PeerId[] = []
+  /** The peers that the last attempt waited for. */
+  missing: readonly string[] = []
+
+  constructor(options: SuccessionOptions) {
+    this.#options = options
+  }
+
+  /** The members that this peer knows. A guest that knows no member decides for itself. */
+  known(): KnownMember[] {
+    const { me, members } = this.#options
+    const known = members.known()
+    return known.length > 0 ? known : [{ peer: me, hasDisk: false, isPresent: true }]
+  }
+
+  /** The arbiters that the council should have. */
+  wish({ arbiters, inMemory }: Council, unfit: readonly PeerId[] = []): readonly PeerId[] {
+    const { members } = this.#options
+    const isFit = (peer: PeerId) => !unfit.includes(peer) && !members.isUnreachable(peer)
+    const staying = this.known().filter(({ peer, isPresent }) => isPresent && isFit(peer) && !members.departureOf(peer))
+    const withDisk = staying.filter(({ hasDisk }) => hasDisk)
+    const isLost = (peer: PeerId) => members.isLost(peer, !inMemory.includes(peer))
+    const chosen = chooseVoters({
+      voters: arbiters,
+      replicas: limits.councilSizeMax,
+      candidates: foremost(withDisk.length > 0 ? withDisk : staying).map(({ peer }) => peer),
+      isThere: (peer) => members.cardOf(peer) !== undefined && isFit(peer),
+      isGone: (peer) => members.absentMs(peer) > limits.memberAbsentMs || unfit.includes(peer),
+      isStopgap: (peer) => withDisk.length > 0 && inMemory.includes(peer),
+      departureOf: (peer) => (isLost(peer) ? 'removed' : members.departureOf(peer)),
+    })
+    // A council has no standby.
+    return chosen.length === 2 ? chosen.slice(0, 1) : chosen
+  }
+
+  /** Whether a majority of the council and all new arbiters answer. A council that is sealed decides nothing. */
+  async isFeasible(council: Council, signal: AbortSignal): Promise<boolean> {
+    const { rounds } = this.#options
+    const added = this.wish(council).filter((peer) => !council.arbiters.includes(peer))
+    const isReady = (round: Round) =>
+      this.#electorate(council, round).hasQuorum && added.every((peer) => round.agreed.has(peer))
+    const ask = (peer: PeerId, over: AbortSignal) => rounds.ask(peer, council, { type: 'greet' }, over)
+    const next = (round: Round) => (isReady(round) ? undefined : [...this.#electorate(council, round).peers, ...added])
+    return isReady(await rounds.run({ signal, ask, next }))
+  }
+
+  /** One attempt, which ends when `signal` aborts at the latest. */
+  async attempt(council: Council, signal: AbortSignal): Promise<void> {
+    const { rounds, newId, onElected } = this.#options
+    if (council.epoch === 0 && !(await this.#hasMetMesh(signal))) return
+    const ballot = { round: ++this.#round, by: newId() }
+    const sealed = await this.#vote(council, signal, (peer, over) => this.#seal(peer, council, ballot, over))
+    if (sealed === undefined) return
+    // A successor that some peer has accepted may have been elected already (6).
+    const accepted = [...sealed.agreed.values()].reduce<Verdict['succession']>(
+      (best, { succession }) => (succession && isHigher(succession.ballot, best?.ballot) ? succession : best),
+      undefined,
+    )
+    const next = accepted?.next ?? (await this.#install(council, sealed, signal))
+    if (next === undefined) return
+    const elect = (peer: PeerId, over: AbortSignal) => rounds.ask(peer, council, { type: 'elect', ballot, next }, over)
+    if ((await this.#vote(council, signal, elect)) !== undefined) onElected(next)
+  }
+
+  async #hasMetMesh(signal: AbortSignal): Promise<boolean> {
+    const { members, rounds, expectPeers } = this.#options
+    await members.met(signal)
+    const lacking = () => expectPeers - members.known().length
+    while (!signal.aborted && expectPeers > 1 && lacking() > 0) await rounds.pause(50, [signal])
+    this.missing = members.untried()
+    if (expectPeers > 1 && lacking() > 0) this.missing = [`${lacking()} of ${expectPeers} expected peers`]
+    return !signal.aborted
+  }
+
+  #electorate(council: Council, { agreed, refused }: Round) {
+    const { members } = this.#options
+    return electorateOf({
+      council,
+      known: this.known(),
+      agreed,
+      isLost: (peer, hasDisk) => members.isLost(peer, hasDisk),
+      isExcused: (peer) => refused.has(peer) || members.isUnreachable(peer),
+    })
+  }
+
+  /** Undefined without a quorum. */
+  async #vote(
+    council: Council,
+    signal: AbortSignal,
+    ask: (peer: PeerId, signal: AbortSignal) => Promise<Verdict | undefined>,
+  ): Promise<Round | undefined> {
+    let isWon = false
+    const next = (round: Round) => {
+      if (hasRefusal(round, 'outbid') || signal.aborted) return undefined
+      const { peers, hasQuorum } = this.#electorate(council, round)
+      this.missing = peers.filter((peer) => !round.agreed.has(peer))
+      isWon = hasQuorum
+      return isWon ? undefined : peers
+    }
+    const round = await this.#options.rounds.run({ signal, ask, next })
+    this.#round = Math.max(this.#round, highestRound(round))
+    return isWon ? round : undefined
+  }
+
+  /** Seals the table of a peer and reads it (4). */
+  async #seal(peer: PeerId, council: Council, ballot: Ballot, signal: AbortSignal): Promise<Verdict | undefined> {
+    const { rounds } = this.#options
+    const verdict = await rounds.ask(peer, council, { type: 'seal', ballot }, signal)
+    if (verdict?.outcome !== 'granted' || !verdict.hasTable) return verdict
+    const rows: Row[] = []
+    for (let isLast = false; !isLast; ) {
+      const page = await rounds.ask(peer, council, { type: 'read', from: rows.length }, signal)
+      if (page?.rows === undefined) return undefined
+      rows.push(...page.rows)
+      isLast = page.isLast === true
+    }
+    return { ...verdict, rows }
+  }
+
+  /** Gives the names of the council to the next arbiters (5). Undefined if one of them did not take them. */
+  async #install(council: Council, sealed: Round, signal: AbortSignal): Promise<Council | undefined> {
+    const { me, members, rounds, newId } = this.#options
+    // An absent arbiter keeps its seat without a table, and gets a table from the next election after its return.
+    const wished = this.wish(council, this.#unfit)
+    const isThere = (peer: PeerId) => members.cardOf(peer) !== undefined && !this.#unfit.includes(peer)
+    const arbiters = 2 * wished.filter(isThere).length > wished.length ? [...wished] : [me]
+    const isInMemory = (peer: PeerId) => council.inMemory.includes(peer) || members.cardOf(peer)?.storage === 'memory'
+    const id = newId()
+    const origin = council.origin || id
+    const next = { epoch: council.epoch + 1, id, origin, arbiters, inMemory: arbiters.filter(isInMemory) }
+    const rows = newestRows(sealed)
+    const ask = async (peer: PeerId, over: AbortSignal) => {
+      for (let from = 0; ; ) {
+        const page = pageOf(rows, from)
+        const verdict = await rounds.ask(peer, council, { type: 'install', next, ...page }, over)
+        if (verdict?.outcome !== 'granted' || page.isLast) return verdict
+        from += page.rows.length
+      }
+    }
+    const peers = arbiters.filter((peer) => peer === me || isThere(peer))
+    const isOver = ({ agreed, refused }: Round) => agreed.size + refused.size === peers.length
+    const { agreed } = await rounds.run({ signal, ask, next: (round) => (isOver(round) ? undefined : peers) })
+    this.#unfit = peers.filter((peer) => !agreed.has(peer))
+    this.missing = this.#unfit
+    return this.#unfit.length === 0 ? next : undefined
+  }
+}
+
+/** For each name the proposal with the highest ballot, unless that has released the name. */
+function newestRows({ agreed }: Round): Row[] {
+  const newest = new Map<string, Proposal>()
+  for (const { rows = [] } of agreed.values())
+    for (const [name, proposal] of rows)
+      if (isHigher(proposal.ballot, newest.get(name)?.ballot)) newest.set(name, proposal)
+  return [...newest].filter(([, { ownership }]) => ownership.holder !== undefined)
+}

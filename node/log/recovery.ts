@@ -1,0 +1,123 @@
+/**
+ * Continues partitions whose voters are mostly gone for good. All commands go to the same member, so that two commands
+ * at once make one recovery. See docs/architecture/logs.md, "Recovery".
+ */
+import { z } from 'zod'
+import { closedError, GrapevineError } from '../errors.ts'
+import type { Friends } from '../friends/friends.ts'
+import { within } from '../host/deadline.ts'
+import { limits } from '../limits.ts'
+import type { Calls, Subject } from '../members/calls.ts'
+import type { Members } from '../members/members.ts'
+import type { Clock } from '../ports.ts'
+import type { Presence } from '../presence/presence.ts'
+import type { Sync } from '../sync/sync.ts'
+import type { PeerId, RecoveredPartition, TopicName } from '../types.ts'
+import { type LogEntry, topicsOf } from './entries.ts'
+import { isMajority } from './majority.ts'
+import type { Partition } from './partition.ts'
+import { peerOf, type ReplicaId } from './replica-id.ts'
+import type { Waits } from './waits.ts'
+
+export interface RecoveryOptions {
+  readonly me: PeerId
+  readonly calls: Calls
+  readonly members: Members
+  readonly presence: Presence
+  readonly sync: Sync
+  readonly friends: Pick<Friends, 'reach'>
+  readonly clock: Clock
+  readonly waits: Waits
+  open(topic: TopicName): Promise<Partition>
+  isThere(replica: ReplicaId): boolean
+}
+
+const outcome = z.object({
+  stuck: z.object({ end: z.int().min(0), missing: z.array(z.string().regex(/^\w+$/)) }).optional(),
+  failure: z
+    .string()
+    .regex(/^\P{C}*$/u)
+    .optional(),
+})
+type Outcome = z.infer<typeof outcome>
+
+const recoverCalls: Subject<{ topic: string; isDryRun: boolean }, Outcome> = {
+  name: 'recover',
+  request: z.object({ topic: z.string(), isDryRun: z.boolean() }),
+  answer: outcome,
+}
+/** Partitions that are recovered at the same time. */
+const atOnce = 100
+
+export class Recovery {
+  readonly #options: RecoveryOptions
+
+  constructor(options: RecoveryOptions) {
+    this.#options = options
+    options.calls.serve(recoverCalls, ({ topic, isDryRun }) =>
+      this.#recoverHere(topic as TopicName, isDryRun).catch((error: Error) => ({ failure: error.message })),
+    )
+  }
+
+  /** Resolves with the partitions that had no majority. Rejects with `NoMajority` if one of them could not go on. */
+  async recover(entry: LogEntry, isDryRun: boolean): Promise<RecoveredPartition[]> {
+    const { me, calls, members, presence, clock, waits } = this.#options
+    await members.met()
+    const able = members.known().filter(({ peer, isPresent }) => isPresent && !members.departureOf(peer))
+    const withDisk = able.filter(({ hasDisk }) => hasDisk)
+    const peers = (withDisk.length > 0 ? withDisk : able).map(({ peer }) => peer)
+    const recoverOne = async (topic: TopicName, partition: number): Promise<RecoveredPartition[]> => {
+      const [peer = me] = presence.ranked(topic, peers)
+      const ask = (signal: AbortSignal) => calls.call(peer, recoverCalls, { topic, isDryRun }, signal)
+      const { stuck, failure } = (await within(clock, limits.logRecoverMs, ask)) ?? { failure: 'no answer came' }
+      if (waits.isClosed) throw closedError()
+      if (failure === undefined) return stuck ? [{ partition, end: stuck.end, missing: stuck.missing as PeerId[] }] : []
+      const message = `peer ${peer} could not recover partition ${partition} of log ${entry.name}: ${failure}`
+      throw new GrapevineError('NoMajority', message, { log: entry.name, partition, missing: [] })
+    }
+    const recovered: RecoveredPartition[] = []
+    const topics = topicsOf(entry)
+    for (let from = 0; from < topics.length; from += atOnce) {
+      const some = topics.slice(from, from + atOnce).map((topic, at) => recoverOne(topic, from + at))
+      recovered.push(...(await Promise.all(some)).flat())
+    }
+    return recovered
+  }
+
+  async #recoverHere(topic: TopicName, isDryRun: boolean): Promise<Outcome> {
+    const { open, isThere, friends, waits } = this.#options
+    const partition = await open(topic)
+    await this.#fetchAll(partition)
+    const missing = () => partition.electors.filter((voter) => !isThere(voter))
+    const hasMajority = () => isMajority(partition.electors, isThere)
+    const isWorking = () => missing().length === 0 || (partition.leader !== undefined && hasMajority())
+    for (const voter of missing()) friends.reach(peerOf(voter))
+    // Voters that are there may still connect, or elect a leader.
+    await waits.until(isWorking, limits.logKnownMs)
+    if (hasMajority()) await waits.until(isWorking, 2 * limits.logLeaseMs)
+    await this.#fetchAll(partition)
+    if (isWorking()) return {}
+    const { chain } = partition.stored
+    const stuck = { end: chain.endOf(chain.held), missing: missing().map(peerOf) }
+    if (isDryRun) return { stuck }
+    await partition.recover()
+    if (await waits.until(() => partition.isOpenCommitted, limits.confirmTimeoutMs)) return { stuck }
+    return { failure: 'its disk did not take the first batch' }
+  }
+
+  /** Fetches what any surviving copy has, which makes the copy here the best one. */
+  async #fetchAll(partition: Partition): Promise<void> {
+    const { presence, members, friends, sync, waits } = this.#options
+    const { topic } = partition
+    const isLinked = (peer: PeerId) => {
+      friends.reach(peer)
+      return sync.friends().includes(peer) || members.isUnreachable(peer)
+    }
+    await waits.until(() => presence.carriersOf(topic).every(isLinked), limits.dialTimeoutMs)
+    const isFetched = await sync.settled(topic, limits.logRecoverMs, 'level')
+    await partition.refresh()
+    if (!isFetched) throw new Error('other peers did not send their copies in time')
+    // A copy whose beginning others have removed needs their base.
+    await waits.until(() => !partition.stored.lacksRemoved, limits.confirmTimeoutMs)
+  }
+}

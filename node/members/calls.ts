@@ -1,0 +1,136 @@
+/**
+ * Requests and answers between two peers, as JSON in `call` frames of the friends protocol. A request is sent again
+ * over each new link until it has an answer, so handlers must be idempotent. Older versions never answer.
+ */
+import { z } from 'zod'
+import { encodeFriendFrame } from '../friends/frame.ts'
+import type { Friends } from '../friends/friends.ts'
+import type { Link } from '../host/link.ts'
+import { limits } from '../limits.ts'
+import type { Clock, Random, Timer } from '../ports.ts'
+import type { PeerId } from '../types.ts'
+import { WireError } from '../wire/error.ts'
+
+export interface CallsOptions {
+  me: PeerId
+  clock: Clock
+  random: Random
+  friends(): Pick<Friends, 'linkTo' | 'reach'>
+}
+
+/** The kinds of calls that one room makes. Requests and answers of other shapes count as failures. */
+export interface Subject<Request, Answer> {
+  readonly name: string
+  readonly request: z.ZodType<Request>
+  readonly answer: z.ZodType<Answer>
+}
+
+interface Pending {
+  readonly peer: PeerId
+  readonly frame: Uint8Array
+  settle(body: unknown): void
+}
+
+/** A message without `subject` is an answer. A request without `id` expects no answer. */
+const envelope = z.object({ id: z.number().optional(), subject: z.string().optional(), body: z.unknown().optional() })
+
+export class Calls {
+  readonly #options: CallsOptions
+  readonly #handlers = new Map<string, (body: unknown) => Promise<unknown>>()
+  readonly #pending = new Map<number, Pending>()
+  #next: number | undefined
+  #answering = 0
+  #dialling: Timer | undefined
+  #isClosed = false
+
+  constructor(options: CallsOptions) {
+    this.#options = options
+  }
+
+  serve<R, A>(subject: Subject<R, A>, handler: (request: R) => Promise<A> | A): void {
+    this.#handlers.set(subject.name, async (body) => handler(subject.request.parse(body)))
+  }
+
+  /** Resolves with undefined if the peer failed to answer, or once `signal` aborts. Connects to the peer for this. */
+  async call<R, A>(peer: PeerId, subject: Subject<R, A>, request: R, signal: AbortSignal): Promise<A | undefined> {
+    if (signal.aborted || this.#isClosed) return undefined
+    const { me, random, clock } = this.#options
+    if (peer === me) return (await this.#answer(subject.name, request)) as A | undefined
+    // A random start keeps late answers to an earlier run of this peer from matching.
+    this.#next ??= Math.floor(random.float() * 2 ** 48)
+    const id = this.#next++
+    const { promise, resolve } = Promise.withResolvers<unknown>()
+    const giveUp = () => resolve(undefined)
+    const frame = frameOf({ id, subject: subject.name, body: request })
+    this.#pending.set(id, { peer, frame, settle: resolve })
+    signal.addEventListener('abort', giveUp)
+    this.#dialling ??= clock.every(limits.backoffMsMin, () => this.#dial())
+    const friends = this.#options.friends()
+    friends.reach(peer)
+    friends.linkTo(peer)?.send(frame)
+    const body = await promise
+    signal.removeEventListener('abort', giveUp)
+    this.#pending.delete(id)
+    return subject.answer.safeParse(body).data
+  }
+
+  /** Sends a request whose answer is of no interest. */
+  tell<R>(link: Link, subject: Subject<R, unknown>, request: R): void {
+    link.send(frameOf({ subject: subject.name, body: request }))
+  }
+
+  onLink(link: Link): void {
+    for (const { peer, frame } of this.#pending.values()) if (peer === link.peer) link.send(frame)
+  }
+
+  /** Throws `WireError`. */
+  onMessage(link: Link, bytes: Uint8Array): void {
+    const { id, subject, body } = read(bytes)
+    if (subject === undefined) {
+      const pending = this.#pending.get(id ?? -1)
+      if (pending?.peer === link.peer) pending.settle(body)
+      return
+    }
+    this.#answer(subject, body)
+      .then((answer) => id !== undefined && link.send(frameOf({ id, body: answer })))
+      .catch(() => undefined)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#dialling?.cancel()
+    for (const { settle } of this.#pending.values()) settle(undefined)
+  }
+
+  /** Undefined for a failure, and for requests of later versions. */
+  async #answer(subject: string, body: unknown): Promise<unknown> {
+    if (this.#isClosed || this.#answering >= limits.callsAnsweringMax) return undefined
+    this.#answering++
+    try {
+      return await this.#handlers.get(subject)?.(body)
+    } catch {
+      return undefined
+    } finally {
+      this.#answering--
+    }
+  }
+
+  #dial(): void {
+    for (const peer of new Set([...this.#pending.values()].map(({ peer }) => peer))) this.#options.friends().reach(peer)
+    if (this.#pending.size > 0) return
+    this.#dialling?.cancel()
+    this.#dialling = undefined
+  }
+}
+
+function frameOf(message: z.infer<typeof envelope>): Uint8Array {
+  return encodeFriendFrame({ type: 'call', message: Buffer.from(JSON.stringify(message)) })
+}
+
+function read(bytes: Uint8Array): z.infer<typeof envelope> {
+  try {
+    return envelope.parse(JSON.parse(Buffer.from(bytes).toString()))
+  } catch (cause) {
+    throw new WireError('a call is malformed', { cause })
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * The duty of a peer that is being removed: hands its votes and copies to other members, and then leaves for good.
+ * Also tells such peers what is stored here. See docs/architecture/members.md, "Removing a member".
+ */
+import { z } from 'zod'
+import type { Friends } from '../friends/friends.ts'
+import { within } from '../host/deadline.ts'
+import { limits } from '../limits.ts'
+import type { Calls, Subject } from '../members/calls.ts'
+import type { Members } from '../members/members.ts'
+import type { Clock } from '../ports.ts'
+import type { Presence } from '../presence/presence.ts'
+import type { TopicLog } from '../store/topic-log.ts'
+import type { Sync } from '../sync/sync.ts'
+import type { ReplicaPlacement } from '../topic/placement.ts'
+import type { FeedId, PeerId, TopicName } from '../types.ts'
+import { isLogTopic } from '../wire/topic.ts'
+
+export interface DepartureOptions {
+  readonly me: PeerId
+  readonly members: Members
+  readonly calls: Calls
+  readonly presence: Presence
+  readonly placement: ReplicaPlacement
+  readonly sync: Sync
+  readonly friends: Pick<Friends, 'requestCarry'>
+  readonly clock: Clock
+  /** On how many partitions this peer votes or leads, and 1 for a seat on the council. */
+  votes(): number
+  /** Ends the work of programs on this peer, so that it gets no records that others lack. */
+  drain(): Promise<void>
+  onRemoved(): void
+}
+
+/** The last batch of some feeds of a topic. */
+type Heads = [feed: string, last: number][]
+
+const holdsCalls: Subject<{ topic: string; heads: Heads }, boolean> = {
+  name: 'holds',
+  request: z.object({ topic: z.string(), heads: z.array(z.tuple([z.string(), z.number()])) }),
+  answer: z.boolean(),
+}
+export const progressCalls: Subject<null, { votes: number; topics: number }> = {
+  name: 'departure',
+  request: z.null(),
+  answer: z.object({ votes: z.int().min(0), topics: z.int().min(0) }),
+}
+
+const lookMs = 500
+/** Heads that fit one call. */
+const headsMax = 2_000
+const topicsAtOnce = 50
+
+export class Departure {
+  readonly #options: DepartureOptions
+  /** The heads that other members must have of each topic. They are fixed, so that a busy topic gets done too. */
+  #open = new Map<TopicName, Heads>()
+  #hasBegun = false
+  #isClosed = false
+
+  constructor(options: DepartureOptions) {
+    this.#options = options
+    options.calls.serve(holdsCalls, ({ topic, heads }) => this.#holds(topic as TopicName, heads))
+    options.calls.serve(progressCalls, () => ({ votes: options.votes(), topics: this.#open.size }))
+  }
+
+  /** Call it at the start, and when the registry tells of a removal. */
+  look(): void {
+    const { me, members } = this.#options
+    if (this.#hasBegun || members.entries.removalOf(me) === undefined) return
+    this.#hasBegun = true
+    this.#leave().catch(() => undefined)
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+
+  async #leave(): Promise<void> {
+    const { me, members, presence, drain, onRemoved } = this.#options
+    presence.announceLeaving({ isForGood: true })
+    await this.#handOver()
+    if (!this.#isClosed) await drain()
+    await this.#handOver()
+    if (this.#isClosed) return
+    // On a full disk the entry still reaches the friends.
+    await members.entries.setRemoval(me, 'done').catch(() => undefined)
+    // The command that removes this peer may run through its own API, and needs its answer first.
+    await this.#pause(2 * lookMs)
+    if (!this.#isClosed) onRemoved()
+  }
+
+  async #handOver(): Promise<void> {
+    const { placement, votes } = this.#options
+    // The next voters of a partition fetch it before they vote.
+    const held = [...placement.held()].filter(([topic, { log }]) => !isLogTopic(topic) && !log.isEmpty)
+    this.#open = new Map(held.map(([topic, { log }]) => [topic, headsOf(log)]))
+    while (!this.#isClosed && (this.#open.size > 0 || votes() > 0)) {
+      const open = [...this.#open]
+      for (let from = 0; from < open.length && !this.#isClosed; from += topicsAtOnce)
+        await Promise.all(open.slice(from, from + topicsAtOnce).map(([topic, heads]) => this.#check(topic, heads)))
+      await this.#pause(lookMs)
+    }
+  }
+
+  async #check(topic: TopicName, heads: Heads): Promise<void> {
+    const { placement, friends, sync } = this.#options
+    const log = placement.openedLog(topic)
+    // Placement lets go of a topic only when its keepers have everything.
+    if (log === undefined || log.isEmpty) return void this.#open.delete(topic)
+    const keepers = placement.keepersOf(topic)
+    const heirs = this.#heirsOf(topic)
+    // Retention may have removed a feed meanwhile, here and on the heirs.
+    const left = heads.filter(([feed, last]) => (log.feeds.get(feed as FeedId)?.base ?? last + 1) <= last)
+    const hasAll = async (peer: PeerId) => {
+      if (placement.carriers(topic).includes(peer) && sync.level(topic).includes(peer)) return true
+      if (await this.#ask(peer, topic, left)) return true
+      friends.requestCarry(peer, topic, !keepers.includes(peer))
+      return false
+    }
+    if (heirs.length > 0 && (await Promise.all(heirs.map(hasAll))).every(Boolean)) this.#open.delete(topic)
+  }
+
+  /** The keepers of the topic. At least one heir has a disk, unless this peer has none. */
+  #heirsOf(topic: TopicName): PeerId[] {
+    const { members, presence, placement } = this.#options
+    const staying = presence.keepersOf(topic, Number.POSITIVE_INFINITY).filter((peer) => !members.departureOf(peer))
+    const heirs = staying.slice(0, Math.max(1, placement.keepOf(topic)))
+    if (presence.self().storage === 'memory') return heirs
+    const withDisk = staying.find((peer) => members.cardOf(peer)?.storage !== 'memory')
+    return withDisk === undefined ? [] : [...new Set([...heirs, withDisk])]
+  }
+
+  async #ask(peer: PeerId, topic: TopicName, heads: Heads): Promise<boolean> {
+    const { calls, clock, members } = this.#options
+    if (members.cardOf(peer)?.storage === undefined) return false
+    for (let from = 0; from === 0 || from < heads.length; from += headsMax) {
+      const request = { topic, heads: heads.slice(from, from + headsMax) }
+      if (!(await within(clock, limits.dialTimeoutMs, (signal) => calls.call(peer, holdsCalls, request, signal))))
+        return false
+    }
+    return true
+  }
+
+  #holds(topic: TopicName, heads: Heads): boolean {
+    const { me, members, placement } = this.#options
+    const log = placement.openedLog(topic)
+    // Two peers that leave at the same time must not rely on each other.
+    if (log === undefined || !placement.isCarried(topic) || members.departureOf(me) !== undefined) return false
+    return log.holes().length === 0 && heads.every(([feed, last]) => (log.feeds.get(feed as FeedId)?.last ?? 0) >= last)
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.#options.clock.after(this.#isClosed ? 0 : ms, resolve))
+  }
+}
+
+function headsOf({ feeds }: TopicLog): Heads {
+  return [...feeds].map(([feed, { last }]) => [feed, last])
+}

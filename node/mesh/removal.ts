@@ -1,0 +1,158 @@
+/**
+ * Removes a member from the mesh, running or dead. Refuses if that would lose data. See docs/architecture/members.md,
+ * "Removing a member".
+ */
+import { z } from 'zod'
+import { closedError, GrapevineError } from '../errors.ts'
+import { within } from '../host/deadline.ts'
+import { limits } from '../limits.ts'
+import type { Calls } from '../members/calls.ts'
+import type { Members } from '../members/members.ts'
+import type { Clock } from '../ports.ts'
+import type { ReplicaPlacement } from '../topic/placement.ts'
+import type { LogPartition, LogStatus, Member, PeerId, RemovePeerOptions, TopicName } from '../types.ts'
+import { checkOptions, invalidOption } from '../validate.ts'
+import { progressCalls } from './departure.ts'
+import type { Roster } from './roster.ts'
+
+export interface RemovalOptions {
+  readonly members: Members
+  readonly roster: Roster
+  readonly calls: Calls
+  readonly placement: ReplicaPlacement
+  readonly clock: Clock
+  logs(): Promise<LogStatus[]>
+  isClosed(): boolean
+}
+
+const removeOptions = z.strictObject({
+  force: z.boolean().default(false).describe('takes true or false'),
+  timeoutMs: z.number().positive().default(limits.removePeerMs).describe('takes a time in ms above 0'),
+})
+const lookMs = 500
+
+export class Removal {
+  readonly #options: RemovalOptions
+
+  constructor(options: RemovalOptions) {
+    this.#options = options
+  }
+
+  /** The members, with what is left to move for those that are being removed. */
+  async list(): Promise<Member[]> {
+    const { roster, logs } = this.#options
+    const all = await roster.list(await logs())
+    return Promise.all(
+      all.map(async (member) => (member.isRemoving ? { ...member, left: await this.#left(member, all) } : member)),
+    )
+  }
+
+  /** Rejects with `InvalidOption`, `RemovalRefused`, `RemovalTimeout`. */
+  async remove(name: string, options: RemovePeerOptions): Promise<Member> {
+    const { force, timeoutMs } = checkOptions(removeOptions, options)
+    const { members, roster, clock, logs, isClosed } = this.#options
+    await members.met()
+    const statuses = await logs()
+    const all = await roster.list(statuses)
+    const member = find(name, all)
+    const { id } = member
+    if (!force) this.#refuseLosses(member, all, statuses)
+    if (members.entries.removalOf(id) === undefined) await members.entries.setRemoval(id, 'begun')
+    const endsAt = clock.now() + timeoutMs
+    while (members.entries.removalOf(id) !== 'done') {
+      if (isClosed()) throw closedError()
+      const now = (await this.list()).find((each) => each.id === id)
+      const { votes = 0, topics = 0 } = now?.left ?? {}
+      // A running peer ends its removal itself, once it has checked that others have its records.
+      const isDone = now?.state !== 'running' && (force || votes + topics === 0)
+      // A peer that has died meanwhile may have had the only copy of something.
+      if (isDone && !force && now !== undefined) this.#refuseLosses(now, await this.list(), await logs())
+      if (isDone) await members.entries.setRemoval(id, 'done')
+      else if (clock.now() >= endsAt) throw timedOut(id, votes, topics)
+      else await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+    }
+    return member
+  }
+
+  async #left(member: Member, all: readonly Member[]): Promise<{ votes: number; topics: number }> {
+    const { calls, clock, placement } = this.#options
+    const ask = (signal: AbortSignal) => calls.call(member.id, progressCalls, null, signal)
+    const told = member.state === 'running' ? await within(clock, limits.logKnownMs, ask) : undefined
+    if (told !== undefined) return told
+    const staying = all.filter(({ state, isRemoving }) => state === 'running' && !isRemoving)
+    const copies = countCopies(staying)
+    const lacksCopies = (topic: TopicName) => {
+      const count = copies.get(topic) ?? 0
+      return count > 0 && count < Math.min(placement.keepOf(topic), staying.length)
+    }
+    return { votes: member.votes.length, topics: member.topics.filter(lacksCopies).length }
+  }
+
+  #refuseLosses(member: Member, all: readonly Member[], statuses: readonly LogStatus[]): void {
+    const { id, state, isInMemory } = member
+    const others = all.filter((other) => other.id !== id && !other.isRemoving)
+    const refuse = (why: string, topics: readonly string[] = [], logs: readonly string[] = []) => {
+      const what = [...topics.map((name) => `topic ${name}`), ...logs.map((name) => `log ${name}`)]
+      const listed = `${what.slice(0, 10).join(', ')}${what.length > 10 ? ` and ${what.length - 10} more` : ''}`
+      const data = { peer: id, topics: [...topics], logs: [...logs] }
+      throw new GrapevineError('RemovalRefused', `peer ${id} was not removed: ${why.replace('%', listed)}`, data)
+    }
+    const votesOn = [...new Set(member.votes.map(({ log }) => log))]
+    // Nothing is known of a partition of which no running peer has a copy.
+    const isStuck = ({ voters }: LogPartition) =>
+      (voters.length === 0 ? state !== 'running' : voters.some(({ peer }) => peer === id)) &&
+      2 * voters.filter(({ isThere }) => isThere).length <= voters.length
+    const stuck = statuses.filter((log) => log.state.some(isStuck)).map(({ name }) => name)
+    if (stuck.length > 0)
+      refuse(
+        'most voters of % are away, and may have the only copies of confirmed records. Start them, or run `grapevine log recover` first',
+        [],
+        stuck,
+      )
+    if (state !== 'running') {
+      const copies = countCopies(others)
+      const lost = member.topics.filter((topic) => !copies.has(topic))
+      if (lost.length > 0)
+        refuse('it has the only copy of %. Start it, or force the removal to give up these records', lost)
+      return
+    }
+    if (this.#options.members.cardOf(id)?.storage === undefined)
+      refuse('its version cannot hand over its data. Stop it, and remove it then')
+    const hasHeir = others.some((other) => other.state === 'running' && (isInMemory || !other.isInMemory))
+    if (!hasHeir && member.topics.length + votesOn.length > 0)
+      refuse('no other running peer with a data folder can take %. Start another peer first', member.topics, votesOn)
+    if (!hasHeir) refuse('it is the last running peer with a data folder. Stop it instead')
+  }
+}
+
+/** By its id, its name, or the end of its id as commands show it. */
+function find(name: string, all: readonly Member[]): Member {
+  const matching = (fits: (member: Member) => boolean) => (all.some(fits) ? all.filter(fits) : undefined)
+  const [member, ...more] =
+    matching(({ id }) => id === name) ??
+    matching((each) => each.name === name) ??
+    matching(({ id }) => typeof name === 'string' && name.length >= 6 && id.endsWith(name)) ??
+    []
+  if (member === undefined)
+    throw invalidOption(
+      'peer',
+      `is ${JSON.stringify(name)}, which is no member of this mesh: \`grapevine peers\` lists them`,
+    )
+  if (more.length === 0) return member
+  const ids = [member, ...more].map(({ id, state }) => `${id.slice(-6)} (${state})`).join(', ')
+  throw invalidOption(
+    'peer',
+    `is ${JSON.stringify(name)}, which several members are called: give one of the ids ${ids}`,
+  )
+}
+
+function countCopies(members: readonly Member[]): Map<TopicName, number> {
+  const copies = new Map<TopicName, number>()
+  for (const { topics } of members) for (const topic of topics) copies.set(topic, (copies.get(topic) ?? 0) + 1)
+  return copies
+}
+
+function timedOut(peer: PeerId, votes: number, topics: number): GrapevineError<'RemovalTimeout'> {
+  const message = `peer ${peer} still has ${votes} votes and ${topics} topics to hand over. That goes on; repeat the command to wait for it`
+  return new GrapevineError('RemovalTimeout', message, { peer, votes, topics })
+}

@@ -1,0 +1,101 @@
+/** Lists the members of the mesh with what each holds, and everything that has too few copies or voters. */
+import type { Claims } from '../claim/claims.ts'
+import type { Holdings } from '../members/holdings.ts'
+import type { Members } from '../members/members.ts'
+import type { ReplicaPlacement } from '../topic/placement.ts'
+import type { LogStatus, Member, PeerId, Shortfall, TopicName } from '../types.ts'
+import { isOwn } from '../wire/topic.ts'
+
+export interface RosterOptions {
+  readonly me: PeerId
+  readonly members: Members
+  readonly holdings: Holdings
+  readonly claims: Claims
+  readonly placement: ReplicaPlacement
+  /** `isLocal`: asks no other peer, and leaves out the partitions without a copy here. */
+  logs(isLocal: boolean): Promise<LogStatus[]>
+  /** Whether the cards of running peers leave out some of their topics. */
+  isTruncated(): boolean
+  carriersOf(topic: TopicName): PeerId[]
+}
+
+export class Roster {
+  readonly #options: RosterOptions
+
+  constructor(options: RosterOptions) {
+    this.#options = options
+  }
+
+  /** This peer comes first. A voter is listed even if nothing else is known of it. */
+  async list(logs: readonly LogStatus[]): Promise<Member[]> {
+    const { members, claims } = this.#options
+    const voters = logs.flatMap(({ state }) => state.flatMap(({ voters }) => voters.map(({ peer }) => peer)))
+    const ids = [...new Set([...this.#ids(), ...claims.arbiters, ...voters])]
+    const listed = ids.filter((id) => members.entries.removalOf(id) !== 'done')
+    return Promise.all(listed.map((id) => this.#describe(id, logs)))
+  }
+
+  /** Counts absent members too: a mesh of three that has lost a peer has too few copies until that peer is removed. */
+  async shortfalls(isLocal: boolean): Promise<Shortfall[]> {
+    const { members, claims, logs } = this.#options
+    const ids = this.#ids().filter((id) => members.entries.removalOf(id) === undefined)
+    const running = ids.filter((id) => members.cardOf(id) !== undefined)
+    const ofLogs = (await logs(isLocal)).flatMap(({ name, replicas, state }) =>
+      state.map(({ partition, voters }): Shortfall => {
+        const has = voters.filter(({ isThere }) => isThere).length
+        const possible = Math.min(replicas, ids.length)
+        // Of two peers one votes, and the other keeps a copy.
+        if (possible === 2 && voters.length === 1)
+          return { kind: 'log', name, partition, has: has * running.length, wanted: 2 }
+        const wanted = Math.max(voters.length, possible - ((possible + 1) % 2))
+        return { kind: 'log', name, partition, has, wanted }
+      }),
+    )
+    const { arbiters } = claims
+    const has = arbiters.filter((id) => members.cardOf(id) !== undefined).length
+    const ofNames: Shortfall = { kind: 'council', name: '', has, wanted: arbiters.length }
+    return [...(await this.#ofTopics(ids)), ...ofLogs, ofNames].filter(({ has, wanted }) => has < wanted)
+  }
+
+  async #ofTopics(ids: readonly PeerId[]): Promise<Shortfall[]> {
+    const { members, holdings, placement, isTruncated, carriersOf } = this.#options
+    if (isTruncated()) return []
+    const topics = placement.known()
+    for (const id of ids)
+      if (members.cardOf(id) === undefined) for (const topic of await holdings.of(id)) topics.add(topic)
+    return [...topics]
+      .filter((topic) => !isOwn(topic) && !placement.isDeleted(topic) && placement.openedLog(topic)?.isEmpty !== true)
+      .map((name) => ({
+        kind: 'topic',
+        name,
+        has: carriersOf(name).length + Number(placement.isCarried(name)),
+        wanted: Math.min(placement.keepOf(name), ids.length),
+      }))
+  }
+
+  #ids(): PeerId[] {
+    const { members } = this.#options
+    return [...new Set([...members.cards().map(({ peer }) => peer), ...members.entries.peers()])]
+  }
+
+  async #describe(id: PeerId, logs: readonly LogStatus[]): Promise<Member> {
+    const { me, members, holdings, claims, placement } = this.#options
+    const [card, record] = [members.cardOf(id), members.entries.recordOf(id)]
+    const topics = id === me ? (card?.topics ?? []) : await holdings.of(id)
+    const isRemoving = members.entries.removalOf(id) !== undefined
+    return {
+      id,
+      name: card?.name ?? record?.name,
+      state: card !== undefined ? 'running' : members.departureOf(id) === 'stopped' ? 'stopped' : 'absent',
+      isRemoving,
+      isInMemory: card?.storage === 'memory',
+      isArbiter: claims.arbiters.includes(id),
+      topics: topics.filter((topic) => !isOwn(topic) && !placement.isDeleted(topic)),
+      votes: logs.flatMap(({ name, state }) =>
+        state.flatMap(({ partition, voters }) =>
+          voters.some(({ peer }) => peer === id) ? [{ log: name, partition }] : [],
+        ),
+      ),
+    }
+  }
+}
