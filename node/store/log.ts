@@ -127,6 +127,10 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return this.#logIndex.bytes
   }
 
+  get segments(): readonly Readonly<Segment>[] {
+    return this.#logIndex.segments
+  }
+
   get newestTime(): number {
     const { rows } = this.#logIndex
     let newest = 0

@@ -34,6 +34,8 @@ export interface Store {
   open(topic: TopicName): Promise<TopicLog>
   remove(topic: TopicName): Promise<void>
   bytes(): number
+  /** The segment files of all logs at this moment. Their first `bytes` change only by a repair. */
+  files(): { topic: TopicName; path: string; bytes: number }[]
   close(): Promise<void>
 }
 
@@ -133,6 +135,12 @@ class SegmentStore implements Store {
     let bytes = 0
     for (const log of this.#logs.values()) bytes += log.bytes
     return bytes
+  }
+
+  files(): ReturnType<Store['files']> {
+    return [...this.#logs.values()].flatMap(({ topic, segments }) =>
+      segments.map(({ path, bytes }) => ({ topic, path, bytes })),
+    )
   }
 
   async close(): Promise<void> {
