@@ -1,4 +1,4 @@
-/** Deadlines for real processes. They guard against hanging and do not judge speed, so a busy machine gets more time. */
+/** Deadlines for real processes. They only guard against hanging, so a busy machine gets more time. */
 import { availableParallelism, loadavg } from 'node:os'
 
 /** A waiter that hangs still fails after this many times its deadline. */
