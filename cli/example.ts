@@ -12,6 +12,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'grapevine up --data ~/vine --max-age 30d',
     "GRAPEVINE_MESH='a long secret' grapevine up --listen /ip4/0.0.0.0/tcp/4001",
   ],
+  backup: ['grapevine backup peer.tgz'],
+  restore: ['grapevine restore peer.tgz --check', 'grapevine restore peer.tgz --data restored --new-id'],
   open: ['grapevine open', 'grapevine open --print'],
   pub: [
     'grapevine pub orders \'{"id":1}\' --key customer-7',

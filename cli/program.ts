@@ -1,5 +1,6 @@
 import { type Command, CommanderError } from 'commander'
 import { isError, version } from '../node/index.ts'
+import { addBackup, addRestore } from './command/backup.ts'
 import { addBench } from './command/bench.ts'
 import { addCompletion } from './command/completion.ts'
 import { addConsume } from './command/consume.ts'
@@ -76,6 +77,8 @@ export function grapevine(): Command {
     addWhy,
     addGroups,
     addInvite,
+    addBackup,
+    addRestore,
     addDemo,
     addDoctor,
     addBench,

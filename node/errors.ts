@@ -29,6 +29,8 @@ export interface ErrorData {
   FolderTooNew: { folder: string; format: number; supported: number }
   /** The folder has other data, an unreadable key, or a topic in the folder of another one. */
   FolderInvalid: { folder: string }
+  /** The file is no backup, or it is damaged, truncated or of a newer format. */
+  BackupInvalid: { file: string }
   /** The data folder belongs to another mesh. */
   MeshChanged: { folder: string }
   /** No address is free to listen on. */

@@ -4,7 +4,7 @@ import type { ConnectOptions } from './client/client.ts'
 import type { Monitor } from './gateway/http/monitor.ts'
 import type { Gateway, GatewayOptions } from './gateway/http/server.ts'
 import type { PeerOptions } from './options.ts'
-import type { Peer } from './types.ts'
+import type { BackupInfo, BackupOptions, Peer, RestoreOptions } from './types.ts'
 
 export type { ConnectOptions } from './client/client.ts'
 export { type ErrorCode, type ErrorData, GrapevineError, isError } from './errors.ts'
@@ -62,4 +62,29 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
 export async function startMonitor(options: { peer: Peer; listen: string }): Promise<Monitor> {
   const monitor = await import('./gateway/http/monitor.ts')
   return monitor.startMonitor(options)
+}
+
+/**
+ * Writes everything that the peer has to a file, as of one moment, while the peer goes on. The file has the peer's
+ * private key. Throws `InvalidOption` (also for a peer in memory), `StorageFull`, `StorageFailed`, `PeerClosed`,
+ * `ApiFailed`.
+ */
+export async function createBackup(options: BackupOptions): Promise<BackupInfo> {
+  const backups = await import('./backup/backup.ts')
+  return backups.createBackup(options)
+}
+
+/** Reads a whole backup and checks it. Throws `BackupInvalid`, `InvalidOption`. */
+export async function verifyBackup(options: Omit<BackupOptions, 'peer'>): Promise<BackupInfo> {
+  const backups = await import('./backup/backup.ts')
+  return backups.verifyBackup(options)
+}
+
+/**
+ * Makes a data folder of a backup, for `createPeer`. Changes nothing if it throws: `BackupInvalid`, `FolderInvalid` for
+ * a folder that is not empty, `FolderTooNew`, `InvalidOption`, `StorageFull`, `StorageFailed`.
+ */
+export async function restoreBackup(options: RestoreOptions): Promise<BackupInfo> {
+  const restores = await import('./backup/restore.ts')
+  return restores.restoreBackup(options)
 }

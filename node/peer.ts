@@ -5,9 +5,10 @@
  *   store -> host -> presence -> friends -> sync -> members, claims -> placement, topics -> groups
  *   -> routing, queues, logs -> mesh -> discovery
  */
-
+import type { Readable } from 'node:stream'
+import { type PinningDisk, pinningDisk } from './backup/pins.ts'
 import { Claims } from './claim/claims.ts'
-import { GrapevineError, isError } from './errors.ts'
+import { closedError, GrapevineError, isError } from './errors.ts'
 import { EventStream, severeEvents } from './events.ts'
 import { HybridClock } from './feed/hlc.ts'
 import { encodeFriendFrame } from './friends/frame.ts'
@@ -141,6 +142,9 @@ class RunningPeer implements Peer {
   readonly #parts: PeerParts
   readonly #events = new EventStream<PeerEvent>()
   readonly #since: number
+  readonly #disk: PinningDisk
+  /** Backups that are being read. They end with the peer. */
+  readonly #archives = new Set<Readable>()
   /** Run in reverse order. */
   readonly #undo: (() => unknown)[] = []
   #rooms: Rooms | undefined
@@ -158,6 +162,7 @@ class RunningPeer implements Peer {
 
   constructor(parts: PeerParts) {
     this.#parts = parts
+    this.#disk = pinningDisk(parts.ports.disk)
     this.#since = parts.ports.clock.now()
   }
 
@@ -173,11 +178,14 @@ class RunningPeer implements Peer {
   async start(): Promise<void> {
     const { options, ports } = this.#parts
     const { clock, random, meter, tracer } = ports
-    const store = await openStore(ports, {
-      data: options.data,
-      topicBytesMax: Math.min(options.retention.maxBytes ?? Infinity, ports.disk.bytesMax ?? Infinity),
-      onDamage: (event) => this.#emit({ ...event, time: clock.now() }),
-    })
+    const store = await openStore(
+      { ...ports, disk: this.#disk },
+      {
+        data: options.data,
+        topicBytesMax: Math.min(options.retention.maxBytes ?? Infinity, ports.disk.bytesMax ?? Infinity),
+        onDamage: (event) => this.#emit({ ...event, time: clock.now() }),
+      },
+    )
     this.#undo.push(() => store.close())
     for (const found of store.found) this.#emit({ type: 'damage-found', time: clock.now(), ...found })
 
@@ -694,6 +702,18 @@ class RunningPeer implements Peer {
     return this.#running.topics.subscriptions(parseTopic(topic))
   }
 
+  /** The bytes of a backup. See `backup/backup.ts`. */
+  async archive(): Promise<Readable> {
+    const { snapshotOf } = await import('./backup/snapshot.ts')
+    if (this.#closing !== undefined) throw closedError()
+    const { store, presence } = this.#running
+    const origin = { peer: this.id, name: presence.self().name, version, time: Math.floor(this.clock.now()) }
+    const archive = await snapshotOf({ store, disk: this.#disk, origin })
+    if (this.#closing !== undefined) archive.destroy(closedError())
+    this.#archives.add(archive.once('close', () => this.#archives.delete(archive)))
+    return archive
+  }
+
   /** For protocols. See `gateway/contract.ts`. */
   get clock(): Clock {
     return this.#parts.ports.clock
@@ -839,6 +859,7 @@ class RunningPeer implements Peer {
   }
 
   async #close(): Promise<void> {
+    for (const archive of this.#archives) archive.destroy(closedError())
     const failures: unknown[] = []
     for (const undo of this.#undo.reverse()) {
       try {

@@ -1105,6 +1105,34 @@ export interface Shortfall {
   wanted: number
 }
 
+export interface BackupOptions {
+  peer: Peer
+  /** Replaced only when the new backup is whole. */
+  file: string
+  signal?: AbortSignal
+}
+
+export interface RestoreOptions {
+  file: string
+  /** The data folder to make. It must be empty or missing. */
+  data: string
+  /** Gives the peer an identity of its own, as is needed if the original still runs or was removed. Default false. */
+  newId?: boolean
+  signal?: AbortSignal
+}
+
+export interface BackupInfo {
+  /** The peer that was backed up. */
+  peer: PeerId
+  name?: string | undefined
+  /** Of Grapevine. */
+  version: string
+  /** The backup has everything that the peer had stored by this time, ms. */
+  time: number
+  /** The size of the file. */
+  bytes: number
+}
+
 export interface DrainOptions {
   /** The longest time, ms. Default 8,000, since containers are killed after 10 s. */
   timeoutMs?: number

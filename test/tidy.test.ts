@@ -18,7 +18,7 @@ const layers: string[][] = [
   ['sync', 'registry'],
   ['members'],
   ['claim'],
-  ['topic'],
+  ['topic', 'backup'],
   ['group'],
   ['queue', 'mesh'],
   ['routing', 'log'],

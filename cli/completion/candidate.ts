@@ -37,6 +37,7 @@ const valuesOfOptions: Readonly<Record<string, Wanted>> = {
 
 const valuesOfArguments: Readonly<Record<string, Wanted>> = {
   exchange: { candidates: [], names: 'exchanges' },
+  file: { candidates: [], paths: 'files' },
   group: { candidates: [], names: 'groups' },
   log: { candidates: [], names: 'logs' },
   queue: { candidates: [], names: 'queues' },

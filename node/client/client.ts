@@ -1,5 +1,7 @@
 /** `Peer` for a peer in another process. See docs/architecture/protocols.md, "Local API and client". */
+import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Archiver } from '../backup/backup.ts'
 import { base64Of } from '../gateway/http/respond.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { limits } from '../limits.ts'
@@ -81,7 +83,7 @@ export async function pageLink({ api, token }: ConnectOptions): Promise<string> 
   return `${endpoint.url}${path}`
 }
 
-class RemotePeer implements Peer, RemoteOwner, RemoteImporter {
+class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   id: PeerId
   readonly link: Link
   readonly publisher: RemoteOwner['publisher'] = new RemoteSender(this, publishing)
@@ -133,6 +135,14 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter {
   async importDefinitions(definitions: unknown): Promise<Imported> {
     this.assertConnected()
     return this.link.ask('/v1/exchanges/import', Object(definitions))
+  }
+
+  /** For `createBackup`. */
+  async archive(): Promise<Readable> {
+    this.assertConnected()
+    const archive = await this.link.askStream('/v1/backup', {})
+    const open = this.adopt({ close: () => void archive.destroy(connectionClosed()) })
+    return archive.once('close', () => this.release(open))
   }
 
   async request<T = unknown>(topic: string, value: unknown, options: RequestOptions = {}): Promise<T> {

@@ -1,9 +1,10 @@
 /** Locates the peer. Streams wait while it is gone; single calls fail, as only the caller may repeat them. */
+import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { GrapevineError, isError } from '../errors.ts'
 import type { Channel, ChannelHandler } from '../gateway/http/channel.ts'
 import type { ConnectionState, LinkOptions } from './link-options.ts'
-import { type ApiEndpoint, askFrame, askJson, askText, endpointOf, openChannel } from './socket.ts'
+import { type ApiEndpoint, askFrame, askJson, askStream, askText, endpointOf, openChannel } from './socket.ts'
 
 /** Whether the peer does not answer or is stopping, and so may be back soon. */
 export function isPeerGone(error: unknown): error is GrapevineError {
@@ -35,6 +36,10 @@ export class Link {
 
   askFrame<T>(path: string, body: object, signal?: AbortSignal): Promise<T | Buffer> {
     return this.#orLocatePeer(askFrame<T>(this.#endpoint, path, body, signal))
+  }
+
+  askStream(path: string, body: object): Promise<Readable> {
+    return this.#orLocatePeer(askStream(this.#endpoint, path, body))
   }
 
   askText(path: string): Promise<string> {

@@ -2,6 +2,7 @@
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { basename } from 'node:path'
+import { PassThrough, type Readable } from 'node:stream'
 import { json, text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import WebSocket from 'ws'
@@ -103,6 +104,16 @@ export async function askFrame<T>(
     throw connectFailure(endpoint, error)
   }
   return Buffer.concat(chunks)
+}
+
+/** Sends POST. The stream fails with `ApiFailed` if the answer ends early. */
+export async function askStream(endpoint: ApiEndpoint, path: string, body: object): Promise<Readable> {
+  const response = await ask(endpoint, path, body)
+  const stream = new PassThrough()
+  response.on('error', (error) => stream.destroy(connectionLost('the peer has not sent all of its answer', error)))
+  // The caller may begin to read after a failure, and is told of it then.
+  stream.on('error', () => undefined).once('close', () => response.destroy())
+  return response.pipe(stream)
 }
 
 async function jsonIn<T>(endpoint: ApiEndpoint, response: IncomingMessage): Promise<T> {

@@ -3,6 +3,7 @@ import type { WebSocket } from 'ws'
 import { version } from '../../version.ts'
 import type { Broker } from '../contract.ts'
 import type { Connection, Served } from '../served.ts'
+import { backupRoute } from './backup.ts'
 import { serveConsume } from './consume.ts'
 import { serveEvents, serveGroupEvents } from './events.ts'
 import { exchangeRoutes } from './exchange.ts'
@@ -74,6 +75,7 @@ export function routesOf(broker: Broker, sessions: Sessions, history: History, s
     ...exchangeRoutes(broker),
     ...logRoutes(broker),
     requestRoute(broker),
+    backupRoute(peer),
     ...recordRoutes(broker),
     ...sendRoutes(broker),
     subscriptionsRoute(broker),

@@ -1,0 +1,111 @@
+/** Makes a data folder of a backup. The folder is whole afterwards, or as it was before. */
+import { mkdir, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { GrapevineError } from '../errors.ts'
+import { systemRandom } from '../host/system.ts'
+import type { Disk } from '../ports.ts'
+import { makeFolder, syncFolder, systemDisk } from '../store/disk.ts'
+import { checkFolder } from '../store/folder.ts'
+import { storageError } from '../store/log-tail.ts'
+import { openState } from '../store/state.ts'
+import type { BackupInfo, RestoreOptions } from '../types.ts'
+import { checkObject, invalidArgument } from '../validate.ts'
+import { WireError } from '../wire/error.ts'
+import { type ArchiveEntry, entryOf, invalidBackup, readArchive } from './archive.ts'
+import { pathOf } from './backup.ts'
+import { restorePiece } from './state.ts'
+
+/** The archive is unpacked here first. No peer starts in a folder that has this and no file `format`. */
+const staging = 'restoring'
+
+export async function restoreBackup(options: RestoreOptions): Promise<BackupInfo> {
+  checkObject('options', options)
+  const { newId = false, signal } = options
+  const [file, folder] = [pathOf('file', options.file), pathOf('data', options.data)]
+  if (typeof newId !== 'boolean') throw invalidArgument('newId', newId, 'true or false')
+  await checkEmpty(folder)
+  const created = await missingFolders(folder)
+  const draft = join(folder, staging)
+  const written: string[] = []
+  try {
+    await makeFolder(folder)
+    await mkdir(draft).catch(async (error) => {
+      // Another restore may have just begun here.
+      await checkEmpty(folder)
+      throw error
+    })
+    written.push(draft)
+    const info = await unpack(file, draft, signal)
+    await checkFolder(systemDisk(draft), file)
+    if (newId) await replaceKey(systemDisk(draft))
+    await checkEmpty(folder, staging)
+    for (const name of [...(await readdir(draft)).filter((each) => each !== 'format'), 'format']) {
+      if (name === 'format') await syncFolder(folder)
+      await rename(join(draft, name), join(folder, name))
+      written.push(join(folder, name))
+    }
+    await rmdir(draft)
+    await syncFolder(folder)
+    return info
+  } catch (error) {
+    for (const path of written.reverse()) await rm(path, { recursive: true, force: true })
+    for (const path of created) await rmdir(path).catch(() => undefined)
+    throw signal?.aborted ? signal.reason : storageError(error, folder)
+  }
+}
+
+/** The root of a volume has `lost+found`, and counts as empty. */
+async function checkEmpty(folder: string, allowed?: string): Promise<void> {
+  const refusal = (why: string, cause?: unknown) =>
+    new GrapevineError('FolderInvalid', `${folder} ${why}`, { folder }, cause)
+  const all = await readdir(folder).catch((error: NodeJS.ErrnoException): string[] => {
+    if (error.code === 'ENOENT') return []
+    throw refusal(`cannot be used: ${error.message}`, error)
+  })
+  const names = all.filter((name) => name !== 'lost+found' && name !== allowed)
+  if (names.includes(staging))
+    throw refusal('has a restore that is running or was killed. Empty the folder, or name another one.')
+  if (names.length > 0)
+    throw refusal('is not empty, and a restore replaces nothing. Move it aside, or name another folder.')
+}
+
+/** The folder and those above it that do not exist, the deepest first. */
+async function missingFolders(folder: string): Promise<string[]> {
+  const exists = (await stat(folder).catch(() => undefined)) !== undefined
+  return exists || dirname(folder) === folder ? [] : [folder, ...(await missingFolders(dirname(folder)))]
+}
+
+async function unpack(file: string, folder: string, signal: AbortSignal | undefined): Promise<BackupInfo> {
+  const disk = systemDisk(folder)
+  const state = await openState(folder)
+  const onEntry = async (entry: ArchiveEntry) =>
+    entry.name.startsWith('state/rows-')
+      ? restorePiece(state, await buffer(entry.content as AsyncIterable<Uint8Array>))
+      : writeFile(disk, entry)
+  try {
+    return await readArchive(file, onEntry, signal)
+  } catch (error) {
+    // The checksum comes only at the end of the archive.
+    throw error instanceof WireError ? invalidBackup(file, `is damaged (${error.message})`, error) : error
+  } finally {
+    await state.close()
+  }
+}
+
+async function writeFile(disk: Disk, { name, content }: ArchiveEntry): Promise<void> {
+  const file = await disk.open(name)
+  try {
+    let position = 0
+    for await (const piece of content) {
+      await file.write([piece], position)
+      position += piece.length
+    }
+  } finally {
+    await file.close()
+  }
+}
+
+function replaceKey(disk: Disk): Promise<void> {
+  return writeFile(disk, entryOf('key', systemRandom.bytes(32)))
+}

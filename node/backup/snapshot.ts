@@ -1,0 +1,84 @@
+/** Streams the data folder of a running peer as it was at one moment. Nothing waits for the backup meanwhile. */
+import type { Readable } from 'node:stream'
+import { GrapevineError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import type { Disk } from '../ports.ts'
+import { storageError } from '../store/log-tail.ts'
+import type { Store } from '../store/store.ts'
+import { type ArchiveEntry, entryOf, type Origin, writeArchive } from './archive.ts'
+import type { PinningDisk, Pins } from './pins.ts'
+import { piecesOf } from './state.ts'
+
+type SegmentFile = ReturnType<Store['files']>[number]
+
+export interface SnapshotParts {
+  store: Store
+  disk: PinningDisk
+  origin: Origin
+}
+
+/** Destroy the result to end the backup early. Rejects with `InvalidOption` for a peer in memory. */
+export async function snapshotOf({ store, disk, origin }: SnapshotParts): Promise<Readable> {
+  if (disk.isMemory) {
+    const sentence = 'this peer keeps its data in memory: back up a peer that has a data folder'
+    throw new GrapevineError('InvalidOption', sentence, { option: 'peer' })
+  }
+  const segments = store.files()
+  const pins = disk.pin(segments.map(({ path }) => path))
+  try {
+    // Writes are made in order. So after this one, the state has what belongs to segments that were just removed.
+    await store.state.del('backup').catch(() => undefined)
+    const rows = store.state.iterator()
+    async function* entries(): AsyncGenerator<ArchiveEntry> {
+      yield* smallFiles(disk)
+      let number = 0
+      for await (const piece of piecesOf(rows)) yield entryOf(`state/rows-${number++}`, piece)
+      yield* segmentEntries(segments, pins)
+    }
+    const close = () => void Promise.allSettled([rows.close(), pins.close()])
+    return writeArchive(origin, entries()).once('close', close)
+  } catch (error) {
+    await pins.close()
+    throw storageError(error, 'state')
+  }
+}
+
+/** The mesh secret and the token of the local API stay out of backups. */
+async function* smallFiles(disk: Disk): AsyncGenerator<ArchiveEntry> {
+  const hasMeshHash = (await disk.list('state')).includes('mesh-hash')
+  for (const path of ['format', 'key', ...(hasMeshHash ? ['state/mesh-hash'] : [])]) {
+    const file = await disk.open(path)
+    try {
+      const bytes = new Uint8Array(await file.size())
+      yield entryOf(path, bytes.subarray(0, await file.read(bytes, 0)))
+    } finally {
+      await file.close()
+    }
+  }
+}
+
+function* segmentEntries(segments: readonly SegmentFile[], pins: Pins): Generator<ArchiveEntry> {
+  for (const [at, segment] of segments.entries()) {
+    const { topic, path, bytes } = segment
+    // The folder of a topic with a long name has a hash instead, and the name in a file.
+    if (path.startsWith('topics/=2') && segments[at - 1]?.topic !== topic)
+      yield entryOf(path.replace(/[^/]+$/, 'name'), Buffer.from(topic))
+    yield { name: path, size: bytes, content: contentOf(segment, pins) }
+  }
+}
+
+async function* contentOf({ path, bytes }: SegmentFile, pins: Pins): AsyncGenerator<Uint8Array> {
+  try {
+    const file = await pins.open(path)
+    for (let at = 0; at < bytes; at += limits.backupPieceBytes) {
+      const piece = Buffer.allocUnsafeSlow(Math.min(limits.backupPieceBytes, bytes - at))
+      if ((await file.read(piece, at)) < piece.length)
+        throw new GrapevineError('StorageFailed', `${path} is shorter than the peer has written it`, { path })
+      yield piece
+    }
+  } catch (error) {
+    throw storageError(error, path)
+  } finally {
+    await pins.release(path)
+  }
+}

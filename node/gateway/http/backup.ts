@@ -1,0 +1,21 @@
+/** Streams a backup of the peer. */
+import type { Readable } from 'node:stream'
+import { GrapevineError } from '../../errors.ts'
+import type { Peer } from '../../types.ts'
+import { type Route, route } from './route.ts'
+
+export function backupRoute(peer: Peer & { archive?(): Promise<Readable> }): Route {
+  return route({
+    method: 'POST',
+    path: '/v1/backup',
+    summary: 'A backup of the peer, for `grapevine restore`. If it fails midway, the connection is closed.',
+    answers: 'a tar file in gzip',
+    handle: async ({ reply }) => {
+      if (peer.archive === undefined) throw new GrapevineError('ApiFailed', 'this peer has no backups', { status: 501 })
+      const archive = await peer.archive()
+      // The client may have left meanwhile, and an archive that nobody reads would keep its files.
+      if (reply.raw.destroyed) archive.destroy()
+      return reply.type('application/gzip').send(archive)
+    },
+  })
+}
