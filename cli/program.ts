@@ -106,7 +106,7 @@ export function grapevine(): Command {
 }
 
 /** These only have commands below them. */
-export const parents: readonly string[] = ['exchange', 'log', 'queue']
+export const parents: readonly string[] = ['exchange', 'log', 'peers', 'queue']
 
 /** All commands that do something. */
 export function actionsOf(program: Command): Command[] {

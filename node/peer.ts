@@ -26,10 +26,10 @@ import { MemberEntries, memberKinds } from './members/entries.ts'
 import { Holdings } from './members/holdings.ts'
 import { Members } from './members/members.ts'
 import { Departure } from './mesh/departure.ts'
+import { MemberList } from './mesh/member-list.ts'
 import { Mesh } from './mesh/mesh.ts'
 import { describeRecord } from './mesh/record-info.ts'
 import { Removal } from './mesh/removal.ts'
-import { Roster } from './mesh/roster.ts'
 import type { CheckedOptions } from './options.ts'
 import type { Clock, Ports } from './ports.ts'
 import { advertiseRetention } from './presence/advertised-retention.ts'
@@ -133,7 +133,7 @@ interface Rooms {
   logs: Logs
   mesh: Mesh
   holdings: Holdings
-  roster: Roster
+  memberList: MemberList
   removal: Removal
   departure: Departure
 }
@@ -493,7 +493,7 @@ class RunningPeer implements Peer {
       describePeer: () => this.#about(),
       describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, groups }),
     })
-    const roster = new Roster({
+    const memberList = new MemberList({
       me: host.id,
       members,
       holdings,
@@ -506,7 +506,7 @@ class RunningPeer implements Peer {
     const isClosed = () => this.#closing !== undefined
     const removal = new Removal({
       members,
-      roster,
+      memberList,
       calls,
       placement,
       clock: host.clock,
@@ -533,7 +533,7 @@ class RunningPeer implements Peer {
     this.#undo.push(() => departure.close())
     this.#rooms = {
       holdings,
-      roster,
+      memberList,
       removal,
       departure,
       store,
@@ -651,7 +651,7 @@ class RunningPeer implements Peer {
   }
 
   shortfalls(): Promise<Shortfall[]> {
-    return this.#running.roster.shortfalls(false)
+    return this.#running.memberList.shortfalls(false)
   }
 
   async topics(): Promise<TopicStatus[]> {
@@ -804,8 +804,8 @@ class RunningPeer implements Peer {
   }
 
   async #measure(): Promise<string> {
-    const { groups, queues, roster } = this.#running
-    const shortfalls = await roster.shortfalls(true)
+    const { groups, queues, memberList } = this.#running
+    const shortfalls = await memberList.shortfalls(true)
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
     const snapshot = {
       status,

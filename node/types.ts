@@ -1206,8 +1206,8 @@ export interface Peer extends AsyncDisposable {
   events(): AsyncIterable<PeerEvent>
   /**
    * Ends the work in order: refuses new publishes, waits for confirmations and acknowledgements, and gives records in
-   * work up to 5 s. Hands over the leadership and the votes of logs. Resolves after `timeoutMs` at the latest; publishes that are unconfirmed then reject with
-   * `PeerClosed`, and are still sent. Throws `InvalidOption`.
+   * work up to 5 s. Hands over the leadership and the votes of logs. Resolves after `timeoutMs` at the latest;
+   * publishes that are unconfirmed then reject with `PeerClosed`, and are still sent. Throws `InvalidOption`.
    */
   drain(options?: DrainOptions): Promise<void>
   /** Stops at once. Records that are not on disk are lost, as in a crash. */

@@ -17,7 +17,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const random = new Rng(`${seed}/plan`)
   // Small meshes more often: they find as many bugs, and run faster.
   const drawnPeers = 3 + Math.floor(18 * random.float() ** 2)
-  const peers = drawPeers(random, wish.peers ?? drawnPeers)
+  const starting = wish.workload?.includes('names') ? new Rng(`${seed}/starting`).int(2, 9) : undefined
+  const peers = drawPeers(random, wish.peers ?? starting ?? drawnPeers)
   const safetyMs = (wish.seconds ?? secondsUsual) * 1000
   const quality = {
     delayMs: random.int(1, 40),
@@ -30,8 +31,10 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const span = { names, safetyMs }
   const faults = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   // No agreement survives a voter that forgets what it has promised.
-  const isAllowed = ({ kind }: FaultEvent) => kind !== 'rollback' || workload.logs === undefined
+  const isAllowed = ({ kind }: FaultEvent) => kind !== 'rollback' || (workload.logs ?? workload.names) === undefined
   const timeline = [...faults, ...drawLapses(seed, workload, span)].filter(isAllowed).sort((a, b) => a.at - b.at)
+  // Peers that know their number have to agree even if the first faults hit their very start.
+  if (workload.names?.expectsPeers) for (const event of timeline.slice(0, 2)) event.at = Math.floor(event.at / 20)
   const blackout = wish.faults !== 'none' && random.chance(0.6)
   const shared = sharing.some((kind) => kinds.includes(kind))
   const strain = kinds.includes('log')

@@ -14,12 +14,15 @@ export class Fleet {
   /** The latest attempt to start each peer; results of older ones are ignored. */
   readonly #attempts = new Map<string, number>()
 
-  constructor(world: World, history: History, { peers, workload: { amnesic = [] } }: Pick<Plan, 'peers' | 'workload'>) {
+  constructor(world: World, history: History, { peers, workload }: Pick<Plan, 'peers' | 'workload'>) {
     this.world = world
     this.history = history
+    const { amnesic = [], names } = workload
+    const expectPeers = names?.expectsPeers ? peers.filter(({ role }) => role !== 'guest').length : 1
     for (const { name, join, role, ephemeral, skewMs, driftPerMille } of peers) {
       const peer = world.addPeer({
         name,
+        expectPeers,
         amnesic: amnesic.includes(name),
         join: join.map((other) => ({ address: `/memory/${other}` })),
         ...(role === undefined ? {} : { role }),
@@ -28,7 +31,10 @@ export class Fleet {
         ...(driftPerMille === undefined ? {} : { driftPerMille }),
       })
       peer.onEvent = (event) => history.reported.push({ peer: name, at: world.time.elapsed(), event })
-      peer.onEntry = (entry) => history.deletions.learn(name, entry)
+      peer.onEntry = (entry) => {
+        history.deletions.learn(name, entry)
+        history.logNames.learn(name, entry)
+      }
       peer.onBatch = ({ head }) => history.deletions.onBatch(head)
       this.#peers.set(name, peer)
     }

@@ -7,6 +7,7 @@ import { DeletionHistory } from './deletion-history.ts'
 import type { FaultEvent } from './fault/kinds.ts'
 import { GroupHistory } from './group-history.ts'
 import { LogHistory } from './log-history.ts'
+import { NameHistory } from './name-history.ts'
 import { RequestHistory } from './request-history.ts'
 
 export type Outcome =
@@ -121,6 +122,7 @@ export class History {
   readonly requests: RequestHistory
   readonly deletions: DeletionHistory
   readonly logs: LogHistory
+  readonly logNames: NameHistory
   readonly names = new Map<PeerId, string>()
   confirmed = 0
   delivered = 0
@@ -133,6 +135,7 @@ export class History {
     this.requests = new RequestHistory(now)
     this.deletions = new DeletionHistory(now)
     this.logs = new LogHistory(now)
+    this.logNames = new NameHistory(now)
   }
 
   get now(): number {

@@ -31,6 +31,7 @@ export const workloadKinds = [
   'request',
   'deletion',
   'log',
+  'names',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
 
@@ -193,6 +194,17 @@ export interface WorkloadPlan {
   requests?: RequestPlan[]
   deleters?: DeleterPlan[]
   logs?: LogPlan[]
+  names?: NamesPlan
+}
+
+/** Services on all peers create, use and delete logs of the same names. */
+export interface NamesPlan {
+  logs: string[]
+  everyMs: number
+  /** The share of rounds that end with deleting the log. */
+  deleteShare: number
+  /** The peers are told how many they are. */
+  expectsPeers: boolean
 }
 
 /** Makes rare conditions common: small limits, and pauses within long computations. */

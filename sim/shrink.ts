@@ -100,6 +100,7 @@ export function withPeers(plan: Plan, names: string[]): Plan {
       hostile: hostile.filter((name) => left.has(name)),
       amnesic: amnesic.filter((name) => left.has(name)),
       ...(groups === undefined ? {} : { groups }),
+      ...(plan.workload.names && { names: plan.workload.names }),
       ...(logs === undefined ? {} : { logs: logs.map((log) => withAppenders(log, left)) }),
       ...(deleters === undefined ? {} : { deleters: deleters.filter(here) }),
     },

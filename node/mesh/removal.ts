@@ -13,11 +13,11 @@ import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { LogPartition, LogStatus, Member, PeerId, RemovePeerOptions, TopicName } from '../types.ts'
 import { checkOptions, invalidOption } from '../validate.ts'
 import { progressCalls } from './departure.ts'
-import type { Roster } from './roster.ts'
+import type { MemberList } from './member-list.ts'
 
 export interface RemovalOptions {
   readonly members: Members
-  readonly roster: Roster
+  readonly memberList: MemberList
   readonly calls: Calls
   readonly placement: ReplicaPlacement
   readonly clock: Clock
@@ -40,8 +40,8 @@ export class Removal {
 
   /** The members, with what is left to move for those that are being removed. */
   async list(): Promise<Member[]> {
-    const { roster, logs } = this.#options
-    const all = await roster.list(await logs())
+    const { memberList, logs } = this.#options
+    const all = await memberList.list(await logs())
     return Promise.all(
       all.map(async (member) => (member.isRemoving ? { ...member, left: await this.#left(member, all) } : member)),
     )
@@ -50,10 +50,10 @@ export class Removal {
   /** Rejects with `InvalidOption`, `RemovalRefused`, `RemovalTimeout`. */
   async remove(name: string, options: RemovePeerOptions): Promise<Member> {
     const { force, timeoutMs } = checkOptions(removeOptions, options)
-    const { members, roster, clock, logs, isClosed } = this.#options
+    const { members, memberList, clock, logs, isClosed } = this.#options
     await members.met()
     const statuses = await logs()
-    const all = await roster.list(statuses)
+    const all = await memberList.list(statuses)
     const member = find(name, all)
     const { id } = member
     if (!force) this.#refuseLosses(member, all, statuses)

@@ -18,6 +18,7 @@ import {
   type Violation,
 } from './judge.ts'
 import { Latency } from './latency.ts'
+import { Named } from './named.ts'
 import { Ordered } from './ordered.ts'
 import { Repaired } from './repaired.ts'
 import { Answered } from './request.ts'
@@ -58,6 +59,7 @@ export class Judges {
       ['G7', new Answered(evidence)],
       ['G8', new Repaired(evidence)],
       ['G9', new Ordered(evidence)],
+      ['G9', new Named(evidence)],
       ['deletion', this.#deleted],
     ]
   }

@@ -148,6 +148,15 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   log: ({ seed, peers, safetyMs, plan }) => {
     plan.logs = [drawLog(new Rng(`${seed}/log`), peers, safetyMs)]
   },
+  names: ({ seed, plan }) => {
+    const random = new Rng(`${seed}/names`)
+    plan.names = {
+      logs: ['users', 'locks'].slice(0, random.int(1, 2)),
+      everyMs: random.pick([1_000, 3_000]),
+      deleteShare: random.pick([0.05, 0.2, 0.5]),
+      expectsPeers: random.chance(0.5),
+    }
+  },
 }
 
 function queue({ seed, names, safetyMs, plan }: Drawing, topic: 'tasks' | 'steps'): void {

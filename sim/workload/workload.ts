@@ -1,12 +1,14 @@
 /** The applications of a run. Each lives and dies with its peer's process, and draws from its own stream. */
 import { PayloadCheck } from '../payload.ts'
 import type { Plan } from '../plan.ts'
+import { SimPeer } from '../world/peer.ts'
 import { Asker } from './asker.ts'
 import { Consumer } from './consumer.ts'
 import { readDead } from './dead-letter.ts'
 import { Deleter } from './deleter.ts'
 import { takePart } from './log-member.ts'
 import { LogWriter, readLog } from './log-writer.ts'
+import { Namer } from './namer.ts'
 import { Publisher } from './publisher.ts'
 import { Reader, type ReadFrom } from './reader.ts'
 import { Responder } from './responder.ts'
@@ -70,6 +72,10 @@ export class Workload {
       if (log.readers.includes(peer.name)) void readLog(this.#stage, peer, log)
       if (log.members?.includes(peer.name)) void takePart(this.#stage, peer, log)
     }
+    // Only a simulated peer shows its registry, which tells logs of one name apart.
+    if (peer instanceof SimPeer)
+      for (const name of this.#plan.workload.names?.logs ?? [])
+        void new Namer(this.#stage, this.#plan, peer, name).run()
     for (const each of [...this.#responders, ...this.#askers])
       if (each.options.plan.peer === peer.name) void each.run(peer)
   }

@@ -176,7 +176,7 @@ export function explore(scenario: Scenario, mistake?: Mistake): { states: number
   const askAboutName = (state: State, actor: number, at: number): boolean => {
     const [me, peer, ballot] = [state.actors[actor] as Actor, state.peers[at] as Peer, ballotOf(actor)]
     const council = me.council as string
-    if (is('serve-without-table')) peer.tables[council] ??= { promised: -1 }
+    if (is('serve-without-table') && council !== 'first') peer.tables[council] ??= { promised: -1 }
     const slot = peer.tables[council]
     if (slot === undefined || (council === 'first' && peer.sealed >= 0 && !is('no-seal'))) return false
     const isUsed = slot.promised >= 0 || slot.owner !== undefined
@@ -250,7 +250,7 @@ export function explore(scenario: Scenario, mistake?: Mistake): { states: number
         enter(me, best === undefined ? 'install' : 'elect')
         return true
       case 'install':
-        if (answered.length < plan(actor).next.length && !is('serve-without-table')) return false
+        if (!isMajority(plan(actor).next, answered) && !is('serve-without-table')) return false
         enter(me, 'elect')
         return true
       case 'elect':

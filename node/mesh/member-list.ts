@@ -6,7 +6,7 @@ import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { LogStatus, Member, PeerId, Shortfall, TopicName } from '../types.ts'
 import { isOwn } from '../wire/topic.ts'
 
-export interface RosterOptions {
+export interface MemberListOptions {
   readonly me: PeerId
   readonly members: Members
   readonly holdings: Holdings
@@ -19,10 +19,10 @@ export interface RosterOptions {
   carriersOf(topic: TopicName): PeerId[]
 }
 
-export class Roster {
-  readonly #options: RosterOptions
+export class MemberList {
+  readonly #options: MemberListOptions
 
-  constructor(options: RosterOptions) {
+  constructor(options: MemberListOptions) {
     this.#options = options
   }
 

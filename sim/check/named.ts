@@ -1,0 +1,82 @@
+/** G9: a name stands for one log at a time, one append wins each key, and reads include what was confirmed. */
+import { noDisk, wiped } from '../history.ts'
+import type { NamedAppend, NamedLog } from '../name-history.ts'
+import { type Evidence, type Judge, some, type Violation } from './judge.ts'
+
+export class Named implements Judge {
+  readonly #evidence: Evidence
+
+  constructor(evidence: Evidence) {
+    this.#evidence = evidence
+  }
+
+  verdict(): Violation[] {
+    if (this.#evidence.plan.workload.names === undefined) return []
+    const stale = this.#evidence.history.logNames.staleReads.filter(({ append }) => !this.#mayBeLost(append))
+    const wrong = [...this.#rivals(), ...this.#winners(), ...this.#lost(), ...stale.map(({ text }) => text)]
+    return some(wrong, (text) => text).map((text) => ({ promise: 'G9', at: 0, text, ids: [] }))
+  }
+
+  /** Each service has to get through a round after the faults, and after each later start of its peer. */
+  pending(): string[] {
+    const { plan, history } = this.#evidence
+    const { audits, failures } = history.logNames
+    return plan.peers.flatMap(({ name: peer }) => {
+      const startedAt = history.peerNotes.findLast((note) => note.peer === peer && note.what === 'started')?.at ?? 0
+      const since = Math.max(plan.safetyMs, startedAt)
+      return (plan.workload.names?.logs ?? [])
+        .filter((name) => !audits.some((audit) => audit.peer === peer && audit.name === name && audit.at >= since))
+        .map((name) => `${peer} cannot use log ${name}: ${failures.get(`${peer} ${name}`)}`)
+    })
+  }
+
+  #rivals(): string[] {
+    const logs = [...this.#evidence.history.logNames.logs.values()]
+    return logs.flatMap((later, at) =>
+      logs
+        .slice(0, at)
+        .filter(({ name, deletedAt }) => name === later.name && deletedAt > later.publishedAt && !this.#wasApart(later))
+        .map(({ id }) => `${later.name} stood for ${id} when ${later.id} got the name at ${later.publishedAt} ms`),
+    )
+  }
+
+  /**
+   * Without `expectPeers`, peers that cannot find each other at their first start are separate meshes. A peer on an
+   * empty disk starts for the first time.
+   */
+  #wasApart({ publishedAt }: NamedLog): boolean {
+    const { plan, history } = this.#evidence
+    if (plan.workload.names?.expectsPeers) return false
+    const members = plan.peers.filter(({ role, ephemeral }) => role !== 'guest' && !ephemeral).length
+    const never = Number.POSITIVE_INFINITY
+    const metAt = Math.max(...plan.peers.map(({ name }) => history.logNames.met.get(name)?.[members - 1] ?? never))
+    const isEmptied = history.peerNotes.some(({ at, text }) => at < publishedAt && (text === wiped || text === noDisk))
+    return isEmptied || history.faults.some(({ at, event }) => at <= metAt && event.kind !== 'skew')
+  }
+
+  #winners(): string[] {
+    const claims = this.#evidence.history.logNames.appends.filter(
+      (append) => append.isClaim && !this.#mayBeLost(append),
+    )
+    return [...Map.groupBy(claims, ({ log }) => log)]
+      .filter(([, winners]) => winners.length > 1)
+      .map(([log, winners]) => `${winners.map(({ peer }) => peer).join(' and ')} won the same key in ${log}`)
+  }
+
+  #lost(): string[] {
+    const { appends, audits } = this.#evidence.history.logNames
+    return audits.flatMap(({ peer, log, at, values }) =>
+      appends
+        .filter((append) => append.log === log && append.confirmedAt < at && values[append.offset] !== append.value)
+        .filter((append) => !this.#mayBeLost(append))
+        .map(({ value, offset }) => `${peer} did not read ${value} at offset ${offset} of ${log}`),
+    )
+  }
+
+  /** True if as many peers lost data since the append as half of the voters, or if an operator gave up records. */
+  #mayBeLost({ log, at, voters }: NamedAppend): boolean {
+    const { peerNotes, logNames } = this.#evidence.history
+    const losers = new Set(peerNotes.filter((note) => note.what === 'lost' && note.at >= at).map(({ peer }) => peer))
+    return (losers.size > 0 && 2 * losers.size >= voters) || logNames.logs.get(log)?.isRecovered === true
+  }
+}

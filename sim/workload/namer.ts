@@ -1,0 +1,130 @@
+/** A service that runs on every peer: creates logs as it starts, competes for a key, and deletes the logs at times. */
+import { isError, type Log, type Peer } from '../../node/index.ts'
+import { wiped } from '../history.ts'
+import type { NamedAppend } from '../name-history.ts'
+import type { NamesPlan, Plan } from '../plan.ts'
+import type { SimPeer } from '../world/peer.ts'
+import { Rng } from '../world/random.ts'
+import type { Stage } from './stage.ts'
+
+const timeoutMs = 10_000
+/** After the faults, an operator steps in when a log has not worked for this time and data was lost. */
+const patienceMs = 15_000
+
+export class Namer {
+  readonly #stage: Stage
+  readonly #plan: NamesPlan
+  readonly #safetyMs: number
+  readonly #host: SimPeer
+  readonly #peer: Peer
+  readonly #name: string
+  readonly #random: Rng
+
+  constructor(stage: Stage, { seed, safetyMs, workload }: Plan, host: SimPeer, name: string) {
+    this.#stage = stage
+    this.#plan = workload.names as NamesPlan
+    this.#safetyMs = safetyMs
+    this.#host = host
+    this.#peer = host.peer
+    this.#name = name
+    this.#random = new Rng(`${seed}/namer/${host.name}/${name}/${stage.history.now}`)
+  }
+
+  /** Ends with the first round that succeeds after the faults. */
+  async run(): Promise<void> {
+    const { world, history } = this.#stage
+    for (let tried = Math.max(history.now, this.#safetyMs); ; ) {
+      const isLast = history.now >= this.#safetyMs
+      try {
+        if ((await this.#round(isLast)) && isLast) return
+      } catch (error) {
+        if (!isError(error)) throw error
+        history.logNames.failures.set(`${this.#host.name} ${this.#name}`, error.message)
+        if (history.now > tried + patienceMs && this.#host.name === 'p0') {
+          await this.#repair().catch(() => undefined)
+          tried = history.now
+        }
+      }
+      await world.sleep(this.#plan.everyMs * (0.5 + this.#random.float()))
+    }
+  }
+
+  /** False if the name stood for several logs meanwhile, so that nothing can be concluded. */
+  async #round(isLast: boolean): Promise<boolean> {
+    const { history } = this.#stage
+    const log = this.#peer.log<number>(this.#name, { partitions: 1 })
+    await log.create()
+    await this.#append(log, 'owner', true).catch((error) => {
+      if (!isError(error, 'Conflict')) throw error
+    })
+    const own = await this.#append(log, this.#host.name, false)
+    if (own === undefined) return false
+    await this.#readBack(log, own, false)
+    const other = history.logNames.appends.findLast((each) => each.log === own.log && !each.isClaim)
+    if (other !== undefined) await this.#readBack(log, other, true)
+    const deletes = !isLast && this.#random.chance(this.#plan.deleteShare)
+    if ((isLast || deletes) && !(await this.#audit(log, own))) return false
+    if (deletes && history.now < this.#safetyMs) await log.delete()
+    return this.#logId() === own.log
+  }
+
+  async #append(log: Log<number>, key: string, isClaim: boolean): Promise<NamedAppend | undefined> {
+    const { history, world } = this.#stage
+    const countVoters = async () => (await log.status()).state[0]?.voters.length ?? 0
+    const before = await countVoters()
+    const [id, at, value] = [this.#logId(), history.now, history.logNames.values++]
+    const { offset } = await log.append(value, { key, timeoutMs, ...(isClaim && { expect: null }) })
+    const confirmedAt = history.now
+    world.trace.text(`${value} at ${offset}`)
+    if (id === undefined || id !== this.#logId()) return undefined
+    const append = { value, peer: this.#host.name, log: id, offset, isClaim, voters: before, at, confirmedAt }
+    history.logNames.appends.push(append)
+    append.voters = Math.min(before, await countVoters())
+    return append
+  }
+
+  async #readBack(log: Log<number>, append: NamedAppend, linearizable: boolean): Promise<void> {
+    const { offset = -1 } = (await log.latest(append.peer, { linearizable, timeoutMs })) ?? {}
+    if (offset >= append.offset || this.#logId() !== append.log) return
+    const text = `${this.#host.name} read offset ${offset} of key ${append.peer} in ${this.#name}, after ${append.offset} was confirmed`
+    this.#stage.history.logNames.staleReads.push({ text, append })
+  }
+
+  async #audit(log: Log<number>, last: NamedAppend): Promise<boolean> {
+    const values: number[] = []
+    for await (const { offset, value } of log.read({ from: 'earliest', signal: AbortSignal.timeout(timeoutMs) })) {
+      values[offset] = value
+      if (offset >= last.offset) break
+    }
+    if (values.length <= last.offset || this.#logId() !== last.log) return false
+    this.#stage.history.logNames.audits.push({
+      peer: this.#host.name,
+      name: this.#name,
+      log: last.log,
+      at: last.at,
+      values,
+    })
+    return true
+  }
+
+  /** Does what the manual tells an operator whose peers have lost their disks. */
+  async #repair(): Promise<void> {
+    const { peerNotes, logNames } = this.#stage.history
+    if (!peerNotes.some(({ what }) => what === 'lost')) return
+    const log = logNames.logs.get(this.#logId() ?? '')
+    if (log !== undefined && (await this.#peer.log(this.#name).recover({ dryRun: true })).length > 0) {
+      log.isRecovered = true
+      await this.#peer.log(this.#name).recover()
+    } else if (log !== undefined && peerNotes.some(({ what, text }) => what === 'lost' && text !== wiped))
+      await this.#peer.log(this.#name).delete()
+    for (const { id, state } of await this.#peer.peers())
+      if (state !== 'running') await this.#peer.removePeer(id, { force: true, timeoutMs })
+  }
+
+  /** The log that the name stands for on this peer, if there is exactly one. */
+  #logId(): string | undefined {
+    const prefix = `log/${this.#name}/`
+    const live = [...this.#host.registry.values()].filter(({ name, value }) => name.startsWith(prefix) && value !== '')
+    return live.length === 1 ? live[0]?.name.slice(prefix.length) : undefined
+  }
+}
