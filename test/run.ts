@@ -4,7 +4,7 @@
  * A file passes when it exits with 0 and each test it declared has passed, one at the least: exit codes alone are not
  * believed (see helper/suite.ts).
  */
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,6 +46,8 @@ async function bundlePackage(files: readonly string[]): Promise<void> {
   const { writePackage } = await import('./helper/bundle.ts')
   process.env.GRAPEVINE_TEST_PACKAGE = await writePackage(join(root, 'node_modules/.cache'))
 }
+
+const children = new Set<ChildProcess>()
 
 const checks: Job[] = [
   check('types', 'node_modules/typescript/bin/tsc', ['--noEmit']),
@@ -117,6 +119,7 @@ function node(args: string[], report?: string): Promise<{ code: number | string;
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: true,
     })
+    children.add(child)
     const pieces: Buffer[] = []
     let why = ''
     const timer = watchProgress(report, (ms) => {
@@ -128,6 +131,7 @@ function node(args: string[], report?: string): Promise<{ code: number | string;
     child.on('error', (error) => resolve({ code: error.message, output: '' }))
     child.on('exit', () => killGroup(child.pid))
     child.on('close', (code, signal) => {
+      children.delete(child)
       clearInterval(timer)
       resolve({ code: why || (code ?? String(signal)), output: Buffer.concat(pieces).toString() })
     })
@@ -199,6 +203,13 @@ async function run(job: Job): Promise<Outcome> {
 
 const reports = mkdtempSync(join(tmpdir(), 'grapevine-run-'))
 process.on('exit', () => rmSync(reports, { recursive: true, force: true }))
+
+// Children have process groups of their own, which a signal to the runner does not reach.
+for (const signal of ['SIGINT', 'SIGTERM'] as const)
+  process.on(signal, () => {
+    for (const { pid } of children) killGroup(pid)
+    process.exit(1)
+  })
 
 // Test files share what is costly to set up, such as checkouts of releases.
 process.env.GRAPEVINE_TEST_SHARED = reports

@@ -46,11 +46,13 @@ async function publish(of: MemberLine['of'], send: (value: string) => Promise<un
   // The process number keeps the values of one run apart from those of the next.
   for (let at = 0; !isQuiet; at++) {
     const value = `${name}-${process.pid}-${at}`
+    const begun = performance.now()
     await send(value).then(
       () => say('sent', of, value),
       (error) => say('failed', of, `${value}: ${error}`),
     )
-    await sleep(20)
+    // On a busy machine, a new peer would not catch up with publishers that send as fast as they can.
+    await sleep(Math.min(2_000, Math.max(20, 3 * (performance.now() - begun))))
   }
 }
 

@@ -18,11 +18,12 @@ import { type LogName, logNames } from './member-logs.ts'
 const test = suite('released mesh')
 const current = join(import.meta.dirname, '../..')
 /** How much each peer sends and does between two replacements. */
-const stepsBetween = 50
+const stepsBetween = 20
 
 class Member {
   readonly #child: ChildProcess
   readonly #file: string
+  readonly #lines: MemberLine[] = []
   readonly #exited: Promise<number | null>
 
   constructor(checkout: string, options: MemberOptions, file: string) {
@@ -35,7 +36,8 @@ class Member {
   }
 
   get lines(): MemberLine[] {
-    return linesOf(readFileSync(this.#file)).map((line) => JSON.parse(line))
+    for (const line of linesOf(readFileSync(this.#file)).slice(this.#lines.length)) this.#lines.push(JSON.parse(line))
+    return this.#lines
   }
 
   async ready(): Promise<void> {
@@ -88,7 +90,7 @@ async function atWork(members: Member[], logs: readonly LogName[]): Promise<void
     const countOf = (step: string) => steps.filter((each) => each === step).length
     return wanted.every((step) => countOf(step) >= (step.startsWith('sent') ? stepsBetween : 1))
   }
-  await until(() => sleep(200).then(() => members.every(isAtWork)), 60_000, `each member has ${wanted.join(', ')}`)
+  await until(() => sleep(500).then(() => members.every(isAtWork)), 60_000, `each member has ${wanted.join(', ')}`)
 }
 
 async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTools): Promise<void> {
@@ -131,7 +133,7 @@ async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTo
       ),
     ]
   }
-  await until(() => left().length === 0, 40_000, 'all to have all').catch(() => undefined)
+  await until(() => sleep(500).then(() => left().length === 0), 40_000, 'all to have all').catch(() => undefined)
   assert.equal(left(), [], 'nothing is lost')
   for (const member of members) await member.end()
   for (const log of logs) checkLog(all(), log)
