@@ -127,7 +127,7 @@ test(
       const ids = [b.peer.id, c.peer.id]
       b.crash('killed')
       c.crash('killed')
-      assert.is((await claim(a, 'new')).outcome, 'unknown')
+      assert.is((await claim(a, 'early')).outcome, 'unknown')
       for (const id of ids) await on(a, (peer) => peer.removePeer(id))
       assert.is((await claim(a, 'new')).outcome, 'won')
       assert.is((await claim(a, 'old')).outcome, 'lost')

@@ -165,11 +165,12 @@ test(
       2,
       async ({ world, hosts: [a, b] }) => {
         b.within(() => b.peer.topic('only-here').subscribe())
-        await on(b, (peer) => peer.topic('only-here').publish(1, { confirm: 0 }))
         await world.sleep(2_000)
+        cutOff(world, b)
+        await on(b, (peer) => peer.topic('only-here').publish(1, { confirm: 0 }))
         const { id } = b.peer
         b.crash('killed')
-        await world.sleep(3_000)
+        await world.sleep(30_000)
         const refusal = await remove(a, id).catch((error) => error)
         assert.equal([refusal.code, refusal.data.topics], ['RemovalRefused', ['only-here']])
         assert.is(await codeOf(remove(a, 'nobody')), 'InvalidOption')
