@@ -42,7 +42,7 @@ export class Stream {
   }
 
   get isOpen(): boolean {
-    return this.#channel?.open === true
+    return this.#channel?.open === true && !this.#stop.signal.aborted
   }
 
   /** The number of connections so far. Record numbers belong to one of them. */

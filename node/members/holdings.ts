@@ -1,4 +1,6 @@
 /** The topics on the last card of each member with a data folder, so that they are known while the member is absent. */
+import { closedError } from '../errors.ts'
+import { storageError } from '../store/log-tail.ts'
 import { limits } from '../limits.ts'
 import type { Clock, StateDb, Timer } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
@@ -24,7 +26,10 @@ export class Holdings {
   async of(peer: PeerId): Promise<readonly TopicName[]> {
     const known = this.#presence.card(peer)?.topics ?? this.#unsaved.get(peer)
     if (known !== undefined) return known
-    const text = Buffer.from((await this.#state.get(`${prefix}${peer}`)) ?? []).toString()
+    const bytes = await this.#state.get(`${prefix}${peer}`).catch((error) => {
+      throw this.#state.status === 'open' ? storageError(error, 'state') : closedError(error)
+    })
+    const text = Buffer.from(bytes ?? []).toString()
     return text === '' ? [] : (text.split('\n') as TopicName[])
   }
 
