@@ -243,7 +243,6 @@ class RunningPeer implements Peer {
       kinds: [...topicKinds, queueKind, ...routingKinds, logKind, ...memberKinds],
       onEntry: (entry) => this.#onRegistryEntry(entry),
       onDropped: (name) => this.#rooms?.routing.onDropped(name),
-      isOver: () => false,
       isHere,
       onLimit: this.#onLimit,
       onSkipped: (skipped) => this.#emit({ type: 'entry-skipped', ...skipped, time: clock.now() }),
@@ -527,7 +526,7 @@ class RunningPeer implements Peer {
       onRemoved: () => {
         this.#emit({ type: 'removed', time: clock.now() })
         // Listeners get the event before their iteration ends.
-        clock.after(0, () => void this.close())
+        clock.after(0, () => void this.close().catch(() => undefined))
       },
     })
     this.#undo.push(() => departure.close())

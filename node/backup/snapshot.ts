@@ -35,7 +35,7 @@ export async function snapshotOf({ store, disk, origin }: SnapshotParts): Promis
       for await (const piece of piecesOf(rows)) yield entryOf(`state/rows-${number++}`, piece)
       yield* segmentEntries(segments, pins)
     }
-    const close = () => void Promise.allSettled([rows.close(), pins.close()])
+    const close = () => void Promise.all([rows.close(), pins.close()]).catch(() => undefined)
     return writeArchive(origin, entries()).once('close', close)
   } catch (error) {
     await pins.close()

@@ -359,6 +359,11 @@ export class Member {
     return this.#sharing.inFlight
   }
 
+  /** Resolves when the records that friends have are here. Rejects with `ReadTimeout`. */
+  fetchRecords(): Promise<void> {
+    return this.#parts.topics.catchUp(this.options.topic)
+  }
+
   /** Resolves when the records that friends have are here. Only the first call waits. Rejects as `open`. */
   async caughtUp(): Promise<void> {
     await this.open()

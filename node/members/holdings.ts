@@ -1,9 +1,9 @@
 /** The topics on the last card of each member with a data folder, so that they are known while the member is absent. */
 import { closedError } from '../errors.ts'
-import { storageError } from '../store/log-tail.ts'
 import { limits } from '../limits.ts'
 import type { Clock, StateDb, Timer } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
+import { storageError } from '../store/log-tail.ts'
 import type { PeerId, TopicName } from '../types.ts'
 
 const prefix = 'holdings/'
@@ -40,33 +40,29 @@ export class Holdings {
 
   async close(): Promise<void> {
     this.#offPresence()
-    await this.#save()
+    await this.#save().catch(() => undefined)
   }
 
   #onCard(peer: PeerId): void {
     const card = this.#presence.card(peer)
     if (card?.role !== 'peer' || card.storage !== 'disk') return
     this.#unsaved.set(peer, card.topics)
-    this.#saveTimer ??= this.#clock.after(limits.holdingsSaveMs, () => void this.#save())
+    this.#saveTimer ??= this.#clock.after(limits.holdingsSaveMs, () => void this.#save().catch(() => undefined))
   }
 
-  /** Never rejects: after a failure the lists stay in memory, and are saved with the next change. */
+  /** After a failure the lists stay in memory, and are saved with the next change. */
   async #save(): Promise<void> {
     this.#saveTimer?.cancel()
     this.#saveTimer = undefined
     const lists = [...this.#unsaved]
     if (lists.length === 0) return
-    try {
-      await this.#state.batch(
-        lists.map(([peer, topics]) => ({
-          type: 'put',
-          key: `${prefix}${peer}`,
-          value: Buffer.from(topics.join('\n')),
-        })),
-      )
-    } catch {
-      return
-    }
+    await this.#state.batch(
+      lists.map(([peer, topics]) => ({
+        type: 'put',
+        key: `${prefix}${peer}`,
+        value: Buffer.from(topics.join('\n')),
+      })),
+    )
     for (const [peer, topics] of lists) if (this.#unsaved.get(peer) === topics) this.#unsaved.delete(peer)
   }
 }

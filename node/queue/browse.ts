@@ -16,7 +16,15 @@ export interface Browsing {
   isWanted?(records: RecordBatch, at: number): boolean
 }
 
+/** Rejects with `ReadTimeout` rather than find nothing while peers that may have records are silent. */
 export async function browse<T>(browsing: Browsing): Promise<Message<T>[]> {
+  const found = await browseHere<T>(browsing)
+  if (found.length > 0 || browsing.max === 0) return found
+  await browsing.member.fetchRecords()
+  return browseHere(browsing)
+}
+
+async function browseHere<T>(browsing: Browsing): Promise<Message<T>[]> {
   const { member, codec, max, offset = 0, bytesMax = Number.POSITIVE_INFINITY, isWanted = () => true } = browsing
   const refuse = () => Promise.reject(notReceived(member.options.topic))
   const found: Message<T>[] = []

@@ -184,7 +184,7 @@ export class PublicQueue<T> implements Queue<T> {
     const dead = await this.#parts.dead()
     if (to === dead.member.options.topic)
       throw invalidOption('to', `is ${to}, where the dead letters are: take another queue`)
-    await topics.meet(dead.member.options.topic, 'level')
+    await topics.catchUp(dead.member.options.topic)
     const topic = topics.topic<Uint8Array>(to, codecOf('bytes'))
     const target = { topic, group: queueGroup }
     const targetOf = (headers: Headers) => (isFrom({ name, group: queueGroup }, headers) ? target : undefined)
@@ -203,7 +203,7 @@ export class PublicQueue<T> implements Queue<T> {
 
   async moveLetters({ max, to, expiryOf }: MoveOptions): Promise<number> {
     const { name, topics, clock, original, member } = this.#parts
-    await topics.meet(name, 'level')
+    await topics.catchUp(name)
     const targetOf = (headers: Headers): Target | undefined => {
       const place = to === undefined ? placeOf(headers) : { name: parseTopic(to), group: queueGroup }
       if (place === undefined) return undefined

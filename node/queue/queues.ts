@@ -134,7 +134,7 @@ export class Queues {
       redrive: async (options) => {
         const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
         const dead = await this.#deadOf(member)
-        await topics.meet(dead.member.options.topic, 'level')
+        await topics.catchUp(dead.member.options.topic)
         const topic = topics.topic<Uint8Array>(name, codecOf('bytes'))
         const targetOf = (headers: Headers) => (isFrom({ name, group }, headers) ? { topic, group } : undefined)
         return redrive({ dead, targetOf, original: this.#original }, max)

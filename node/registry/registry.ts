@@ -35,8 +35,6 @@ export interface RegistryOptions extends AlertOptions {
   onEntry(entry: Entry): void
   /** The entry of this name no longer counts, and readers get no other in its place. */
   onDropped(name: string): void
-  /** Whether an entry no longer counts for a reason that `kinds` do not know. Asked often, and during `open`. */
-  isOver(entry: Entry): boolean
   isHere(peer: PeerId): boolean
 }
 
@@ -254,7 +252,7 @@ export class Registry {
   }
 
   #isLive(entry: Entry): boolean {
-    return !this.#kinds.isRemoval(entry) && !this.#options.isOver(entry) && !this.#table.isDeleted(entry)
+    return !this.#kinds.isRemoval(entry) && !this.#table.isDeleted(entry)
   }
 
   #isAbandoned(entry: Entry): boolean {
@@ -280,9 +278,9 @@ export class Registry {
   }
 
   async #tidy(): Promise<Entry | undefined> {
-    const { isOver, onDropped, key } = this.#options
+    const { onDropped, key } = this.#options
     for (const entry of this.#table.live.values()) {
-      if (!isOver(entry) && (entry.time > this.horizon.time || !this.#isAbandoned(entry))) continue
+      if (entry.time > this.horizon.time || !this.#isAbandoned(entry)) continue
       this.#end(entry)
       onDropped(entry.name)
     }

@@ -240,6 +240,12 @@ export class Topics {
     return this.#start.meet(topic, until, ended)
   }
 
+  /** As `fill`, for a topic that is carried here. */
+  async catchUp(topic: TopicName): Promise<void> {
+    const log = await this.#options.placement.openLog(topic)
+    await this.fill({ log, wasCarried: true, ended: new Promise(() => undefined) })
+  }
+
   /** Resolves when the log has everything that friends have. Rejects with `ReadTimeout`. */
   async fill(request: FillRequest): Promise<void> {
     await this.#fill.fill(request).catch((error) => {

@@ -1,6 +1,7 @@
-/** Each planted bug breaks a guarantee (G1 to G8), or what deletion promises. */
+/** Each planted bug breaks a guarantee (G1 to G9), or what deletion promises. */
 import { groupMutants } from './group.ts'
 import type { Mutant } from './mutant.ts'
+import { nameMutants } from './names.ts'
 import { queueMutants } from './queue.ts'
 import { registryMutants } from './registry.ts'
 import { storeMutants } from './store.ts'
@@ -14,4 +15,5 @@ export const mutants: readonly Mutant[] = [
   ...groupMutants,
   ...queueMutants,
   ...registryMutants,
+  ...nameMutants,
 ]

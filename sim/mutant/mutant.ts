@@ -13,7 +13,7 @@ export interface Mutant {
 }
 
 /** The kind of runs that catch a bug. */
-export type RunKind = 'usual' | 'group' | 'queue' | 'fifo' | 'request' | 'deletion' | 'log' | Focus
+export type RunKind = 'usual' | 'group' | 'queue' | 'fifo' | 'request' | 'deletion' | 'log' | 'names' | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {
   if (breaks === 'deletion') return breaks

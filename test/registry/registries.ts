@@ -60,7 +60,6 @@ export class Registries {
       kinds: [...topicKinds, queueKind, ...routingKinds],
       onEntry: () => undefined,
       onDropped: () => undefined,
-      isOver: () => false,
       isHere: (peer) => peer === id || [...links].some((link) => link.peer === peer),
       onLimit: (limit, reason) => {
         alerts.push(`${limit}: ${reason}`)

@@ -140,7 +140,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     const { deadLetter } = this.#settings
     const redriver = new Redriver({ logs, log: this.log, group: this.name, topics: topicsOf(await find()), deadLetter })
     const dead = await logs.deadLettersIn(deadLetter)
-    await logs.topics.meet(deadLetter, 'level')
+    await logs.topics.catchUp(deadLetter)
     const targetOf = (headers: Headers) => (this.#isOurs(headers) ? redriver.send : undefined)
     return redrive({ dead, targetOf, original: async () => undefined, lostError: redriver.lostError }, max)
   }
