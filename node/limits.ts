@@ -494,6 +494,13 @@ export const limits = {
   queueDedupSentMax: 10_000,
   /** Finished work kept for deduplication (guess). More: after a restart the oldest ids are forgotten. */
   queueDedupBytes: 512 * MiB,
+  /** The last segment of an idle queue is finished if it has this size, so that its done jobs can go (guess). */
+  queueIdleBytes: 4 * MiB,
+  queueIdleMs: 30 * second,
+  /** Done jobs stay this long for a subscription on another peer that has fallen silent. Later: it misses them. */
+  queueReaderMs: 600 * second,
+  /** A batch with a delayed job, which keeps the whole batch on disk. More: the next batch begins (guess). */
+  queueDelayedBatchBytes: 128 * KiB,
   /** Receipts of a queue, 300 B each. More: only twice as many as records in flight. */
   queueReceiptsMax: 1_000,
   /** Default time for an answer: another responder takes over 6 s after the first was killed. */

@@ -23,19 +23,19 @@ import type {
   RecordStanding,
   TopicName,
 } from '../types.ts'
-import { passingKindOf, passingTopicOf } from '../wire/topic.ts'
+import { passingKindOf } from '../wire/topic.ts'
+import { QueueCleanup } from './cleanup/queue-cleanup.ts'
+import { controlOf, controlPrefix, placeOf } from './control-topic.ts'
 import { Consumer } from './delivery/consumer.ts'
+import type { AttributesOf } from './delivery/send-attributes.ts'
 import { ControlLogCompaction } from './journal/compaction.ts'
 import { lostMessagesReason } from './limit-watch.ts'
 import { type DeadLetters, Member, type MemberOptions, type MemberParts, type RecordPlace } from './member.ts'
 import { Admission } from './membership/admission.ts'
 import { Rivals, type RivalsOptions } from './membership/rivals.ts'
 import { type OverviewPlace, Overviews } from './overview.ts'
-import { type CheckedGroupOptions, checkGroupOptions, conflictOf, groupNameMax, queueGroup } from './settings.ts'
+import { type CheckedGroupOptions, checkGroupOptions, conflictOf } from './settings.ts'
 
-const controlPrefix = '$groups.'
-/** With a longer topic name, a control topic may have a hash instead of the two names. */
-const readableTopicMax = limits.topicBytesMax - controlPrefix.length - '.'.length - groupNameMax
 /** A peer that sent a request soon sends another, which would take longer if the group were closed. */
 const requestsIdleMs = 300_000
 /** Idle groups are swept every so many times. */
@@ -48,6 +48,7 @@ export class Groups {
   readonly #compactions = new WeakMap<TopicLog, ControlLogCompaction>()
   readonly #timer: Timer
   readonly #offs: (() => void)[]
+  #cleanup: QueueCleanup | undefined
   #sweeps = 0
   readonly #reportedLosses = new Set<TopicName>()
   #isDraining = false
@@ -63,6 +64,11 @@ export class Groups {
       }),
     ]
     this.#timer = everyPaced(parts.clock, limits.groupSweepMs, () => this.#sweep())
+  }
+
+  /** From now on, done jobs are removed from the disk. `attributesOf` reads the headers of a job. */
+  cleanQueues(attributesOf: AttributesOf): void {
+    this.#cleanup = new QueueCleanup(this.#parts, this.#overviews, attributesOf)
   }
 
   /** Throws `InvalidOption`, `InvalidTopic`, `GroupConflict`. */
@@ -188,6 +194,7 @@ export class Groups {
 
   async close(): Promise<void> {
     this.#timer.cancel()
+    this.#cleanup?.close()
     await this.#overviews.close()
     for (const off of this.#offs) off()
     this.#parts.rivals.close()
@@ -199,7 +206,9 @@ export class Groups {
     const isTurnOfAll = this.#sweeps++ % idleSweeps === 0
     const members = [...this.#members.values()].filter((member) => isTurnOfAll || !member.isIdle)
     this.#compactControlLogs()
-    if (members.some(({ options }) => options.attributesOf !== undefined)) this.#removeDoneJobs(members)
+    this.#cleanup?.sweep(isTurnOfAll)
+    for (const { options, isOpen } of members)
+      if (isOpen && passingKindOf(options.topic) === '$requests.') this.#cleanup?.sweepRequests(options)
     if (isTurnOfAll) this.#closeIdleRequests()
     this.#overviews.sweep()
     for (const member of members) member.sweep(limits.groupSweepMs)
@@ -211,31 +220,6 @@ export class Groups {
       if (passingKindOf(member.options.topic) !== '$requests.' || member.unusedMs < requestsIdleMs) continue
       this.#members.delete(control)
       void member.close().catch(() => undefined)
-    }
-  }
-
-  /** Removes acknowledged jobs from topics that nobody but their queue is known to read. */
-  #removeDoneJobs(members: readonly Member[]): void {
-    const queues = members.filter(({ options }) => options.attributesOf !== undefined)
-    const { placement } = this.#parts
-    const known = placement.known()
-    const grouped = new Set<TopicName>()
-    const unreadable = new Set<TopicName>()
-    for (const control of known) {
-      const place = placeOf(control)
-      if (place !== undefined && place.group !== queueGroup) grouped.add(place.topic)
-      else if (place === undefined && passingKindOf(control) === controlPrefix) unreadable.add(control)
-    }
-    // The control topic of a queue can be computed from the name of the queue.
-    if (unreadable.size > 0)
-      for (const topic of known) if (topic.length > readableTopicMax) unreadable.delete(controlOf(topic, queueGroup))
-    for (const member of queues) {
-      const { topic } = member.options
-      const hasNamedSubscription = known.has(passingTopicOf('$cursors.', topic))
-      // An unreadable control topic may belong to any topic with so long a name, so all of these keep their records.
-      const mayBeGrouped = grouped.has(topic) || (unreadable.size > 0 && topic.length > readableTopicMax)
-      if (hasNamedSubscription || mayBeGrouped || placement.readers(topic) > 1) continue
-      void member.removeDone().catch(() => undefined)
     }
   }
 
@@ -313,16 +297,4 @@ class PublicGroup<T> implements Group<T> {
   drain(): Promise<void> {
     return this.#member.drain()
   }
-}
-
-/** Unique: the name of a group has no dots, so the last dot ends the name of the topic. */
-function controlOf(topic: TopicName, group: string): TopicName {
-  return passingTopicOf(controlPrefix, `${topic}.${group}`)
-}
-
-/** Undefined if it is no control topic, or the names were too long to be in it. */
-function placeOf(control: TopicName): OverviewPlace | undefined {
-  const dot = control.lastIndexOf('.')
-  if (!control.startsWith(controlPrefix) || dot < controlPrefix.length) return undefined
-  return { control, topic: control.slice(controlPrefix.length, dot) as TopicName, group: control.slice(dot + 1) }
 }

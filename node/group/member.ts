@@ -68,7 +68,7 @@ const arriveMs = 1_500
 /** Within this time, a member that takes a slot over offers its records (guess). */
 const passingMs = 4 * limits.groupStockMs
 
-/** Done records are removed, and the group's start is settled, some time after it has opened or worked. */
+/** The low watermark moves, and the group's start is settled, some time after the group has opened or worked. */
 const tidyMs = 30_000
 
 export interface MemberParts {
@@ -242,7 +242,7 @@ export class Member {
     return this.#closed
   }
 
-  /** True once the group has rested for long enough to have removed its done records. */
+  /** True once the group has rested for long enough to have moved its low watermark. */
   get isIdle(): boolean {
     return this.#rest.calmMs > tidyMs
   }
@@ -494,12 +494,9 @@ export class Member {
     if (this.#watched === undefined || this.#closed) return
     this.#watch.check(this.#watched, sinceMs).catch(() => undefined)
     this.#lengthLimit?.check()
+    // Receipts are also acknowledged while nobody takes part and writes beats.
+    if (!this.#heartbeat.isRunning) this.#snapshots.writeIfDue(this.#isBehind)
     if (this.#hasSettled) void this.#watched.reader.advanceLowWatermark().catch(() => undefined)
-  }
-
-  /** Does nothing before there was time to hear who else reads the topic. */
-  async removeDone(): Promise<void> {
-    if (this.#hasSettled) await this.#reader?.removeDone(this.#parts.clock.now())
   }
 
   /** Resolves when every slot has a holder (`there`: one that is present) or `maxMs` is over. Returns the time left. */
@@ -856,7 +853,9 @@ export class Member {
   }
 
   #onMessage(message: GroupMessage, by: PeerId, time: number): void {
-    if (message.type !== 'beat' || (by !== this.#parts.me && message.rests === undefined)) this.#rest.disturb()
+    const isNews =
+      message.type === 'beat' ? by !== this.#parts.me && message.rests === undefined : message.type !== 'subscribed'
+    if (isNews) this.#rest.disturb()
     const now = this.#clock.now()
     const ageMs = Math.max(0, this.#parts.clock.now() - time - this.#parts.topics.behindMs(by))
     const isOld = ageMs > limits.clockAheadMsMax + this.options.settings.leaseMs
@@ -899,6 +898,9 @@ export class Member {
             message.ready,
             !isOld && message.feeds.some(([, attempts]) => attempts.length > 0),
           )
+        break
+      case 'subscribed':
+        this.#state.onSubscribed(message, by, time)
         break
       case 'had':
         this.#state.onInHand(message, by)

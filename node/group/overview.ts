@@ -5,6 +5,7 @@
 import { limits } from '../limits.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { GroupSettings, GroupSummary, GroupType, PeerId, TopicName } from '../types.ts'
+import type { GroupPlace } from './control-topic.ts'
 import { Lag } from './delivery/lag.ts'
 import { OpenRecords } from './delivery/open-records.ts'
 import type { AttributesOf } from './delivery/send-attributes.ts'
@@ -15,10 +16,7 @@ import { LastBeats } from './last-beats.ts'
 import type { Member, MemberParts } from './member.ts'
 import { Slots, slotCount } from './membership/slots.ts'
 
-export interface OverviewPlace {
-  control: TopicName
-  topic: TopicName
-  group: string
+export interface OverviewPlace extends GroupPlace {
   /** Only of a queue: the deduplication id in it decides the slot of a record. */
   attributesOf?: AttributesOf | undefined
 }
@@ -35,16 +33,22 @@ export class Overviews {
 
   /** Undefined if no member has opened the group yet. */
   async of(place: OverviewPlace): Promise<GroupSummary | undefined> {
+    return summaryOf(place, await this.observe(place.control), this.#parts)
+  }
+
+  /** The group as its control topic describes it now. Fetches that topic if it is not here. */
+  async observe(control: TopicName): Promise<Observed> {
     const { placement, clock } = this.#parts
     // A member here has read all messages. Reading them again would cost a busy group a twentieth of its time.
-    const observed = await this.#memberOf(place.control)?.observed()
-    if (observed !== undefined) return summaryOf(place, observed, this.#parts)
-    const log = await placement.openLog(place.control)
-    const known = this.#followed.get(place.control)
-    // A topic that was released and came back has another log.
-    const followed = known?.log === log ? known : new Followed(place.control, log, this.#parts)
+    const observed = await this.#memberOf(control)?.observed()
+    if (observed !== undefined) return observed
+    const log = await placement.openLog(control)
+    const known = this.#followed.get(control)
+    // A topic that was released gets no more messages, and has another log if it came back.
+    const isCurrent = known?.log === log && (known.isFetched || placement.isCarried(control))
+    const followed = isCurrent ? known : new Followed(control, log, this.#parts)
     if (followed !== known) {
-      this.#followed.set(place.control, followed)
+      this.#followed.set(control, followed)
       void known?.close()
     }
     followed.usedAt = clock.now()
@@ -54,7 +58,7 @@ export class Overviews {
       this.#forget(followed)
       throw error
     }
-    return summaryOf(place, followed, this.#parts)
+    return followed
   }
 
   /** Whether a group can be described without fetching its control topic. */
@@ -163,8 +167,9 @@ class Followed implements Observed {
   }
 
   async #open(): Promise<void> {
-    const { placement, topics } = this.#parts
-    this.isFetched = !placement.isCarried(this.control)
+    const { placement, registry, topics } = this.#parts
+    // Carrying a deleted topic would create it again.
+    this.isFetched = !placement.isCarried(this.control) && !registry.isDeleted(this.control)
     if (this.isFetched) await placement.carry(this.control, 'subscribed')
     // Read before everything that friends have is here, it would be incomplete.
     await topics.meet(this.control, 'level')
@@ -183,6 +188,7 @@ class Followed implements Observed {
     else if (message.type === 'change') state.onChange({ ...message, by })
     else if (message.type === 'seek') state.onSeek({ ...message, by })
     else if (message.type === 'work') state.onDeliveries(message, by)
+    else if (message.type === 'subscribed') state.onSubscribed(message, by, time)
     else if (message.type === 'beat') beats.onBeat(by, message, time)
     else if (message.type === 'sum') {
       state.onOpening(message.opened)
@@ -214,26 +220,41 @@ function membersOf(
   return { members, inFlight, delayed }
 }
 
-async function lagOf(
+interface LogReading {
+  group: string
+  type: GroupType
+  attributesOf: AttributesOf | undefined
+}
+
+/** The open records of a group in a log, for a peer that need not be a member. */
+export function openRecordsOf(
   log: TopicLog,
   { clock, topics }: Pick<MemberParts, 'clock' | 'topics'>,
-  { progress, start }: GroupState,
-  { group, type, attributesOf }: { group: string; type: GroupType; attributesOf: AttributesOf | undefined },
-): Promise<{ lag: number; delayed: number }> {
-  const slots = new Slots(type)
-  const open = new OpenRecords({
+  state: GroupState,
+  { group, type, attributesOf }: LogReading,
+): OpenRecords {
+  return new OpenRecords({
     group,
     log,
     clock,
-    slots,
-    progress,
+    slots: new Slots(type),
+    progress: state.progress,
     byKey: type === 'key-shared',
     attributesOf,
     wallTime: () => clock.now(),
-    start: () => start,
+    start: () => state.start,
     latestBy: (author, since) => topics.latestBy(author, since),
   })
-  const lag = new Lag({ log, clock, slots }, open)
+}
+
+async function lagOf(
+  log: TopicLog,
+  parts: Pick<MemberParts, 'clock' | 'topics'>,
+  state: GroupState,
+  reading: LogReading,
+): Promise<{ lag: number; delayed: number }> {
+  const open = openRecordsOf(log, parts, state, reading)
+  const lag = new Lag({ log, clock: parts.clock, slots: new Slots(reading.type) }, open)
   const lags = await lag.bySlot(log.startOffset)
   return { lag: lags.reduce((sum, lag) => sum + lag, 0), delayed: lag.delayed }
 }

@@ -2,10 +2,10 @@
 import { deadLetterHeaders, earlierPrefix } from '../group/delivery/dead-letter.ts'
 import type { SendAttributes } from '../group/delivery/send-attributes.ts'
 import { limits } from '../limits.ts'
+import { notBeforeHeader as notBefore } from '../topic/publisher.ts'
 import type { Headers } from '../types.ts'
 import type { RecordBatch } from '../wire/record.ts'
 
-const notBefore = 'grapevine-not-before'
 const expires = 'grapevine-expires'
 /** When it expires as a dead letter. `true`: as before. */
 const expiresDead = 'grapevine-expires-dead'

@@ -38,6 +38,7 @@ export class Queues {
 
   constructor(options: QueuesOptions) {
     this.#options = options
+    options.groups.cleanQueues(attributesOf)
   }
 
   queue<T>(text: string, options: QueueOptions<CodecName> = {}): Queue<T> {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { limits } from '../limits.ts'
 import type { FeedId, PeerId } from '../types.ts'
 import type { Head, SignedHead } from '../wire/head.ts'
+import { SparseRows } from './sparse-rows.ts'
 import type { FeedRange, Hole } from './topic-log.ts'
 
 /** Bounds the table: longer gaps in a feed are not believed. */
@@ -18,7 +19,7 @@ export class FeedIndex implements FeedRange {
   readonly number: number
   readonly author: PeerId
   readonly started: number
-  /** The lowest batch that this log ought to hold. Lower ones were dropped by retention, or never came. */
+  /** This log ought to hold every batch from this number on. Lower batches may be removed, or never came. */
   floor: number
   last: number
   hash: Uint8Array
@@ -30,6 +31,8 @@ export class FeedIndex implements FeedRange {
   #start: number
   /** Row + 1 by seq - start; 0 where the batch is missing. */
   #rows = new Uint32Array(1)
+  /** Batches before `start` and `floor`. Most feeds have none. */
+  #sparse: SparseRows | undefined
 
   constructor(number: number, tip: FeedTip) {
     this.id = tip.id
@@ -48,7 +51,7 @@ export class FeedIndex implements FeedRange {
    * again.
    */
   get base(): number {
-    return Math.min(this.floor, this.#lowestHeld())
+    return this.#sparse?.entries[0]?.seq ?? Math.min(this.floor, this.#lowestHeld())
   }
 
   #lowestHeld(): number {
@@ -58,23 +61,37 @@ export class FeedIndex implements FeedRange {
   }
 
   canIndex(seq: number): boolean {
-    return seq <= this.last + gapMax && seq >= this.#start - gapMax
+    return this.#isSparse(seq) || (seq <= this.last + gapMax && seq >= this.#start - gapMax)
+  }
+
+  #isSparse(seq: number): boolean {
+    return this.#sparse !== undefined && seq < this.#start && seq < this.floor
   }
 
   row(seq: number): number | undefined {
-    if (seq < this.#start || seq > this.last) return undefined
+    if (seq < this.#start) return this.#sparse?.get(seq)?.row
+    if (seq > this.last) return undefined
     const row = this.#rows[seq - this.#start] as number
     return row === 0 ? undefined : row - 1
   }
 
   seqOf(row: number): number | undefined {
     const at = this.#rows.subarray(0, this.last + 1 - this.#start).indexOf(row + 1)
-    return at < 0 ? undefined : at + this.#start
+    return at < 0 ? this.#sparse?.entries.find((entry) => entry.row === row)?.seq : at + this.#start
+  }
+
+  hasRow(isWanted: (row: number) => boolean): boolean {
+    if (this.#sparse?.entries.some(({ row }) => row !== undefined && isWanted(row))) return true
+    return this.#rows.subarray(0, this.last + 1 - this.#start).some((held) => held > 0 && isWanted(held - 1))
   }
 
   put(head: SignedHead, row: number): void {
     const { seq } = head.fields
     assert(this.canIndex(seq) && this.row(seq) === undefined)
+    if (this.#isSparse(seq)) {
+      this.#sparse?.set(seq, row)
+      return
+    }
     if (seq < this.#start) this.#lowerStart(seq)
     if (seq > this.last) {
       this.missingCount += seq - this.last
@@ -95,6 +112,8 @@ export class FeedIndex implements FeedRange {
   }
 
   forEachIn(begin: number, end: number, tell: (row: number, seq: number) => void): void {
+    for (const { seq, row } of this.#sparse?.entries ?? [])
+      if (row !== undefined && row >= begin && row < end) tell(row, seq)
     for (let i = 0; i <= this.last - this.#start; i++) {
       const row = (this.#rows[i] as number) - 1
       if (row >= begin && row < end) tell(row, this.#start + i)
@@ -104,6 +123,7 @@ export class FeedIndex implements FeedRange {
   /** Continues after a gap that retention has left. Earlier batches can still be read by offset, not by number. */
   restartAt({ seq, prev, firstIndex }: Pick<Head, 'seq' | 'prev' | 'firstIndex'>): void {
     this.isSplit = true
+    this.#sparse = undefined
     this.floor = seq
     this.last = seq - 1
     this.hash = prev.slice()
@@ -113,38 +133,75 @@ export class FeedIndex implements FeedRange {
     this.#rows = new Uint32Array(1)
   }
 
-  clear(seq: number): void {
-    this.#rows[seq - this.#start] = 0
-    this.missingCount++
-    this.#repairWaitMs = 0
+  /** Continues after a gap, like `restartAt`, but earlier batches can still be read by number. Call `put` next. */
+  skipTo(seq: number): void {
+    this.keepBelow(seq)
+    this.#sparse?.forgetMissing(seq)
+    this.last = seq - 1
+    this.#start = seq
   }
 
-  renumber(from: number, by: number): void {
+  /** Raises the floor. The batches below it stay, and are still repaired, until they are removed. */
+  keepBelow(floor: number): void {
+    const end = Math.max(this.#start, Math.min(floor, this.last + 1))
+    const sparse = this.#sparse ?? new SparseRows()
+    const firstMissing = Math.max(this.floor, this.#start - limits.holesMax)
+    for (let seq = firstMissing; seq < Math.min(floor, this.#start); seq++) sparse.set(seq, undefined)
+    for (let seq = this.#start; seq < end; seq++) {
+      const row = this.row(seq)
+      if (row === undefined) this.missingCount--
+      if (row !== undefined || seq >= this.floor) sparse.set(seq, row)
+    }
+    this.#sparse = sparse
+    this.#rows = this.#rows.slice(end - this.#start)
+    this.#start = end
+    this.floor = Math.max(this.floor, floor)
+  }
+
+  clear(seq: number): void {
+    this.#repairWaitMs = 0
+    // After a start, the table may begin below the floor.
+    if (seq < this.floor && this.#sparse !== undefined) {
+      this.keepBelow(this.floor)
+      this.#sparse.set(seq, undefined)
+      return
+    }
+    this.#rows[seq - this.#start] = 0
+    this.missingCount++
+  }
+
+  /** `rowOf` may return undefined, which removes a batch, only for batches below the floor. */
+  renumberAll(rowOf: (row: number) => number | undefined): void {
+    this.#sparse?.renumber(rowOf)
     for (let i = 0; i <= this.last - this.#start; i++) {
       const held = this.#rows[i] as number
-      if (held > from) this.#rows[i] = held + by
+      if (held > 0) this.#rows[i] = (rowOf(held - 1) as number) + 1
     }
   }
 
+  renumber(from: number, by: number): void {
+    this.renumberAll((row) => (row >= from ? row + by : row))
+  }
+
   dropBefore(row: number): boolean {
-    let touched = false
-    let dropped = 0
+    let floor = (this.#sparse?.entries.findLast((entry) => (entry.row ?? row) < row)?.seq ?? -1) + 1
+    if (floor > 0) this.#sparse?.renumber((held) => (held < row ? undefined : held))
     for (let i = 0; i <= this.last - this.#start; i++) {
       const held = this.#rows[i] as number
       if (held === 0 || held > row) continue
       this.#rows[i] = 0
       this.missingCount++
-      touched = true
-      dropped = i + 1
+      floor = this.#start + i + 1
     }
-    if (!touched) return false
+    if (floor === 0) return false
     // Lower batches are not fetched again, even if a late copy of one is still here.
-    this.raiseFloor(this.#start + dropped)
+    this.raiseFloor(floor)
     return true
   }
 
   raiseFloor(floor: number): void {
     this.floor = Math.max(this.floor, floor)
+    this.#sparse?.forgetMissing(floor)
     const from = this.#lowestHeld()
     this.missingCount -= from - this.#start
     this.#rows = this.#rows.slice(from - this.#start)
@@ -152,18 +209,22 @@ export class FeedIndex implements FeedRange {
   }
 
   isMissing(seq: number): boolean {
-    return seq >= this.floor && seq <= this.last && this.row(seq) === undefined
+    const isWanted = seq >= this.floor ? seq <= this.last : this.#sparse?.get(seq) !== undefined
+    return isWanted && this.row(seq) === undefined
   }
 
   get hasHoles(): boolean {
-    return this.missingCount > 0 || this.floor < this.#start
+    return this.missingCount > 0 || this.floor < this.#start || this.#sparse?.hasMissing === true
   }
 
   addRepairWait(ms: number): void {
     if (this.hasHoles) this.#repairWaitMs += ms
+    if (this.#repairWaitMs > limits.lostWaitMs) this.#sparse?.forgetMissing(this.floor)
   }
 
   firstFrom(seq: number): number {
+    const sparse = this.#sparse?.firstFrom(seq)
+    if (sparse !== undefined) return sparse.seq
     const end = this.#repairWaitMs > limits.lostWaitMs ? this.last + 1 : this.floor
     let first = Math.max(seq, Math.min(this.#start, end))
     while (first < end && this.row(first) === undefined) first++
@@ -172,6 +233,8 @@ export class FeedIndex implements FeedRange {
 
   *holes(): Generator<Hole> {
     if (!this.hasHoles) return
+    for (const { seq, row } of this.#sparse?.entries ?? [])
+      if (row === undefined) yield { feed: this.id, first: seq, last: seq }
     let first = this.floor < this.#start ? this.floor : undefined
     for (let seq = Math.max(this.floor, this.#start); seq <= this.last + 1; seq++) {
       if (this.isMissing(seq)) first ??= seq

@@ -14,7 +14,7 @@ import { openHead } from '../wire/head.ts'
 
 export interface FeedStart {
   floor: number
-  /** Hash of batch `floor - 1`, which the next batch must follow; empty if the feed has batches here. */
+  /** Hash of batch `floor - 1`, which the next batch must follow; empty if the feed has later batches here. */
   hash: string
   nextIndex: number
   author: PeerId

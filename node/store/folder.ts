@@ -91,16 +91,30 @@ export function indexPathOf(segmentPath: string): string {
   return segmentPath.replace(/seg$/, 'idx')
 }
 
+/** The file with the batches that stay while a segment is thinned. */
+export function copyPathOf(segmentPath: string): string {
+  return segmentPath.replace(/seg$/, 'thin.seg')
+}
+
+export function originalPathOf(path: string): string {
+  return path.replace(/thin\.seg$/, 'seg')
+}
+
 export interface SegmentFile {
   firstOffset: number
   hasIndex: boolean
+  hasCopy: boolean
 }
 
 export async function segmentsOf(disk: Disk, folder: string): Promise<SegmentFile[]> {
   const names = new Set(await disk.list(folder))
   return [...names]
     .filter((name) => /^\d{16}\.seg$/.test(name))
-    .map((name) => ({ firstOffset: Number.parseInt(name, 10), hasIndex: names.has(indexPathOf(name)) }))
+    .map((name) => ({
+      firstOffset: Number.parseInt(name, 10),
+      hasIndex: names.has(indexPathOf(name)),
+      hasCopy: names.has(copyPathOf(name)),
+    }))
     .filter(({ firstOffset }) => Number.isSafeInteger(firstOffset))
     .sort((a, b) => a.firstOffset - b.firstOffset)
 }

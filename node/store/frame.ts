@@ -75,6 +75,16 @@ export function skipFrame(length: number, firstOffset: number, records: number):
   return bytes
 }
 
+/** A skip frame without records that ends a segment: the offsets up to the next segment were removed on purpose. */
+export function endFrame(offset: number): Uint8Array {
+  return skipFrame(frameHeaderBytes, offset, 0)
+}
+
+export function isEndFrame(bytes: Uint8Array): boolean {
+  const header = readFrameHeader(bytes)
+  return header?.kind === 'skip' && header.headBytes === 0 && header.length === frameHeaderBytes
+}
+
 export function paddingOf(bytes: Uint8Array): number {
   let length = 0
   while (length < bytes.length && length < frameHeaderBytes && bytes[length] === padByte) length++

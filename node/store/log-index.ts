@@ -5,6 +5,7 @@ import type { FeedId } from '../types.ts'
 import type { SignedHead } from '../wire/head.ts'
 import { type BoundedHole, boundHoles, mayHaveHeld } from './bounded-hole.ts'
 import { FeedIndex, type FeedTip } from './feed-index.ts'
+import { fileHeaderBytes } from './frame.ts'
 import { type Row, Rows } from './rows.ts'
 import type { DamagedRegion, Segment } from './segment.ts'
 import type { Hole } from './topic-log.ts'
@@ -38,8 +39,11 @@ export class LogIndex {
   readonly #feedsByNumber: (FeedIndex | undefined)[] = []
   readonly #clock: Pick<Clock, 'now'>
   #boundedHoles: readonly BoundedHole[] | undefined
+  readonly #isSparse: boolean
 
-  constructor(clock: Pick<Clock, 'now'>) {
+  /** `isSparse`: batches in front of a gap in their feed can be read by number, so friends can fetch them. */
+  constructor(clock: Pick<Clock, 'now'>, isSparse = false) {
+    this.#isSparse = isSparse
     this.#clock = clock
   }
 
@@ -71,8 +75,34 @@ export class LogIndex {
   }
 
   segment(row: number): Segment {
-    const first = this.segments[0] as Segment
-    return this.segments[this.rows.segment(row) - first.id] as Segment
+    const id = this.rows.segment(row)
+    let [low, high] = [0, this.segments.length - 1]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.segments[middle] as Segment).id < id) low = middle + 1
+      else high = middle
+    }
+    return this.segments[low] as Segment
+  }
+
+  /** The first row of a segment, and the first row behind it. */
+  rowsOf(segment: Segment): [begin: number, end: number] {
+    const begin = this.rows.find(segment.firstOffset)
+    let end = begin
+    while (end < this.rows.end && this.rows.segment(end) === segment.id) end++
+    return [begin, end]
+  }
+
+  feedOfRow(row: number): FeedIndex {
+    return this.#feedsByNumber[this.rows.get(row).feed] as FeedIndex
+  }
+
+  /** Whether `add` can take this batch. `floor`: as there. */
+  canAdd(id: FeedId, seq: number, floor = 1): boolean {
+    const feed = this.feeds.get(id)
+    if (feed === undefined) return true
+    const isAfterGap = seq === floor || (this.#isSparse && seq > feed.last && seq < floor)
+    return (isAfterGap || feed.canIndex(seq)) && feed.row(seq) === undefined
   }
 
   addFeed(tip: FeedTip): FeedIndex {
@@ -98,10 +128,13 @@ export class LogIndex {
     const { fields: head, feed: id, author } = frame.head
     const held = this.feeds.get(id)
     if (held !== undefined) {
-      if (head.seq === floor && head.seq > held.last + 1) held.restartAt(head)
+      const resumesAt = Math.min(head.seq, floor)
+      if (this.#isSparse && resumesAt > held.last + 1) held.skipTo(resumesAt)
+      else if (head.seq === floor && head.seq > held.last + 1) held.restartAt(head)
     } else {
       const { seq, prev: hash, firstIndex: nextIndex, started } = head
-      this.addFeed({ id, floor, last: seq - 1, hash, nextIndex, author, started })
+      const feed = this.addFeed({ id, floor, last: seq - 1, hash, nextIndex, author, started })
+      if (this.#isSparse && seq < floor) feed.keepBelow(seq)
     }
     this.#feedOf(frame).put(frame.head, this.rows.push(this.#rowOf(frame)))
     this.endOffset = frame.offset + head.count
@@ -217,6 +250,30 @@ export class LogIndex {
     this.segments = [shorter, ...others]
     this.rows.dropBefore(row)
     return [...this.feeds.values()].filter((feed) => feed.dropBefore(row))
+  }
+
+  /**
+   * Removes rows of a segment, whose feeds have their floors behind them. `thinned` has the frames of the other rows,
+   * one after the other; undefined if there are none.
+   */
+  thin(segment: Segment, removed: ReadonlySet<number>, thinned: Segment | undefined): void {
+    this.#boundedHoles = undefined
+    const [begin, end] = this.rowsOf(segment)
+    const kept: Row[] = []
+    const renumbered = new Map<number, number>()
+    for (let at = begin, position = fileHeaderBytes; at < end; at++) {
+      const row = this.rows.get(at)
+      if (removed.has(at)) this.records -= row.count
+      else {
+        renumbered.set(at, begin + kept.length)
+        kept.push({ ...row, position })
+        position += row.length
+      }
+    }
+    this.rows.replace(begin, end, kept)
+    const rowOf = (row: number) => (row < begin ? row : row < end ? renumbered.get(row) : row - removed.size)
+    for (const feed of this.feeds.values()) feed.renumberAll(rowOf)
+    this.segments = this.segments.flatMap((each) => (each === segment ? (thinned ?? []) : each))
   }
 
   /** Forgets the oldest feeds that retention has emptied, beyond `max`. */

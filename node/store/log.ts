@@ -5,6 +5,7 @@ import type { ForkProof } from '../feed/chain.ts'
 import { limits } from '../limits.ts'
 import type { FeedId, PeerId, TopicName } from '../types.ts'
 import type { Batch, SignedHead } from '../wire/head.ts'
+import { isOwn } from '../wire/topic.ts'
 import { GroupCommit, type GroupWriter } from './commit.ts'
 import { type FeedStart, FeedState } from './feed-state.ts'
 import { fileHeaderBytes, frameBytes, frameHeaderBytes, frameOf } from './frame.ts'
@@ -19,6 +20,7 @@ import type { Segment } from './segment.ts'
 import { cutFirstSegment, removeUnfinishedCut } from './segment-cut.ts'
 import { writeIndex } from './segment-index.ts'
 import { correctFutureTimes, countRemovable, dropSegments, isLastSegmentExpired } from './segment-removal.ts'
+import { thinSegment } from './segment-thinning.ts'
 import { SharedSync } from './shared-sync.ts'
 import type {
   AppendOptions,
@@ -27,6 +29,7 @@ import type {
   Hole,
   ListenOptions,
   RetentionRule,
+  SegmentRange,
   StoredBatch,
   TopicLog,
 } from './topic-log.ts'
@@ -67,7 +70,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     const { topic, clock } = parts
     this.topic = topic
     this.#parts = parts
-    this.#logIndex = new LogIndex(clock)
+    this.#logIndex = new LogIndex(clock, !isOwn(topic))
     this.#feedState = new FeedState(parts.state, topic)
     this.#tail = new LogTail(parts, this.#logIndex)
     this.#commit = new GroupCommit(this, clock)
@@ -340,6 +343,41 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     })
   }
 
+  get segmentCount(): number {
+    return this.#logIndex.segments.length
+  }
+
+  segments(): SegmentRange[] {
+    const { segments, endOffset } = this.#logIndex
+    return segments.map(({ firstOffset: offset, bytes }, i) => {
+      return { offset, nextOffset: segments[i + 1]?.firstOffset ?? endOffset, bytes }
+    })
+  }
+
+  async endSegment(): Promise<void> {
+    this.#refuseClosed()
+    await this.#commit.add([])
+  }
+
+  thin(offset: number, isRemovable: (batchOffset: number) => boolean): Promise<void> {
+    return this.#repairs.inTurn(async () => {
+      const logIndex = this.#logIndex
+      const segment = logIndex.segments.slice(0, -1).find(({ firstOffset }) => firstOffset === offset)
+      if (this.#closed || segment === undefined) return
+      const { batches } = this
+      try {
+        await thinSegment({ ...this.#parts, logIndex, feedState: this.#feedState }, segment, isRemovable)
+      } catch (error) {
+        throw storageError(error, segment.path)
+      } finally {
+        if (this.batches !== batches) this.changed()
+      }
+      // The segment before may have got an end frame.
+      for (const each of logIndex.segments.filter(({ firstOffset }) => firstOffset <= offset).slice(-1))
+        this.#writeIndex(each)
+    })
+  }
+
   /** The first segment begins with hidden batches, and has others. */
   async #cutHidden(): Promise<void> {
     const { rows } = this.#logIndex
@@ -452,7 +490,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   #writeIndex(segment: Segment): void {
     if (segment.hasIndex) return
     void this.#repairs.inTurn(async () => {
-      if (!this.#logIndex.segments.includes(segment)) return
+      if (segment.hasIndex || !this.#logIndex.segments.includes(segment)) return
       segment.hasIndex = await writeIndex(this.#parts, this.#logIndex, segment)
     })
   }

@@ -29,13 +29,15 @@ export class BatchReader {
 
   async batch(row: number): Promise<Batch | undefined> {
     const { cache } = this.#parts
-    const { firstOffset, position, length } = this.#logIndex.rows.get(row)
+    const firstOffset = this.#logIndex.rows.firstOffset(row)
     const cached = cache.get(this.#cacheKey(firstOffset))
     if (cached !== undefined) return cached
-    const { path } = this.#logIndex.segment(row)
     // Read twice before it counts as damaged, because the fault may have been on the way from the disk.
     for (let tries = 0; tries < 2; tries++) {
-      const batch = this.#parse(await this.#readAt(path, position, length), firstOffset)
+      // Looked up again, because thinning may have moved the frame.
+      const at = tries === 0 ? row : this.#logIndex.rows.find(firstOffset)
+      const { position, length } = this.#logIndex.rows.get(at)
+      const batch = this.#parse(await this.#readAt(this.#logIndex.segment(at).path, position, length), firstOffset)
       if (batch !== undefined) {
         cache.put(this.#cacheKey(firstOffset), batch)
         return batch

@@ -17,6 +17,7 @@ import type { LogParts } from './log-parts.ts'
 import { type Accept, scanSegment } from './scan.ts'
 import type { DamagedRegion, Segment } from './segment.ts'
 import { dropIndex, readIndex } from './segment-index.ts'
+import { finishThinning } from './segment-thinning.ts'
 import type { DamageFound } from './topic-log.ts'
 
 /** Larger gaps between numbers of a feed are believed only from frames, not from an index. */
@@ -56,9 +57,12 @@ interface BadRange {
 export async function recover(recovery: Recovery): Promise<DamageFound[]> {
   const { logIndex, disk, folder, starts, topic, marks } = recovery
   const found: DamageFound[] = []
-  const segments = (await segmentsOf(disk, folder)).map(({ firstOffset, hasIndex }, id): Segment => {
-    return { id, path: segmentPath(folder, firstOffset), firstOffset, bytes: 0, newest: 0, latest: 0, hasIndex }
-  })
+  const segments: Segment[] = []
+  for (const [id, { firstOffset, hasIndex, hasCopy }] of (await segmentsOf(disk, folder)).entries()) {
+    const path = segmentPath(folder, firstOffset)
+    if (hasCopy) await finishThinning(recovery, path)
+    segments.push({ id, path, firstOffset, bytes: 0, newest: 0, latest: 0, hasIndex: hasIndex && !hasCopy })
+  }
   // The files were removed while no peer ran.
   if (segments.length === 0) await marks.remove(topic)
   for (let id = 0; id < segments.length; id += segmentsAtOnce) {
@@ -110,6 +114,7 @@ async function loadFromFrames(scan: SegmentScan): Promise<BadRange[]> {
   const { logIndex, segment, file, size, starts } = scan
   const bad: BadRange[] = []
   let current: BadRange | undefined
+  let hasEndFrame = false
   for await (const range of scanSegment(file, size, acceptFor(scan))) {
     if (range.kind === 'padding') continue
     if (range.kind === 'preallocated') {
@@ -125,12 +130,13 @@ async function loadFromFrames(scan: SegmentScan): Promise<BadRange[]> {
     }
     if (current !== undefined) current.nextOffset = Math.max(current.offset, range.offset)
     current = undefined
+    hasEndFrame = range.kind === 'skip' && range.records === 0 && range.length === frameHeaderBytes
     if (range.kind === 'batch') logIndex.add({ ...range, segment }, starts.get(range.head.feed)?.floor)
     else logIndex.endOffset = Math.max(logIndex.endOffset, range.offset + range.records)
   }
   const nextOffset = scan.nextSegmentOffset ?? lostUpTo(scan)
   if (current !== undefined) current.nextOffset = nextOffset
-  else if (nextOffset !== undefined && logIndex.endOffset < nextOffset)
+  else if (!hasEndFrame && nextOffset !== undefined && logIndex.endOffset < nextOffset)
     // Truncated between two frames, perhaps by us. The lost batches still belong there.
     bad.push({ position: segment.bytes, length: 0, offset: logIndex.endOffset, nextOffset, hasFrames: false })
   return bad
@@ -158,11 +164,11 @@ function isConsistent(opened: OpenedSegment, entries: Iterable<IndexEntry>): boo
   const newest = new Map<FeedId, number>()
   let end = logIndex.endOffset
   for (const { head, feed, seq, offset, count } of entries) {
-    const held = logIndex.feeds.get(feed)
-    const last = newest.get(feed) ?? held?.last
+    const last = newest.get(feed) ?? logIndex.feeds.get(feed)?.last
+    const floor = starts.get(feed)?.floor
     if (offset < end || offset + count > nextSegmentOffset) return false
     if (head === undefined && last !== seq - 1) return false
-    if (head !== undefined && (!isOfTopic(opened, head) || !canAdd(held, seq, starts.get(feed)))) return false
+    if (head !== undefined && (!isOfTopic(opened, head) || !logIndex.canAdd(feed, seq, floor))) return false
     if (last !== undefined && Math.abs(seq - last) > jumpMax) return false
     newest.set(feed, Math.max(seq, last ?? 0))
     end = offset + count
@@ -184,7 +190,7 @@ function acceptFor(opened: OpenedSegment): Accept {
       return undefined
     if (isAfterDamage && (header.firstOffset - logIndex.endOffset > offsetsMax || !headSigned(signed))) return undefined
     const { feed, fields: head } = signed
-    return canAdd(logIndex.feeds.get(feed), head.seq, starts.get(feed)) ? signed : undefined
+    return logIndex.canAdd(feed, head.seq, starts.get(feed)?.floor) ? signed : undefined
   }
 }
 
@@ -196,11 +202,6 @@ function isOfTopic({ logIndex, topic, folder }: OpenedSegment, { fields: head }:
     `${folder} has the records of ${head.topic}: it was copied or renamed. Stop the peer, then move it elsewhere or give it its name back.`,
     { folder },
   )
-}
-
-function canAdd(feed: FeedIndex | undefined, seq: number, start: FeedStart | undefined): boolean {
-  if (feed === undefined) return true
-  return (start?.floor === seq || feed.canIndex(seq)) && feed.row(seq) === undefined
 }
 
 async function handleBadRange(scan: SegmentScan, bad: BadRange): Promise<DamageFound> {

@@ -92,6 +92,14 @@ export class Rows {
     this.length--
   }
 
+  /** Replaces the rows from `begin` up to `end` by at most as many. */
+  replace(begin: number, end: number, kept: readonly Row[]): void {
+    this.#move(end, begin + kept.length)
+    this.length -= end - begin - kept.length
+    for (const [i, row] of kept.entries()) this.#set(begin + i, row)
+    this.#shrink()
+  }
+
   /** Moves the frames of these rows towards the beginning of their file. */
   shift(from: number, to: number, bytes: number): void {
     for (let row = from; row < to; row++) {
@@ -104,6 +112,10 @@ export class Rows {
     this.#move(row, this.first)
     this.length -= row - this.first
     this.first = row
+    this.#shrink()
+  }
+
+  #shrink(): void {
     const spare = this.#reals.length / reals - this.length
     if (spare > this.length + 64) this.#resize(this.length)
   }

@@ -17,6 +17,8 @@ import { floorsOf, removeSegment } from './segment-removal.ts'
 
 const pieceBytes = 4 * 2 ** 20
 
+export type ByteRange = readonly [begin: number, end: number]
+
 /** `offset` is that of the first batch that stays. */
 export async function cutFirstSegment(
   parts: LogParts,
@@ -60,12 +62,29 @@ function markOf({ topic }: LogParts): string {
   return `cut/${topic}`
 }
 
-async function copy(from: DiskFile, to: DiskFile, [begin, end]: readonly [number, number]): Promise<void> {
+async function copy(from: DiskFile, to: DiskFile, range: ByteRange): Promise<void> {
   await to.truncate(0)
   await to.write([fileHeader()], 0)
-  for (let at = begin; at < end; at += pieceBytes) {
-    const piece = new Uint8Array(Math.min(pieceBytes, end - at))
-    const length = await from.read(piece, at)
-    await to.write([piece.subarray(0, length)], fileHeaderBytes + at - begin)
+  await copyRanges(from, to, [range])
+}
+
+/** Writes the ranges one after the other behind the file header of `to`. Resolves with their end there. */
+export async function copyRanges(from: DiskFile, to: DiskFile, ranges: readonly ByteRange[]): Promise<number> {
+  let [written, end] = [fileHeaderBytes, fileHeaderBytes]
+  const pieces: Uint8Array[] = []
+  const flush = async () => {
+    if (pieces.length > 0) await to.write(pieces.splice(0), written)
+    written = end
   }
+  for (const [begin, until] of ranges)
+    for (let at = begin; at < until; at += pieceBytes) {
+      // Bytes that a damaged file lacks stay zero, and are found as damage when they are read.
+      const piece = new Uint8Array(Math.min(pieceBytes, until - at))
+      await from.read(piece, at)
+      pieces.push(piece)
+      end += piece.length
+      if (end - written >= pieceBytes) await flush()
+    }
+  await flush()
+  return end
 }

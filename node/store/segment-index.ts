@@ -66,7 +66,7 @@ export async function writeIndex({ disk, files }: LogParts, logIndex: LogIndex, 
 }
 
 /** Must come before the segment changes. Emptied and synced first, in case a power cut brings the file back. */
-export async function dropIndex(disk: Disk, segment: Segment): Promise<void> {
+export async function dropIndex(disk: Disk, segment: Pick<Segment, 'path'>): Promise<void> {
   const path = indexPathOf(segment.path)
   const file = await disk.open(path)
   try {
@@ -83,21 +83,26 @@ interface NumberedRow extends Row {
   seq: number
 }
 
-/** Undefined unless the rows fill the segment without gaps. */
+/** Undefined unless the rows fill the segment. Only a segment with an end frame may have gaps in its offsets. */
 function rowsOf(logIndex: LogIndex, segment: Segment): NumberedRow[] | undefined {
   const { rows, segments } = logIndex
   const next = segments[segments.indexOf(segment) + 1]
   const begin = rows.find(segment.firstOffset)
   const found: NumberedRow[] = []
   let [position, offset] = [fileHeaderBytes, segment.firstOffset]
+  let hasGaps = false
   for (let at = begin; at < rows.end && rows.segment(at) === segment.id; at++) {
     const row = rows.get(at)
-    if (row.position !== position || row.firstOffset !== offset) return undefined
+    if (row.position !== position) return undefined
+    hasGaps ||= row.firstOffset !== offset
     found.push({ ...row, seq: 0 })
     position += row.length
-    offset += row.count
+    offset = row.firstOffset + row.count
   }
-  if (found.length === 0 || position !== segment.bytes || offset !== next?.firstOffset) return undefined
+  const isFull = position === segment.bytes && !hasGaps && offset === next?.firstOffset
+  const isThinned =
+    position + frameHeaderBytes === segment.bytes && !logIndex.regions.some((region) => region.segment === segment)
+  if (found.length === 0 || !(isFull || isThinned)) return undefined
   for (const feed of logIndex.feeds.values()) {
     feed.forEachIn(begin, begin + found.length, (row, seq) => {
       ;(found[row - begin] as NumberedRow).seq = seq

@@ -4,7 +4,7 @@ import type { FeedId } from '../types.ts'
 import { removeSaved } from './damage.ts'
 import type { FeedIndex } from './feed-index.ts'
 import type { FeedStart, FeedState } from './feed-state.ts'
-import { indexPathOf } from './folder.ts'
+import { indexPathOf, originalPathOf } from './folder.ts'
 import type { LogIndex } from './log-index.ts'
 import type { LogParts } from './log-parts.ts'
 import { storageError } from './log-tail.ts'
@@ -43,7 +43,6 @@ export function countRemovable(logIndex: LogIndex, rule: RetentionRule, now: num
     maxRecords = Number.POSITIVE_INFINITY,
     beforeOffset,
     keepFrom = logIndex.endOffset,
-    keepRecent,
   } = rule
   const { segments } = logIndex
   let { bytes, records } = logIndex
@@ -52,7 +51,6 @@ export function countRemovable(logIndex: LogIndex, rule: RetentionRule, now: num
     const end = (segments[i + 1] as Segment).firstOffset
     const own = end - segment.firstOffset
     if (end > keepFrom) break
-    if (keepRecent && bytes <= keepRecent.maxBytes && timeOf(segment, now) >= keepRecent.since) break
     const past = beforeOffset !== undefined && end <= beforeOffset
     if (!isOld(logIndex, segment, maxAgeMs, now) && !past && bytes <= maxBytes && records - own < maxRecords) break
     bytes -= segment.bytes
@@ -92,8 +90,8 @@ export async function dropSegments(
 }
 
 export function floorsOf(feeds: readonly FeedIndex[]): [FeedId, FeedStart][] {
-  return feeds.map(({ id, floor, base, last, hash, nextIndex, author, started }) => {
-    const tip = base > last ? Buffer.from(hash).toString('hex') : ''
+  return feeds.map(({ id, floor, last, hash, nextIndex, author, started }) => {
+    const tip = floor > last ? Buffer.from(hash).toString('hex') : ''
     return [id, { floor, hash: tip, nextIndex, author, started }]
   })
 }
@@ -103,4 +101,5 @@ export async function removeSegment({ disk, files }: Pick<LogParts, 'disk' | 'fi
   await files.close(path)
   await disk.remove(indexPathOf(path))
   await disk.remove(path)
+  if (path !== originalPathOf(path)) await removeSegment({ disk, files }, originalPathOf(path))
 }

@@ -2,6 +2,7 @@ import type { FeedId } from '../types.ts'
 
 export interface Segment {
   readonly id: number
+  /** Names a copy while the segment is thinned. */
   readonly path: string
   readonly firstOffset: number
   bytes: number

@@ -13,7 +13,7 @@ export interface FeedRange {
   readonly author: PeerId
   readonly forked: boolean
   readonly started: number
-  /** The feed continued after a gap. Earlier batches can be read only by offset. */
+  /** The feed continued after a deletion, or a gap in a control topic. Earlier batches can be read only by offset. */
   readonly isSplit: boolean
 }
 
@@ -66,10 +66,14 @@ export interface RetentionRule {
   beforeOffset?: number
   /** Keeps these records whatever the rules above say. */
   keepFrom?: number
-  /** Keeps newer segments too, unless the log is larger. */
-  keepRecent?: { since: number; maxBytes: number }
   /** Makes the next segments no larger. */
   segmentBytesMax?: number
+}
+
+export interface SegmentRange {
+  offset: number
+  nextOffset: number
+  bytes: number
 }
 
 export interface AppendOptions {
@@ -134,6 +138,16 @@ export interface TopicLog {
    * it at most. Resolves with the number of dropped batches.
    */
   retain(rule: RetentionRule, now: number): Promise<number>
+  readonly segmentCount: number
+  /** Oldest first. The last segment is the one that is written to. */
+  segments(): SegmentRange[]
+  /** Begins a new segment, so that the last one can be removed or thinned. Rejects as `append`. */
+  endSegment(): Promise<void>
+  /**
+   * Removes batches from the finished segment that begins at `offset`, if that frees at least half of it. The newest
+   * batch of a feed stays as long as any other batch of the feed. Rejects as `append`.
+   */
+  thin(offset: number, isRemovable: (batchOffset: number) => boolean): Promise<void>
   /** The offset before which `retain` would remove everything. */
   removable(rule: RetentionRule, now: number): number
   /**

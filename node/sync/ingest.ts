@@ -231,8 +231,9 @@ function isAuthorsFault(head: SignedHead, source: PeerId): boolean {
 function takeRun(queue: Arrival[]): Arrival[] {
   let bytes = 0
   let count = 0
-  for (const { batch } of queue) {
-    if (count > 0 && bytes + batch.body.length > limits.commitBytesMax) break
+  for (const { batch, mayBegin } of queue) {
+    // A run is verified as one chain, so a gap ends it.
+    if (count > 0 && (mayBegin || bytes + batch.body.length > limits.commitBytesMax)) break
     bytes += batch.body.length
     count++
   }

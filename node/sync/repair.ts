@@ -196,7 +196,12 @@ export class Repair {
     const [before, after] = [await log.head(feed, first.fields.seq - 1), await log.head(feed, last.fields.seq + 1)]
     const range = log.feeds.get(feed)
     const named = last.fields.seq === range?.last ? range.hash : after?.fields.prev
-    if (named === undefined || !sameBytes(named, last.hash)) return false
+    // The next batch of a queue may have been removed as done. Then the author's signature is all there is to check.
+    const next = last.fields.seq + 1
+    const isNextMissing = () =>
+      log.holes().some((hole) => hole.feed === feed && hole.first <= next && next <= hole.last)
+    const isNamed = named ? sameBytes(named, last.hash) : log.firstFrom(feed, next) > next && !isNextMissing()
+    if (!isNamed) return false
     return before === undefined || sameBytes(first.fields.prev, before.hash)
   }
 

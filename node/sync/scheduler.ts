@@ -91,6 +91,8 @@ interface Missing {
   patientUntil: number
   /** The last batch that a friend offered and then did not have. */
   unknown: number
+  /** A gap was waited for and skipped. A queue may have thousands more, which would take an hour. */
+  hasSkipped: boolean
 }
 
 /** How long a friend that stalled, or whose batch did not verify, is not asked for the feed. */
@@ -182,7 +184,7 @@ export class FetchScheduler {
     if (missing?.offers.has(input.peer) !== true && friend.offers >= limits.offersAtFriend) return
     if (missing === undefined) {
       const { topic, feed, held: arrived } = input
-      missing = { topic, feed, arrived, offers: new Map(), wants: [], patientUntil: 0, unknown: 0 }
+      missing = { topic, feed, arrived, offers: new Map(), wants: [], patientUntil: 0, unknown: 0, hasSkipped: false }
       this.#missing.set(key, missing)
     }
     missing.arrived = Math.max(missing.arrived, input.held)
@@ -254,7 +256,7 @@ export class FetchScheduler {
         this.#withdraw(missing, want.peer)
       else if (input.reason === 'gone' && input.base > want.from) {
         offer.base = Math.max(offer.base, input.base)
-        if (offer.base > missing.arrived + 1) offer.gapUntil = now + patienceMs(missing)
+        if (offer.base > missing.arrived + 1 && !missing.hasSkipped) offer.gapUntil = now + patienceMs(missing)
       } else if (missing.arrived < want.from) {
         offer.waitUntil = now + passOverMs
         offer.failures = failuresMax
@@ -348,6 +350,7 @@ export class FetchScheduler {
         isHalfway: false,
       }
       missing.wants.push(want)
+      missing.hasSkipped ||= want.from > next
       this.#wants.set(want.id, missing)
       this.#friendOf(want.peer).wants++
       effects.push({

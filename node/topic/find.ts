@@ -22,12 +22,18 @@ export async function findHead(log: TopicLog, feed: FeedId, index: number): Prom
   let [low, high] = [range?.base ?? 1, range?.last ?? 0]
   while (low <= high) {
     const middle = Math.floor((low + high) / 2)
-    const head = await log.head(feed, middle)
+    // Batches in the middle of a queue may have been removed.
+    const seq = log.firstFrom(feed, middle)
+    if (seq > high) {
+      high = middle - 1
+      continue
+    }
+    const head = await log.head(feed, seq)
     // Lost to damage, which leaves open in which half to search.
     if (head === undefined) return undefined
     const { firstIndex, count } = head.fields
     if (index < firstIndex) high = middle - 1
-    else if (index >= firstIndex + count) low = middle + 1
+    else if (index >= firstIndex + count) low = seq + 1
     else return head
   }
   return undefined

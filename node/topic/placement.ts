@@ -105,7 +105,7 @@ export class ReplicaPlacement {
       this.#withOffsets.add(key.slice(offsetsPrefix.length))
     for (const topic of this.#options.store.topics()) {
       const mark = marks.get(topic)
-      if (mark !== undefined) await (mark.length > 0 ? this.#carryAsRequested(topic) : this.carry(topic, 'keeper'))
+      if (mark !== undefined) await (mark.length > 0 ? this.carryExtraCopy(topic) : this.carry(topic, 'keeper'))
       // Published here in an earlier run: it may be the only copy. `#check` seeks carriers once peers are known.
       else if ((await this.openLog(topic)).batches > 0) this.#wantCopies(topic, 1)
     }
@@ -293,7 +293,7 @@ export class ReplicaPlacement {
     if (this.#closed || this.#held.size >= limits.topicsMax || !this.#keepers.includesUs(topic, requestRankMax)) return
     // A peer that has just started knows few others and may ask the wrong ones: these let go by themselves.
     if (this.#keepers.includesUs(topic) || (!extra && this.#options.keep > 0)) void this.carryAsKeeper(topic)
-    else if (!this.isCarried(topic)) void this.#carryAsRequested(topic).catch(() => undefined)
+    else if (!this.isCarried(topic)) void this.carryExtraCopy(topic).catch(() => undefined)
   }
 
   /** Carriers of the topic reach each other only through us: it stays while they keep asking, whatever our rank. */
@@ -310,8 +310,8 @@ export class ReplicaPlacement {
     return Math.abs(this.#options.clock.now() - bridgedAt) < 3 * limits.bridgeAskMs
   }
 
-  /** Keeps an extra copy that a publisher asked for. It stays when the keepers have theirs. */
-  #carryAsRequested(topic: TopicName): Promise<TopicLog> {
+  /** The copy stays when the keepers have theirs, also after a restart. */
+  carryExtraCopy(topic: TopicName): Promise<TopicLog> {
     return this.carry(topic, 'carried', requestedMark)
   }
 

@@ -13,6 +13,9 @@ import type { Batch } from '../wire/head.ts'
 import type { Confirmations, ConfirmOptions } from './confirm.ts'
 import type { BatchLinger } from './linger.ts'
 
+/** When a delayed job of a queue is due. */
+export const notBeforeHeader = 'grapevine-not-before'
+
 /** Receives outcomes in one call for neighbours in a batch, so that bulk needs no promise per record. */
 export interface Sink extends ConfirmOptions {
   readonly isFilling?: boolean
@@ -62,13 +65,14 @@ class OpenBatch {
   readonly runs: Run[] = []
   readonly body = new BodyBuilder()
   bytes = 0
+  bytesMax: number = limits.batchBytesMax
 
   get isFull(): boolean {
-    return this.body.count >= limits.batchRecordsMax || this.bytes >= limits.batchBytesMax
+    return this.body.count >= limits.batchRecordsMax || this.bytes >= this.bytesMax
   }
 
-  hasRoom(bytes: number): boolean {
-    return this.body.count < limits.batchRecordsMax && this.bytes + bytes <= limits.batchBytesMax
+  hasRoom(bytes: number, bytesMax: number): boolean {
+    return this.body.count < limits.batchRecordsMax && this.bytes + bytes <= Math.min(this.bytesMax, bytesMax)
   }
 
   add(record: RecordInput, bytes: number, sink: Sink): void {
@@ -118,7 +122,8 @@ export class Publisher {
   /** Copies the record, and returns the bytes it takes in a batch. Throws `QueueFull`, `RecordTooLarge`. */
   enqueue(record: Omit<RecordInput, 'time'>, sink: Sink): number {
     const bytes = recordSize(record)
-    this.#batchFor(bytes).add(record, bytes, sink)
+    const isDelayed = record.headers?.[notBeforeHeader] !== undefined
+    this.#batchFor(bytes, isDelayed ? limits.queueDelayedBatchBytes : limits.batchBytesMax).add(record, bytes, sink)
     this.#onQueued(bytes)
     return bytes
   }
@@ -131,16 +136,17 @@ export class Publisher {
   }
 
   /** Throws `QueueFull`. */
-  #batchFor(bytes: number): OpenBatch {
+  #batchFor(bytes: number, bytesMax: number = limits.batchBytesMax): OpenBatch {
     if (!this.hasRoom) {
       const message = `${limits.publishQueueBytesMax} bytes are waiting to be written: await earlier publishes, or use publishMany, which waits by itself`
       throw new GrapevineError('QueueFull', message, { limitBytes: limits.publishQueueBytesMax })
     }
     let batch = this.#queue.at(-1)
-    if (!batch?.hasRoom(bytes)) {
+    if (!batch?.hasRoom(bytes, bytesMax)) {
       batch = new OpenBatch()
       this.#queue.push(batch)
     }
+    batch.bytesMax = Math.min(batch.bytesMax, bytesMax)
     return batch
   }
 

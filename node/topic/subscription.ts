@@ -350,7 +350,10 @@ export class TopicSubscription<T> implements Subscription<T> {
     for (const [feed, { base, last }] of log.feeds) {
       let read = last
       while (read >= base && (log.offsetOf(feed, read) ?? 0) >= this.#offset) read--
-      const [first, end] = [await log.head(feed, base), await log.head(feed, read)]
+      // Batches in a gap of the feed were not delivered.
+      let from = read
+      while (from > base && log.firstFrom(feed, from - 1) < from) from--
+      const [first, end] = [await log.head(feed, from), await log.head(feed, read)]
       if (first !== undefined && end !== undefined)
         this.#delivered.done(feed, first.fields.firstIndex, end.fields.firstIndex + end.fields.count)
     }

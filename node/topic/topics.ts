@@ -208,6 +208,11 @@ export class Topics {
     }
   }
 
+  /** The topics with subscriptions that are open here. */
+  subscribed(): Set<TopicName> {
+    return new Set(Array.from(this.#subscriptions.values(), ({ topic }) => topic))
+  }
+
   subscriptions(topic: TopicName): Promise<SubscriptionSummary[]> {
     return subscriptionsOf(topic, { ...this.#options, topics: this })
   }

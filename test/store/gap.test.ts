@@ -22,16 +22,18 @@ test('a feed may go on after a gap, which is not missing, now and after a restar
   const stored = [one, two, ...other, five, six, nine, ten] as Batch[]
   await log.append([one, two, ...other] as Batch[])
   await log.append([five] as Batch[])
-  assert.equal(rangeOf(log, a.id), [5, 5, 10])
+  assert.equal(rangeOf(log, a.id), [1, 5, 10])
   // Two in one commit, the second after another gap.
   await Promise.all([log.append([six] as Batch[]), log.append([nine, ten] as Batch[])])
   const check = async (checked: TopicLog) => {
-    assert.equal(rangeOf(checked, a.id), [9, 10, 20])
+    assert.equal(rangeOf(checked, a.id), [1, 10, 20])
     assert.equal(rangeOf(checked, b.id), [1, 3, 6])
     assert.equal(checked.holes(), [])
     assert.equal(await readAll(checked), namesOf(stored), 'all of it is still read in the order of arrival')
     assert.is((await checked.read(a.id, 9))?.head.fields.seq, 9)
     assert.is(await checked.read(a.id, 7), undefined)
+    assert.is((await checked.read(a.id, 2))?.head.fields.seq, 2, 'friends can fetch the batches in front of a gap')
+    assert.equal([checked.firstFrom(a.id, 3), checked.firstFrom(a.id, 7)], [5, 9])
   }
   await check(log)
   await close()
@@ -39,7 +41,7 @@ test('a feed may go on after a gap, which is not missing, now and after a restar
   await check(again.log)
   assert.equal(again.events, [])
   await again.log.append([a.next()])
-  assert.equal(rangeOf(again.log, a.id), [9, 11, 22])
+  assert.equal(rangeOf(again.log, a.id), [1, 11, 22])
 })
 
 test('a gap larger than any table is no damage after a restart', async ({ use }) => {
@@ -56,7 +58,8 @@ test('a gap larger than any table is no damage after a restart', async ({ use })
   await close()
   const again = use(await place.open())
   assert.equal(again.store.found, [])
-  assert.equal(rangeOf(again.log, a.id).slice(0, 2), [2 ** 40, 2 ** 40])
+  assert.equal(rangeOf(again.log, a.id).slice(0, 2), [1, 2 ** 40])
+  assert.is(again.log.firstFrom(a.id, 3), 2 ** 40)
 })
 
 test.run()

@@ -89,6 +89,14 @@ export class OpenRecords {
     return open
   }
 
+  /** Whether a record of the batch has a deduplication id. */
+  hasIds(batch: Batch): boolean {
+    const records = recordsOf(batch)
+    for (let i = 0; records !== undefined && i < records.count; i++)
+      if (this.#options.attributesOf?.(records, i).dedupId !== undefined) return true
+    return false
+  }
+
   /** Whether it is a copy, made by compaction, of a record that the group has done or does not want. */
   isRepeated(records: RecordBatch, i: number, key: string | undefined): boolean {
     const original = originalOf(records, i)

@@ -7,8 +7,7 @@ import type { FeedId } from '../../types.ts'
 import type { Batch } from '../../wire/head.ts'
 import type { RecordBatch } from '../../wire/record.ts'
 import type { Backlog } from './backlog.ts'
-import { DoneRemoval } from './done-removal.ts'
-import type { Duplicates, Sent } from './duplicates.ts'
+import { type Duplicates, rememberedMs, type Sent } from './duplicates.ts'
 import { Lag } from './lag.ts'
 import type { WaitingRecord } from './length-limit.ts'
 import { LowWatermark, type LowWatermarkOptions } from './low-watermark.ts'
@@ -55,7 +54,6 @@ export class Reader {
   readonly #lag: Lag
   readonly #limit: ReadLimit
   readonly #missed: MissedRecords
-  readonly #removal: DoneRemoval
   readonly #off: () => void
   readonly #scans = new Map<FeedId, FeedScan>()
   #hasBegun = false
@@ -72,7 +70,6 @@ export class Reader {
     this.#lag = new Lag(options, this.#open)
     this.#limit = new ReadLimit(options, this.#open)
     this.#missed = new MissedRecords(options)
-    this.#removal = new DoneRemoval(options, this.#low)
     this.#offset = this.#low.offset
     this.#off = options.log.onChange(() => this.read())
   }
@@ -140,10 +137,6 @@ export class Reader {
     this.#closed = true
     this.#low.close()
     this.#off()
-  }
-
-  removeDone(now: number): Promise<void> {
-    return this.#removal.removeDone(now)
   }
 
   advanceLowWatermark(): Promise<void> {
@@ -237,7 +230,11 @@ export class Reader {
     const { log, attributesOf, clock } = this.#options
     const first = await this.#open.firstOffset()
     if (attributesOf === undefined) return first
-    return Math.min(first, log.offsetAt(await this.#removal.rememberedSince(first, clock.now())))
+    const now = clock.now()
+    const at = await log.at(first)
+    // The first open record may have waited for long.
+    const hasIds = at !== undefined && !('damaged' in at) && this.#open.hasIds(at.batch)
+    return Math.min(first, log.offsetAt((hasIds ? Math.min(now, at.batch.head.fields.time) : now) - rememberedMs))
   }
 
   #take(at: StoredBatch): boolean {

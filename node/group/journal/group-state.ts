@@ -37,6 +37,8 @@ export interface GroupStateOptions {
 
 export class GroupState {
   readonly progress = new Progress()
+  /** Peers with a subscription on the topic of a queue, and when they last said so, by their clocks. */
+  readonly subscribers = new Map<PeerId, { time: number; isOpen: boolean }>()
   readonly #options: GroupStateOptions
   readonly #doubleDeliveries = new DoubleDeliveries()
   #opening: Authored<Opening> | undefined
@@ -147,6 +149,14 @@ export class GroupState {
         else this.#onDone(slot, feed, indexes, by)
       }
     }
+  }
+
+  onSubscribed({ isOpen }: { isOpen: boolean }, by: PeerId, time: number): void {
+    if (time < (this.subscribers.get(by)?.time ?? 0)) return
+    this.subscribers.delete(by)
+    this.subscribers.set(by, { time, isOpen })
+    if (this.subscribers.size > limits.groupMembersMax)
+      this.subscribers.delete(this.subscribers.keys().next().value as PeerId)
   }
 
   onUnused({ records, era }: UnusedMessage): void {

@@ -192,6 +192,8 @@ const message = z.discriminatedUnion('type', [
     /** They become dead letters, which the borrower could not do. */
     rejected: z.literal(true).optional(),
   }),
+  /** The author has a subscription on the topic of this queue, or has none any more. */
+  z.object({ type: z.literal('subscribed'), isOpen: z.boolean() }),
   z.object({
     type: z.literal('sum'),
     opened: opening.extend({ by: peer }),

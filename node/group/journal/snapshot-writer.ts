@@ -28,17 +28,19 @@ export class SnapshotWriter {
     this.#options = options
   }
 
-  /** Called with each beat. `isBehind`: messages wait to be read, or are missing. */
+  /** Called with each beat, or each sweep. `isBehind`: messages wait to be read, or are missing. */
   writeIfDue(isBehind: boolean): void {
     const { me, clock, controlLog, state, roster } = this.#options
     const now = clock.now()
-    const rank = roster.active(now).indexOf(me)
+    const active = roster.active(now)
+    const rank = active.includes(me) ? active.indexOf(me) : active.length
     // A snapshot would leave out what was acknowledged after a seek that is missing here.
-    if (rank < 0 || isBehind || state.isMissingSeek) return
-    const bytes = Math.max(limits.groupSumBytes, this.#lastSnapshotBytes * limits.groupSumTimes)
-    const isDue =
-      controlLog.bytesSinceSnapshot >= bytes * (1 + rank) &&
-      now - controlLog.lastSnapshotAt >= limits.groupSumMs * (1 + rank)
+    if (isBehind || state.isMissingSeek) return
+    const bytes = Math.max(limits.groupSumBytes, this.#lastSnapshotBytes * limits.groupSumTimes) * (1 + rank)
+    const hasWaited = active.includes(me) && now - controlLog.lastSnapshotAt >= limits.groupSumMs * (1 + rank)
+    // Members that each stay for a moment only would never write a snapshot.
+    const isOverdue = controlLog.bytesSinceSnapshot >= limits.groupNoticeBytes * (1 + rank)
+    const isDue = controlLog.bytesSinceSnapshot >= bytes && (hasWaited || isOverdue)
     if (isDue) this.#write(now)
   }
 

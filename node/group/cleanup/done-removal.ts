@@ -1,0 +1,102 @@
+/** Removes the done batches of one queue from its log. See docs/architecture/delivery.md, "Freeing the disk". */
+import { limits } from '../../limits.ts'
+import type { SegmentRange } from '../../store/topic-log.ts'
+import { isDone } from '../../topic/done-ranges.ts'
+import { rememberedMs } from '../delivery/duplicates.ts'
+import { type SegmentSurvey, type SurveyParts, surveyOf, type TimeSpan } from './segment-survey.ts'
+
+interface Surveyed {
+  survey: SegmentSurvey
+  /** How many samples were done at the last run, and for how many runs that number has grown. */
+  doneSamples: number
+  busyRuns: number
+}
+
+/** A segment in which consumers are at work is soon done as a whole, so thinning waits for so many runs. */
+const busyRunsMax = 15
+
+export class DoneRemoval {
+  readonly parts: SurveyParts
+  /** By the first offset of the segment. */
+  #surveyed = new Map<number, Surveyed>()
+  /** Behind the surveyed segments, everything up to this offset is done. */
+  #doneTo = 0
+
+  constructor(parts: SurveyParts) {
+    this.parts = parts
+  }
+
+  /** Looks at the segments that end at or before `endOffset`. Rejects as the log does. */
+  async run(endOffset: number): Promise<void> {
+    const { log, clock } = this.parts
+    const finished = log.segments().slice(0, -1)
+    const segments = finished.filter(({ nextOffset }) => nextOffset <= endOffset)
+    const surveyed = new Map<number, Surveyed>()
+    for (const segment of segments) {
+      const known = await this.#survey(segment)
+      if (known !== undefined) surveyed.set(segment.offset, known)
+    }
+    this.#surveyed = surveyed
+    const openIds = await this.#openIds(segments)
+    for (const { offset, nextOffset, bytes } of segments) {
+      const known = surveyed.get(offset)
+      if (known === undefined) continue
+      const { openBytes, doneIds, plain, done } = known.survey
+      const keepsIds = doneIds !== undefined && log.bytes <= limits.queueDedupBytes && isNear(doneIds, openIds)
+      if (openBytes === 0 && !keepsIds && offset === log.startOffset)
+        await log.retain({ beforeOffset: nextOffset }, clock.now())
+      else if (openBytes <= bytes / 2 && (openBytes === 0 || !isBusy(known)))
+        await log.thin(offset, (batchOffset) => isDone(keepsIds ? plain : done, batchOffset))
+    }
+  }
+
+  /** Reads a segment again only when half of its open bytes seem to be done. */
+  async #survey(segment: SegmentRange): Promise<Surveyed | undefined> {
+    const { progress } = this.parts
+    const known = this.#surveyed.get(segment.offset)
+    if (known !== undefined) {
+      const { samples } = known.survey
+      const doneSamples = samples.filter(({ slot, feed, index }) => progress.isDone(slot, feed, index)).length
+      known.busyRuns = doneSamples > known.doneSamples ? known.busyRuns + 1 : 0
+      known.doneSamples = doneSamples
+      const isStale = doneSamples > 0 && doneSamples >= samples.length / 2
+      if (!isStale || (isBusy(known) && doneSamples < samples.length)) return known
+    }
+    const survey = await surveyOf(this.parts, segment)
+    return survey && { survey, doneSamples: 0, busyRuns: known === undefined ? 1 : 0 }
+  }
+
+  /** When records were sent that may yet turn out to be duplicates: open records, and all that were not surveyed. */
+  async #openIds(segments: readonly SegmentRange[]): Promise<TimeSpan[]> {
+    if (![...this.#surveyed.values()].some(({ survey }) => survey.doneIds !== undefined)) return []
+    const from = await this.#firstOpenTime(segments.at(-1)?.nextOffset ?? 0)
+    const spans = [{ from, to: Number.POSITIVE_INFINITY }]
+    for (const { offset } of segments) {
+      const known = this.#surveyed.get(offset)
+      const span = known === undefined ? { from: 0, to: Number.POSITIVE_INFINITY } : known.survey.openIds
+      if (span !== undefined) spans.push(span)
+    }
+    return spans
+  }
+
+  /** The time of the first open batch from this offset on, or the present. */
+  async #firstOpenTime(offset: number): Promise<number> {
+    const { log, clock, open } = this.parts
+    for (this.#doneTo = Math.max(this.#doneTo, offset); ; ) {
+      await clock.breathe()
+      const at = await log.at(this.#doneTo)
+      if (at === undefined) return clock.now()
+      if ('damaged' in at) return 0
+      if (open.of(at.batch).length > 0) return Math.min(at.batch.head.fields.time, clock.now())
+      this.#doneTo = at.nextOffset
+    }
+  }
+}
+
+function isBusy({ busyRuns }: Surveyed): boolean {
+  return busyRuns > 0 && busyRuns < busyRunsMax
+}
+
+function isNear(span: TimeSpan, others: readonly TimeSpan[]): boolean {
+  return others.some(({ from, to }) => span.to + rememberedMs >= from && span.from - rememberedMs <= to)
+}

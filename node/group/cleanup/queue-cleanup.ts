@@ -1,0 +1,132 @@
+/**
+ * Frees the disk of done jobs, in every queue of which this peer holds records, whether or not it has consumers.
+ * What is done follows from the queue's control log. See docs/architecture/delivery.md, "Freeing the disk".
+ */
+import { limits } from '../../limits.ts'
+import type { TopicLog } from '../../store/topic-log.ts'
+import type { TopicName } from '../../types.ts'
+import { isOwn } from '../../wire/topic.ts'
+import { controlOf, type GroupPlace } from '../control-topic.ts'
+import type { AttributesOf } from '../delivery/send-attributes.ts'
+import type { MemberParts } from '../member.ts'
+import { slotCount } from '../membership/slots.ts'
+import { type Overviews, openRecordsOf } from '../overview.ts'
+import { queueGroup } from '../settings.ts'
+import { DoneRemoval } from './done-removal.ts'
+import { KnownControls, OpenSubscriptions } from './other-readers.ts'
+
+/** A log that is large enough to be worth a look. */
+interface Watched {
+  group: string
+  sweeps: number
+  /** The end of the log at the last sweep, and for how many sweeps it has not moved. */
+  endOffset: number
+  idleSweeps: number
+  removal: DoneRemoval | undefined
+  isRunning: boolean
+}
+
+/** Time to hear who else reads the topic. */
+const settleSweeps = (2 * limits.groupLeaseMs) / limits.groupSweepMs
+const idleSweepsMax = limits.queueIdleMs / limits.groupSweepMs
+
+export class QueueCleanup {
+  readonly #parts: MemberParts
+  readonly #overviews: Overviews
+  readonly #attributesOf: AttributesOf
+  readonly #subscriptions: OpenSubscriptions
+  readonly #watched = new WeakMap<TopicLog, Watched>()
+
+  constructor(parts: MemberParts, overviews: Overviews, attributesOf: AttributesOf) {
+    this.#parts = parts
+    this.#overviews = overviews
+    this.#attributesOf = attributesOf
+    this.#subscriptions = new OpenSubscriptions(parts)
+  }
+
+  /** Call this every `limits.groupSweepMs`. `isThorough`: also looks for other readers of small queues. */
+  sweep(isThorough: boolean): void {
+    const { placement, topics } = this.#parts
+    const subscribed = topics.subscribed()
+    const logs: TopicLog[] = []
+    for (const [topic, { log }] of placement.held())
+      if (!isOwn(topic) && (isThorough || isLarge(log) || subscribed.has(topic))) logs.push(log)
+    const controls = new KnownControls(logs.length > 0 ? placement.known() : new Set())
+    const queues = logs.filter(({ topic }) => controls.queues.has(topic))
+    this.#subscriptions.tell(new Set(queues.map(({ topic }) => topic).filter((topic) => subscribed.has(topic))))
+    for (const log of queues) {
+      const others = controls.othersOf(log.topic)
+      this.#remember(others)
+      if (others.length > 0 || subscribed.has(log.topic) || !isLarge(log)) this.#watched.delete(log)
+      else this.#watch(log, queueGroup)
+    }
+  }
+
+  /** As `sweep`, for the requests to a group of responders that is open here. */
+  sweepRequests({ topic, group }: GroupPlace): void {
+    const log = this.#parts.placement.openedLog(topic)
+    if (log !== undefined && isLarge(log)) this.#watch(log, group)
+  }
+
+  /** Tells other peers that the subscriptions here have ended. */
+  close(): void {
+    this.#subscriptions.tell(new Set())
+  }
+
+  /** A peer knows of the topics that it carries also after a restart, and in a partition. */
+  #remember(controls: readonly TopicName[]): void {
+    const { placement } = this.#parts
+    for (const control of controls)
+      if (!placement.isCarried(control)) placement.carryExtraCopy(control).catch(() => undefined)
+  }
+
+  #watch(log: TopicLog, group: string): void {
+    const watched = this.#watched.get(log) ?? {
+      group,
+      sweeps: 0,
+      endOffset: 0,
+      idleSweeps: 0,
+      removal: undefined,
+      isRunning: false,
+    }
+    this.#watched.set(log, watched)
+    const { endOffset } = watched
+    watched.idleSweeps = endOffset === log.endOffset ? watched.idleSweeps + 1 : 0
+    watched.endOffset = log.endOffset
+    if (++watched.sweeps <= settleSweeps || watched.isRunning) return
+    watched.isRunning = true
+    // The next sweep tries again. A failing disk is reported when records are written to it.
+    this.#clean(log, watched, endOffset)
+      .catch(() => undefined)
+      .finally(() => {
+        watched.isRunning = false
+      })
+  }
+
+  /** Leaves the records from `endOffset` on, which are new: a subscription to them may not be known yet. */
+  async #clean(log: TopicLog, watched: Watched, endOffset: number): Promise<void> {
+    const { group } = watched
+    const isLastSegmentLarge = (log.segments().at(-1)?.bytes ?? 0) >= limits.queueIdleBytes
+    if (isLastSegmentLarge && watched.idleSweeps >= idleSweepsMax) await log.endSegment().catch(() => undefined)
+    if (log.segmentCount < 2) return
+    const { state } = await this.#overviews.observe(controlOf(log.topic, group))
+    const { settings, progress } = state
+    if (settings === undefined || this.#subscriptions.isAnyElsewhere(state)) return
+    if (watched.removal?.parts.progress !== progress) {
+      const place = { group, type: settings.type, attributesOf: this.#attributesOf }
+      const open = openRecordsOf(log, this.#parts, state, place)
+      watched.removal = new DoneRemoval({
+        log,
+        clock: this.#parts.clock,
+        open,
+        progress,
+        slotCount: slotCount(settings.type),
+      })
+    }
+    await watched.removal.run(endOffset)
+  }
+}
+
+function isLarge(log: TopicLog): boolean {
+  return log.segmentCount > 1 || log.bytes >= limits.queueIdleBytes
+}
