@@ -9,7 +9,7 @@ import { limits } from '../limits.ts'
 import type { Timer } from '../ports.ts'
 import type { Deletion } from '../registry/topics.ts'
 import type { TopicLog } from '../store/topic-log.ts'
-import type { Codec } from '../topic/codec.ts'
+import { type Codec, codecOf } from '../topic/codec.ts'
 import type {
   ConsumeOptions,
   Group,
@@ -34,7 +34,7 @@ import { type DeadLetters, Member, type MemberOptions, type MemberParts, type Re
 import { Admission } from './membership/admission.ts'
 import { Rivals, type RivalsOptions } from './membership/rivals.ts'
 import { type OverviewPlace, Overviews } from './overview.ts'
-import { type CheckedGroupOptions, checkGroupOptions, conflictOf } from './settings.ts'
+import { type CheckedGroupOptions, checkGroupOptions, conflictOf, queueGroup } from './settings.ts'
 
 /** A peer that sent a request soon sends another, which would take longer if the group were closed. */
 const requestsIdleMs = 300_000
@@ -73,9 +73,10 @@ export class Groups {
 
   /** Throws `InvalidOption`, `InvalidTopic`, `GroupConflict`. */
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown> {
-    const member = this.member(topic, name, checkGroupOptions(topic, name, options))
-    return new PublicGroup(member, codec, {
-      dead: () => this.#parts.deadLettersOf(member),
+    const checked = checkGroupOptions(topic, name, options)
+    return new PublicGroup(codec, {
+      member: () => this.member(topic, name, checked),
+      dead: (member) => this.#parts.deadLettersOf(member),
       delete: () => this.delete(topic, name),
     })
   }
@@ -151,7 +152,18 @@ export class Groups {
     return this.#parts.registry.delete(controlOf(topic, group))
   }
 
+  /** Deletes the topic of a queue. A control topic whose name is a hash does not go with its topic. */
+  async deleteQueue(topic: TopicName): Promise<void> {
+    await this.#parts.topics.topic(topic, codecOf('bytes')).delete()
+    if (placeOf(controlOf(topic, queueGroup)) === undefined) await this.delete(topic, queueGroup)
+  }
+
   async onDeleted({ topic, time }: Deletion): Promise<void> {
+    const { registry } = this.#parts
+    const isMeant = (control: TopicName) => control === topic || placeOf(control)?.topic === topic
+    this.#overviews.forget(isMeant)
+    for (const control of this.#reportedLosses) if (isMeant(control)) this.#reportedLosses.delete(control)
+    const used: TopicName[] = []
     for (const member of [...this.#members.values()]) {
       const { topic: on, group, control } = member.options
       if (on !== topic && control !== topic) continue
@@ -159,10 +171,9 @@ export class Groups {
         on === topic
           ? new GrapevineError('TopicDeleted', `topic ${on} was deleted`, { topic: on })
           : new GrapevineError('GroupDeleted', `group ${group} on ${on} was deleted`, { topic: on, group })
-      if (!member.onDeleted(time, error)) continue
-      const { registry } = this.#parts
-      await Promise.all([registry.use(on), registry.use(control)])
+      if (member.onDeleted(time, error)) used.push(on, control)
     }
+    await Promise.all([...new Set(used)].map((each) => registry.use(each)))
   }
 
   standings(topic: TopicName, place: RecordPlace): RecordStanding[] {
@@ -245,23 +256,30 @@ export class Groups {
 }
 
 interface GroupParts {
-  dead(): DeadLetters
+  member(): Member
+  dead(member: Member): DeadLetters
   delete(): Promise<void>
 }
 
 class PublicGroup<T> implements Group<T> {
   readonly topic: TopicName
   readonly name: string
-  readonly #member: Member
+  #current: Member
   readonly #codec: Codec
   readonly #parts: GroupParts
 
-  constructor(member: Member, codec: Codec, parts: GroupParts) {
+  constructor(codec: Codec, parts: GroupParts) {
+    const member = parts.member()
     this.topic = member.options.topic
     this.name = member.options.group
     this.#parts = parts
-    this.#member = member
+    this.#current = member
     this.#codec = codec
+  }
+
+  get #member(): Member {
+    if (this.#current.isReleased) this.#current = this.#parts.member()
+    return this.#current
   }
 
   consume(options: ConsumeOptions = {}): AsyncIterable<GroupRecord<T>> {
@@ -283,11 +301,11 @@ class PublicGroup<T> implements Group<T> {
   }
 
   deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
-    return this.#parts.dead().browse(this.#codec, options) as Promise<Message<T>[]>
+    return this.#parts.dead(this.#member).browse(this.#codec, options) as Promise<Message<T>[]>
   }
 
   redrive(options: { max?: number } = {}): Promise<number> {
-    return this.#parts.dead().redrive(options)
+    return this.#parts.dead(this.#member).redrive(options)
   }
 
   delete(): Promise<void> {

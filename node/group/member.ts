@@ -159,6 +159,7 @@ export class Member {
   #idle = false
   #failure: unknown
   #closed = false
+  #goneListeners: readonly (() => void)[] = []
 
   constructor(parts: MemberParts, options: MemberOptions) {
     const { me, topics, sync } = parts
@@ -242,6 +243,16 @@ export class Member {
     return this.#closed
   }
 
+  /** Whether the group was deleted before anybody here used it. Its handles then go on with a new member. */
+  get isReleased(): boolean {
+    return this.#failure !== undefined && this.#askedAt === undefined
+  }
+
+  /** Calls `act` when the group is deleted or has failed. */
+  onGone(act: () => void): void {
+    this.#goneListeners = this.#goneListeners.concat(act)
+  }
+
   /** True once the group has rested for long enough to have moved its low watermark. */
   get isIdle(): boolean {
     return this.#rest.calmMs > tidyMs
@@ -267,6 +278,7 @@ export class Member {
   async join(consumer: LocalConsumer): Promise<Dispatcher | undefined> {
     if (this.#closed) throw this.#failure ?? closedError()
     if (this.options.isDraining()) throw new GrapevineError('PeerClosed', 'the peer is draining', {})
+    this.#askedAt ??= this.#parts.clock.now()
     this.#consumers.add(consumer)
     this.#admitted ??= this.#parts.admission.enter(this)
     await this.#admitted
@@ -301,8 +313,7 @@ export class Member {
 
   /** The group was deleted at that time (ms). Returns whether it goes on here, because it was opened later. */
   onDeleted(time: number, error: unknown): boolean {
-    if (this.#askedAt === undefined) return false
-    if (this.#askedAt > time) return true
+    if (this.#askedAt !== undefined && this.#askedAt > time) return true
     this.#controlLog.discard()
     this.#giveUp(error)
     return false
@@ -588,16 +599,16 @@ export class Member {
   }
 
   async #open(): Promise<void> {
-    const { topics, placement, registry, clock } = this.#parts
+    const { topics, registry, clock } = this.#parts
     const { topic, control, from } = this.options
     // Before the first await: records published here from now on belong to a group that begins now.
     const latest = topics.latest(topic)
-    const log = await placement.carry(topic, 'subscribed')
-    const messages = await placement.carry(control, 'subscribed')
-    this.#carried.push(topic, control)
+    const log = await this.#carry(topic)
+    const messages = await this.#carry(control)
     // So that consumers get the most urgent of all records, and those of a key in order.
     this.#arriving = this.#parts.sync.settled(topic, arriveMs, 'level')
     await topics.meet(control, 'level')
+    if (this.#failure !== undefined) throw this.#failure
     await this.#controlLog.open(messages)
     this.#isRead = true
     this.#compare()
@@ -613,6 +624,16 @@ export class Member {
     if (this.#failure !== undefined) throw this.#failure
     this.#log = log
     if (!this.#closed) this.#begin(log)
+  }
+
+  /** Rejects if the group is deleted meanwhile: carrying its topics would create them again. */
+  async #carry(topic: TopicName): Promise<TopicLog> {
+    const { placement } = this.#parts
+    if (this.#failure !== undefined) throw this.#failure
+    const log = await placement.carry(topic, 'subscribed')
+    if (this.#closed) placement.drop(topic, 'subscribed')
+    else this.#carried.push(topic)
+    return log
   }
 
   async #tellChange(asked?: GroupChange): Promise<void> {
@@ -995,6 +1016,7 @@ export class Member {
     this.#failure = error
     this.#consumers.fail(error)
     this.options.onFailed()
+    for (const act of this.#goneListeners) act()
     void this.close()
   }
 

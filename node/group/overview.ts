@@ -66,11 +66,17 @@ export class Overviews {
     return this.#parts.placement.isCarried(control) && this.#followed.get(control)?.isFetched !== true
   }
 
-  /** Leaves groups that nobody looked at for a while. */
+  /** Call this when groups were deleted. */
+  forget(isDeleted: (control: TopicName) => boolean): void {
+    for (const followed of this.#followed.values()) if (isDeleted(followed.control)) this.#forget(followed)
+  }
+
+  /** Leaves groups that nobody looked at for a while, or that were looked at after their deletion. */
   sweep(): void {
-    const now = this.#parts.clock.now()
+    const { clock, registry } = this.#parts
+    const now = clock.now()
     for (const followed of this.#followed.values())
-      if (now - followed.usedAt > limits.groupFollowMs) this.#forget(followed)
+      if (now - followed.usedAt > limits.groupFollowMs || registry.isDeleted(followed.control)) this.#forget(followed)
   }
 
   async close(): Promise<void> {

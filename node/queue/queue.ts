@@ -33,15 +33,20 @@ import type { Receiver } from './receiver.ts'
 import { isFrom, placeOf, type RedriveParts, redrive, type Target } from './redrive.ts'
 import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from './settings.ts'
 
+export interface OpenQueue {
+  member: Member
+  receiver: Receiver
+}
+
 export interface QueueParts {
   name: TopicName
   codec: Codec
-  member: Member
-  receiver: Receiver
+  open(): OpenQueue
+  delete(): Promise<void>
   topics: Topics
   clock: Clock
-  dead(): Promise<RedriveParts['dead']>
-  deadCount(): Promise<number>
+  dead(member: Member): Promise<RedriveParts['dead']>
+  deadCount(member: Member): Promise<number>
   original: RedriveParts['original']
   bindings: Bindings
 }
@@ -74,11 +79,16 @@ export interface MoveOptions {
 
 export class PublicQueue<T> implements Queue<T> {
   readonly name: TopicName
-  readonly #parts: QueueParts
+  #current: QueueParts & OpenQueue
 
   constructor(parts: QueueParts) {
     this.name = parts.name
-    this.#parts = parts
+    this.#current = { ...parts, ...parts.open() }
+  }
+
+  get #parts(): QueueParts & OpenQueue {
+    if (this.#current.member.isReleased) this.#current = { ...this.#current, ...this.#current.open() }
+    return this.#current
   }
 
   async send(value: T, options: SendOptions = {}): Promise<Receipt> {
@@ -181,7 +191,7 @@ export class PublicQueue<T> implements Queue<T> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
     const to = options.to === undefined ? this.name : parseTopic(options.to)
     const { name, topics, original } = this.#parts
-    const dead = await this.#parts.dead()
+    const dead = await this.#parts.dead(this.#parts.member)
     if (to === dead.member.options.topic)
       throw invalidOption('to', `is ${to}, where the dead letters are: take another queue`)
     await topics.catchUp(dead.member.options.topic)
@@ -202,7 +212,7 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async moveLetters({ max, to, expiryOf }: MoveOptions): Promise<number> {
-    const { name, topics, clock, original, member } = this.#parts
+    const { name, topics, clock, original, member, receiver } = this.#parts
     await topics.catchUp(name)
     const targetOf = (headers: Headers): Target | undefined => {
       const place = to === undefined ? placeOf(headers) : { name: parseTopic(to), group: queueGroup }
@@ -210,7 +220,11 @@ export class PublicQueue<T> implements Queue<T> {
       const topic = topics.topic<Uint8Array>(place.name, codecOf('bytes'))
       return { topic, group: place.group, headers: () => headersOf(expiryOf(place.name), clock.now()) }
     }
-    const queue = new PublicQueue<Uint8Array>({ ...this.#parts, codec: codecOf('bytes') })
+    const queue = new PublicQueue<Uint8Array>({
+      ...this.#parts,
+      codec: codecOf('bytes'),
+      open: () => ({ member, receiver }),
+    })
     return redrive({ dead: { member, queue }, targetOf, original }, max)
   }
 
@@ -223,12 +237,15 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async stats(): Promise<QueueStats> {
-    const [{ receivers: _, ...counts }, dead] = await Promise.all([this.counts(), this.#parts.deadCount()])
+    const [{ receivers: _, ...counts }, dead] = await Promise.all([
+      this.counts(),
+      this.#parts.deadCount(this.#parts.member),
+    ])
     return { ...counts, dead }
   }
 
   delete(): Promise<void> {
-    return this.#topic(this.#parts.codec).delete()
+    return this.#current.delete()
   }
 
   events(): AsyncIterable<GroupEvent> {

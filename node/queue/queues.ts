@@ -14,7 +14,7 @@ import type { RecordBatch } from '../wire/record.ts'
 import { parseTopic } from '../wire/topic.ts'
 import { browse } from './browse.ts'
 import { attributesOf } from './headers.ts'
-import { type Bindings, browseMax, countsOf, PublicQueue, type QueueCounts, sharesOf } from './queue.ts'
+import { type Bindings, browseMax, countsOf, type OpenQueue, PublicQueue, type QueueCounts, sharesOf } from './queue.ts'
 import { Receiver } from './receiver.ts'
 import { isFrom, type RedriveParts, redrive } from './redrive.ts'
 import { checkMax, checkQueueOptions } from './settings.ts'
@@ -27,14 +27,9 @@ export interface QueuesOptions {
   bindings: Bindings
 }
 
-interface Open {
-  member: Member
-  receiver: Receiver
-}
-
 export class Queues {
   readonly #options: QueuesOptions
-  readonly #open = new Map<TopicName, Open>()
+  readonly #open = new Map<TopicName, OpenQueue>()
 
   constructor(options: QueuesOptions) {
     this.#options = options
@@ -110,14 +105,18 @@ export class Queues {
   }
 
   #queue<T>(name: TopicName, checked: CheckedGroupOptions, codec: Codec): PublicQueue<T> {
-    const { topics, clock, bindings } = this.#options
-    const open = this.#openQueue(name, checked)
-    const parts = { ...open, name, codec, topics, clock, bindings, original: this.#original }
-    const { member } = open
+    const { groups, topics, clock, bindings } = this.#options
     return new PublicQueue<T>({
-      ...parts,
-      dead: () => this.#deadOf(member),
-      deadCount: () => this.#deadCount(member),
+      name,
+      codec,
+      topics,
+      clock,
+      bindings,
+      original: this.#original,
+      open: () => this.#openQueue(name, checked),
+      delete: () => groups.deleteQueue(name),
+      dead: (member) => this.#deadOf(member),
+      deadCount: (member) => this.#deadCount(member),
     })
   }
 
@@ -168,13 +167,14 @@ export class Queues {
     return { value: records.value(at), key: records.key(at), headers: records.headers(at) }
   }
 
-  #openQueue(name: TopicName, checked: CheckedGroupOptions): Open {
+  #openQueue(name: TopicName, checked: CheckedGroupOptions): OpenQueue {
     const { groups, clock } = this.#options
     const member = groups.member(name, queueGroup, checked, attributesOf)
     member.attend()
     const known = this.#open.get(name)
     // While draining, keep the receiver that knows the receipts.
     if (known?.member === member && (!known.receiver.hasEnded || groups.isDraining)) return known
+    if (known?.member !== member) member.onGone(() => this.#open.delete(name))
     const openQueue = { member, receiver: new Receiver(member, clock) }
     this.#open.set(name, openQueue)
     return openQueue

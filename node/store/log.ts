@@ -245,6 +245,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     if (time <= this.#hiddenUpTo) return
     this.#hiddenUpTo = time
     this.#hiddenEnd = this.endOffset
+    this.#reader.forgetRecent()
     this.changed()
   }
 
@@ -430,6 +431,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     await this.#repairs.idle()
     await this.#sync.run().catch(() => undefined)
     await this.#tail.close().catch(() => undefined)
+    this.#reader.forgetRecent()
     this.#reader.close()
     await this.#parts.files.close(`${this.#parts.folder}/`)
   }

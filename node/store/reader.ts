@@ -10,6 +10,7 @@ import { storageError } from './log-tail.ts'
 
 /** Larger frames are not read for their head alone: that needs a signature check instead of a crc. */
 const wholeBytesMax = 64 * 1024
+const forgottenMax = 100
 
 export class BatchReader {
   readonly #parts: LogParts
@@ -64,6 +65,13 @@ export class BatchReader {
 
   keep(offset: number, batch: Batch): void {
     this.#parts.cache.put(this.#cacheKey(offset), batch)
+  }
+
+  /** Takes the newest batches out of the cache. Older ones leave it by themselves within a minute. */
+  forgetRecent(): void {
+    const { rows } = this.#logIndex
+    for (let row = Math.max(rows.first, rows.end - forgottenMax); row < rows.end; row++)
+      this.#parts.cache.delete(this.#cacheKey(rows.firstOffset(row)))
   }
 
   /** Opening a removed file afterwards would create it again. */

@@ -93,6 +93,8 @@ export class Comparison {
 
   forget(topic: TopicName): void {
     this.#questions.delete(topic)
+    this.#frontierSentAt.delete(topic)
+    this.#manyFeedsAt.delete(topic)
     this.#bucketsCompared.delete(topic)
     this.#partialFrontiers.delete(topic)
     this.#emptiedDifference.delete(topic)

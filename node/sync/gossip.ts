@@ -80,9 +80,10 @@ export class HeadGossip {
     this.#pubsub.subscribe(name)
   }
 
+  /** Also ends `watch`. */
   unsubscribe(topic: TopicName): void {
     const name = this.#nameOf(topic)
-    this.#pubsub.unsubscribe(name)
+    if (this.#topicsByName.has(name)) this.#pubsub.unsubscribe(name)
     this.#options.host.gossipTopics.delete(name)
     this.#topicsByName.delete(name)
     this.#names.delete(topic)

@@ -82,6 +82,10 @@ export class Ingest {
     return targets
   }
 
+  release(topic: TopicName): void {
+    this.#full.delete(topic)
+  }
+
   close(): void {
     this.#closed = true
     for (const { arrivals } of this.#queues.values()) this.#uncount(arrivals.splice(0))

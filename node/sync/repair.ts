@@ -116,6 +116,10 @@ export class Repair {
       this.#request(link, log, { topic: log.topic, feed, from: seq, to: seq }, 'fork')
   }
 
+  forget(feeds: readonly FeedId[]): void {
+    for (const feed of feeds) this.#attempts.delete(feed)
+  }
+
   onLost(peer: PeerId): void {
     for (const [id, { link }] of this.#requests) if (link.peer === peer) this.#requests.delete(id)
   }

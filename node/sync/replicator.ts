@@ -149,7 +149,9 @@ export class Replicator {
     this.#fetch.onStored(topic, feed, bytes, seq)
   }
 
-  release(topic: TopicName): void {
+  release(topic: TopicName, feeds: readonly FeedId[]): void {
+    this.#ingest.release(topic)
+    this.#repair.forget(feeds)
     this.#fetch.input({ type: 'released', topic })
   }
 

@@ -29,6 +29,10 @@ export class SendWindow {
     return true
   }
 
+  forget(feeds: readonly FeedId[]): void {
+    for (const feed of feeds) this.#unconfirmed.delete(feed)
+  }
+
   onStored(feed: FeedId, seq: number): void {
     const unconfirmed = this.#unconfirmed.get(feed)
     if (unconfirmed === undefined) return

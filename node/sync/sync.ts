@@ -138,10 +138,14 @@ export class Sync {
   }
 
   release(topic: TopicName): void {
-    if (this.#holdings.get(topic)?.mode === 'carry') this.#broadcast.leave(topic)
+    const feeds = [...(this.#holdings.get(topic)?.log.feeds.keys() ?? [])]
+    this.#broadcast.leave(topic)
     this.#holdings.release(topic)
-    this.#replicator.release(topic)
-    for (const { comparison } of this.#friends.all()) comparison.forget(topic)
+    this.#replicator.release(topic, feeds)
+    for (const { comparison, sendWindow } of this.#friends.all()) {
+      comparison.forget(topic)
+      sendWindow.forget(feeds)
+    }
   }
 
   /**

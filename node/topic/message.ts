@@ -137,6 +137,15 @@ export function openBatch({ head, body }: Batch): RecordBatch | undefined {
   }
 }
 
+/** Frees the decoded batches of a topic that this peer holds no more. */
+export function forgetOpened(topic: TopicName): void {
+  for (const batch of opened.keys()) {
+    if (batch.head.fields.topic !== topic) continue
+    opened.delete(batch)
+    openedBytes -= openedSize(batch)
+  }
+}
+
 function remember(batch: Batch, records: RecordBatch): void {
   opened.set(batch, records)
   openedBytes += openedSize(batch)

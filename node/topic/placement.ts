@@ -12,7 +12,9 @@ import type { Store } from '../store/store.ts'
 import type { RetentionRule, TopicLog } from '../store/topic-log.ts'
 import type { Sync } from '../sync/sync.ts'
 import type { PeerId, TopicName, TopicStatus } from '../types.ts'
+import { passingKindOf } from '../wire/topic.ts'
 import { Keepers } from './keepers.ts'
+import { forgetOpened } from './message.ts'
 import { Retention } from './retention.ts'
 import type { OnLimit } from './stall-alerts.ts'
 
@@ -43,10 +45,13 @@ interface HeldTopic {
   /** How many other peers should have what we publish. 0: we publish nothing. */
   copies: number
   bridgedAt: number
+  /** Since when it has been a deleted control topic with late messages. */
+  leftOverAt?: number | undefined
 }
 
 const noReasons: readonly CarryReason[] = []
 const checkMs = 2_000
+const leftOverMs = 10_000
 /** A peer that starts with thousands of topics opens hundreds in this time. Its card waits longer than that anyway. */
 const announceMs = 20
 /** How often keepers are asked to carry topics that our card has no room for. */
@@ -292,7 +297,9 @@ export class ReplicaPlacement {
   onCarryRequest(topic: TopicName, extra: boolean): void {
     if (this.#closed || this.#held.size >= limits.topicsMax || !this.#keepers.includesUs(topic, requestRankMax)) return
     // A peer that has just started knows few others and may ask the wrong ones: these let go by themselves.
-    if (this.#keepers.includesUs(topic) || (!extra && this.#options.keep > 0)) void this.carryAsKeeper(topic)
+    // A late request for a deleted topic must not make us keep it for good.
+    const isLasting = (extra || this.#options.keep === 0) && !this.#options.registry.isDeleted(topic)
+    if (this.#keepers.includesUs(topic) || !isLasting) void this.carryAsKeeper(topic)
     else if (!this.isCarried(topic)) void this.carryExtraCopy(topic).catch(() => undefined)
   }
 
@@ -327,7 +334,8 @@ export class ReplicaPlacement {
     this.#becomeKeeper()
     for (const held of this.#held.values()) {
       const { topic } = held.log
-      if (this.isDeleted(topic) && (held.because.length === 0 || isOnlyKept(held)) && !held.log.isWriting) {
+      const isUnused = held.because.length === 0 || isOnlyKept(held)
+      if ((this.isDeleted(topic) || this.#isLeftOver(held)) && isUnused && !held.log.isWriting) {
         this.#remove(topic, held)
         continue
       }
@@ -341,6 +349,20 @@ export class ReplicaPlacement {
       else if (!held.log.isWriting) this.#remove(topic, held)
     }
     void this.#retention.apply()
+  }
+
+  /**
+   * Whether a deleted control topic has only messages of peers that had not yet heard of the deletion. A peer that goes
+   * on with the group says so in the registry, and has `leftOverMs` for that.
+   */
+  #isLeftOver(held: HeldTopic): boolean {
+    const { registry, clock } = this.#options
+    const { topic } = held.log
+    const kind = passingKindOf(topic)
+    const isControl = kind === '$groups.' || (kind === '$cursors.' && this.isDeleted(parentOf(topic) ?? topic))
+    if (isControl && registry.isDeleted(topic)) held.leftOverAt ??= clock.now()
+    else if (held.leftOverAt !== undefined) held.leftOverAt = undefined
+    return held.leftOverAt !== undefined && Math.abs(clock.now() - held.leftOverAt) >= leftOverMs
   }
 
   #becomeKeeper(): void {
@@ -387,6 +409,7 @@ export class ReplicaPlacement {
 
   #remove(topic: TopicName, held: HeldTopic): void {
     this.#held.delete(topic)
+    forgetOpened(topic)
     this.#options.sync.release(topic)
     this.#announceSoon()
     const { store, sync, onReleased } = this.#options

@@ -164,8 +164,12 @@ export class Publisher {
     while (!this.hasRoom) await new Promise<void>((resolve) => this.#roomWaiters.push(resolve))
   }
 
+  get isIdle(): boolean {
+    return !this.#running && this.#inFlight === 0
+  }
+
   async idle(): Promise<void> {
-    while (this.#running || this.#inFlight > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
+    while (!this.isIdle) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
   }
 
   async stop(): Promise<void> {

@@ -29,7 +29,7 @@ import type {
 } from '../types.ts'
 import type { RecordInput } from '../wire/body.ts'
 import type { SigningKey } from '../wire/key.ts'
-import { isOwn, parseTopic } from '../wire/topic.ts'
+import { isOwn, parseTopic, passingKindOf } from '../wire/topic.ts'
 import type { Codec } from './codec.ts'
 import { Compaction } from './compaction.ts'
 import { type Confirm, Confirmations, type ConfirmOptions } from './confirm.ts'
@@ -85,6 +85,7 @@ const begunMax = 1_000
 /** How long writes under way may take once the time for draining is over (guess). */
 const lastWritesMs = 500
 const shareTimeoutMs = 3_000
+const forgetMs = 5_000
 
 interface Publishing {
   publisher: Publisher
@@ -159,6 +160,7 @@ export class Topics {
       everyPaced(clock, recheckMs, () => this.recheck()),
       clock.every(recheckMs, () => stallAlerts.look(this.#findStalls(), recheckMs)),
       clock.every(limits.cursorSweepMs, () => void cursorCompaction.run()),
+      everyPaced(clock, forgetMs, () => this.#forgetDeleted()),
       clock.every(limits.compactSweepMs, () => void compaction.run()),
     ]
     this.#offs = [presence.onChange(() => this.recheck()), ...timers.map((timer) => () => timer.cancel())]
@@ -334,6 +336,14 @@ export class Topics {
     await forgetCursors(this.#options.state, topic, isGone).catch(() => undefined)
   }
 
+  /** Forgets the publishers of deleted topics whose logs are gone. */
+  #forgetDeleted(): void {
+    const { placement, registry } = this.#options
+    for (const [topic, { publisher }] of this.#publishers)
+      if (placement.openedLog(topic) === undefined && publisher.isIdle && registry.isDeleted(topic))
+        this.#publishers.delete(topic)
+  }
+
   async finish(): Promise<void> {
     this.#isFinishing = true
     const late = Promise.withResolvers<void>()
@@ -394,7 +404,8 @@ export class Topics {
     const confirmations = new Confirmations(clock, () => this.#autoNeed(topic), this.#options.isMemory, onWaits)
     const linger = isOwn(topic) ? undefined : new BatchLinger(clock)
     const openLog = async () => {
-      await registry.use(topic)
+      // A member uses its group when it opens it. Its last messages must not create a deleted group again.
+      if (passingKindOf(topic) !== '$groups.') await registry.use(topic)
       return placement.openLog(topic)
     }
     const publisher = new Publisher({

@@ -53,7 +53,7 @@ export const storeMutants: Mutant[] = [
   {
     name: 'forget-what-was-cut',
     file: 'node/store/recover.ts',
-    find: 'else if (nextOffset !== undefined && logIndex.endOffset < nextOffset)',
+    find: 'else if (!hasEndFrame && nextOffset !== undefined && logIndex.endOffset < nextOffset)',
     replace: 'else if (nextOffset !== undefined && bad.length > segment.bytes)',
     breaks: 'G3',
     why: 'a segment that was cut has no place for what was there, which comes back behind all others',

@@ -146,12 +146,12 @@ async function chain(count: number) {
   return { log: await log(jobs), clock, feed: writer.feed, batches }
 }
 
-/** A feed that goes on after a gap: the three batches before have no numbers any more, and the first is done. */
+/** A feed that goes on after a gap. The first of the three batches before the gap is done. */
 async function gap() {
   const { log, clock, feed, batches } = await chain(6)
   await log.append(batches.slice(0, 3))
   await log.append(batches.slice(5))
-  assert.is(log.feeds.get(feed)?.base, 6)
+  assert.is(log.firstFrom(feed, 4), 6)
   const progress = new Progress()
   progress.doneBefore(feed, 1)
   return { log, clock, progress }

@@ -132,6 +132,15 @@ export class Exchanges {
     for (let core = next(); core !== undefined; core = next()) await this.#delete(core)
   }
 
+  /** Forgets exchanges that were deleted on another peer, or by another protocol. */
+  forgetDeleted(): void {
+    for (const core of this.#declared.keys()) {
+      if (this.#router.settings(core) !== undefined) continue
+      this.#declared.delete(core)
+      this.#passing.delete(core)
+    }
+  }
+
   /** Call this when queues are gone. Their bindings follow. */
   onQueuesGone(): void {
     if (this.#passing.size > 0) setTimeout(() => void this.onUnbound().catch(() => undefined), followMs).unref()

@@ -80,11 +80,15 @@ export abstract class AmqpQueue {
 
   /** Begins the time anew after which an unused queue is deleted, if it has one. */
   onUsed(): void {
-    clearTimeout(this.#expiry)
+    this.cancelExpiry()
     const ms = this.settings?.arguments['x-expires']
     if (typeof ms !== 'number' || this.consumers.size > 0 || ms > timerMsMax) return
     this.#expiry = setTimeout(() => void this.#expire().catch(() => undefined), ms)
     this.#expiry.unref()
+  }
+
+  cancelExpiry(): void {
+    clearTimeout(this.#expiry)
   }
 
   async #expire(): Promise<void> {
@@ -100,7 +104,7 @@ export abstract class AmqpQueue {
 
   /** Deletes the queue, and cancels its consumers. */
   async delete(): Promise<void> {
-    clearTimeout(this.#expiry)
+    this.cancelExpiry()
     const consumers = [...this.consumers]
     this.consumers.clear()
     for (const consumer of consumers) this.stop(consumer)

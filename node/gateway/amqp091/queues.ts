@@ -131,6 +131,8 @@ export class Queues {
       known.checkedAt = Date.now()
       return known.queue
     }
+    // The timer of a deleted queue would delete its successor.
+    known?.queue.cancelExpiry()
     const settings: QueueSettings | undefined = text === undefined ? undefined : JSON.parse(text)
     const options = settings === undefined ? {} : coreOptionsOf(core, settings, this.#isPlain)
     if (options.deadLetter === deadLetterQueue) this.#options.onForwarding()
@@ -206,6 +208,21 @@ export class Queues {
   createReplies(vhost: string, user: object): Promise<AmqpQueue> {
     const settings = { durable: false, exclusive: true, autoDelete: false, arguments: {} }
     return this.#createInMemory(vhost, '', settings, user, `${replyTo}-`)
+  }
+
+  /** Forgets queues that were deleted, on any peer and by any protocol. Call this every few seconds. */
+  forgetDeleted(): void {
+    for (const [core, { queue, text }] of this.#inCore) {
+      const isDeleted =
+        this.#registry.isDeleted(core) || (text !== undefined && this.#registry.get(core, settingsEntry) === undefined)
+      if (!isDeleted || queue.consumers.size > 0) continue
+      queue.cancelExpiry()
+      this.#inCore.delete(core)
+    }
+    for (const [name, queue] of this.#inMemory) {
+      const shared = queue.consumers.size > 0 ? undefined : this.#temporary.open(name)
+      if (queue.consumers.size === 0 && (shared === undefined || !queue.is(shared))) this.#inMemory.delete(name)
+    }
   }
 
   /** A connection has ended. */

@@ -58,6 +58,8 @@ export async function serveAmqp({ peer, listen = '127.0.0.1:5672', users, tls }:
   const renewal = setInterval(() => {
     const now = Date.now()
     for (const connection of connections) connection.renew(now)
+    core.queues.forgetDeleted()
+    core.exchanges.forgetDeleted()
   }, limits.amqpRenewMs)
   const alarm = new DiskAlarm({
     events: broker.watch(),

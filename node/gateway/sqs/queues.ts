@@ -147,6 +147,15 @@ export class Queues {
     await queue.core.delete()
   }
 
+  /** Forgets queues that were deleted, on any peer and by any protocol. Call this every few seconds. */
+  forgetDeleted(): void {
+    for (const name of this.#handles.keys()) if (this.#registry.isDeleted(name as TopicName)) this.#handles.delete(name)
+    for (const name of this.#parsed.keys())
+      if (this.#registry.get(name as TopicName, settingsEntry) === undefined) this.#parsed.delete(name)
+    this.sends.forgetOld()
+    this.attempts.forgetOld()
+  }
+
   async purge({ name, core }: SqsQueue): Promise<void> {
     await core.purge()
     // Deduplication ids are free from now on.

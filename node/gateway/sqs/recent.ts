@@ -28,9 +28,13 @@ export class RecentAnswers<T> {
   /** `bytes`: roughly what the answer takes in memory. */
   set(id: string, value: T, bytes: number): void {
     this.delete(id)
-    const now = this.#clock.now()
-    this.#answers.set(id, { value, at: now, bytes })
+    this.#answers.set(id, { value, at: this.#clock.now(), bytes })
     this.#bytes += bytes
+    this.forgetOld()
+  }
+
+  forgetOld(): void {
+    const now = this.#clock.now()
     for (const [oldest, { at }] of this.#answers) {
       if (at > now - recentMs && this.#bytes <= limits.sqsRecentBytesMax) break
       this.delete(oldest)

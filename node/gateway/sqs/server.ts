@@ -24,6 +24,8 @@ import { Queues } from './queues.ts'
 import { SignatureReader } from './signature.ts'
 import { MoveTasks } from './tasks.ts'
 
+const forgetMs = 5_000
+
 export interface SqsOptions extends Partial<AccessOptions> {
   /** A peer of this process. */
   peer: Peer
@@ -61,10 +63,12 @@ export async function serveSqs({ peer, listen = '127.0.0.1:9324', users, tls }: 
   const endpoint = `${schemeOf(access)}://${address}`
   served.open(endpoint)
   core.tasks.open()
+  const forgetting = queues.clock.every(forgetMs, () => queues.forgetDeleted())
   const close = async () => {
     served.close()
     access.close()
     core.tasks.close()
+    forgetting.cancel()
     const closed = new Promise((resolve) => server.close(resolve))
     server.closeAllConnections()
     await closed

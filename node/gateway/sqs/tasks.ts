@@ -159,7 +159,9 @@ export class MoveTasks {
       task.beats++
       if (this.#isOurs(task)) void this.#save(task).catch(() => undefined)
     }
-    for (const source of this.#queues.moves.sources()) {
+    const sources = new Set(this.#queues.moves.sources())
+    for (const source of this.#heard.keys()) if (!sources.has(source)) this.#heard.delete(source)
+    for (const source of sources) {
       const [last] = this.#queues.moves.tasks(source)
       if (last?.status !== 'RUNNING' || this.#running.has(source)) {
         this.#heard.delete(source)

@@ -75,9 +75,10 @@ export class QueueCleanup {
 
   /** A peer knows of the topics that it carries also after a restart, and in a partition. */
   #remember(controls: readonly TopicName[]): void {
-    const { placement } = this.#parts
+    const { placement, registry } = this.#parts
     for (const control of controls)
-      if (!placement.isCarried(control)) placement.carryExtraCopy(control).catch(() => undefined)
+      if (!placement.isCarried(control) && !registry.isDeleted(control))
+        placement.carryExtraCopy(control).catch(() => undefined)
   }
 
   #watch(log: TopicLog, group: string): void {

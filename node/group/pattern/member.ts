@@ -141,6 +141,7 @@ export class PatternMember {
     try {
       const member = this.#parts.groups.member(topic, name, { ...checkGroupOptions(topic, name, options), from })
       this.#members.set(topic, member)
+      member.onGone(() => this.#members.delete(topic))
       if (this.#isListened) void this.#passOnEvents(member)
       for (const consumer of this.#consumers) consumer.join(member)
     } catch (error) {
