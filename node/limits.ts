@@ -546,6 +546,10 @@ export const limits = {
   /** The control log of a group and its segments. Larger: segments that a snapshot contains are removed. */
   groupNoticeBytes: 2 * MiB,
   groupNoticeSegmentBytes: 256 * KiB,
+  /** Idle groups that write heartbeats on an overloaded peer. More: they take turns until they rest. */
+  groupsBeatingMax: 8,
+  /** An idle group that has not come to rest within this time has to take turns on an overloaded peer. */
+  groupRestlessMs: 10 * second,
   groupSweepMs: 2 * second,
   /** The control log without a snapshot. Larger: the oldest segments are removed, and their work repeated. */
   groupNoticeBytesMax: 64 * MiB,

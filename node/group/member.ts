@@ -190,6 +190,7 @@ export class Member {
       pulses: parts.pulses,
       rivals: parts.rivals,
       hasRecords: () => this.#hasRecords,
+      hasOpenRecords: () => this.#reader?.isAllDone === false,
       onRest: () => parts.admission.leave(this),
     })
     this.#state = new GroupState({
@@ -513,6 +514,7 @@ export class Member {
   /** Resolves when every slot has a holder (`there`: one that is present) or `maxMs` is over. Returns the time left. */
   async settled(holder: 'named' | 'there', maxMs = 2 * this.options.settings.leaseMs): Promise<number> {
     const clock = this.#clock
+    if (this.#rest.isParked) this.wakeUp()
     const end = clock.now() + maxMs
     const isSettled = () => this.#closed || (this.#isHeard && this.#roster.isSettled(clock.now(), holder))
     await this.#settling.until(isSettled, maxMs)
@@ -846,6 +848,7 @@ export class Member {
       isOurs: (slot) => this.#roster.isHeld(slot),
       heldUntil: (feed, index) => this.#sharing.loans.heldUntil(feed, index),
       onRead: (hasOurs) => {
+        this.#rest.onWork()
         // The record may be in the slot of a member that is gone.
         if (hasOurs ? this.#hasRecords : this.#parts.pulses.isDue(this.#rest)) this.wakeUp()
         if (hasOurs) this.#dispatcher?.onAdded()
@@ -876,6 +879,7 @@ export class Member {
   #onMessage(message: GroupMessage, by: PeerId, time: number): void {
     const isNews =
       message.type === 'beat' ? by !== this.#parts.me && message.rests === undefined : message.type !== 'subscribed'
+    if (isNews && message.type !== 'beat') this.#rest.onWork()
     if (isNews) this.#rest.disturb()
     const now = this.#clock.now()
     const ageMs = Math.max(0, this.#parts.clock.now() - time - this.#parts.topics.behindMs(by))
@@ -887,6 +891,7 @@ export class Member {
       case 'beat': {
         this.#beats.onBeat(by, message, time)
         const isPast = this.#isPast(by, message, isOld)
+        if (!isPast && this.#roster.isLate(by, message, now)) this.#parts.pulses.onLate()
         const effects = this.#roster.onBeat(by, message, now, isPast, this.#isBehind)
         if (!isPast && this.#roster.silentFor(by, now) === Number.POSITIVE_INFINITY) this.#watch.onIgnoredMember()
         if (!isPast && (message.passed ?? []).length > 0) this.#passedAt = now
@@ -1040,6 +1045,7 @@ export class Member {
       this.wakeUp()
       return
     }
+    if (this.#rest.park(this.options.settings.quorum || !this.#consumers.isActive)) return
     const now = this.#clock.now()
     this.#stall(now)
     const strangers = this.#parts.topics.strangers(this.options.control)
@@ -1079,7 +1085,9 @@ export class Member {
     if (this.#consumers.isActive || this.#sharing.borrowed?.isIdle === false) return
     const { held, claims } = beat
     if (held.length + claims.length === 0) this.#leaveBy = Math.min(this.#leaveBy, now + this.options.settings.leaseMs)
-    if (this.#roster.hasLeft(now) || now >= this.#leaveBy) this.#heartbeat.stop()
+    if (!this.#roster.hasLeft(now) && now < this.#leaveBy) return
+    this.#heartbeat.stop()
+    this.#rest.onStop()
   }
 
   #onBeatWritten(beat: BeatMessage, made: number): void {

@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import { type Pulse, Pulses } from '../../node/group/membership/pulses.ts'
 import type { Peer, PeerId, QueueOptions } from '../../node/index.ts'
+import { limits } from '../../node/limits.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../sim/index.ts'
 import { handClock } from '../helper/clock.ts'
 import { suite } from '../helper/suite.ts'
@@ -121,6 +122,64 @@ test('a resting member that was paused has lost its slots when it wakes', () =>
     assert.is(got.length, 20)
     assert.equal(await holders(a), ['32', '32'])
   }))
+
+function consumeIdleQueues(world: SimulatedWorld, count: number): string[] {
+  const got: string[] = []
+  const consume = async (peer: Peer, name: string) => {
+    for await (const record of peer.queue(name).consume()) await record.ack().then(() => got.push(name))
+  }
+  for (const one of world.peers)
+    one.run((peer) => Promise.all(Array.from({ length: count }, (_, i) => consume(peer, `idle-${i}`))))
+  return got
+}
+
+test(
+  'idle queues come to rest although their heartbeats are more than the links carry, and still deliver',
+  async ({ use }) => {
+    const { groupsBeatingMax } = limits
+    use(() => Object.assign(limits, { groupsBeatingMax }))
+    Object.assign(limits, { groupsBeatingMax: 2 })
+    await simulate({ peers: 3, network: { bytesPerSecond: 7_000 } }, async (world) => {
+      const [a] = world.peers
+      await world.sleep(10_000)
+      const got = consumeIdleQueues(world, 10)
+      await world.sleep(25_000)
+      // This queue has the last turn.
+      await a.queue('idle-9').send(1, { confirm: 0 })
+      await world.until(() => got.length === 1, { withinMs: 60_000 })
+      await world.until(async () => (await tenSeconds(world, a)) < 10_000, { withinMs: 120_000, what: 'rest' })
+      await world.sleep(30_000)
+      assert.ok((await tenSeconds(world, a)) < 10_000, 'they stay at rest')
+      assert.equal(
+        (await a.queues()).map(({ members }) => members.length),
+        Array(10).fill(3),
+      )
+    })
+  },
+  { deadlineMs: 240_000 },
+)
+
+test(
+  'pauses of two seconds wake no resting queue',
+  () =>
+    simulate({ peers: 3 }, async (world) => {
+      const [a] = world.peers
+      await world.sleep(10_000)
+      consumeIdleQueues(world, 3)
+      await world.sleep(2 * restsAfterMs)
+      const quiet = await tenSeconds(world, a)
+      const [before, began] = [await sentBy(a), world.now]
+      for (const peer of [...world.peers, ...world.peers, ...world.peers]) {
+        await peer.pause()
+        await world.sleep(2_000)
+        await peer.resume()
+        await world.sleep(1_300)
+      }
+      const paused = (((await sentBy(a)) - before) * 10_000) / (world.now - began)
+      assert.ok(paused < 2 * quiet, `${paused} bytes in ten seconds with pauses, ${quiet} without`)
+    }),
+  { deadlineMs: 120_000 },
+)
 
 test('pulses stop while the beats of a member that woke up cannot be written, and wake all groups when one is missing', () => {
   const clock = handClock()

@@ -95,6 +95,11 @@ export class Reader {
     return this.#isReading
   }
 
+  /** As of the last `advanceLowWatermark`. */
+  get isAllDone(): boolean {
+    return this.#low.offset >= this.#options.log.endOffset || this.#options.log.isEmpty
+  }
+
   hasMissed(): boolean {
     return this.#missed.hasMissed()
   }

@@ -6,6 +6,7 @@ import { SteadyClock } from '../../feed/steady.ts'
 import { limits } from '../../limits.ts'
 import type { Clock, Random, Timer } from '../../ports.ts'
 import type { PeerId } from '../../types.ts'
+import { type IdleMember, Parking } from './parking.ts'
 
 export interface Pulse {
   /** Drawn for each run of a peer: the groups of an earlier run do not rest, they are gone. */
@@ -22,6 +23,8 @@ export interface PulsesOptions {
 }
 
 export interface RestingMember {
+  /** Such records may be in the slots of a member that is gone, so they do not wait for a turn. */
+  readonly hasOpenRecords?: boolean
   /** Our peer sent no pulses for so long that others may have taken over. */
   onPause(): void
   wakeUp(): void
@@ -35,12 +38,14 @@ interface HeardPulse extends Pulse {
 }
 
 const pulseMs = limits.groupBeatMs
-/** Later than a heartbeat, since it wakes all groups. Heirs still have time to claim before a lease is over. */
+/** From then on, a record wakes its group at once. Heirs still have time to claim before a lease is over. */
 const overdueMs = 2.2 * pulseMs
+/** Groups without records wait this much longer for the peer, which mostly was only slow. */
+const slowMs = pulseMs
 /** A group says that it is about to rest at least this often. */
 const wantedMs = 3 * pulseMs
-/** Heirs may have claimed our slots by then. After a shorter pause, nobody has. */
-const pausedMs = 3 * pulseMs
+/** After a shorter pause, the leases of all resting members still hold: they last at least five beats. */
+const pausedMs = 4 * pulseMs
 const stuckMs = 2.5 * pulseMs
 /** So many groups wake up at once, the others in turn: a thousand would keep their peers busy for minutes. */
 const wokenAtOnce = 50
@@ -51,6 +56,7 @@ const forgetMs = 3 * stuckMs
 
 export class Pulses {
   readonly run: number
+  readonly parking = new Parking()
   readonly #options: PulsesOptions
   readonly #clock: SteadyClock
   readonly #timer: Timer
@@ -93,6 +99,16 @@ export class Pulses {
   isOtherRun(peer: PeerId, run: number): boolean {
     const heard = this.#heard.get(peer)
     return heard !== undefined && heard.run !== run
+  }
+
+  /** A heartbeat or a pulse came late, or took long to write. */
+  onLate(): void {
+    this.parking.onLate(this.#clock.now())
+  }
+
+  /** As `Parking.park`, by the clock of the peer. */
+  park(member: IdleMember): boolean {
+    return this.parking.park(member, this.#clock.now())
   }
 
   isPulsing(peer: PeerId): boolean {
@@ -174,6 +190,7 @@ export class Pulses {
     // Before the pulse is renewed: the groups must see how long we were paused.
     if (now - this.#sentAt > pausedMs && this.#resting.size > 0) {
       for (const member of this.#resting) member.onPause()
+      this.onLate()
       this.#wakeAll()
     }
     const silent: PeerId[] = []
@@ -182,7 +199,8 @@ export class Pulses {
       heard.isOverdue = true
       silent.push(peer)
     }
-    if (silent.length > 0) this.#wakeAll(silent)
+    if (silent.length > 0) this.#wakeAll(silent, slowMs)
+    this.parking.tick(now)
     if (!this.#isActive) this.#sentAt = now
     else if (!this.#isStuck(now)) this.#send()
   }
@@ -200,21 +218,30 @@ export class Pulses {
     this.#options.send({ run: this.run, isWanted: this.#isWanted })
   }
 
-  #wakeAll(silent?: readonly PeerId[]): void {
-    if (this.#due.size === 0) this.#silent = new Set()
+  #wakeAll(silent?: readonly PeerId[], afterMs = 0): void {
+    const isWaking = this.#due.size > 0
+    if (!isWaking) this.#silent = new Set()
     if (silent === undefined) this.#silent = undefined
     for (const peer of silent ?? []) this.#silent?.add(peer)
-    for (const member of this.#resting) this.#due.add(member)
-    this.#wakeDue(wokenAtOnce)
+    for (const member of this.resting) {
+      if (member.hasOpenRecords) member.wakeUp()
+      else this.#due.add(member)
+    }
+    if (afterMs === 0) this.#wakeDue(wokenAtOnce)
+    else if (!isWaking) {
+      this.#wakeTimer?.cancel()
+      this.#wakeTimer = this.#clock.after(afterMs, () => this.#wakeDue(wokenAtOnce))
+    }
   }
 
   /** Groups that still wait for their turn find everything as it was: the peer was slow, or its connection broke. */
   #onBack(peer: PeerId): void {
+    this.onLate()
     if (this.#silent?.delete(peer) && this.#silent.size === 0) this.#due.clear()
   }
 
   #wakeDue(count: number): void {
-    for (const member of [...this.#due].slice(0, count)) {
+    for (const member of [...this.#due].slice(0, Math.min(count, this.parking.room(this.#clock.now())))) {
       this.#due.delete(member)
       member.wakeUp()
     }

@@ -3,6 +3,7 @@ import { limits } from '../../limits.ts'
 import type { Clock } from '../../ports.ts'
 import type { PeerId, TopicName } from '../../types.ts'
 import type { Heartbeat } from './heartbeat.ts'
+import type { IdleMember } from './parking.ts'
 import type { Pulses, RestingMember } from './pulses.ts'
 import type { Rivals } from './rivals.ts'
 import type { Beat, Roster } from './roster.ts'
@@ -22,10 +23,12 @@ export interface RestOptions {
   rivals: Rivals
   /** Whether records wait here, are delayed, lent or borrowed. */
   hasRecords(): boolean
+  /** Whether the log may have records that are not done, in any slot. */
+  hasOpenRecords(): boolean
   onRest(): void
 }
 
-export class Rest implements RestingMember {
+export class Rest implements RestingMember, IdleMember {
   readonly #options: RestOptions
   /** When something changed here, and when we last heard of a change elsewhere. */
   #changedAt = Number.NEGATIVE_INFINITY
@@ -35,9 +38,56 @@ export class Rest implements RestingMember {
   #restingBeat: string | undefined
   /** When the last beat was made, if it is written and says that we may rest. */
   #since: number | undefined
+  /** Since when the member has written beats although nothing was to be done. */
+  #idleSince: number | undefined
 
   constructor(options: RestOptions) {
     this.#options = options
+  }
+
+  get name(): string {
+    return this.#options.control
+  }
+
+  get hasOpenRecords(): boolean {
+    return this.#options.hasOpenRecords()
+  }
+
+  /** A parked member writes no beats, like one whose process is paused, until it has a record or its turn. */
+  get isParked(): boolean {
+    return this.#options.pulses.parking.isParked(this)
+  }
+
+  /** Call this before each beat. Returns whether the member is parked instead. `isNeeded`: it must go on beating. */
+  park(isNeeded: boolean): boolean {
+    const { heartbeat, clock, pulses, beatMs, hasRecords } = this.#options
+    if (isNeeded || hasRecords() || this.hasOpenRecords || beatMs < limits.groupBeatMs) {
+      this.onWork()
+      return false
+    }
+    this.#idleSince ??= clock.now()
+    pulses.parking.onIdleBeat(this)
+    // Pulses would renew a beat that says `rests`.
+    const isRestless = clock.now() - this.#idleSince >= limits.groupRestlessMs && this.#lastBeat?.rests === undefined
+    if (!isRestless || !pulses.park(this)) return false
+    heartbeat.rest()
+    return true
+  }
+
+  /** The group has records, or somebody asks for them. */
+  onWork(): void {
+    if (this.isParked) this.wakeUp()
+    else this.#endIdle()
+  }
+
+  /** Call this when the member stops writing beats. */
+  onStop(): void {
+    this.#endIdle()
+  }
+
+  #endIdle(): void {
+    this.#idleSince = undefined
+    this.#options.pulses.parking.forget(this)
   }
 
   /** How long the member has rested since it last heard of anything; 0 if it does not rest. */
@@ -49,6 +99,7 @@ export class Rest implements RestingMember {
   wakeUp(): void {
     const { heartbeat, clock } = this.#options
     if (heartbeat.isResting) this.#changedAt = clock.now()
+    if (this.isParked) this.#endIdle()
     this.disturb()
   }
 
@@ -56,7 +107,7 @@ export class Rest implements RestingMember {
   disturb(): void {
     const { heartbeat, clock, pulses, roster } = this.#options
     this.#disturbedAt = clock.now()
-    if (!heartbeat.isResting) return
+    if (!heartbeat.isResting || this.isParked) return
     pulses.onWake(this)
     roster.wake(clock.now())
     heartbeat.start()
@@ -90,7 +141,9 @@ export class Rest implements RestingMember {
 
   onBeatWritten(beat: WrittenBeat, made: number): void {
     const isLast = beat === this.#lastBeat
-    this.#options.pulses.onBeatWritten(this, beat.rests !== undefined)
+    const { pulses, clock, beatMs } = this.#options
+    pulses.onBeatWritten(this, beat.rests !== undefined)
+    if (clock.now() - made > beatMs) pulses.onLate()
     if (beat.rests !== undefined && isLast) this.#since = made
   }
 
@@ -102,6 +155,7 @@ export class Rest implements RestingMember {
     if (!roster.areOthersResting(clock.now())) return false
     this.#restingBeat = JSON.stringify(this.#lastBeat)
     this.#lastBeat = undefined
+    this.#endIdle()
     heartbeat.rest()
     roster.rest()
     pulses.onRest(this)
@@ -115,6 +169,7 @@ export class Rest implements RestingMember {
    */
   end(write: (beat: Beat) => Promise<unknown>): void {
     const { pulses, roster } = this.#options
+    this.#endIdle()
     pulses.onWake(this)
     const lastBeat: WrittenBeat | undefined = this.#restingBeat ? JSON.parse(this.#restingBeat) : this.#lastBeat
     if (lastBeat?.rests === undefined) return

@@ -204,6 +204,11 @@ export class Roster {
     return this.#isLeaving ? others : [...others, this.#options.me].sort()
   }
 
+  /** Whether this beat comes from a member that was suspected. Ask before `onBeat`. */
+  isLate(peer: PeerId, beat: Beat, now: number): boolean {
+    return this.#liveness.isLate(peer, beat, now)
+  }
+
   isDead(peer: PeerId, now: number): boolean {
     return peer !== this.#options.me && this.#liveness.isDead(peer, now)
   }
