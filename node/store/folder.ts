@@ -108,7 +108,8 @@ export interface SegmentFile {
 
 export async function segmentsOf(disk: Disk, folder: string): Promise<SegmentFile[]> {
   const names = new Set(await disk.list(folder))
-  return [...names]
+  // While a segment is replaced, only its copy may exist.
+  return [...new Set(Array.from(names, originalPathOf))]
     .filter((name) => /^\d{16}\.seg$/.test(name))
     .map((name) => ({
       firstOffset: Number.parseInt(name, 10),

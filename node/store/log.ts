@@ -348,7 +348,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return this.#logIndex.segments.length
   }
 
-  segments(): SegmentRange[] {
+  segmentRanges(): SegmentRange[] {
     const { segments, endOffset } = this.#logIndex
     return segments.map(({ firstOffset: offset, bytes }, i) => {
       return { offset, nextOffset: segments[i + 1]?.firstOffset ?? endOffset, bytes }

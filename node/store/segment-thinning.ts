@@ -64,7 +64,7 @@ export async function thinSegment(
   await feedState.deleteStarts(logIndex.forgetEmptied(limits.emptiedFeedsMax))
 }
 
-/** Call this before a log is opened. A complete copy replaces its segment, and an incomplete copy is removed. */
+/** Call this before a log is opened. A complete copy replaces its segment; an incomplete copy is removed. */
 export async function finishThinning(parts: LogParts, path: string): Promise<void> {
   const copy = copyPathOf(path)
   const header = new Uint8Array(fileHeaderBytes)
@@ -123,11 +123,10 @@ async function copyBack(parts: LogParts, segment: Segment): Promise<void> {
 }
 
 async function overwrite({ disk, files }: LogParts, path: string, bytes: number): Promise<void> {
-  // Waits for reads of the old content.
-  await files.close(path)
   await dropIndex(disk, { path })
+  // A new file, because a backup may still read the old one.
+  await removeSegment({ disk, files }, path)
   await files.use(path, async (to) => {
-    await to.truncate(0)
     await to.write([fileHeader()], 0)
     await files.use(copyPathOf(path), (from) => copyRanges(from, to, [[fileHeaderBytes, bytes]]))
     await to.truncate(bytes)

@@ -34,7 +34,10 @@ export interface Store {
   open(topic: TopicName): Promise<TopicLog>
   remove(topic: TopicName): Promise<void>
   bytes(): number
-  /** The segment files of all logs at this moment. Their first `bytes` change only by a repair. */
+  /**
+   * The segment files of all logs at this moment. Their first `bytes` change only by a repair. While a segment is
+   * thinned, `path` is that of a copy: see `originalPathOf`.
+   */
   files(): { topic: TopicName; path: string; bytes: number }[]
   close(): Promise<void>
 }

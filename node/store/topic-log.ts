@@ -140,7 +140,7 @@ export interface TopicLog {
   retain(rule: RetentionRule, now: number): Promise<number>
   readonly segmentCount: number
   /** Oldest first. The last segment is the one that is written to. */
-  segments(): SegmentRange[]
+  segmentRanges(): SegmentRange[]
   /** Begins a new segment, so that the last one can be removed or thinned. Rejects as `append`. */
   endSegment(): Promise<void>
   /**

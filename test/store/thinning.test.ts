@@ -20,7 +20,7 @@ async function appendAll(log: TopicLog, batches: readonly Batch[]): Promise<void
 
 /** Each batch has two records, so batch `i` is at offset `2 * i`. */
 async function thinAll(log: TopicLog, isKept: (i: number) => boolean): Promise<void> {
-  for (const { offset } of log.segments()) await log.thin(offset, (at) => !isKept(at / 2))
+  for (const { offset } of log.segmentRanges()) await log.thin(offset, (at) => !isKept(at / 2))
 }
 
 async function assertHolds(log: TopicLog, batches: readonly Batch[], isKept: (i: number) => boolean): Promise<void> {

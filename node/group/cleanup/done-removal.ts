@@ -29,7 +29,7 @@ export class DoneRemoval {
   /** Looks at the segments that end at or before `endOffset`. Rejects as the log does. */
   async run(endOffset: number): Promise<void> {
     const { log, clock } = this.parts
-    const finished = log.segments().slice(0, -1)
+    const finished = log.segmentRanges().slice(0, -1)
     const segments = finished.filter(({ nextOffset }) => nextOffset <= endOffset)
     const surveyed = new Map<number, Surveyed>()
     for (const segment of segments) {

@@ -107,7 +107,7 @@ export class QueueCleanup {
   /** Leaves the records from `endOffset` on, which are new: a subscription to them may not be known yet. */
   async #clean(log: TopicLog, watched: Watched, endOffset: number): Promise<void> {
     const { group } = watched
-    const isLastSegmentLarge = (log.segments().at(-1)?.bytes ?? 0) >= limits.queueIdleBytes
+    const isLastSegmentLarge = (log.segmentRanges().at(-1)?.bytes ?? 0) >= limits.queueIdleBytes
     if (isLastSegmentLarge && watched.idleSweeps >= idleSweepsMax) await log.endSegment().catch(() => undefined)
     if (log.segmentCount < 2) return
     const { state } = await this.#overviews.observe(controlOf(log.topic, group))
