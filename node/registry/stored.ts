@@ -15,6 +15,8 @@ const ranges = {
 }
 export type EntryRange = keyof typeof ranges
 const readAtOnce = 256
+/** Beyond so many waiting writes, those of one turn are made together: other writes of the peer wait behind them. */
+const singleWritesMax = 64
 
 export class StoredEntries {
   readonly #state: StateDb
@@ -23,6 +25,7 @@ export class StoredEntries {
   readonly #unsaved = new Map<string, Entry | null>()
   /** Null: there is no such entry. */
   readonly #cache = new Map<string, Entry | null>()
+  #batch: { entries: Map<string, Entry | null>; written: Promise<void> } | undefined
 
   constructor(state: StateDb, clock: Clock) {
     this.#state = state
@@ -44,7 +47,8 @@ export class StoredEntries {
   async write(name: string, entry: Entry | null): Promise<void> {
     this.#cache.delete(name)
     this.#unsaved.set(name, entry)
-    if (entry === null) await this.#state.del(`${prefix}${name}`)
+    if (this.#batch !== undefined || this.#unsaved.size > singleWritesMax) await this.#writeWithOthers(name, entry)
+    else if (entry === null) await this.#state.del(`${prefix}${name}`)
     else await this.#state.put(`${prefix}${name}`, entry.bytes)
     if (this.#unsaved.get(name) === entry) this.#unsaved.delete(name)
   }
@@ -72,6 +76,22 @@ export class StoredEntries {
         await iterator.close()
       }
     }
+  }
+
+  #writeWithOthers(name: string, entry: Entry | null): Promise<void> {
+    this.#batch ??= { entries: new Map(), written: Promise.resolve().then(() => this.#writeBatch()) }
+    this.#batch.entries.set(name, entry)
+    return this.#batch.written
+  }
+
+  #writeBatch(): Promise<void> {
+    const changes = [...(this.#batch?.entries ?? [])].map(([name, entry]) =>
+      entry === null
+        ? { type: 'del' as const, key: `${prefix}${name}` }
+        : { type: 'put' as const, key: `${prefix}${name}`, value: entry.bytes },
+    )
+    this.#batch = undefined
+    return this.#state.batch(changes)
   }
 
   #entriesIn(rows: [key: string, bytes: Uint8Array][], onDamaged?: (name: string) => void): Entry[] {

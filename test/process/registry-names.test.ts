@@ -12,6 +12,8 @@ import { lower, Registries } from '../registry/registries.ts'
 const test = suite('process')
 const isSoak = process.env.GRAPEVINE_SOAK !== undefined
 const names = isSoak ? 1_000_000 : 4_000
+/** Two registries write the names after the first together, until both have forgotten some. Then one is away. */
+const [first, together, step] = [2_000, isSoak ? 104_000 : 1_000, 100_000]
 const [kept, deleted] = ['kept', 'deleted'] as [TopicName, TopicName]
 const MiB = 2 ** 20
 
@@ -32,33 +34,39 @@ function bytesIn(folder: string): number {
 test(
   `${names} short-lived names pass through the registry, and what was deleted stays deleted`,
   async ({ use, dir }) => {
-    if (!isSoak) lower(use, { registryEndedMax: 2_000 })
-    const folders = [dir(), dir(), dir()] as const
+    if (!isSoak) lower(use, { registryEndedMax: 1_500 })
+    const folders = [dir(), dir()] as const
     const mesh = use(new Registries())
-    const [a, b, away] = [await mesh.start(folders[0]), await mesh.start(folders[1]), await mesh.start(folders[2])]
-    for (const site of [b, away]) mesh.connect(a, site)
+    const [a, b] = [await mesh.start(folders[0]), await mesh.start(folders[1])]
+    const settle = () => mesh.pass(limits.registryEndedMsMin + 2 * limits.shuffleMs)
+    mesh.connect(a, b)
     for (const queue of [kept, deleted]) await a.queues.set(queue, 'amqp', '{}')
-    await mesh.agree()
-    await mesh.stop(away)
-    await a.topics.delete(deleted)
-
-    await mesh.churn(a, 'first', 2_000)
+    await mesh.churn(a, 'first', first)
     const heapBefore = heapBytes()
-    await Promise.all([mesh.churn(a, 'of-a', (names - 2_000) / 2), mesh.churn(b, 'of-b', (names - 2_000) / 2)])
-    await mesh.pass(limits.registryEndedMsMin + 2 * limits.shuffleMs)
+
+    await Promise.all([mesh.churn(a, 'of-a', together / 2), mesh.churn(b, 'of-b', together / 2)])
+    await settle()
     await mesh.agree()
+    assert.ok(b.registry.horizon.time > 0, 'both have forgotten the same entries')
+    await mesh.stop(b)
+    await a.topics.delete(deleted)
+    for (let done = first + together; done < names; done += step) {
+      await mesh.churn(a, `alone-${done}`, Math.min(step, names - done))
+      if (isSoak) console.log(`${Math.min(names, done + step)} names, ${a.registry.counts.ended} ended entries`)
+    }
+    await settle()
     const heapAfter = heapBytes()
     assert.ok(heapAfter < heapBefore * 1.2, `the heap grew from ${heapBefore} to ${heapAfter} bytes`)
     assert.equal([...a.alerts, ...b.alerts], [])
 
-    const back = await mesh.start(away)
-    mesh.connect(back, b)
+    const back = await mesh.start(b)
+    mesh.connect(back, a)
     await mesh.agree(3_600_000)
     await mesh.pass(limits.shuffleMs)
     const sentBefore = mesh.sentBytes
     await mesh.pass(6 * limits.shuffleMs)
     assert.ok(mesh.sentBytes - sentBefore < 5_000, 'only prints are sent')
-    for (const { registry, queues } of [a, b, back]) {
+    for (const { registry, queues } of [a, back]) {
       assert.equal(queues.names('amqp'), [kept])
       assert.ok(registry.counts.ended <= limits.registryEndedMax)
     }
