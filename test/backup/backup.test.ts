@@ -77,6 +77,38 @@ test(
 )
 
 test(
+  'a log that is compacted before and during its backup comes back with the newest record of each key',
+  async ({ use, dir }) => {
+    const [data, restored, file] = [dir(), dir(), join(dir(), 'peer.tgz')]
+    const peer = await peerOf(use, { data })
+    const log = peer.log<string>('prices', { compact: true })
+    await log.create()
+    const folder = () => readdirSync(join(data, 'topics')).find((name) => name.startsWith('=0logs')) ?? ''
+    let end = 0
+    const appendUntilCompacted = async () => {
+      const [first = `${'0'.repeat(16)}.seg`] = segmentsIn(data, folder())
+      do await log.append(`${end} ${randomBytes(75_000).toString('base64')}`, { key: `${end++ % 10}` })
+      while (segmentsIn(data, folder())[0] === first)
+    }
+    await log.append('once', { key: 'constant' })
+    await appendUntilCompacted()
+    const [archive, backedUp] = [await archiveOf(peer), end]
+    await appendUntilCompacted()
+    await pipeline(archive, createWriteStream(file))
+    await peer.close()
+
+    await restoreBackup({ file, data: restored })
+    const back = (await peerOf(use, { data: restored })).log<string>('prices')
+    await back.recover()
+    assert.is((await back.latest('constant'))?.value, 'once')
+    for (let number = backedUp - 10; number < backedUp; number++)
+      assert.is(Number.parseInt((await back.latest(`${number % 10}`))?.value ?? '', 10), number)
+    assert.is((await back.append('next')).offset, backedUp + 1)
+  },
+  slow,
+)
+
+test(
   'a restored folder has no replica id and no promises, and another identity if that is asked for',
   async (tools) => {
     const { use, dir } = tools
