@@ -17,6 +17,9 @@ const clients = [
   'test/client/sqs/users.test.ts',
 ]
 
+/** Long runs, which only run when they or their room are named. */
+const long = ['test/sim/soak.test.ts']
+
 /** Started first, so that the end of the run does not wait for them alone. */
 const longest = [
   'test/process/',
@@ -42,12 +45,12 @@ function isQuick(root: string, path: string): boolean {
   return true
 }
 
-/** `args`: folders and files, `--quick`, `--clients`, or nothing for all tests but those of `clients`. */
+/** `args`: folders and files, `--quick`, `--clients`, or nothing for all tests but `clients` and `long`. */
 export function select(root: string, args: readonly string[]): Selection {
   const all = globSync('test/**/*.test.ts', { cwd: root })
     .sort()
     .sort((a, b) => rankOf(a) - rankOf(b))
-  const usual = all.filter((path) => !clients.includes(path))
+  const usual = all.filter((path) => !clients.includes(path) && !long.includes(path))
   if (args.length === 0) return { files: usual, hasChecks: true }
   if (args.includes('--quick')) return { files: usual.filter((path) => isQuick(root, path)), hasChecks: true }
   const wanted = args.flatMap((arg) => (arg === '--clients' ? clients : [relative(root, resolve(arg))]))

@@ -4,42 +4,22 @@
  */
 import { readFileSync } from 'node:fs'
 import * as assert from 'uvu/assert'
-import { drawPlan, type Plan, type RunResult, runMany, runPlan } from '../../sim/index.ts'
-import { focuses } from '../../sim/plan.ts'
+import { drawPlan, type Plan, runMany, runPlan } from '../../sim/index.ts'
 import { suite } from '../helper/suite.ts'
+import { passing, patient, testPlan, testSeeds } from './seeds.ts'
 
 const test = suite('sim')
-const patient = { deadlineMs: 120_000 }
 
 /** Plans that once failed, and why. */
 const regressions: { story: string; plan: Plan }[] = JSON.parse(
   readFileSync(new URL('../../sim/regression.json', import.meta.url), 'utf8'),
 )
 
-async function passing(plan: Plan): Promise<RunResult> {
-  const result = await runPlan(plan)
-  assert.equal(result.violations, [])
-  return result
-}
+testSeeds(test, { allFaults: [0, 18], focus: [1, 2], deletions: [0, 4] })
+testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
 
-function testPlan(name: string, plan: Plan): void {
-  test(`no violation: ${name}`, () => passing(plan), patient)
-}
-
-for (let seed = 0; seed < 50; seed++)
-  testPlan(`all faults, seed ${seed}`, drawPlan(seed, { peers: 3 + (seed % 3), seconds: 10 }))
-testPlan('all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
-
-for (const focus of focuses)
-  for (const seed of [1, 2]) {
-    const workload = [focus === 'loan' ? ('queue' as const) : ('group' as const)]
-    testPlan(`focus on ${focus}, seed ${seed}`, drawPlan(seed, { peers: 4, seconds: 30, workload, focus }))
-  }
-
-for (let seed = 0; seed < 12; seed++)
-  testPlan(`deletions, seed ${seed}`, drawPlan(seed, { peers: 3, seconds: 20, workload: ['deletion'] }))
-
-for (const [at, { story, plan }] of regressions.entries()) testPlan(`regression ${at + 1}, ${story.slice(0, 60)}`, plan)
+for (const [at, { story, plan }] of regressions.entries())
+  testPlan(test, `regression ${at + 1}, ${story.slice(0, 60)}`, plan)
 
 for (const [at, kind] of (['queue', 'fifo', 'request'] as const).entries())
   test(

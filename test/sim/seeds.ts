@@ -1,0 +1,33 @@
+/** Drawn plans that must run without a violation. `run.test.ts` has the first seeds of each kind, `soak.test.ts` the others. */
+import * as assert from 'uvu/assert'
+import { drawPlan, type Plan, type RunResult, runPlan } from '../../sim/index.ts'
+import { focuses } from '../../sim/plan.ts'
+import type { Suite } from '../helper/suite.ts'
+
+export const patient = { deadlineMs: 120_000 }
+
+/** For each kind of plan: the first seed, and the seed after the last. */
+type Seeds = Record<'allFaults' | 'focus' | 'deletions', [from: number, to: number]>
+
+export async function passing(plan: Plan): Promise<RunResult> {
+  const result = await runPlan(plan)
+  assert.equal(result.violations, [])
+  return result
+}
+
+export function testPlan(test: Suite, name: string, plan: Plan): void {
+  test(`no violation: ${name}`, () => passing(plan), patient)
+}
+
+export function testSeeds(test: Suite, seeds: Seeds): void {
+  const each = ([from, to]: [number, number]) => Array.from({ length: to - from }, (_, at) => from + at)
+  for (const seed of each(seeds.allFaults))
+    testPlan(test, `all faults, seed ${seed}`, drawPlan(seed, { peers: 3 + (seed % 3), seconds: 10 }))
+  for (const focus of focuses)
+    for (const seed of each(seeds.focus)) {
+      const workload = [focus === 'loan' ? ('queue' as const) : ('group' as const)]
+      testPlan(test, `focus on ${focus}, seed ${seed}`, drawPlan(seed, { peers: 4, seconds: 30, workload, focus }))
+    }
+  for (const seed of each(seeds.deletions))
+    testPlan(test, `deletions, seed ${seed}`, drawPlan(seed, { peers: 3, seconds: 20, workload: ['deletion'] }))
+}

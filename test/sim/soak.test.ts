@@ -1,0 +1,9 @@
+/** More seeds of the plans in `run.test.ts`. `npm run soak` and `.ci/run` run them; `npm test` does not. */
+import { suite } from '../helper/suite.ts'
+import { testSeeds } from './seeds.ts'
+
+const test = suite('sim')
+
+testSeeds(test, { allFaults: [18, 50], focus: [2, 3], deletions: [4, 12] })
+
+test.run()
