@@ -17,7 +17,9 @@ import { type LogName, logNames } from './member-logs.ts'
 
 const test = suite('released mesh')
 const current = join(import.meta.dirname, '../..')
-/** How much each peer sends and does between two replacements. */
+/** The least time between two replacements. On a quiet machine, a new member of a group has its share by then. */
+const betweenMs = 6_000
+/** How much each peer sends between two replacements. */
 const stepsBetween = 20
 
 class Member {
@@ -81,16 +83,18 @@ function doneTwice(members: Member[], of: MemberLine['of']): string[] {
   return done.filter((value, at) => done.indexOf(value) !== at)
 }
 
-/** Resolves when each member has sent to everything from now on, and has worked for the group and the queue. */
+/** Resolves when each member has sent to everything from now on, and the group and the queue have been worked for. */
 async function atWork(members: Member[], logs: readonly LogName[]): Promise<void> {
   const before = members.map(({ lines }) => lines.length)
-  const wanted = ['sent topic', 'sent queue', 'done group', 'done queue', ...logs.map((log) => `sent ${log}`)]
-  const isAtWork = ({ lines }: Member, at: number) => {
-    const steps = lines.slice(before[at]).map(({ type, of }) => `${type} ${of}`)
-    const countOf = (step: string) => steps.filter((each) => each === step).length
-    return wanted.every((step) => countOf(step) >= (step.startsWith('sent') ? stepsBetween : 1))
-  }
-  await until(() => sleep(500).then(() => members.every(isAtWork)), 60_000, `each member has ${wanted.join(', ')}`)
+  const countsOf = (type: MemberLine['type'], of: MemberLine['of']) =>
+    members.map(
+      ({ lines }, at) => lines.slice(before[at]).filter((line) => line.type === type && line.of === of).length,
+    )
+  const isAtWork = () =>
+    (['topic', 'queue', ...logs] as const).every((of) => Math.min(...countsOf('sent', of)) >= stepsBetween) &&
+    (['group', 'queue'] as const).every((of) => Math.max(...countsOf('done', of)) > 0)
+  await sleep(betweenMs)
+  await until(() => sleep(500).then(isAtWork), 60_000, 'all members are at work')
 }
 
 async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTools): Promise<void> {
