@@ -3,6 +3,7 @@ import { HybridClock } from '../../node/feed/hlc.ts'
 import { FeedWriter } from '../../node/feed/writer.ts'
 import { Groups } from '../../node/group/groups.ts'
 import type { MemberParts } from '../../node/group/member.ts'
+import { Parking } from '../../node/group/membership/parking.ts'
 import { memoryDisk } from '../../node/store/memory.ts'
 import { openState } from '../../node/store/state.ts'
 import { openStore } from '../../node/store/store.ts'
@@ -58,6 +59,9 @@ export async function place() {
         run: number,
         sentAgeMs: 0,
         resting: [],
+        parking: new Parking(),
+        park: () => false,
+        onLate: () => {},
         ageMs: () => Number.POSITIVE_INFINITY,
         isOtherRun: () => false,
         isPulsing: () => false,

@@ -145,6 +145,8 @@ test('programs on other peers receive from a queue, share its messages, and give
     assert.is(await atB.purge(), 1)
     const [one, two] = [consumerOf(2), consumerOf(2)]
     const endOne = atB.consume(one)
+    // The first consumer to arrive gets the first message.
+    await world.sleep(500)
     atC.consume(two)
     await world.sleep(500)
     for (let n = 0; n < 6; n++) await send(c, 'jobs', String(n))
