@@ -63,6 +63,8 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   #hiddenUpTo = 0
   /** No batch from this offset on is hidden. */
   #hiddenEnd = 0
+  /** Resolves when appends that skip hidden batches have passed on their other batches. */
+  #skipped: Promise<void> | undefined
   changes = 0
   #closed = false
 
@@ -158,7 +160,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     this.#newestPending ??= new Map()
     for (const [feed, batch] of newest) this.#newestPending.set(feed, batch)
     const hidden = batches.filter((batch) => this.#isHidden(batch))
-    if (hidden.length > 0) await this.#skip(hidden)
+    if (hidden.length > 0) {
+      const skipping = this.#skip(hidden)
+      this.#skipped = Promise.allSettled([this.#skipped, skipping]).then(() => undefined)
+      await skipping
+    }
     const shown = hidden.length > 0 ? batches.filter((batch) => !hidden.includes(batch)) : batches
     if (shown.length > 0)
       await this.appendUnordered(shown, {
@@ -426,6 +432,8 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
 
   async close(): Promise<void> {
     this.#closed = true
+    // A write after this would create the folder of a removed topic again.
+    await this.#skipped
     await this.#repairs.idle()
     await this.#commit.idle()
     await this.#repairs.idle()

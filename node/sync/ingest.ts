@@ -84,6 +84,7 @@ export class Ingest {
 
   release(topic: TopicName): void {
     this.#full.delete(topic)
+    for (const queue of this.#queues.values()) if (queue.topic === topic) this.#uncount(queue.arrivals.splice(0))
   }
 
   close(): void {

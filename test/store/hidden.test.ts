@@ -77,4 +77,20 @@ test('a crash in the middle of a cut loses nothing', async () => {
   await again.close()
 })
 
+test('a batch that arrives with hidden batches while its topic is removed does not bring the folder back', async () => {
+  const place = folder()
+  const { store, log, close } = await place.open()
+  const batches = feed().many(2)
+  log.hideUpTo(batches[0]?.head.fields.time ?? 0)
+  // The state is slower than the disk.
+  const { promise: written, resolve } = Promise.withResolvers<void>()
+  Object.assign(store.state, { batch: () => written })
+  const appending = log.append(batches)
+  const removing = store.remove(log.topic)
+  setTimeout(resolve, 50)
+  await Promise.all([appending, removing])
+  assert.equal(await place.disk.list('topics'), [])
+  await close()
+})
+
 test.run()
