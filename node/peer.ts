@@ -480,6 +480,7 @@ class RunningPeer implements Peer {
       random,
       tell,
       met,
+      awaited: () => exchange.awaited(),
       onStorageError: (topic, error) => this.#onStorageError(topic, error),
       onMisbehaved,
     })

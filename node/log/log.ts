@@ -2,8 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { closedError, GrapevineError, isError } from '../errors.ts'
 import { endable } from '../inbox.ts'
-import { limits } from '../limits.ts'
-import type { Codec } from '../topic/codec.ts'
+import { type Codec, codecOf } from '../topic/codec.ts'
 import type {
   AppendManyOptions,
   AppendOptions,
@@ -79,12 +78,13 @@ export class PublicLog<T> implements Log<T> {
     this.#use(this.#logs.entries.find(this.name))
   }
 
-  async append(value: T, options?: AppendOptions): Promise<LogPlace> {
-    return await this.#append(this.#codec.encode(value), options)
+  append(value: T, options?: AppendOptions): Promise<LogPlace> {
+    return this.#append(this.#codec, value, options)
   }
 
-  async #append(value: Uint8Array, options: AppendOptions | undefined): Promise<LogPlace> {
+  async #append(codec: Codec, given: unknown, options: AppendOptions | undefined): Promise<LogPlace> {
     const { key, headers, partition: asked, expect, timeoutMs } = checkAppendOptions(options)
+    const value = codec.encode(given)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
     const partition = this.#partitionOf(entry, asked, key)
     const offset = await this.#appenderOf(entry, partition).append({ value, key, headers }, expect, timeoutMs)
@@ -98,7 +98,7 @@ export class PublicLog<T> implements Log<T> {
   ): Promise<{ appended: number }> {
     return appendMany(values, options, {
       codec: this.#codec,
-      append: (value, its) => this.#append(value, its),
+      append: (value, its) => this.#append(codecOf('bytes'), value, its),
       appendBatch: (records, its) => this.#appendBatch(records, its),
     })
   }
@@ -163,7 +163,7 @@ export class PublicLog<T> implements Log<T> {
 
   async recover(options?: RecoverOptions): Promise<RecoveredPartition[]> {
     const { dryRun } = checkRecoverOptions(options)
-    return this.#logs.recovery.recover(await this.#lookUp(), dryRun)
+    return this.#logs.recovery.recover(await this.#logs.naming.lookUp(this.name), dryRun)
   }
 
   async configure(change: LogChange = {}, codec: CodecName = this.#codec.name): Promise<LogKeeping> {
@@ -176,7 +176,7 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async status(): Promise<LogStatus> {
-    return this.#logs.status(await this.#lookUp())
+    return this.#logs.status(await this.#logs.naming.lookUp(this.name))
   }
 
   group(name: string, options: LogGroupOptions = {}): PublicLogGroup<T> {
@@ -217,20 +217,7 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async #find(): Promise<LogEntry> {
-    return this.#use(await this.#lookUp())
-  }
-
-  /** Waits a moment for a log that another peer has just made. Rejects with `NoLog`. */
-  async #lookUp(): Promise<LogEntry> {
-    const { entries, clock } = this.#logs
-    for (const end = clock.now() + limits.logKnownMs; ; ) {
-      if (this.#logs.isClosed) throw closedError()
-      const entry = entries.find(this.name)
-      if (entry !== undefined) return entry
-      if (clock.now() >= end) break
-      await new Promise<void>((resolve) => void clock.after(limits.logTickMs, resolve))
-    }
-    throw this.#noLog(`there is no log ${this.name}, as far as is known here: create it`)
+    return this.#use(await this.#logs.naming.lookUp(this.name))
   }
 
   #noLog(what: string): GrapevineError<'NoLog'> {

@@ -90,6 +90,8 @@ export interface LogsOptions {
   tell(entry: Entry): Promise<void>
   /** Resolves when this peer knows the logs that its friends know. */
   met(): Promise<void>
+  /** The friends whose registries are still being fetched after the start. */
+  awaited(): readonly PeerId[]
   onStorageError(topic: TopicName, error: unknown): void
   onMisbehaved(peer: PeerId, reason: string): void
 }

@@ -5,7 +5,7 @@
 import type { Claims } from '../claim/claims.ts'
 import { closedError, GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
-import type { LogSettings, TopicName } from '../types.ts'
+import type { LogSettings, PeerId, TopicName } from '../types.ts'
 import type { LogEntries, LogEntry } from './entries.ts'
 import type { ReplicaId } from './replica-id.ts'
 import type { Waits } from './waits.ts'
@@ -19,6 +19,8 @@ export interface NamingOptions {
   now(): number
   /** Resolves when this peer knows the logs that its friends know. */
   met(): Promise<void>
+  /** The friends whose registries are still being fetched after the start. */
+  awaited(): readonly PeerId[]
 }
 
 /** The log that has the name. `unpublished` is its signed entry if the registry lacks that so far. */
@@ -40,6 +42,8 @@ export class Naming {
   async claim(name: TopicName, settings: LogSettings): Promise<Named> {
     const { entries, waits, me, met } = this.#options
     if (entries.find(name) === undefined) await met()
+    // The council knows nothing of logs that an earlier release has created.
+    await this.#fetch(name)
     for (;;) {
       if (waits.isClosed) throw closedError()
       const known = entries.find(name)
@@ -52,6 +56,16 @@ export class Naming {
       if (entry.creator !== me()) await waits.until(isSettled, limits.logLeaseMs)
       if (!isSettled()) return { entry, unpublished: signed }
     }
+  }
+
+  /** Waits a moment for a log that another peer has just made. Rejects with `NoLog`, `ReadTimeout`. */
+  async lookUp(name: string): Promise<LogEntry> {
+    const { entries, waits } = this.#options
+    if (!(await waits.until(() => entries.find(name) !== undefined, limits.logKnownMs))) await this.#fetch(name)
+    if (waits.isClosed) throw closedError()
+    const entry = entries.find(name)
+    if (entry !== undefined) return entry
+    throw new GrapevineError('NoLog', `there is no log ${name}, as far as is known here: create it`, { log: name })
   }
 
   /** Lets the council forget the name of a deleted log. */
@@ -79,6 +93,15 @@ export class Naming {
   /** The name may stand for another log from now on. */
   forget(name: string): void {
     this.#used.delete(name)
+  }
+
+  /** Resolves when the log is known, or this peer has the registry of a friend. */
+  async #fetch(name: string): Promise<void> {
+    const { entries, waits, awaited } = this.#options
+    const isKnown = () => entries.find(name) !== undefined || awaited().length === 0
+    if ((await waits.until(isKnown, limits.confirmTimeoutMs)) || waits.isClosed) return
+    const message = `it is not known yet whether log ${name} exists: this peer is still fetching the registry. Try again`
+    throw new GrapevineError('ReadTimeout', message, { topic: name, waitingFor: [...awaited()] })
   }
 
   /** The signed entry of the winning log. Undefined if the log has arrived in the registry meanwhile. */

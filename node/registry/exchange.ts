@@ -33,7 +33,7 @@ export interface ExchangeOptions {
 interface Friend {
   /** Another object with each print that it sends. */
   print?: Uint8Array
-  /** Its time of contact. Undefined for version 0.1.0. */
+  /** Its time of contact. Undefined for releases before 0.2.0. */
   contactTime?: number
   /** Once both had the same entries, new ones arrive as they are written. */
   wasLevel?: boolean
@@ -46,6 +46,7 @@ export class RegistryExchange {
   readonly #friends = new WeakMap<Link, Friend>()
   readonly #timer: Timer
   readonly #waiters = new Set<{ isDone(): boolean; resolve(): void }>()
+  #wasEverLevel = false
   #isClosed = false
 
   constructor(options: ExchangeOptions) {
@@ -76,6 +77,12 @@ export class RegistryExchange {
     // The last print of a friend may be from before its latest entries.
     for (const link of links()) this.#ask(link)
     await this.#until(() => links().length === 0 || links().some((link) => this.#isLevel(link)))
+  }
+
+  /** The friends whose entries this peer is still fetching after its start. None once it was level with any friend. */
+  awaited(): PeerId[] {
+    const links = this.#wasEverLevel ? [] : this.#options.links()
+    return links.flatMap((link) => (this.#friendAt(link).print === undefined || this.#isLevel(link) ? [] : [link.peer]))
   }
 
   onMessage(link: Link, bytes: Uint8Array): void {
@@ -122,6 +129,7 @@ export class RegistryExchange {
   }
 
   #onLevel(friend: Friend): void {
+    this.#wasEverLevel = true
     const { registry, links } = this.#options
     const isCurrent = ({ contactTime = 0 }: Friend) => registry.contact.isCurrent(contactTime)
     if (isCurrent(friend)) registry.contact.onLevel('current')
