@@ -23,13 +23,10 @@ import { logKind } from './log/entries.ts'
 import { Logs } from './log/logs.ts'
 import { Calls } from './members/calls.ts'
 import { MemberEntries, memberKinds } from './members/entries.ts'
-import { Holdings } from './members/holdings.ts'
 import { Members } from './members/members.ts'
-import { Departure } from './mesh/departure.ts'
-import { MemberList } from './mesh/member-list.ts'
+import { Membership } from './mesh/membership.ts'
 import { Mesh } from './mesh/mesh.ts'
 import { describeRecord } from './mesh/record-info.ts'
-import { Removal } from './mesh/removal.ts'
 import type { CheckedOptions } from './options.ts'
 import type { Clock, Ports } from './ports.ts'
 import { advertiseRetention } from './presence/advertised-retention.ts'
@@ -132,10 +129,7 @@ interface Rooms {
   requests: Requests
   logs: Logs
   mesh: Mesh
-  holdings: Holdings
-  memberList: MemberList
-  removal: Removal
-  departure: Departure
+  membership: Membership
 }
 
 class RunningPeer implements Peer {
@@ -284,8 +278,6 @@ class RunningPeer implements Peer {
     })
     this.#members = members
     if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
-    const holdings = new Holdings(presence, store.state, clock)
-    this.#undo.push(() => holdings.close())
     const claims = await Claims.open(
       {
         me: host.id,
@@ -493,36 +485,18 @@ class RunningPeer implements Peer {
       describePeer: () => this.#about(),
       describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, groups }),
     })
-    const memberList = new MemberList({
+    const membership = new Membership({
       me: host.id,
       members,
-      holdings,
       claims,
-      placement,
-      logs: (isLocal) => logs.statuses(isLocal),
-      isTruncated: () => members.cards().some(({ truncated }) => truncated),
-      carriersOf: (topic) => presence.carriersOf(topic),
-    })
-    const isClosed = () => this.#closing !== undefined
-    const removal = new Removal({
-      members,
-      memberList,
-      calls,
-      placement,
-      clock: host.clock,
-      logs: () => logs.statuses(false),
-      isClosed,
-    })
-    const departure = new Departure({
-      me: host.id,
-      members,
       calls,
       presence,
       placement,
       sync,
       friends,
-      clock,
-      votes: () => logs.countVotes() + Number(claims.arbiters.includes(host.id)),
+      logs,
+      state: store.state,
+      clock: host.clock,
       drain: () => this.drain(),
       onRemoved: () => {
         this.#emit({ type: 'removed', time: clock.now() })
@@ -530,12 +504,9 @@ class RunningPeer implements Peer {
         clock.after(0, () => void this.close().catch(() => undefined))
       },
     })
-    this.#undo.push(() => departure.close())
+    this.#undo.push(() => membership.close())
     this.#rooms = {
-      holdings,
-      memberList,
-      removal,
-      departure,
+      membership,
       store,
       host,
       presence,
@@ -558,7 +529,7 @@ class RunningPeer implements Peer {
     await placement.resume(store.state)
     await logs.start()
     await members.join()
-    departure.look()
+    membership.departure.look()
     // A crash may have come in the middle of a deletion.
     await placement.onDeleted()
     // An earlier run may have ended without this.
@@ -643,15 +614,15 @@ class RunningPeer implements Peer {
   }
 
   peers(): Promise<Member[]> {
-    return this.#running.removal.list()
+    return this.#running.membership.removal.list()
   }
 
   removePeer(name: string, options: RemovePeerOptions = {}): Promise<Member> {
-    return this.#running.removal.remove(name, options)
+    return this.#running.membership.removal.remove(name, options)
   }
 
   shortfalls(): Promise<Shortfall[]> {
-    return this.#running.memberList.shortfalls(false)
+    return this.#running.membership.list.shortfalls(false)
   }
 
   async topics(): Promise<TopicStatus[]> {
@@ -804,8 +775,8 @@ class RunningPeer implements Peer {
   }
 
   async #measure(): Promise<string> {
-    const { groups, queues, memberList } = this.#running
-    const shortfalls = await memberList.shortfalls(true)
+    const { groups, queues, membership } = this.#running
+    const shortfalls = await membership.list.shortfalls(true)
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
     const snapshot = {
       status,
@@ -883,7 +854,7 @@ class RunningPeer implements Peer {
 
   #onRegistryEntry(entry: Entry): void {
     const removed = this.#members?.entries.onEntry(entry)
-    if (removed !== undefined) this.#onRemoval(removed)
+    if (removed !== undefined) this.#rooms?.membership.onRemoval(removed)
     this.#rooms?.routing.onEntry(entry)
     this.#rooms?.temporary.onEntry(entry)
     this.#rooms?.logs.onEntry(entry)
@@ -893,15 +864,6 @@ class RunningPeer implements Peer {
     // A deleted topic may have been made anew.
     const configured = configuredBy(entry)
     if (configured !== undefined) this.#rooms?.topics.patterns.watch.onTopic(configured)
-  }
-
-  #onRemoval(peer: PeerId): void {
-    if (this.#rooms === undefined) return
-    const { members, departure, friends, holdings } = this.#rooms
-    departure.look()
-    if (members.entries.removalOf(peer) !== 'done') return
-    friends.forget(peer)
-    holdings.forget(peer).catch(() => undefined)
   }
 
   async #onDeleted(deletion: Deletion): Promise<void> {

@@ -419,27 +419,19 @@ export class Logs {
 
   /** Resolves when this peer has handed over the leads and votes that others can take, or after `timeoutMs`. */
   async handOver(timeoutMs: number): Promise<void> {
-    await this.#waits.until(() => ![...this.#partitions.values()].some((each) => this.#isHandingOver(each)), timeoutMs)
+    await this.#waits.until(
+      () =>
+        ![...this.#partitions.values()].some((each) =>
+          this.#voterChoice.isHandingOver(each, this.#wish(each.topic, each.voters)),
+        ),
+      timeoutMs,
+    )
   }
 
   /** On how many partitions this peer votes or leads. */
   countVotes(): number {
     return [...this.#partitions.values()].filter(({ isLeading, electors }) => isLeading || electors.includes(this.me))
       .length
-  }
-
-  #isHandingOver({ topic, voters, electors, leader, isLeading, isReplaceable }: Partition): boolean {
-    const { members } = this.#options
-    if (!isLeading && !electors.includes(this.me)) return false
-    if (!isMajority(voters, (voter) => this.isThere(voter))) return false
-    // A leader of an older version changes no voters for a peer that leaves.
-    if (leader !== undefined && members.cardOf(peerOf(leader))?.storage === undefined) return false
-    const isStaying = (voter: ReplicaId) => this.isThere(voter) && members.departureOf(peerOf(voter)) === undefined
-    const wished = this.#wish(topic, voters)
-    if (!wished.some(isStaying)) return false
-    const isChanging =
-      wished.length !== 2 && (wished.length !== voters.length || wished.some((each) => !voters.includes(each)))
-    return isChanging || isLeading || leader === undefined || !isReplaceable || electors.length !== voters.length
   }
 
   /** Resolves when friends have been asked for what is missing here. */

@@ -1,10 +1,12 @@
-/** Gathers what `chooseVoters` needs to know about the replicas of a partition. */
+/** Says which replicas of a partition should vote, and how long a leaving peer is needed for that change. */
 import { limits } from '../limits.ts'
 import type { Members } from '../members/members.ts'
 import { chooseVoters } from '../members/voters.ts'
 import type { Clock } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { TopicName } from '../types.ts'
+import { isMajority } from './majority.ts'
+import type { Partition } from './partition.ts'
 import type { Remotes } from './remotes.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
 
@@ -48,6 +50,19 @@ export class VoterChoice {
       isStopgap: (voter) => withDisk.length > 0 && all.some((each) => each.replica === voter && !each.hasDisk),
       departureOf: (voter) => members.departureOf(peerOf(voter)),
     })
+  }
+
+  /** Whether this peer, which is leaving, should stay until the partition has these voters and another leader. */
+  isHandingOver({ voters, electors, leader, isLeading }: Partition, wished: readonly ReplicaId[]): boolean {
+    const { members, me, isThere } = this.#options
+    if ((!isLeading && !electors.includes(me())) || !isMajority(voters, isThere)) return false
+    // A leader of an older version changes no voters for a peer that leaves.
+    if (leader !== undefined && members.cardOf(peerOf(leader))?.storage === undefined) return false
+    if (!wished.some((voter) => isThere(voter) && members.departureOf(peerOf(voter)) === undefined)) return false
+    const isOther = wished.length !== voters.length || wished.some((voter) => !voters.includes(voter))
+    // Two wished replicas are the present voter and its standby.
+    const isChanging = (isOther && wished.length !== 2) || electors.length !== voters.length
+    return isChanging || isLeading || leader === undefined
   }
 
   #isGone(voter: ReplicaId): boolean {

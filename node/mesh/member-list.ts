@@ -2,8 +2,9 @@
 import type { Claims } from '../claim/claims.ts'
 import type { Holdings } from '../members/holdings.ts'
 import type { Members } from '../members/members.ts'
+import type { Presence } from '../presence/presence.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
-import type { LogStatus, Member, PeerId, Shortfall, TopicName } from '../types.ts'
+import type { LogStatus, Member, PeerId, Shortfall } from '../types.ts'
 import { isOwn } from '../wire/topic.ts'
 
 export interface MemberListOptions {
@@ -14,9 +15,7 @@ export interface MemberListOptions {
   readonly placement: ReplicaPlacement
   /** `isLocal`: asks no other peer, and leaves out the partitions without a copy here. */
   logs(isLocal: boolean): Promise<LogStatus[]>
-  /** Whether the cards of running peers leave out some of their topics. */
-  isTruncated(): boolean
-  carriersOf(topic: TopicName): PeerId[]
+  readonly presence: Presence
 }
 
 export class MemberList {
@@ -58,8 +57,9 @@ export class MemberList {
   }
 
   async #ofTopics(ids: readonly PeerId[]): Promise<Shortfall[]> {
-    const { members, holdings, placement, isTruncated, carriersOf } = this.#options
-    if (isTruncated()) return []
+    const { members, holdings, placement, presence } = this.#options
+    // A truncated card leaves out topics that its peer has.
+    if (members.cards().some(({ truncated }) => truncated)) return []
     const topics = placement.known()
     for (const id of ids)
       if (members.cardOf(id) === undefined) for (const topic of await holdings.of(id)) topics.add(topic)
@@ -68,7 +68,7 @@ export class MemberList {
       .map((name) => ({
         kind: 'topic',
         name,
-        has: carriersOf(name).length + Number(placement.isCarried(name)),
+        has: presence.carriersOf(name).length + Number(placement.isCarried(name)),
         wanted: Math.min(placement.keepOf(name), ids.length),
       }))
   }
