@@ -3,6 +3,7 @@ import type { Readable } from 'node:stream'
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Disk } from '../ports.ts'
+import { originalPathOf } from '../store/folder.ts'
 import { storageError } from '../store/log-tail.ts'
 import type { Store } from '../store/store.ts'
 import { type ArchiveEntry, entryOf, type Origin, writeArchive } from './archive.ts'
@@ -63,7 +64,7 @@ function* segmentEntries(segments: readonly SegmentFile[], pins: Pins): Generato
     // The folder of a topic with a long name has a hash instead, and the name in a file.
     if (path.startsWith('topics/=2') && segments[at - 1]?.topic !== topic)
       yield entryOf(path.replace(/[^/]+$/, 'name'), Buffer.from(topic))
-    yield { name: path, size: bytes, content: contentOf(segment, pins) }
+    yield { name: originalPathOf(path), size: bytes, content: contentOf(segment, pins) }
   }
 }
 
