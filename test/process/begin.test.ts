@@ -48,10 +48,7 @@ async function begin(): Promise<Round> {
     await sleep(1_000)
     for (const worker of workers) worker.read()
     const firstAt = Math.min(...steps.filter(({ type }) => type === 'done').map(({ at }) => at))
-    // A worker that stood still beyond its lease is told so with `LeaseLost`, and its job may be done again.
-    const lost = new Set(steps.filter(({ type }) => type === 'lost').map(({ value }) => value))
-    const counted = done().filter((value, at, all) => !lost.has(value) || all.indexOf(value) === at)
-    return { firstMs: firstAt - connectedAt, done: counted }
+    return { firstMs: firstAt - connectedAt, done: done() }
   } finally {
     await Promise.all(workers.map((worker) => worker.kill()))
     await peer.close()
