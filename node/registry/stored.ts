@@ -14,7 +14,9 @@ const ranges = {
   ],
 }
 export type EntryRange = keyof typeof ranges
-const readAtOnce = 256
+/** Forgetting must read faster than peers write. By default, LevelDB reads only 16 KiB in a turn. */
+const readAtOnce = 1_024
+const readAhead = { highWaterMarkBytes: 256 * 1024 }
 /** Beyond so many waiting writes, those of one turn are made together: other writes of the peer wait behind them. */
 const singleWritesMax = 64
 
@@ -66,7 +68,7 @@ export class StoredEntries {
     const isInRange = (key: string) => ranges[range].some(({ gte, lt }) => key >= gte && key < lt)
     yield [...this.#unsaved].flatMap(([name, entry]) => (entry !== null && isInRange(`${prefix}${name}`) ? entry : []))
     for (const bounds of ranges[range]) {
-      const iterator = this.#state.iterator(bounds)
+      const iterator = this.#state.iterator({ ...bounds, ...readAhead })
       try {
         for (let rows = await iterator.nextv(readAtOnce); rows.length > 0; rows = await iterator.nextv(readAtOnce)) {
           yield this.#entriesIn(rows, onDamaged)
