@@ -80,8 +80,11 @@ export interface ErrorData {
   LogSuperseded: { log: string; readableAs: string }
   /** The log exists with other settings. */
   LogConflict: { log: string; has: LogSettings; asked: LogSettings }
-  /** `offset` is the last one instead of the expected one; null: there is no record. Nothing was appended. */
-  Conflict: { log: string; partition: number; offset: number | null }
+  /**
+   * `offset` is the last one instead of the expected one; null: there is no record. Nothing was appended to
+   * the partition. `appendedTo`: other partitions that took their records of the same `appendMany`.
+   */
+  Conflict: { log: string; partition: number; offset: number | null; appendedTo?: readonly number[] }
   /** Most voters of a partition, or most of the peers that decide names, cannot be reached. `missing` are peers. */
   NoMajority: { log: string; partition: number; missing: string[] }
   /** The record that was to be read next, `offset`, was removed. `first` is the first one that there is. */

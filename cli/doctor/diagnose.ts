@@ -5,7 +5,7 @@ import { type Finding, risk, wrong } from './finding.ts'
 import { friendFindings } from './friend.ts'
 import { logFindings } from './log.ts'
 import { placeFinding } from './place.ts'
-import { shortfallFindings } from './shortfall.ts'
+import { removalFindings, shortfallFindings } from './shortfall.ts'
 import { troubleFinding } from './trouble.ts'
 
 const freeBytesMin = 256 * 1024 * 1024
@@ -23,6 +23,7 @@ export function diagnose(facts: Facts): Finding[] {
     ...workFindings(facts),
     ...logFindings(facts),
     ...shortfallFindings(facts),
+    ...removalFindings(facts),
   ]
 }
 

@@ -1,4 +1,4 @@
-import type { RecoveredPartition } from '../../node/index.ts'
+import type { Member, RecoveredPartition } from '../../node/index.ts'
 import { mayLose } from '../confirm.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { note, peerText, writeJson } from '../output.ts'
@@ -12,6 +12,8 @@ export async function recover(name: string | undefined, options: PlaceOptions & 
       const each = async (log: string) => (await peer.log(log).recover({ dryRun })).map((found) => ({ log, ...found }))
       return (await Promise.all(names.map(each))).flat()
     }
+    const members = await peer.peers()
+    const riskOf = (stuck: Stuck) => describe(stuck, members)
     let names = name === undefined ? (await peer.logs()).map((log) => log.name) : [name]
     if (!options.yes) {
       const stuck = await run(names, true)
@@ -23,11 +25,19 @@ export async function recover(name: string | undefined, options: PlaceOptions & 
     if (options.json) return writeJson(recovered)
     for (const partition of recovered) note(`recovered: ${riskOf(partition)}`)
     if (recovered.length === 0) note('nothing needs to be recovered: most voters of each partition are there')
-    else note('Do not start the lost peers again. Remove each with `grapevine peers remove`')
+    const lost = members.filter(
+      ({ id, state }) => state !== 'running' && recovered.some(({ missing }) => missing.includes(id)),
+    )
+    if (lost.length > 0)
+      note(`Do not start ${lost.map(peerText).join(', ')} again. Remove each with \`grapevine peers remove\``)
   })
 }
 
-function riskOf({ log, partition, end, missing }: Stuck): string {
-  const peers = missing.map((id) => peerText({ id })).join(', ')
-  return `partition ${partition} of log ${log} goes on at offset ${end}, and loses any later records that only ${peers} had`
+function describe({ log, partition, end, missing }: Stuck, members: readonly Member[]): string {
+  const peers = missing.map((id) => {
+    const member = members.find((each) => each.id === id)
+    // A voter that is missing although its peer runs has another folder now, as after a restore.
+    return member?.state === 'running' ? `the former folder of ${peerText(member)}` : peerText(member ?? { id })
+  })
+  return `partition ${partition} of log ${log} goes on at offset ${end}, and loses any later records that only ${peers.join(', ')} had`
 }

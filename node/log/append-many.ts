@@ -22,7 +22,7 @@ type Values<T> = Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecor
 /** How many records of a stream are on their way. */
 const windowMax = 5_000
 /** The last record of a batch has the notes of the leader. */
-export const batchCountMax = limits.batchRecordsMax - 1
+const batchCountMax = limits.batchRecordsMax - 1
 
 export async function appendMany<T>(
   values: Values<T>,

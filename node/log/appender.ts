@@ -225,7 +225,10 @@ export class Appender {
     const { log, partition } = this.#options
     const what = key === undefined ? `partition ${partition} of log ${log}` : `key ${key} in log ${log}`
     const shown = (place: number | null | undefined) => (place === null ? 'no record' : `record ${place}`)
-    const message = `${what} has ${shown(offset)} as its last, not ${shown(expect)}: nothing was appended. Read it, and try again`
+    const message =
+      offset === expect
+        ? `${what} gets an earlier record of the same batch, so it does not have ${shown(expect)} as its last: nothing was appended`
+        : `${what} has ${shown(offset)} as its last, not ${shown(expect)}: nothing was appended. Read it, and try again`
     return new GrapevineError('Conflict', message, { log, partition, offset })
   }
 
@@ -243,6 +246,10 @@ export class Appender {
 
 export function noMajority(log: string, partition: number, missing: PeerId[]): GrapevineError<'NoMajority'> {
   const who = missing.length === 0 ? 'no leader is elected' : `${missing.join(', ')} cannot be reached`
-  const message = `nothing can be appended to partition ${partition} of log ${log} without most of its voters: ${who}. Reading goes on`
+  const advice =
+    missing.length === 0
+      ? ''
+      : '. If these voters are gone for good or were restored from backups, run `grapevine log recover`'
+  const message = `nothing can be appended to partition ${partition} of log ${log} without most of its voters: ${who}. Reading goes on${advice}`
   return new GrapevineError('NoMajority', message, { log, partition, missing })
 }

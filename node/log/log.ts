@@ -107,8 +107,20 @@ export class PublicLog<T> implements Log<T> {
     const { partition, timeoutMs } = checkAppendManyOptions(options)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
     const parts = Map.groupBy(records, ({ key }) => this.#partitionOf(entry, partition, key))
-    await Promise.all([...parts].map(([number, part]) => this.#appenderOf(entry, number).appendAll(part, timeoutMs)))
+    const outcomes = await Promise.allSettled(
+      [...parts].map(([number, part]) => this.#appenderOf(entry, number).appendAll(part, timeoutMs)),
+    )
+    const failure = outcomes.find((outcome) => outcome.status === 'rejected')
+    const appended = [...parts.keys()].filter((_, at) => outcomes[at]?.status === 'fulfilled')
+    if (failure !== undefined)
+      throw appended.length > 0 ? this.#partlyAppended(failure.reason, appended) : failure.reason
     this.#logs.naming.check(this.name, entry.id)
+  }
+
+  #partlyAppended(error: unknown, partitions: readonly number[]): unknown {
+    if (!isError(error)) return error
+    const message = `only the records for partition ${partitions.join(', ')} of log ${this.name} were appended: another partition failed with ${error.code}. A batch is atomic within each partition only`
+    return new GrapevineError(error.code, message, Object.assign({ appendedTo: partitions }, error.data), error)
   }
 
   #writable(entry: LogEntry): LogEntry {

@@ -1,4 +1,4 @@
-/** The topics on the last card of each member with a data folder, so that they are known while the member is absent. */
+/** What this peer last saw of each member with a data folder: the topics on its card, and whether it saw it go. */
 import { closedError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Clock, StateDb, Timer } from '../ports.ts'
@@ -7,12 +7,16 @@ import { storageError } from '../store/log-tail.ts'
 import type { PeerId, TopicName } from '../types.ts'
 
 const prefix = 'holdings/'
+const gonePrefix = 'seen-gone/'
 
 export class Holdings {
   readonly #presence: Presence
   readonly #state: StateDb
   readonly #clock: Clock
   readonly #unsaved = new Map<PeerId, readonly TopicName[]>()
+  readonly #present = new Set<PeerId>()
+  /** Writes of `gonePrefix`, in order. */
+  #noting = Promise.resolve()
   readonly #offPresence: () => void
   #saveTimer: Timer | undefined
 
@@ -21,31 +25,54 @@ export class Holdings {
     this.#state = state
     this.#clock = clock
     this.#offPresence = presence.onChange((peer) => this.#onCard(peer))
+    for (const { peer } of presence.cards()) this.#onCard(peer)
   }
 
   async of(peer: PeerId): Promise<readonly TopicName[]> {
     const known = this.#presence.card(peer)?.topics ?? this.#unsaved.get(peer)
     if (known !== undefined) return known
-    const bytes = await this.#state.get(`${prefix}${peer}`).catch((error) => {
-      throw this.#state.status === 'open' ? storageError(error, 'state') : closedError(error)
-    })
-    const text = Buffer.from(bytes ?? []).toString()
+    const text = Buffer.from((await this.#get(`${prefix}${peer}`)) ?? []).toString()
     return text === '' ? [] : (text.split('\n') as TopicName[])
+  }
+
+  /** False if this peer was not running when the member was last present, or has never met it. */
+  async sawGo(peer: PeerId): Promise<boolean> {
+    await this.#noting
+    return (await this.#get(`${gonePrefix}${peer}`)) !== undefined
   }
 
   async forget(peer: PeerId): Promise<void> {
     this.#unsaved.delete(peer)
+    this.#present.delete(peer)
+    this.#note(peer, false)
     await this.#state.del(`${prefix}${peer}`)
   }
 
   async close(): Promise<void> {
     this.#offPresence()
+    await this.#noting
     await this.#save().catch(() => undefined)
+  }
+
+  #get(key: string): Promise<Uint8Array | undefined> {
+    return this.#state.get(key).catch((error) => {
+      throw this.#state.status === 'open' ? storageError(error, 'state') : closedError(error)
+    })
+  }
+
+  #note(peer: PeerId, isGone: boolean): void {
+    const key = `${gonePrefix}${peer}`
+    const write = () => (isGone ? this.#state.put(key, new Uint8Array(0)) : this.#state.del(key))
+    // The store reports a full disk.
+    this.#noting = this.#noting.then(write).catch(() => undefined)
   }
 
   #onCard(peer: PeerId): void {
     const card = this.#presence.card(peer)
+    if (card === undefined && this.#present.delete(peer)) this.#note(peer, true)
     if (card?.role !== 'peer' || card.storage !== 'disk') return
+    if (!this.#present.has(peer)) this.#note(peer, false)
+    this.#present.add(peer)
     this.#unsaved.set(peer, card.topics)
     this.#saveTimer ??= this.#clock.after(limits.holdingsSaveMs, () => void this.#save().catch(() => undefined))
   }

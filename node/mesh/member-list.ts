@@ -50,7 +50,8 @@ export class MemberList {
         return { kind: 'log', name, partition, has, wanted }
       }),
     )
-    const { arbiters } = claims
+    // The next claim replaces arbiters that were removed.
+    const arbiters = claims.arbiters.filter((id) => members.entries.removalOf(id) !== 'done')
     const has = arbiters.filter((id) => members.cardOf(id) !== undefined).length
     const ofNames: Shortfall = { kind: 'council', name: '', has, wanted: arbiters.length }
     return [...(await this.#ofTopics(ids)), ...ofLogs, ofNames].filter(({ has, wanted }) => has < wanted)

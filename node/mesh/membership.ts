@@ -50,7 +50,13 @@ export class Membership {
     this.#holdings = new Holdings(presence, state, clock)
     this.list = new MemberList({ ...options, holdings: this.#holdings, logs: (isLocal) => logs.statuses(isLocal) })
     const isClosed = () => this.#isClosed
-    this.removal = new Removal({ ...options, memberList: this.list, logs: () => logs.statuses(false), isClosed })
+    this.removal = new Removal({
+      ...options,
+      memberList: this.list,
+      holdings: this.#holdings,
+      logs: () => logs.statuses(false),
+      isClosed,
+    })
     this.departure = new Departure({
       ...options,
       votes: () => logs.countVotes() + Number(claims.arbiters.includes(me)),

@@ -3,10 +3,12 @@
  * "Removing a member".
  */
 import { z } from 'zod'
+import type { Claims } from '../claim/claims.ts'
 import { closedError, GrapevineError } from '../errors.ts'
 import { within } from '../host/deadline.ts'
 import { limits } from '../limits.ts'
-import type { Calls } from '../members/calls.ts'
+import type { Calls, Subject } from '../members/calls.ts'
+import type { Holdings } from '../members/holdings.ts'
 import type { Members } from '../members/members.ts'
 import type { Clock } from '../ports.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
@@ -18,7 +20,9 @@ import type { MemberList } from './member-list.ts'
 export interface RemovalOptions {
   readonly members: Members
   readonly memberList: MemberList
+  readonly holdings: Holdings
   readonly calls: Calls
+  readonly claims: Claims
   readonly placement: ReplicaPlacement
   readonly clock: Clock
   logs(): Promise<LogStatus[]>
@@ -29,13 +33,17 @@ const removeOptions = z.strictObject({
   force: z.boolean().default(false).describe('takes true or false'),
   timeoutMs: z.number().positive().default(limits.removePeerMs).describe('takes a time in ms above 0'),
 })
+const sawGoCalls: Subject<string, boolean> = { name: 'saw-go', request: z.string(), answer: z.boolean() }
 const lookMs = 500
+/** The lease of the claim under which a removal begins, and the time to get it. */
+const lockMs = 10_000
 
 export class Removal {
   readonly #options: RemovalOptions
 
   constructor(options: RemovalOptions) {
     this.#options = options
+    options.calls.serve(sawGoCalls, (peer) => options.holdings.sawGo(peer as PeerId))
   }
 
   /** The members, with what is left to move for those that are being removed. */
@@ -52,12 +60,9 @@ export class Removal {
     const { force, timeoutMs } = checkOptions(removeOptions, options)
     const { members, memberList, clock, logs, isClosed } = this.#options
     await members.met()
-    const statuses = await logs()
-    const all = await memberList.list(statuses)
-    const member = find(name, all)
+    const member = find(name, await memberList.list(await logs()))
     const { id } = member
-    if (!force) this.#refuseLosses(member, all, statuses)
-    if (members.entries.removalOf(id) === undefined) await members.entries.setRemoval(id, 'begun')
+    if (members.entries.removalOf(id) === undefined || member.state !== 'running') await this.#begin(member, force)
     const endsAt = clock.now() + timeoutMs
     while (members.entries.removalOf(id) !== 'done') {
       if (isClosed()) throw closedError()
@@ -72,6 +77,47 @@ export class Removal {
       else await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
     }
     return member
+  }
+
+  /** Running members begin their removals one at a time, so that they cannot all count on each other as heirs. */
+  async #begin({ id, state }: Member, force: boolean): Promise<void> {
+    const { members, memberList, logs } = this.#options
+    const release = state === 'running' ? await this.#lock() : undefined
+    try {
+      const statuses = await logs()
+      const all = await memberList.list(statuses)
+      const member = all.find((each) => each.id === id)
+      // Nothing forces a running peer out while no other peer can take its data.
+      if (member !== undefined && (!force || member.state === 'running')) this.#refuseLosses(member, all, statuses)
+      if (member?.state === 'absent' && !force) await this.#refuseUnseen(id, all)
+      if (members.entries.removalOf(id) === undefined) await members.entries.setRemoval(id, 'begun')
+    } finally {
+      release?.().catch(() => undefined)
+    }
+  }
+
+  /** A member that no running member saw go may have run alone, and confirmed records that no other peer has. */
+  async #refuseUnseen(id: PeerId, all: readonly Member[]): Promise<void> {
+    const { members, holdings, calls, clock } = this.#options
+    if (members.entries.recordOf(id) === undefined || (await holdings.sawGo(id))) return
+    const asked = all.filter(({ state }) => state === 'running').slice(0, limits.electorsMax)
+    const answers = await within(clock, limits.dialTimeoutMs, (signal) =>
+      Promise.all(asked.map((other) => calls.call(other.id, sawGoCalls, id, signal))),
+    )
+    if (answers.includes(true)) return
+    const topics = all.find((member) => member.id === id)?.topics ?? []
+    const message = `peer ${id} was not removed: it was still running when the other members stopped, so it may have the only copy of later records. Start it, or force the removal to give up these records`
+    throw new GrapevineError('RemovalRefused', message, { peer: id, topics, logs: [] })
+  }
+
+  /** Undefined if the council cannot decide: removing peers must work without it, since that is how it is repaired. */
+  async #lock(): Promise<(() => Promise<void>) | undefined> {
+    const { claims, clock } = this.#options
+    for (;;) {
+      const result = await claims.claim('removal', { value: '', leaseMs: lockMs, timeoutMs: lockMs })
+      if (result.outcome !== 'lost') return result.outcome === 'won' ? result.release : undefined
+      await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+    }
   }
 
   async #left(member: Member, all: readonly Member[]): Promise<{ votes: number; topics: number }> {

@@ -133,4 +133,21 @@ for (const way of ['embedded', 'over the API'])
     slow,
   )
 
+test(
+  'a batch over several partitions says which of them took their records',
+  () =>
+    withMesh(1, async ({ hosts: [host] }) => {
+      const log = host.peer.log('seats', { partitions: 4 })
+      await host.within(() => log.create())
+      const taken = await host.within(() => log.append(0, { key: 's0' }))
+      const seats = [0, 1, 2, 3, 4, 5].map((value) => ({ value, key: `s${value}`, expect: null }))
+      const { code, data, message } = await host.within(() => log.appendMany(seats)).catch((error) => error)
+      const { state } = await host.within(() => log.status())
+      const others = state.filter(({ partition, end }) => end > 0 && partition !== taken.partition)
+      assert.equal([code, data.appendedTo.toSorted()], ['Conflict', others.map(({ partition }) => partition)])
+      assert.match(message, 'only the records for partition')
+    }),
+  slow,
+)
+
 test.run()

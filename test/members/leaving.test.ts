@@ -214,4 +214,42 @@ test(
   slow,
 )
 
+test(
+  'of members that are all removed at once, one is refused and keeps everything',
+  () =>
+    withData(3, async ({ world, hosts, ids }) => {
+      const codes = await Promise.all(hosts.map((host, at) => codeOf(remove(host, ids[at]))))
+      assert.equal(codes.toSorted(), ['RemovalRefused', 'none', 'none'])
+      await world.sleep(5_000)
+      await assertHasAll(hosts[codes.indexOf('RemovalRefused')])
+    }),
+  slow,
+)
+
+test(
+  'removing a member that ran on after the others had stopped is refused',
+  () =>
+    withMesh(3, async ({ world, hosts: [a, b, c] }) => {
+      await on(c, (peer) => peer.queue('jobs').send(1))
+      await world.sleep(2_000)
+      const { id } = c.peer
+      await a.stop()
+      await b.stop()
+      await on(c, (peer) => peer.queue('jobs').send(2))
+      await c.stop()
+      await a.start()
+      await b.start()
+      await world.sleep(5_000)
+      const refusal = await remove(a, id).catch((error) => error)
+      assert.equal([refusal.code, refusal.data.topics], ['RemovalRefused', ['jobs']])
+      await c.start()
+      await world.sleep(10_000)
+      c.crash('killed')
+      await world.sleep(5_000)
+      await remove(a, id)
+      assert.is((await on(b, (peer) => peer.queue('jobs').browse())).length, 2)
+    }),
+  slow,
+)
+
 test.run()
