@@ -210,6 +210,10 @@ test(
       await Promise.all(names.slice(at, at + 2).map((name) => churn.start(name)))
     }
 
+    // On a slow machine the peers would still be meeting each other when the time is over.
+    const isMet = async (peer: PeerProcess) => (await peer.status()).peersKnown === peerCount - 1
+    for (const peer of churn.all()) await until(() => isMet(peer), 60_000, 'all peers know each other')
+
     const end = performance.now() + churnMs
     const publishers = names.slice(0, 2).map((name) => new Publisher(name, churn))
     const publishing = Promise.all(publishers.map((publisher) => publisher.run(end)))
