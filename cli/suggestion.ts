@@ -40,7 +40,7 @@ const meant: Readonly<Record<string, string[]>> = {
   request: ['ask', 'req'],
   respond: ['reply'],
   status: ['info'],
-  friends: ['members', 'nodes', 'peers'],
+  'peers list': ['members', 'nodes'],
   top: ['monitor'],
   doctor: ['check', 'ping'],
 }

@@ -104,7 +104,7 @@ export class RemoteLog<T> implements Log<T> {
     })
   }
 
-  async #appendBatch(given: readonly EncodedRecord[], { partition, timeoutMs }: BatchOptions): Promise<void> {
+  async #appendBatch(given: readonly EncodedRecord[], { partition, timeoutMs }: BatchOptions): Promise<boolean> {
     const records = given.map(({ value, ...record }) => ({ ...record, value: base64Of(value) }))
     await this.#lastAppend?.catch(() => undefined)
     const isKeyless = partition === undefined && records.every(({ key }) => key === undefined)
@@ -113,12 +113,15 @@ export class RemoteLog<T> implements Log<T> {
       const { partitions = 1 } = logs.find(({ name }) => name === this.name) ?? {}
       this.#partition ??= Math.floor(Math.random() * partitions)
     }
-    await this.#ask('append-many', { records, partition: isKeyless ? this.#partition : partition, timeoutMs }).catch(
-      (error) => {
-        if (isError(error, 'InvalidOption')) this.#partition = undefined
-        throw error
-      },
-    )
+    try {
+      await this.#ask('append-many', { records, partition: isKeyless ? this.#partition : partition, timeoutMs })
+      return true
+    } catch (error) {
+      // Release 98695bed has no such route.
+      if (isError(error, 'ApiFailed') && error.data.status === 404) return false
+      if (isError(error, 'InvalidOption')) this.#partition = undefined
+      throw error
+    }
   }
 
   read(options: InternalReadOptions = {}): AsyncIterable<LogRecord<T>> {

@@ -13,8 +13,8 @@ export type BatchOptions = Pick<AppendOptions, 'partition' | 'timeoutMs'>
 export interface AppendTarget {
   readonly codec: Codec
   append(value: Uint8Array, options: AppendOptions): Promise<unknown>
-  /** Appends the records of each partition all together, or not at all. */
-  appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<unknown>
+  /** Appends the records of each partition all together, or not at all. False if the peer is too old for that. */
+  appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<boolean>
 }
 
 type Values<T> = Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecord<T>>
@@ -46,8 +46,8 @@ export async function appendMany<T>(
     records.push(record)
   }
   if (fits()) {
-    if (records.length > 0) await target.appendBatch(records, options)
-    return { appended: records.length }
+    if (records.length === 0 || (await target.appendBatch(records, options))) return { appended: records.length }
+    return stream(records, (record) => record, options, target)
   }
   if (records.length > 1 && records.some(({ expect }) => expect !== undefined)) throw tooLarge(bytes)
   const first = await stream(records, (record) => record, options, target)

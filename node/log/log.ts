@@ -103,7 +103,7 @@ export class PublicLog<T> implements Log<T> {
     })
   }
 
-  async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<void> {
+  async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<true> {
     const { partition, timeoutMs } = checkAppendManyOptions(options)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
     const parts = Map.groupBy(records, ({ key }) => this.#partitionOf(entry, partition, key))
@@ -115,6 +115,7 @@ export class PublicLog<T> implements Log<T> {
     if (failure !== undefined)
       throw appended.length > 0 ? this.#partlyAppended(failure.reason, appended) : failure.reason
     this.#logs.naming.check(this.name, entry.id)
+    return true
   }
 
   #partlyAppended(error: unknown, partitions: readonly number[]): unknown {
