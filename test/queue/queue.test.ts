@@ -1389,7 +1389,8 @@ function redriven(values: string[], publish: (value: string) => Promise<void>) {
   ]
   const queue = new PublicQueue({
     name: 'jobs',
-    topics: { meet: async () => {}, topic: () => ({ publish }) },
+    open: () => ({ member: {} }),
+    topics: { catchUp: async () => {}, topic: () => ({ publish }) },
     dead: async () => ({ member: { openRecords, options: {} }, queue: { receive } }),
   } as unknown as QueueParts)
   return { queue, dead }

@@ -34,7 +34,10 @@ for (const options of [{}, { quorum: true }])
       const { receipt } = await receiveOne([a, b, c], open)
       // `d` has neither sent to the queue nor received from it.
       await open(d).byReceipt(receipt).ack()
-      for (const peer of [a, b, c, d]) assert.is((await open(peer).stats()).records, 0)
+      assert.is((await open(d).stats()).records, 0)
+      // `ack()` waits for one other peer, and the network takes the acknowledgement to the rest.
+      await world.sleep(200)
+      for (const peer of [a, b, c]) assert.is((await open(peer).stats()).records, 0)
       assert.equal(await open(b).receive({ waitMs: 60_000 }), [])
       for (const peer of [a, b])
         assert.match((await refusal(open(peer).byReceipt(receipt).ack())).message, 'was settled before')
