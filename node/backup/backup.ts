@@ -18,7 +18,7 @@ import type { BackupInfo, BackupOptions, Peer } from '../types.ts'
 import { checkObject, invalidArgument, invalidOption } from '../validate.ts'
 import { readArchive } from './archive.ts'
 
-/** Peers of this package have this, in this process or in another one. */
+/** Embedded peers and clients of the local API both implement this interface. */
 export interface Archiver {
   archive(): Promise<Readable>
 }

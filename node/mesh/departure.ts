@@ -64,7 +64,7 @@ export class Departure {
     options.calls.serve(progressCalls, () => ({ votes: options.votes(), topics: this.#open.size }))
   }
 
-  /** Call it at the start, and when the registry tells of a removal. */
+  /** Begins the hand-over if this peer is being removed. Call at the start and after each removal entry. */
   look(): void {
     const { me, members } = this.#options
     if (this.#hasBegun || members.entries.removalOf(me) === undefined) return
