@@ -178,7 +178,7 @@ export const limits = {
   /** Reconnect back-off: doubles from the first to the second, with jitter, for ever. */
   backoffMsMin: 500,
   backoffMsMax: 30 * second,
-  /** Time for a dial, and for one address of it. A satellite link needs three round trips of 0.7 s. */
+  /** Time for a dial, and for the first answer of an address. A satellite link needs three round trips of 0.7 s. */
   dialTimeoutMs: 8 * second,
   addressDialMs: 2_500,
   /** How often, and how many, random cards are exchanged with a random friend. */

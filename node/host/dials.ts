@@ -87,6 +87,8 @@ class DialRace {
   readonly #addresses = new Map<string, Multiaddr>()
   readonly #waiting: Multiaddr[] = []
   readonly #trying = new Map<Multiaddr, AbortController>()
+  /** Addresses that have answered, but take longer than `addressDialMs`. They no longer hold back the others. */
+  readonly #slow = new Set<Multiaddr>()
   readonly #errors: Error[] = []
   readonly #won = Promise.withResolvers<Connection>()
   #nextTimer: Timer | undefined
@@ -144,7 +146,11 @@ class DialRace {
   }
 
   #isAnswered(): boolean {
-    return [...this.#trying.keys()].some((address) => (this.#options.receivedFrom(address) ?? 0) > 0)
+    return [...this.#trying.keys()].some((address) => this.#hasAnswered(address) && !this.#slow.has(address))
+  }
+
+  #hasAnswered(address: Multiaddr): boolean {
+    return (this.#options.receivedFrom(address) ?? 0) > 0
   }
 
   async #try(address: Multiaddr): Promise<void> {
@@ -163,11 +169,19 @@ class DialRace {
 
   #dial(address: Multiaddr, cut: AbortSignal): Promise<Connection> {
     const { clock, dial } = this.#options
-    return within(clock, limits.addressDialMs, async (late) => {
+    const silent = new AbortController()
+    // On a busy machine a handshake takes seconds, so only a silent address is given up early.
+    const timer = clock.after(limits.addressDialMs, () => {
+      if (this.#hasAnswered(address)) this.#slow.add(address)
+      else silent.abort()
+    })
+    return within(clock, limits.dialTimeoutMs, async (late) => {
       try {
-        return await dial(address, AbortSignal.any([late, cut, this.#ended]))
+        return await dial(address, AbortSignal.any([late, silent.signal, cut, this.#ended]))
       } catch (error) {
-        throw late.aborted ? new Error(`${address} does not answer`, { cause: error }) : error
+        throw late.aborted || silent.signal.aborted ? new Error(`${address} does not answer`, { cause: error }) : error
+      } finally {
+        timer.cancel()
       }
     })
   }

@@ -380,7 +380,6 @@ export class Partition {
     return leader !== me && term > this.#overTerm && isAlive(leader)
   }
 
-  /** One read at a time, until nothing is new. */
   /** If the disk fails, the next change of the log reads again. */
   #readInBackground(): void {
     this.#read().catch(this.#onBackgroundError)
@@ -391,6 +390,7 @@ export class Partition {
     if (!this.#isClosed && !isError(error, 'PeerClosed')) this.#options.onFailed(error)
   }
 
+  /** One read at a time, until nothing is new. */
   #read(): Promise<void> {
     this.#isStale = true
     this.#reading ??= this.#readAll().finally(() => {

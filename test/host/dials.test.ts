@@ -86,6 +86,20 @@ test('while an address answers no other is tried, and who was reached is not cut
   await turns()
 })
 
+test('a slow handshake goes on while the next address is tried', async () => {
+  const { clock, tried, cut, received, ends, dials } = dialsByHand()
+  const addresses = at(1, 2)
+  const dialled = dials.dial(ann, addresses, patient())
+  await turns()
+  received.set(addresses[0] as Multiaddr, 20)
+  clock.pass(limits.addressDialMs + 250)
+  await turns()
+  assert.equal([tried, cut], [['1', '2'], []])
+  const connection = {} as Connection
+  ends.get('1')?.resolve(connection)
+  assert.is(await dialled, connection)
+})
+
 test('all of many addresses are tried in half of the time of a dial, and the reasons told are those of all', async () => {
   const { clock, tried, dials } = dialsByHand()
   const dialled = dials.dial(ann, at(...Array.from({ length: 40 }, (_, i) => i)), patient()).catch((error) => error)
