@@ -22,6 +22,7 @@ const layers: string[][] = [
   ['group'],
   ['queue', 'mesh'],
   ['routing', 'log'],
+  ['broker'],
   ['options', 'invite', 'peer'],
   ['gateway', 'metrics', 'tracing'],
   ['client'],
@@ -41,7 +42,7 @@ const doors = [
 ]
 
 /** Rooms without any state of the core. Protocols in `node/gateway/` may import these and each other; `contract.ts` gives them the rest. */
-const openToProtocols = ['types', 'errors', 'limits', 'wire', 'inbox', 'version']
+const openToProtocols = ['types', 'broker', 'errors', 'limits', 'wire', 'inbox', 'version']
 
 const ambient: [found: RegExp, instead: string][] = [
   [/\bDate\.now\(|\bnew Date\(\)|\bperformance\./, 'the clock of ports.ts, or the `now` that was handed in'],
