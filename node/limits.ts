@@ -6,6 +6,17 @@ const KiB = 1024
 const MiB = 1024 * KiB
 const second = 1000
 
+/** Values that `limits` has under two names. */
+const client = {
+  connectionsMax: 20_000,
+  loginMs: 10 * second,
+  renewMs: 5 * second,
+  unsentBytesMax: 1 * MiB,
+  publishingBytesMax: 4 * MiB,
+  allPublishingBytesMax: 32 * MiB,
+  blockedMs: 6 * second,
+}
+
 export const limits = {
   /** A topic's name, which is in every head and card. Longer: `InvalidTopic`. */
   topicBytesMax: 249,
@@ -755,28 +766,63 @@ export const limits = {
   /** Answers remembered for repeated sends, and as much for repeated receives. More: the oldest are forgotten. */
   sqsRecentBytesMax: 32 * MiB,
 
+  /** Connections to one port of a protocol. More: closed at once. */
+  clientConnectionsMax: client.connectionsMax,
+  /** How long a client may take for a TLS handshake, to log in, and to hear why its connection is closed. */
+  clientLoginMs: client.loginMs,
+  /** How long a closing server waits for its clients to leave. */
+  clientCloseMs: 2 * second,
+  /** After this much silence, TCP asks whether the machine of a client is still there. */
+  clientKeepAliveMs: 60 * second,
+  /** How often the visibility timeouts of unsettled messages are checked and renewed. */
+  clientRenewMs: client.renewMs,
+  /**
+   * Memory of one connection. Transactions and unfinished messages get three quarters; more is refused. Unread output
+   * gets the rest; with more, the connection is not read.
+   */
+  clientBytesMax: 128 * MiB,
+  /** Memory of all connections of a peer. More: clients wait, and those that stall for this long are closed. */
+  allClientsBytesMax: 256 * MiB,
+  clientStalledMs: 15 * second,
+  /** A connection may always use this much, which is the size of one read. */
+  clientSmallBytes: 64 * KiB,
+  /** Memory of a waiting command or a message in a transaction, beside its bytes. An estimate. */
+  clientEntryBytes: 512,
+  /** Output that a client has yet to read. More: it gets no messages until then. */
+  clientUnsentBytesMax: client.unsentBytesMax,
+  /** Commands and messages of a client that the peer has yet to handle. More: the connection is not read until then. */
+  clientPublishingBytesMax: client.publishingBytesMax,
+  /** The same for all clients. It has to stay below `publishQueueBytesMax`. */
+  allClientsPublishingBytesMax: client.allPublishingBytesMax,
+  /** How long clients may not publish after a write that a full disk refused. Longer than `storageToldEveryMs`. */
+  clientBlockedMs: client.blockedMs,
+  /** How long the headers, and a whole request, to the local API or the management API may take. Longer: closed. */
+  httpHeadersMs: 15 * second,
+  httpRequestMs: 60 * second,
+
+  /** The names that earlier releases exported for some of the limits above. */
+  amqpConnectionsMax: client.connectionsMax,
+  amqpLoginMs: client.loginMs,
+  amqpRenewMs: client.renewMs,
+  amqpUnsentBytesMax: client.unsentBytesMax,
+  amqpPublishingBytesMax: client.publishingBytesMax,
+  amqpAllPublishingBytesMax: client.allPublishingBytesMax,
+  amqpBlockedMs: client.blockedMs,
+
   /** Tables inside tables of AMQP. More: the connection is closed. */
   amqpTableDepthMax: 32,
   /** A frame of AMQP, and a message, as in RabbitMQ. Larger: the connection is closed, or the channel. */
   amqpFrameBytesMax: 128 * KiB,
   amqpMessageBytesMax: 16 * MiB - 64 * KiB,
-  /** Channels of a connection, as in RabbitMQ, and connections. More: closed at once. */
+  /** Channels of a connection, as in RabbitMQ, and its consumers. More: the connection is closed. */
   amqpChannelsMax: 2_047,
-  amqpConnectionsMax: 20_000,
-  /** How long a client may take to log in, and to hear why its connection is closed. */
-  amqpLoginMs: 10 * second,
+  amqpConsumersMax: 20_000,
+  /** `basic.get` requests of a connection that run at once. More: they wait. */
+  amqpGetsMax: 8,
+  /** How long the answer to a close waits for unacknowledged messages to be back in their queues. */
+  amqpCloseMs: 3 * second,
   /** Proposed to clients, as in RabbitMQ. One that is silent for twice as long has gone. */
   amqpHeartbeatMs: 60 * second,
-  /** How often messages of clients are looked at, to renew their visibility timeouts. */
-  amqpRenewMs: 5 * second,
-  /** What a client has yet to read. More: it gets no messages until then. */
-  amqpUnsentBytesMax: 1 * MiB,
-  /** What a client has published and the peer has yet to store. More: the connection is not read until then. */
-  amqpPublishingBytesMax: 4 * MiB,
-  /** As this, for all clients. It has to stay below `publishQueueBytesMax`. */
-  amqpAllPublishingBytesMax: 32 * MiB,
-  /** How long clients may not publish after a write that a full disk refused. Longer than `storageToldEveryMs`. */
-  amqpBlockedMs: 6 * second,
   /** Properties of a message, with its headers: a record has room for so many. More: the channel is closed. */
   amqpPropertiesBytesMax: 46 * KiB,
   /** Properties of a message up to which other protocols see its headers, since a record has them twice. */

@@ -9,6 +9,7 @@ import { createSecureContext, type Server as SecureServer } from 'node:tls'
 import { GrapevineError } from '../errors.ts'
 import type { Broker } from './contract.ts'
 import { isLoopback, type ListenAddress, parseHostPort } from './http/guard.ts'
+import { Logins } from './kit/login.ts'
 import { passwordsOf, type Users } from './users.ts'
 import { WatchedFiles } from './watched-files.ts'
 
@@ -39,9 +40,11 @@ interface Parts {
 
 export class Access {
   readonly #parts: Parts
+  readonly logins: Logins
 
   private constructor(parts: Parts) {
     this.#parts = parts
+    this.logins = new Logins(parts)
   }
 
   /** `protocol`: its name, for errors. Throws `InvalidOption`. */
@@ -65,7 +68,7 @@ export class Access {
 
   /** Whether anybody may use it, with any credentials. */
   get isOpen(): boolean {
-    return this.#parts.passwords === undefined
+    return this.logins.isOpen
   }
 
   /** For the server; undefined without TLS. */
@@ -97,7 +100,7 @@ export class Access {
   watch(server: Server | SecureServer, { report }: Broker): void {
     const { passwords, certificate } = this.#parts
     const onRefused = (reason: string) => report({ type: 'file-refused', reason, time: Date.now() })
-    if (passwords instanceof WatchedFiles) passwords.watch({ onRefused })
+    if (passwords instanceof WatchedFiles) passwords.watch({ onRefused, onChange: () => this.logins.announceChange() })
     if ('setSecureContext' in server)
       certificate?.watch({ onRefused, onChange: (changed) => server.setSecureContext(changed) })
   }

@@ -1,8 +1,7 @@
 /** Requests to receive messages and to settle them. */
 import type { Channel } from './channel.ts'
-import { ackPatiently } from './deliveries.ts'
+import { ackPatiently, type Settle } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
-import type { Delivered } from './queue.ts'
 import type { Requests } from './requests.ts'
 
 export const basicRequests: Requests<'basic'> = {
@@ -67,16 +66,15 @@ export const basicRequests: Requests<'basic'> = {
   'basic.recover-async': (channel, { requeue }) => recover(channel, requeue),
 }
 
-type Settle = (record: Delivered) => Promise<void> | void
 /** The answer to a commit waits for it. */
 const ackNow: Settle = (record) => record.ack()
 const putBack: Settle = (record) => record.nack()
 const reject: Settle = (record) => record.reject()
 
 function settle(channel: Channel, which: { deliveryTag: number; multiple: boolean }, act: Settle): void {
-  const settleNow = () => channel.settle(channel.deliveries.take(which.deliveryTag, which.multiple), act)
-  if (channel.transaction === undefined) settleNow()
-  else channel.transaction.settle(settleNow)
+  const taken = channel.deliveries.take(which.deliveryTag, which.multiple)
+  if (channel.transaction === undefined) channel.settle(taken, act)
+  else channel.transaction.settle(taken, act)
 }
 
 function recover(channel: Channel, requeue: boolean): void {

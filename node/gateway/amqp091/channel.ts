@@ -2,11 +2,13 @@
  * A channel: does what its client asks for, one thing after the other. The tables in `requests.ts` say how; this file
  * has what they share.
  */
+import { limits } from '../../limits.ts'
+import { atMost } from '../kit/at-most.ts'
+import { Confirms } from '../kit/confirms.ts'
 import { ByteReader } from './bytes.ts'
 import { type Method, readMethod } from './codec.ts'
-import { Confirms } from './confirms.ts'
 import { Consumer, type ConsumerParts } from './consumer.ts'
-import { Contents } from './contents.ts'
+import { Contents, detached } from './contents.ts'
 import type { Session } from './core.ts'
 import { Deliveries } from './deliveries.ts'
 import type { Publish } from './destinations.ts'
@@ -44,7 +46,7 @@ export class Channel {
   lastQueue = ''
   #replies: Promise<AmqpQueue> | undefined
   #replyQueue: string | undefined
-  readonly #contents = new Contents()
+  readonly #contents: Contents
   /** The last publish as it was written, since most are alike. */
   #lastPublish: { bytes: Buffer; method: Method } | undefined
   /** How messages begin that are published like the last ones. */
@@ -54,7 +56,9 @@ export class Channel {
   /** The publish whose message is on its way. */
   #publish: Method | undefined
   /** Commands behind one that takes time. */
-  readonly #waiting: Command[] = []
+  readonly #waiting: (Command & { bytes: number })[] = []
+  #onIdle: (() => void) | undefined
+  #released: Promise<unknown> | undefined
   #isBusy = false
   #isSettling = false
   /** `closing`: the client has yet to hear of it. */
@@ -64,7 +68,8 @@ export class Channel {
     this.number = number
     this.session = session
     const { core, vhost, user, outbox } = session
-    this.deliveries = new Deliveries(number, outbox)
+    this.deliveries = new Deliveries(number, outbox, core.clock)
+    this.#contents = new Contents(session.budget)
     const onUnroutable = ({ exchange, routingKey }: Publish, content: Content) => {
       this.send('basic.return', { replyCode: 312, replyText: 'NO_ROUTE', exchange, routingKey })
       outbox.content(number, content)
@@ -87,11 +92,11 @@ export class Channel {
         const next = this.#readAlike(bytes, start - frameHeadSize)
         if (next !== undefined) return next
         this.#publishAt = start - frameHeadSize
-        this.#onMethod(this.#read(bytes, start, end))
+        this.#onMethod(this.#read(bytes, start, end), end - start)
       } else {
         const content = this.#contents.add(type, bytes, start, end)
         if (content === undefined) return undefined
-        this.#do({ method: this.#publish as Method, content })
+        this.#do({ method: this.#publish as Method, content }, content.body.length + content.properties.length)
         if (content.body.length === end - start) this.#learn(bytes, start)
       }
     } catch (error) {
@@ -134,6 +139,11 @@ export class Channel {
   flush(): void {
     this.#publishAt = undefined
     this.publisher.flush()
+    try {
+      this.#contents.park()
+    } catch (error) {
+      this.fail(error, 'basic.publish')
+    }
   }
 
   /** Call this when the client reads again. */
@@ -223,10 +233,26 @@ export class Channel {
     this.session.core.exchanges.onQueuesGone()
   }
 
-  /** Gives back what the client has not acknowledged. */
+  /** Resolves when the commands that have come so far are done. */
+  idle(): Promise<void> | undefined {
+    if (!this.#isBusy) return undefined
+    return new Promise((resolve) => {
+      this.#onIdle = resolve
+    })
+  }
+
+  /** Resolves when the messages that the client has not acknowledged are back in their queues. */
   async close(): Promise<void> {
     this.#state = 'closed'
     await this.#release()
+  }
+
+  /** Answers `channel.close` once the unacknowledged messages are back, so that the next request finds them. */
+  async answerClose(): Promise<void> {
+    if (this.#state === 'open') this.#state = 'closing'
+    await atMost(this.session.core.clock, limits.amqpCloseMs, this.#release())
+    this.session.outbox.method(this.number, 'channel.close-ok')
+    this.#state = 'closed'
   }
 
   fail(reason: unknown, method?: MethodName): void {
@@ -239,14 +265,23 @@ export class Channel {
     const [classId, methodId] = method === undefined ? [0, 0] : methods[method]
     this.send('channel.close', { replyCode: error.replyCode, replyText: error.replyText, classId, methodId })
     this.#state = 'closing'
-    void this.#release()
+    this.#release().catch((error) => this.session.fail(error))
   }
 
-  async #release(): Promise<void> {
+  #release(): Promise<unknown> {
+    this.#released ??= this.#giveBack()
+    return this.#released
+  }
+
+  #giveBack(): Promise<unknown> {
     this.publisher.flush()
+    this.#contents.clear()
     const ended = [...this.consumers.keys()].map((tag) => this.cancel(tag))
-    this.deliveries.returnAll()
-    await Promise.allSettled(ended)
+    this.transaction?.rollback()
+    const returned: (Promise<void> | void)[] = []
+    // Earlier acknowledgements need not be on disk, so this does not wait for all settlements.
+    this.deliveries.settle(this.deliveries.take(0, true), (record) => void returned.push(record.nack()))
+    return Promise.allSettled([...ended, ...returned])
   }
 
   #read(bytes: Buffer, start: number, end: number): Method {
@@ -257,10 +292,10 @@ export class Channel {
     return method
   }
 
-  #onMethod(method: Method): void {
+  #onMethod(method: Method, size: number): void {
     if (this.#contents.isExpected) throw new AmqpError('UNEXPECTED_FRAME', `${method.name} came inside a message`)
     if (method.name !== 'basic.publish') {
-      this.#do({ method, content: undefined })
+      this.#do({ method, content: undefined }, size)
       return
     }
     this.#publish = method
@@ -271,15 +306,17 @@ export class Channel {
   #onWhileClosing(type: number, bytes: Buffer, start: number, end: number): void {
     if (type !== frameTypes.method) return
     const { name } = this.#read(bytes, start, end)
-    if (name === 'channel.close') this.session.outbox.method(this.number, 'channel.close-ok')
-    if (name === 'channel.close' || name === 'channel.close-ok') this.#state = 'closed'
+    if (name === 'channel.close') this.answerClose().catch((error) => this.session.fail(error, name))
+    if (name === 'channel.close-ok') this.#state = 'closed'
   }
 
-  #do(command: Command): void {
+  /** `size`: of the command's frames. */
+  #do(command: Command, size: number): void {
     if (!this.#isBusy) this.#run(command)
     else {
-      this.session.hold(command.content?.body.length ?? 0)
-      this.#waiting.push(command)
+      const bytes = size + limits.clientEntryBytes
+      this.session.budget.hold(bytes)
+      this.#waiting.push({ method: command.method, content: command.content && detached(command.content), bytes })
     }
   }
 
@@ -293,6 +330,8 @@ export class Channel {
         .catch((error) => this.fail(error, method.name))
         .finally(() => {
           this.#isBusy = false
+          // A request that was running when the channel closed may have taken a message or added a consumer.
+          if (this.#state !== 'open') this.#giveBack().catch((error) => this.session.fail(error))
           this.#goOn()
         })
     } catch (error) {
@@ -304,10 +343,11 @@ export class Channel {
     while (!this.#isBusy) {
       const next = this.#waiting.shift()
       if (next === undefined) break
-      this.session.hold(-(next.content?.body.length ?? 0))
+      this.session.budget.hold(-next.bytes)
       this.#run(next)
     }
     this.flush()
+    if (!this.#isBusy) this.#onIdle?.()
   }
 
   #answer(method: Method, content: Content | undefined): Promise<void> | void {
@@ -319,6 +359,10 @@ export class Channel {
     this.session.did(method.name)
     const request = requests[method.name] as Request | undefined
     if (request === undefined) throw new AmqpError('COMMAND_INVALID', `${method.name} is not for servers`)
+    if (method.name === 'basic.get')
+      return this.session.gets.run(() => (this.#state === 'open' ? request(this, method.fields) : undefined))
+    if (method.name === 'basic.consume' && this.session.consumerCount >= limits.amqpConsumersMax)
+      throw new AmqpError('NOT_ALLOWED', `reached maximum (${limits.amqpConsumersMax}) of consumers per connection`)
     return request(this, method.fields)
   }
 }

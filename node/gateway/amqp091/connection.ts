@@ -1,16 +1,18 @@
 /** A connection: the greeting, its channels, heartbeats, and the end. */
-import type { Socket } from 'node:net'
 import { limits } from '../../limits.ts'
 import { version } from '../../version.ts'
-import type { Access } from '../access.ts'
-import type { Connection as ServedConnection } from '../served.ts'
+import { atMost } from '../kit/at-most.ts'
+import type { Budget } from '../kit/budget.ts'
+import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import type { Login, Logins } from '../kit/login.ts'
 import { ByteReader } from './bytes.ts'
 import { Channel } from './channel.ts'
 import { type Method, readMethod } from './codec.ts'
 import type { Core, Session } from './core.ts'
 import { AmqpError, amqpErrorOf } from './errors.ts'
 import { FrameReader, frameTypes } from './frames.ts'
-import { certifiedNameOf, login, mechanismsFor } from './login.ts'
+import { Gets } from './gets.ts'
+import { credentialsIn, loginRefusal, mechanismsFor } from './login.ts'
 import { type Fields, type MethodName, methods } from './methods.ts'
 import { Outbox } from './outbox.ts'
 
@@ -34,83 +36,66 @@ const capabilities = {
 }
 
 export interface ConnectionParts {
-  socket: Socket
+  client: ClientConnection
   core: Core
-  access: Access
-  served: ServedConnection
+  logins: Logins
 }
 
-export class Connection implements Session {
-  readonly #parts: ConnectionParts
+export class Connection implements Session, Conversation {
+  readonly #client: ClientConnection
+  readonly #logins: Logins
   readonly core: Core
   readonly outbox: Outbox
+  readonly budget: Budget
+  readonly gets: Gets
   readonly #frames: FrameReader
   readonly #channels = new Map<number, Channel>()
   vhost = '/'
   user = ''
   takesCancels = false
+  consumerCount = 0
   #takesBlocked = false
-  #isBlocked = false
-  #state: 'greeting' | 'login' | 'tuning' | 'opening' | 'open' | 'closing' | 'closed' = 'greeting'
-  #held = 0
+  /** `checking`: the password is being checked. */
+  #state: 'greeting' | 'login' | 'checking' | 'tuning' | 'opening' | 'open' | 'closing' | 'closed' = 'greeting'
+  /** Bytes of the greeting that have come. */
+  #greeted = 0
+  #login: Login | undefined
+  #about: ConversationStatus['client'] = {}
   #heartbeatMs = 0
-  #heardAt = Date.now()
-  #timer: NodeJS.Timeout
+  /** The client's `connection.close` is being answered. */
+  #leaving: Promise<void> | undefined
 
-  constructor(parts: ConnectionParts) {
-    const { socket, core, served } = parts
-    this.#parts = parts
+  constructor({ client, core, logins }: ConnectionParts) {
+    this.#client = client
+    this.#logins = logins
     this.core = core
-    this.outbox = new Outbox(socket, () => this.#onRoom())
+    this.budget = client.budget
+    this.outbox = new Outbox(client.outbox)
+    this.gets = new Gets(this.outbox)
     this.#frames = new FrameReader(limits.amqpFrameBytesMax, (...frame) => this.#onFrame(...frame))
-    this.#timer = setTimeout(() => socket.destroy(), limits.amqpLoginMs)
-    socket.setNoDelay(true)
-    socket.on('data', (chunk: Buffer) => this.#onData(chunk))
-    socket.on('error', () => undefined)
-    socket.once('close', () => void this.#onClosed())
-    served.holds(() => this.#sum(({ deliveries }) => deliveries.heldCount))
+    client.served.holds(() => this.#sum(({ deliveries }) => deliveries.heldCount))
   }
 
-  /** Messages stay with the client while it works on them. */
   renew(now: number): void {
     for (const { deliveries } of this.#channels.values()) deliveries.renew(now)
   }
 
+  describe(): ConversationStatus {
+    const channels = this.#sum(({ isClosed }) => (isClosed ? 0 : 1))
+    return { protocol: 'AMQP 0-9-1', namespace: this.vhost, channels, client: this.#about }
+  }
+
   did(action: string): void {
-    this.#parts.served.did(action)
+    this.#client.served.did(action)
   }
 
   wait(change: 1 | -1): void {
-    this.#parts.served.wait(change)
+    this.consumerCount += change
+    this.#client.served.wait(change)
   }
 
   hold(bytes: number): void {
-    this.#held += bytes
-    this.core.publishing.bytes += bytes
-    const { socket } = this.#parts
-    if (bytes > 0 && this.core.publishing.isBlocked) this.#block()
-    // With nothing of its own on the way, a connection would not hear that there is room.
-    const isCrowded = this.core.publishing.bytes > limits.amqpAllPublishingBytesMax && this.#held > 0
-    if (this.#held > limits.amqpPublishingBytesMax || isCrowded) socket.pause()
-    else if (socket.isPaused() && !this.#isBlocked && this.#held <= limits.amqpPublishingBytesMax / 2) {
-      this.#heardAt = Date.now()
-      socket.resume()
-    }
-  }
-
-  /** Reads no more from a client that has published to a full disk. */
-  #block(): void {
-    if (this.#isBlocked) return
-    this.#isBlocked = true
-    this.#parts.socket.pause()
-    if (this.#takesBlocked) this.outbox.method(0, 'connection.blocked', { reason: 'low on disk' })
-  }
-
-  unblock(): void {
-    if (!this.#isBlocked) return
-    this.#isBlocked = false
-    if (this.#takesBlocked) this.outbox.method(0, 'connection.unblocked')
-    this.hold(0)
+    this.#client.hold(bytes)
   }
 
   fail(reason: unknown, method?: MethodName): void {
@@ -119,42 +104,59 @@ export class Connection implements Session {
     const [classId, methodId] = method === undefined ? [0, 0] : methods[method]
     this.#state = 'closing'
     this.outbox.method(0, 'connection.close', { replyCode, replyText, classId, methodId })
-    void this.#release()
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => this.#parts.socket.destroy(), limits.amqpLoginMs)
+    this.#release().catch(() => undefined)
+    this.#client.linger()
   }
 
-  /** Tells the client that the server ends. */
-  close(): void {
-    this.fail(new AmqpError('CONNECTION_FORCED', 'the peer is closing'))
-    this.outbox.end()
-  }
-
-  #onData(chunk: Buffer): void {
-    this.#heardAt = Date.now()
+  onData(chunk: Buffer): void {
     try {
-      if (this.#state === 'greeting') this.#greet(chunk)
-      else this.#frames.read(chunk)
+      const frames = this.#state === 'greeting' ? this.#greet(chunk) : chunk
+      if (this.#state !== 'closed') this.#frames.read(frames)
     } catch (error) {
       this.fail(error)
     }
     for (const channel of this.#channels.values()) channel.flush()
   }
 
-  #greet(chunk: Buffer): void {
-    // Clients send it in one piece, since they wait for the answer.
-    if (!chunk.equals(greeting)) {
-      this.#parts.socket.end(greeting)
+  onRoom(): void {
+    this.gets.onRoom()
+    for (const channel of this.#channels.values()) channel.onRoom()
+  }
+
+  onBlocked(isBlocked: boolean): void {
+    if (!this.#takesBlocked) return
+    if (isBlocked) this.outbox.method(0, 'connection.blocked', { reason: 'low on disk' })
+    else this.outbox.method(0, 'connection.unblocked')
+  }
+
+  onForced(reason: string): void {
+    this.fail(new AmqpError('CONNECTION_FORCED', reason))
+  }
+
+  onClosed(): void {
+    this.#state = 'closed'
+    if (this.#leaving === undefined) this.#release().catch(() => undefined)
+  }
+
+  /** Reads the greeting, which may come in pieces. Returns the bytes behind it. */
+  #greet(chunk: Buffer): Buffer {
+    const piece = chunk.subarray(0, greeting.length - this.#greeted)
+    const expected = greeting.subarray(this.#greeted, this.#greeted + piece.length)
+    this.#greeted += piece.length
+    if (!piece.equals(expected)) {
       this.#state = 'closed'
-      return
+      this.#client.outbox.add(greeting)
+      this.#client.end()
+    } else if (this.#greeted === greeting.length) {
+      this.#state = 'login'
+      this.outbox.method(0, 'connection.start', {
+        versionMinor: 9,
+        serverProperties: { ...product, capabilities },
+        mechanisms: Buffer.from(mechanismsFor(this.#client.ends.certifiedName).join(' ')),
+        locales: Buffer.from('en_US'),
+      })
     }
-    this.#state = 'login'
-    this.outbox.method(0, 'connection.start', {
-      versionMinor: 9,
-      serverProperties: { ...product, capabilities },
-      mechanisms: Buffer.from(mechanismsFor(certifiedNameOf(this.#parts.socket)).join(' ')),
-      locales: Buffer.from('en_US'),
-    })
+    return chunk.subarray(piece.length)
   }
 
   #onFrame(type: number, number: number, bytes: Buffer, start: number, end: number): number | undefined {
@@ -187,34 +189,32 @@ export class Connection implements Session {
   }
 
   #onMethod({ name, fields }: Method): void {
-    if (name === 'connection.close') {
-      this.#state = 'closed'
-      void this.#release().then(() => {
-        this.outbox.method(0, 'connection.close-ok')
-        this.outbox.end()
-      })
-    } else if (name === 'connection.close-ok') this.outbox.end()
+    if (name === 'connection.close') this.#leaving = this.#answerClose()
+    else if (name === 'connection.close-ok') this.#client.end()
     else if (this.#state === 'closing') return
-    else if (name === 'connection.start-ok' && this.#state === 'login') this.#onLogin(fields)
+    else if (name === 'connection.start-ok' && this.#state === 'login')
+      this.#onLogin(fields).catch((error) => this.fail(error, name))
     else if (name === 'connection.tune-ok' && this.#state === 'tuning') this.#onTuned(fields)
-    else if (name === 'connection.open' && this.#state === 'opening') {
-      this.vhost = fields.virtualHost
-      this.#state = 'open'
-      this.outbox.method(0, 'connection.open-ok')
-    } else if (name === 'connection.update-secret' && this.#state === 'open')
+    else if (name === 'connection.open' && this.#state === 'opening') this.#onOpen(fields, this.#login as Login)
+    else if (name === 'connection.update-secret' && this.#state === 'open')
       this.outbox.method(0, 'connection.update-secret-ok')
     else throw new AmqpError('COMMAND_INVALID', `${name} is not expected now`)
   }
 
-  #onLogin({ clientProperties, mechanism, response }: Fields<'connection.start-ok'>): void {
-    const { access, served, socket } = this.#parts
-    this.user = login(access, mechanism, response, certifiedNameOf(socket))
-    const { product, version: release, connection_name: name, capabilities: known } = clientProperties
-    const agent = typeof name === 'string' ? name.replaceAll(' ', '_') : `${product ?? 'amqp'}/${release ?? ''}`
-    served.identify(agent, access.isOpen ? undefined : this.user)
-    const { consumer_cancel_notify: cancel, 'connection.blocked': blocked } = (known ?? {}) as Record<string, unknown>
-    this.takesCancels = cancel === true
-    this.#takesBlocked = blocked === true
+  async #onLogin({ clientProperties, mechanism, response }: Fields<'connection.start-ok'>): Promise<void> {
+    const { served, ends } = this.#client
+    this.#state = 'checking'
+    const login = await this.#logins.logIn(credentialsIn(mechanism, response, ends.certifiedName))
+    if (login === undefined) throw loginRefusal(mechanism)
+    if (this.#state !== 'checking') return
+    this.#login = login
+    this.user = login.user.name
+    this.#about = textsIn(clientProperties)
+    const { product = 'amqp', version: release = '', connection_name: name } = this.#about
+    served.identify(name?.replaceAll(' ', '_') ?? `${product}/${release}`, this.#logins.isOpen ? undefined : this.user)
+    const known = (clientProperties.capabilities ?? {}) as Record<string, unknown>
+    this.takesCancels = known.consumer_cancel_notify === true
+    this.#takesBlocked = known['connection.blocked'] === true
     this.#state = 'tuning'
     const proposed = { channelMax: limits.amqpChannelsMax, frameMax: limits.amqpFrameBytesMax }
     this.outbox.method(0, 'connection.tune', { ...proposed, heartbeat: limits.amqpHeartbeatMs / 1_000 })
@@ -222,35 +222,35 @@ export class Connection implements Session {
 
   #onTuned({ frameMax, heartbeat }: Fields<'connection.tune-ok'>): void {
     if (frameMax > 0) this.outbox.frameMax = Math.min(Math.max(frameMax, frameBytesMin), limits.amqpFrameBytesMax)
-    clearTimeout(this.#timer)
     this.#heartbeatMs = heartbeat * 1_000
-    if (heartbeat > 0) this.#timer = setInterval(() => this.#beat(), this.#heartbeatMs / 2)
     this.#state = 'opening'
   }
 
-  /** Ends a connection whose client has been silent for two heartbeats. */
-  #beat(): void {
-    const { socket } = this.#parts
-    // A client that we do not read cannot be heard.
-    if (!socket.isPaused() && Date.now() - this.#heardAt > 2 * this.#heartbeatMs) socket.destroy()
-    else this.outbox.heartbeat()
+  #onOpen({ virtualHost }: Fields<'connection.open'>, login: Login): void {
+    this.vhost = virtualHost
+    this.#state = 'open'
+    this.outbox.method(0, 'connection.open-ok')
+    const ms = this.#heartbeatMs
+    this.#client.open(login, ms === 0 ? undefined : { ms, send: () => this.outbox.heartbeat() })
   }
 
-  #onRoom(): void {
-    for (const channel of this.#channels.values()) channel.onRoom()
-  }
-
-  async #onClosed(): Promise<void> {
+  /** Finishes the commands that came before, and answers once the unacknowledged messages are back. */
+  async #answerClose(): Promise<void> {
+    const { clock } = this.core
     this.#state = 'closed'
-    clearTimeout(this.#timer)
-    this.#parts.served.close()
-    await this.#release()
+    const busy = [...this.#channels.values()].flatMap((channel) => channel.idle() ?? [])
+    if (busy.length > 0) await atMost(clock, limits.amqpCloseMs, Promise.all(busy))
+    await atMost(clock, limits.amqpCloseMs, this.#release())
+    this.outbox.method(0, 'connection.close-ok')
+    this.#client.end()
   }
 
   async #release(): Promise<void> {
-    const channels = [...this.#channels.values()]
+    const closed = [...this.#channels.values()].map((channel) => channel.close())
     this.#channels.clear()
-    await Promise.allSettled(channels.map((channel) => channel.close()))
+    this.gets.close()
+    // Messages go back slowly while other peers are gone. Exclusive queues need not wait for that.
+    await atMost(this.core.clock, limits.amqpCloseMs, Promise.allSettled(closed))
     await this.core.queues.deleteThoseOf(this)
     this.core.exchanges.onQueuesGone()
   }
@@ -260,6 +260,16 @@ export class Connection implements Session {
     for (const channel of this.#channels.values()) sum += of(channel)
     return sum
   }
+}
+
+/** The properties that say which program connects, cut to a length that can be shown. */
+function textsIn(properties: Fields<'connection.start-ok'>['clientProperties']): Record<string, string> {
+  const texts: Record<string, string> = {}
+  for (const name of ['product', 'version', 'platform', 'connection_name']) {
+    const value = properties[name]
+    if (typeof value === 'string') texts[name] = value.slice(0, limits.servedNameCharsMax)
+  }
+  return texts
 }
 
 /** The standard allows no smaller limit. */

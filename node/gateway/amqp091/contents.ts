@@ -1,5 +1,6 @@
 /** Puts the frames of a message together: its method, a header with the size and the properties, and its body. */
 import { limits } from '../../limits.ts'
+import type { Budget } from '../kit/budget.ts'
 import { ByteReader } from './bytes.ts'
 import { AmqpError } from './errors.ts'
 import { frameTypes } from './frames.ts'
@@ -7,22 +8,41 @@ import type { Content } from './outbox.ts'
 
 const nothing = new Uint8Array()
 
+/** Counts bytes that stay until the client finishes something. Throws `AmqpError` if the connection has too many. */
+export function keepIn(budget: Budget, bytes: number): void {
+  if (budget.keep(bytes)) return
+  const sentence = 'open transactions and unfinished messages of this connection take too much memory: commit sooner'
+  throw new AmqpError('PRECONDITION_FAILED', sentence)
+}
+
+/** A message that can wait. The original may be a view, which keeps all bytes that came with it in memory. */
+export function detached({ properties, body }: Content): Content {
+  const isView = body.length < body.buffer.byteLength
+  return { properties: Buffer.from(properties), body: isView ? new Uint8Array(body) : body }
+}
+
 export class Contents {
+  readonly #budget: Budget
   #properties: Buffer | undefined
+  #isParked = false
   #size = 0
-  #parts: Buffer[] = []
-  #partsSize = 0
+  /** The body of a message of several frames. */
+  #body: Buffer | undefined
+  #received = 0
+  /** Bytes that count in the budget. */
+  #kept = 0
   /** Whether frames of a message have to come next. */
   isExpected = false
 
-  expect(): void {
-    this.isExpected = true
-    this.#properties = undefined
-    this.#parts = []
-    this.#partsSize = 0
+  constructor(budget: Budget) {
+    this.#budget = budget
   }
 
-  /** Returns the message once it is whole. */
+  expect(): void {
+    this.isExpected = true
+  }
+
+  /** Returns the message once it is whole. Throws `AmqpError`. */
   add(type: number, bytes: Buffer, start: number, end: number): Content | undefined {
     if (!this.isExpected || type !== (this.#properties === undefined ? frameTypes.header : frameTypes.body))
       throw new AmqpError('UNEXPECTED_FRAME', `a frame of type ${type} came out of turn`)
@@ -31,26 +51,53 @@ export class Contents {
       // The class, and a weight that is always 0.
       reader.long()
       this.#size = reader.longlong()
-      // A larger message is refused when it is whole, and not kept.
       this.#properties = bytes.subarray(reader.at, end)
       return this.#size === 0 ? this.#take(nothing) : undefined
     }
-    const part = bytes.subarray(start, end)
-    this.#partsSize += part.length
-    if (this.#partsSize > this.#size) throw new AmqpError('FRAME_ERROR', 'a message is longer than its header says')
-    if (this.#size === part.length) return this.#take(part)
-    if (this.#size <= limits.amqpMessageBytesMax) this.#parts.push(part)
-    if (this.#partsSize < this.#size) return undefined
-    return this.#take(this.#parts.length > 0 ? Buffer.concat(this.#parts) : undefined)
+    const at = this.#received
+    this.#received += end - start
+    if (this.#received > this.#size) throw new AmqpError('FRAME_ERROR', 'a message is longer than its header says')
+    if (this.#size === end - start) return this.#take(bytes.subarray(start, end))
+    // A larger message is not kept, and is refused when it is whole.
+    if (this.#size <= limits.amqpMessageBytesMax) {
+      if (this.#body === undefined) this.#keep(this.#size)
+      this.#body ??= Buffer.allocUnsafeSlow(this.#size)
+      bytes.copy(this.#body, at, start, end)
+      this.#budget.onProgress()
+    }
+    return this.#received < this.#size ? undefined : this.#take(this.#body)
+  }
+
+  /** Call this when all frames that came together have been read. Throws `AmqpError`. */
+  park(): void {
+    if (this.#properties === undefined || this.#isParked) return
+    this.#keep(this.#properties.length)
+    this.#properties = Buffer.from(this.#properties)
+    this.#isParked = true
+  }
+
+  /** Forgets an unfinished message. */
+  clear(): void {
+    this.isExpected = false
+    this.#properties = this.#body = undefined
+    this.#isParked = false
+    this.#received = 0
+    if (this.#kept > 0) this.#budget.release(this.#kept)
+    this.#kept = 0
+  }
+
+  #keep(bytes: number): void {
+    keepIn(this.#budget, bytes)
+    this.#kept += bytes
   }
 
   #take(body: Uint8Array | undefined): Content {
-    this.isExpected = false
-    this.#parts = []
+    const properties = this.#properties as Buffer
+    this.clear()
     if (body === undefined) {
       const sentence = `message size ${this.#size} is larger than configured max size ${limits.amqpMessageBytesMax}`
       throw new AmqpError('PRECONDITION_FAILED', sentence)
     }
-    return { properties: this.#properties as Buffer, body }
+    return { properties, body }
   }
 }

@@ -1,18 +1,19 @@
 /** The parts that all connections of a server share, and all channels of a connection. */
-import type { Broker, Router, TemporaryQueues } from '../contract.ts'
+import type { Broker, Clock, Router, TemporaryQueues } from '../contract.ts'
+import type { Budget } from '../kit/budget.ts'
 import type { Exchanges } from './exchanges.ts'
+import type { Gets } from './gets.ts'
 import type { MethodName } from './methods.ts'
 import type { Outbox } from './outbox.ts'
 import type { Queues } from './queues.ts'
 
 export interface Core {
   readonly broker: Broker
+  readonly clock: Clock
   readonly router: Router
   readonly temporary: TemporaryQueues
   readonly queues: Queues
   readonly exchanges: Exchanges
-  /** The bytes that all clients have published and the peer has yet to store, and whether its disk is full. */
-  readonly publishing: { bytes: number; isBlocked: boolean }
 }
 
 export interface Session {
@@ -20,9 +21,13 @@ export interface Session {
   readonly vhost: string
   readonly user: string
   readonly outbox: Outbox
+  readonly budget: Budget
+  readonly gets: Gets
+  /** The consumers of all channels. */
+  readonly consumerCount: number
   /** Whether the client wants to know when its consumer is cancelled. */
   readonly takesCancels: boolean
-  /** Counts bytes that wait here, so that a quick client is slowed down. */
+  /** Counts published bytes that the peer has yet to store, so that a quick client is slowed down. */
   hold(bytes: number): void
   /** Counts a request for `status()`. */
   did(action: string): void

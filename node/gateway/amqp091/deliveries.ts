@@ -1,5 +1,6 @@
 /** The messages that a channel delivers: numbers each, and remembers it until its client acknowledges it. */
-import type { BrokerRecord } from '../contract.ts'
+import type { BrokerRecord, Clock } from '../contract.ts'
+import { type Renewal, type Tagged, Unsettled } from '../kit/unsettled.ts'
 import { changeProperties } from './change.ts'
 import type { Consumer } from './consumer.ts'
 import { AmqpError } from './errors.ts'
@@ -8,13 +9,13 @@ import { amqpNameOf, exchangeHeader, routeHeader } from './names.ts'
 import { deliveryTemplateOf, type Outbox } from './outbox.ts'
 import type { AmqpQueue, Delivered } from './queue.ts'
 
-interface Held {
+export interface Held extends Tagged {
   readonly record: Delivered
   /** Undefined for a message that the client asked for. */
   readonly consumer: Consumer | undefined
-  /** When its visibility timeout began, ms. */
-  since: number
 }
+
+export type Settle = (record: Delivered) => Promise<void> | void
 
 interface Answer {
   queue: AmqpQueue
@@ -29,28 +30,27 @@ export function ackPatiently(record: Delivered): Promise<void> | void {
   return 'ackPatiently' in record && record.ackPatiently !== undefined ? record.ackPatiently() : record.ack()
 }
 
-/** The part of the visibility timeout after which it begins anew. */
-const renewedAfter = 1 / 3
+const renewal: Renewal<Held> = {
+  visibilityMsOf: ({ record }) => (record as Partial<BrokerRecord>).visibilityMs,
+  extend: ({ record }, ms) => (record as BrokerRecord).extend(ms),
+}
 
 export class Deliveries {
   readonly #channel: number
   readonly #outbox: Outbox
   readonly #properties = new PropertiesWriter()
-  readonly #held = new Map<number, Held>()
-  #lastTag = 0
+  readonly #clock: Clock
+  readonly unsettled = new Unsettled<Held>()
   #prefetched = 0
-  #settling = 0
-  /** Neighbours mostly share a promise. */
-  #lastSettled: Promise<void> | undefined
-  readonly #waiting: (() => void)[] = []
 
-  constructor(channel: number, outbox: Outbox) {
+  constructor(channel: number, outbox: Outbox, clock: Clock) {
     this.#channel = channel
     this.#outbox = outbox
+    this.#clock = clock
   }
 
   get heldCount(): number {
-    return this.#held.size
+    return this.unsettled.size
   }
 
   /** Without those that the client asked for one by one, which no prefetch limits. */
@@ -103,77 +103,49 @@ export class Deliveries {
 
   /** Returns the tag with which the client settles the message. */
   #hold(record: Delivered, consumer: Consumer | undefined, noAck: boolean): number {
-    const deliveryTag = ++this.#lastTag
+    const deliveryTag = this.unsettled.nextTag()
     if (noAck) {
-      this.#await(ackPatiently(record))
+      this.unsettled.track(ackPatiently(record))
       return deliveryTag
     }
     if (consumer !== undefined) {
       consumer.held++
       this.#prefetched++
     }
-    this.#held.set(deliveryTag, { record, consumer, since: Date.now() })
+    this.unsettled.add({ tag: deliveryTag, record, consumer, since: this.#clock.now() })
     return deliveryTag
   }
 
   /** Takes out one message, or all up to it; with 0 all. Throws `AmqpError` for an unknown tag. */
   take(tag: number, multiple: boolean): Held[] {
-    const one = this.#held.get(tag)
-    if (one === undefined && !(multiple && tag === 0))
-      throw new AmqpError('PRECONDITION_FAILED', `unknown delivery tag ${tag}`)
-    if (!multiple && one !== undefined) {
-      this.#held.delete(tag)
-      return [one]
-    }
-    const taken: Held[] = []
-    for (const [each, held] of this.#held) {
-      if (tag !== 0 && each > tag) break
-      taken.push(held)
-      this.#held.delete(each)
-    }
+    const taken = this.unsettled.take(tag, multiple)
+    if (taken === undefined) throw new AmqpError('PRECONDITION_FAILED', `unknown delivery tag ${tag}`)
     return taken
   }
 
-  settle(taken: readonly Held[], act: (record: Delivered) => Promise<void> | void): void {
+  settle(taken: readonly Held[], act: Settle): void {
     for (const { record, consumer } of taken) {
       // First, because a queue in memory delivers the next one at once.
       if (consumer !== undefined) {
         consumer.held--
         this.#prefetched--
       }
-      this.#await(act(record))
+      this.unsettled.track(act(record))
       consumer?.onSettled()
     }
   }
 
+  /** `settled` resolves when the messages are back in their queues. */
   returnAll(): void {
-    if (this.heldCount > 0) this.settle(this.take(0, true), (record) => record.nack())
+    this.settle(this.take(0, true), (record) => record.nack())
   }
 
-  /** A message stays with its client for as long as the connection lasts. */
   renew(now: number): void {
-    for (const held of this.#held.values()) {
-      const { visibilityMs } = held.record as Partial<BrokerRecord>
-      if (visibilityMs === undefined || now - held.since < visibilityMs * renewedAfter) continue
-      held.since = now
-      this.#await((held.record as BrokerRecord).extend(visibilityMs))
-    }
+    this.unsettled.renew(now, renewal)
   }
 
   /** Resolves when the peer would remember, after a crash, what the client has settled until now. */
   settled(): Promise<void> | undefined {
-    return this.#settling === 0 ? undefined : new Promise((resolve) => this.#waiting.push(resolve))
-  }
-
-  /** Settling fails if somebody else has received the message meanwhile. AMQP has no answer for that. */
-  #await(settled: Promise<void> | void): void {
-    if (!(settled instanceof Promise) || settled === this.#lastSettled) return
-    this.#lastSettled = settled
-    this.#settling++
-    settled.then(this.#onSettled, this.#onSettled)
-  }
-
-  readonly #onSettled = () => {
-    if (--this.#settling === 0) for (const resolve of this.#waiting.splice(0)) resolve()
+    return this.unsettled.settled()
   }
 }

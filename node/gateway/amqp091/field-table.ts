@@ -59,23 +59,22 @@ function readValue(from: ByteReader, depth: number): FieldValue {
     case 'i':
       return from.long()
     case 'l':
-      return whole(from.raw(8).readBigInt64BE())
     case 'L':
-      return whole(from.raw(8).readBigUInt64BE())
+      return whole(from.raw(8).readBigInt64BE())
     case 'f':
       return from.raw(4).readFloatBE()
     case 'd':
       return from.raw(8).readDoubleBE()
     case 'D': {
       const scale = from.octet()
-      return from.raw(4).readInt32BE() / 10 ** scale
+      return from.long() / 10 ** scale
     }
     case 'S':
       return from.longstr().toString()
     case 'x':
       return from.longstr()
     case 'T':
-      return new Date(from.longlong() * 1_000)
+      return dateOf(from.raw(8).readBigUInt64BE())
     case 'V':
       return null
     case 'A':
@@ -85,6 +84,29 @@ function readValue(from: ByteReader, depth: number): FieldValue {
     default:
       throw new AmqpError('SYNTAX_ERROR', `a table has a field of the unknown type ${JSON.stringify(type)}`)
   }
+}
+
+/** A timestamp beyond the range of `Date`, as from clients that count microseconds. Its text is its number. */
+class FarDate extends Date {
+  readonly count: bigint
+
+  constructor(count: bigint) {
+    super(Number.NaN)
+    this.count = count
+  }
+
+  override toISOString(): string {
+    return String(this.count)
+  }
+
+  override toJSON(): string {
+    return this.toISOString()
+  }
+}
+
+function dateOf(seconds: bigint): Date {
+  const date = new Date(Number(seconds) * 1_000)
+  return Number.isNaN(date.getTime()) ? new FarDate(seconds) : date
 }
 
 const whole = (value: bigint) => (Number.isSafeInteger(Number(value)) ? Number(value) : value)
@@ -125,7 +147,8 @@ function writeValue(to: ByteWriter, value: FieldValue): void {
     to.longstr(value)
   } else if (value instanceof Date) {
     to.octet(time)
-    to.longlong(Math.floor(value.getTime() / 1_000))
+    if (value instanceof FarDate) to.raw(eight((bytes) => bytes.writeBigUInt64BE(value.count)))
+    else to.longlong(Math.floor(value.getTime() / 1_000))
   } else if (Array.isArray(value)) {
     to.octet(array)
     to.sized(() => {

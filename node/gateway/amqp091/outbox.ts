@@ -1,6 +1,6 @@
-/** The frames for one client. Collects those of one turn of the event loop, and sends them together. */
-import type { Socket } from 'node:net'
+/** Writes the frames for one client. */
 import { limits } from '../../limits.ts'
+import type { Outbox as Output } from '../kit/outbox.ts'
 import { ByteWriter } from './bytes.ts'
 import { writeMethod } from './codec.ts'
 import { endMark, frameHeadSize, frameOverhead, frameTypes, writeFrame, writeFrameHead } from './frames.ts'
@@ -45,38 +45,27 @@ export function deliveryTemplateOf(
   const tagAt = frameHeadSize + 4 + 1 + Buffer.byteLength(fields.consumerTag)
   return { channel, bytes: to.take(), tagAt, sizeAt: methodSize + frameHeadSize + 4 }
 }
-/** Copying a larger body costs more than writing it by itself. */
-const copiedMax = 8_192
 
 export class Outbox {
-  readonly #socket: Socket
-  readonly #writer = new ByteWriter()
-  #chunks: Uint8Array[] = []
-  #chunkBytes = 0
-  #willSend = false
-  readonly #onRoom: () => void
-  /** `isFull` was true since the last call of `onRoom`, so a consumer may be waiting. */
-  #isRoomAwaited = false
+  readonly #output: Output
+  readonly #writer: ByteWriter
   /** The largest frame, as agreed. */
   frameMax: number = limits.amqpFrameBytesMax
 
-  constructor(socket: Socket, onRoom: () => void) {
-    this.#socket = socket
-    this.#onRoom = onRoom
-    socket.on('drain', () => this.#announceRoom())
+  constructor(output: Output) {
+    this.#output = output
+    this.#writer = output.writer
   }
 
-  /** Whether the client reads too slowly for more messages. `onRoom` is called when that is over. */
+  /** Whether the client reads too slowly for more messages. `Channel.onRoom` is called when that is over. */
   get isFull(): boolean {
-    const isFull = this.#socket.writableLength + this.#chunkBytes + this.#writer.size > limits.amqpUnsentBytesMax
-    this.#isRoomAwaited ||= isFull
-    return isFull
+    return this.#output.isFull
   }
 
   /** Fields that are left out are 0, false or empty. */
   method<M extends MethodName>(channel: number, name: M, fields: Partial<Fields<M>> = {}): void {
     writeFrame(this.#writer, frameTypes.method, channel, () => writeMethod(this.#writer, name, fields))
-    this.#schedule()
+    this.#output.schedule()
   }
 
   /** Follows a method that has a message. */
@@ -102,58 +91,14 @@ export class Outbox {
     for (let at = 0; at < body.length; at += partMax) {
       const part = at === 0 && body.length <= partMax ? body : body.subarray(at, at + partMax)
       writeFrameHead(writer, frameTypes.body, channel, part.length)
-      if (part.length > copiedMax) {
-        this.#cut()
-        this.#add(part)
-      } else writer.raw(part)
+      this.#output.add(part)
       writer.octet(endMark)
     }
-    this.#schedule()
+    this.#output.schedule()
   }
 
   heartbeat(): void {
     writeFrame(this.#writer, frameTypes.heartbeat, 0, () => undefined)
-    this.#schedule()
-  }
-
-  /** Sends what there is, and ends the connection. */
-  end(): void {
-    this.#send()
-    this.#socket.end()
-  }
-
-  #schedule(): void {
-    if (this.#willSend) return
-    this.#willSend = true
-    // Runs after all promises of this turn.
-    process.nextTick(() => this.#send())
-  }
-
-  #send(): void {
-    this.#willSend = false
-    if (this.#writer.size > 0) this.#cut()
-    const chunks = this.#chunks
-    this.#chunks = []
-    this.#chunkBytes = 0
-    if (this.#socket.destroyed || chunks.length === 0) return
-    if (chunks.length > 1) this.#socket.cork()
-    for (const chunk of chunks) this.#socket.write(chunk)
-    if (chunks.length > 1) this.#socket.uncork()
-    // A socket that takes all bytes at once emits no `drain`. The next turn lets other connections go first.
-    if (this.#isRoomAwaited && !this.#socket.writableNeedDrain) setImmediate(() => this.#announceRoom())
-  }
-
-  #announceRoom(): void {
-    this.#isRoomAwaited = false
-    this.#onRoom()
-  }
-
-  #cut(): void {
-    this.#add(this.#writer.take())
-  }
-
-  #add(chunk: Uint8Array): void {
-    this.#chunkBytes += chunk.length
-    this.#chunks.push(chunk)
+    this.#output.schedule()
   }
 }

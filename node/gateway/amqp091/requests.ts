@@ -22,8 +22,7 @@ const modeRequests: Requests = {
   async 'channel.close'(channel) {
     // A client that wants confirms has waited for them. Storing takes long while other peers are gone.
     if (!channel.isConfirming) await channel.publisher.stored()
-    channel.send('channel.close-ok')
-    await channel.close()
+    await channel.answerClose()
   },
 
   'channel.flow'(channel, { active }) {
@@ -39,12 +38,12 @@ const modeRequests: Requests = {
 
   'tx.select'(channel) {
     if (channel.isConfirming) throw new AmqpError('PRECONDITION_FAILED', 'cannot switch from confirm to tx mode')
-    channel.transaction ??= new Transaction()
+    channel.transaction ??= new Transaction(channel)
     channel.send('tx.select-ok')
   },
 
   async 'tx.commit'(channel) {
-    await transactionOf(channel).commit(channel)
+    await transactionOf(channel).commit()
     channel.send('tx.commit-ok')
   },
 

@@ -1,38 +1,86 @@
 /** The work of a channel since `tx.select` or the last commit. Messages are published one after the other. */
+import { limits } from '../../limits.ts'
 import type { Channel } from './channel.ts'
+import { detached, keepIn } from './contents.ts'
+import type { Held, Settle } from './deliveries.ts'
 import type { Publish } from './destinations.ts'
 import type { Content } from './outbox.ts'
 import type { Outcome } from './publisher.ts'
 
+interface Message {
+  readonly publish: Publish
+  readonly content: Content
+  /** As counted in the budget. */
+  readonly bytes: number
+}
+
 export class Transaction {
-  #messages: { publish: Publish; content: Content }[] = []
-  #settlements: (() => void)[] = []
+  readonly #channel: Channel
+  #messages: Message[] = []
+  #settlements: { taken: readonly Held[]; act: Settle }[] = []
 
-  publish(publish: Publish, { properties, body }: Content): void {
-    // Copied, because they are views of all that came with them.
-    this.#messages.push({ publish, content: { properties: Buffer.from(properties), body: new Uint8Array(body) } })
+  constructor(channel: Channel) {
+    this.#channel = channel
   }
 
-  settle(act: () => void): void {
-    this.#settlements.push(act)
+  /** Throws `AmqpError` if the connection has no memory for the message. */
+  publish(publish: Publish, content: Content): void {
+    const bytes = content.body.length + content.properties.length + limits.clientEntryBytes
+    keepIn(this.#channel.session.budget, bytes)
+    this.#messages.push({ publish, content: detached(content), bytes })
   }
 
+  /** As in RabbitMQ, the tags are used up at once, and the messages are settled with the commit. */
+  settle(taken: readonly Held[], act: Settle): void {
+    if (taken.length === 0) return
+    this.#channel.deliveries.unsettled.setAside(taken)
+    this.#settlements.push({ taken, act })
+  }
+
+  /** The client keeps the messages that it had settled. */
   rollback(): void {
-    this.#messages = []
-    this.#settlements = []
+    this.#release(this.#messages.splice(0))
+    this.#channel.deliveries.unsettled.restore(this.#settlements.splice(0).flatMap(({ taken }) => taken))
   }
 
-  /** Rejects if a message was not stored, in which case the client keeps what it has received. */
-  async commit({ publisher, deliveries }: Pick<Channel, 'publisher' | 'deliveries'>): Promise<void> {
-    const [messages, settlements] = [this.#messages, this.#settlements]
-    this.rollback()
+  /** Rejects if a message was not stored. The received messages then go back to their queues. */
+  async commit(): Promise<void> {
+    const { deliveries } = this.#channel
+    const [messages, settlements] = [this.#messages.splice(0), this.#settlements.splice(0)]
+    let isStored = false
+    try {
+      await this.#publishAll(messages)
+      isStored = true
+    } finally {
+      this.#release(messages)
+      for (const { taken, act } of settlements) {
+        deliveries.unsettled.forget(taken)
+        this.#channel.settle(taken, isStored ? act : (record) => record.nack())
+      }
+    }
+    await deliveries.settled()
+  }
+
+  async #publishAll(messages: readonly Message[]): Promise<void> {
+    const { publisher, session } = this.#channel
     let failed = 0
     const outcome: Outcome = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => failed++ }
     publisher.outcome = outcome
-    for (const { publish, content } of messages) await publisher.publish(publish, content)
+    let unstored = 0
+    for (const { publish, content, bytes } of messages) {
+      await publisher.publish(publish, content)
+      unstored += bytes
+      if (unstored <= limits.clientPublishingBytesMax) continue
+      // The peer takes only so many bytes at once.
+      await publisher.stored()
+      session.budget.onProgress()
+      unstored = 0
+    }
     await publisher.stored()
     if (failed > 0) throw new Error(`${failed} of ${messages.length} messages could not be stored`)
-    for (const settle of settlements) settle()
-    await deliveries.settled()
+  }
+
+  #release(messages: readonly Message[]): void {
+    this.#channel.session.budget.release(messages.reduce((sum, { bytes }) => sum + bytes, 0))
   }
 }

@@ -6,6 +6,7 @@ import { GrapevineError, isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
 import { brokerOf } from '../contract.ts'
+import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { Served } from '../served.ts'
 import { pageRoutes } from './assets.ts'
 import { failureOf } from './frame.ts'
@@ -56,7 +57,10 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     logger: false,
     bodyLimit: limits.apiBodyBytesMax,
     forceCloseConnections: true,
+    http: httpTimeouts,
+    requestTimeout: httpTimeouts.requestTimeout,
   })
+  app.server.maxConnections = limits.clientConnectionsMax
 
   const sessions = new Sessions()
   const isToken = (given: string) => isEqualInConstantTime(given, token) || sessions.hasToken(given)

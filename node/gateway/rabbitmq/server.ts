@@ -13,11 +13,13 @@ import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import { Access } from '../access.ts'
 import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
-import { login } from '../amqp091/login.ts'
+import { loginRefusal } from '../amqp091/login.ts'
 import { type AmqpOptions, type AmqpServer, coreOf } from '../amqp091/server.ts'
 import { brokerOf } from '../contract.ts'
 import { isLoopback, type RequestHeaders, refusalOf } from '../http/guard.ts'
 import { withoutSchemas } from '../http/route.ts'
+import { httpTimeouts } from '../kit/http-timeouts.ts'
+import { trackSockets } from '../kit/listener.ts'
 import { Served } from '../served.ts'
 import { addRoutes } from './routes.ts'
 
@@ -41,14 +43,17 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
     bodyLimit: limits.apiBodyBytesMax,
     forceCloseConnections: true,
     serverFactory: (answer) =>
-      certificate === undefined ? createServer(answer) : createSecureServer({ ...certificate }, answer),
+      certificate === undefined
+        ? createServer(httpTimeouts, answer)
+        : createSecureServer({ ...httpTimeouts, ...certificate }, answer),
   })
   app.server.maxConnections = limits.rabbitmqConnectionsMax
+  const destroySockets = trackSockets(app.server)
   app.removeAllContentTypeParsers()
   // Clients send empty bodies as JSON, and JSON without saying so.
   app.addContentTypeParser('*', { parseAs: 'string' }, async (_request: unknown, body: string) => jsonIn(body))
   app.addHook('onRequest', async ({ headers, raw, method, routeOptions }) => {
-    const user = userOf(access, headers)
+    const user = await userOf(access, headers)
     served.connectionOf(raw, user).did(`${method} ${routeOptions.url ?? ''}`)
   })
   app.setErrorHandler(async (error, _request, reply) => {
@@ -64,7 +69,9 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
     deadLetters.close()
     served.close()
     access.close()
-    await app.close()
+    const closed = app.close()
+    destroySockets()
+    await closed
   }
   await app.listen(where).catch(async (error) => {
     await close()
@@ -80,7 +87,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
 }
 
 /** Undefined where anybody may ask. Throws `AmqpError`. */
-function userOf(access: Access, headers: RequestHeaders): string | undefined {
+async function userOf(access: Access, headers: RequestHeaders): Promise<string | undefined> {
   if (access.isOpen) {
     const refusal = refusalOf(headers, undefined)
     if (refusal) throw new AmqpError('ACCESS_REFUSED', refusal.message)
@@ -92,7 +99,8 @@ function userOf(access: Access, headers: RequestHeaders): string | undefined {
     throw new AmqpError('ACCESS_REFUSED', 'requests from pages of other origins are refused')
   const [, name = '', password = ''] =
     /^([^:]*):(.*)$/s.exec(Buffer.from(authorization.replace(/^Basic /i, ''), 'base64').toString()) ?? []
-  return login(access, 'PLAIN', Buffer.from(`\0${name}\0${password}`))
+  if ((await access.logins.logIn({ name, password })) === undefined) throw loginRefusal('PLAIN')
+  return name
 }
 
 function jsonIn(body: string): unknown {

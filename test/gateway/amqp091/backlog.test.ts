@@ -6,7 +6,7 @@ import { channelTo, endpointOf } from './endpoint.ts'
 
 const test = suite('amqp')
 const messageBytes = 4_000
-const count = Math.ceil((4 * limits.amqpUnsentBytesMax) / messageBytes)
+const count = Math.ceil((4 * limits.clientUnsentBytesMax) / messageBytes)
 
 for (const durable of [true, false])
   for (const noAck of [true, false]) {

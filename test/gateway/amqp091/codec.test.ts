@@ -204,4 +204,27 @@ test('refuses frames and tables that lie about their size', () => {
   assert.throws(() => readTable(new ByteReader(deep)), /too many tables/)
 })
 
+/** A table with the single field `a`. */
+function tableWith(type: string, hex: string): Buffer {
+  const to = new ByteWriter()
+  to.longstr(Buffer.concat([Buffer.from(`\x01a${type}`), Buffer.from(hex, 'hex')]))
+  return to.take()
+}
+
+test('as in RabbitMQ, the type L has a sign and the type D has none', () => {
+  assert.is(readTable(new ByteReader(tableWith('L', 'fffffffffffffffe'))).a, -2)
+  assert.is(readTable(new ByteReader(tableWith('D', '01ffffffff'))).a, 429_496_729.5)
+})
+
+test('timestamps beyond the range of Date are written back unchanged, and have their number as text', () => {
+  for (const hex of ['00064a3b5c6d7e8f', '18aabbccddeeff01', 'ffffffffffffffff']) {
+    const bytes = tableWith('T', hex)
+    const table = readTable(new ByteReader(bytes))
+    const to = new ByteWriter()
+    writeTable(to, table)
+    assert.is(to.take().toString('hex'), bytes.toString('hex'))
+    assert.is((table.a as Date).toISOString(), BigInt(`0x${hex}`).toString())
+  }
+})
+
 test.run()

@@ -1,5 +1,7 @@
 /** Logging in, heartbeats, transactions, and clients that break the rules. */
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, credentials } from 'amqplib'
 import * as assert from 'uvu/assert'
 import { type AmqpOptions, serveAmqp } from '../../../node/amqp.ts'
@@ -168,6 +170,70 @@ test('a transaction publishes and acknowledges when it is committed', async ({ u
   await client.next('channel.close-ok')
   client.send('channel.open')
   assert.is(await countOf('from'), 0)
+})
+
+test('a transaction checks acknowledgements at once, and recovering leaves them alone', async ({ use }) => {
+  const { client } = await clientOf(use)
+  await client.open()
+  await client.ask('queue.declare', { queue: 'payments', durable: true })
+  const receive = async (body: string) => {
+    client.publish('payments', body)
+    client.send('basic.get', { queue: 'payments' })
+    return (await client.next('basic.get-ok')).deliveryTag
+  }
+  const [first, second] = [await receive('a'), await receive('b')]
+  await client.ask('tx.select')
+  client.send('basic.ack', { deliveryTag: first })
+  await client.ask('basic.recover', { requeue: true })
+  await client.ask('tx.commit')
+  assert.is((await client.ask('queue.declare', { queue: 'payments', passive: true })).messageCount, 1)
+  client.send('basic.ack', { deliveryTag: second })
+  assert.match((await client.next('channel.close')).replyText, /unknown delivery tag 2/)
+})
+
+for (const durable of [true, false])
+  test(`unacknowledged messages are back when a close is answered (durable: ${durable})`, async ({ use }) => {
+    const { server, client: observer } = await clientOf(use)
+    await observer.open()
+    await observer.ask('queue.declare', { queue: 'jobs', durable })
+    for (const body of 'abc') observer.publish('jobs', body)
+    const count = async () => (await observer.ask('queue.declare', { queue: 'jobs', passive: true })).messageCount
+    await until(async () => (await count()) === 3, 5_000, 'the messages')
+    for (const what of ['channel', 'connection'] as const) {
+      const client = await (await RawClient.to(use, server.address)).open()
+      await client.ask('tx.select')
+      client.send('basic.consume', { queue: 'jobs' })
+      for (let i = 0; i < 3; i++) await client.next('basic.deliver')
+      // This acknowledgement is never committed.
+      client.send('basic.ack', { deliveryTag: 2 })
+      client.send(`${what}.close`, {}, what === 'channel' ? 1 : 0)
+      await once(client.socket, 'data')
+      assert.is(await count(), 3)
+      await client.next(`${what}.close-ok`)
+    }
+  })
+
+test('commands that came before connection.close are carried out', async ({ use }) => {
+  const { peer, client } = await clientOf(use)
+  await client.open()
+  client.socket.cork()
+  client.send('queue.declare', { queue: 'jobs', durable: true })
+  client.publish('jobs', 'last words')
+  client.send('connection.close', {}, 0)
+  client.socket.uncork()
+  await client.next('connection.close-ok')
+  const queue = peer.queue('jobs', { codec: 'bytes' })
+  await until(async () => (await queue.browse()).length === 1, 5_000, 'the message')
+})
+
+test('the greeting may come in pieces', async ({ use }) => {
+  const { client } = await clientOf(use)
+  client.socket.setNoDelay(true)
+  for (const piece of ['AM', 'QP\0\0', '\x09\x01']) {
+    client.socket.write(piece, 'latin1')
+    await sleep(30)
+  }
+  await client.next('connection.start')
 })
 
 test('clients that break the rules are told so, or hear nothing more', async ({ use }) => {

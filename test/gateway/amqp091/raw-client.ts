@@ -8,17 +8,32 @@ import type { Fields, MethodName, Properties } from '../../../node/gateway/amqp0
 import type { TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 
-/** The frames with which channel 1 publishes a message. */
-export function publishOf(routingKey: string, body: string, properties: Properties = {}): Buffer {
+/** The method and the header with which a channel begins a message of `size` bytes. */
+export function beginningOf(
+  channel: number,
+  fields: Partial<Fields<'basic.publish'>>,
+  size: number,
+  properties: Properties = {},
+): Buffer {
   const to = new ByteWriter()
-  writeFrame(to, frameTypes.method, 1, () => writeMethod(to, 'basic.publish', { routingKey }))
-  writeFrame(to, frameTypes.header, 1, () => {
+  writeFrame(to, frameTypes.method, channel, () => writeMethod(to, 'basic.publish', fields))
+  writeFrame(to, frameTypes.header, channel, () => {
     to.long(60 * 2 ** 16)
-    to.longlong(body.length)
+    to.longlong(size)
     writeProperties(to, properties)
   })
-  writeFrame(to, frameTypes.body, 1, () => to.raw(Buffer.from(body)))
   return to.take()
+}
+
+export function bodyFrameOf(channel: number, part: Uint8Array): Buffer {
+  const to = new ByteWriter()
+  writeFrame(to, frameTypes.body, channel, () => to.raw(part))
+  return to.take()
+}
+
+/** The frames with which channel 1 publishes a message. */
+export function publishOf(routingKey: string, body: string, properties: Properties = {}): Buffer {
+  return Buffer.concat([beginningOf(1, { routingKey }, body.length, properties), bodyFrameOf(1, Buffer.from(body))])
 }
 
 export class RawClient {

@@ -2,7 +2,6 @@
  * Confirms published messages, as many as possible with one answer. Messages go to different queues, so their
  * confirmations can come in another order.
  */
-import type { Outcome } from './publisher.ts'
 
 export interface ConfirmsOptions {
   ack(tag: number, multiple: boolean): void
@@ -15,7 +14,7 @@ interface Run {
   to: number
 }
 
-export class Confirms implements Outcome {
+export class Confirms {
   readonly isConfirmed = true
   readonly #options: ConfirmsOptions
   #next = 1

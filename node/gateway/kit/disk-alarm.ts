@@ -4,26 +4,29 @@
  */
 import { limits } from '../../limits.ts'
 import type { PeerEvent } from '../../types.ts'
+import type { Clock, Timer } from '../contract.ts'
 
 export interface DiskAlarmOptions {
   events: AsyncIterable<PeerEvent>
-  onChange(isFull: boolean): void
+  clock: Clock
+  onOver(): void
 }
 
 export class DiskAlarm {
-  readonly #onChange: DiskAlarmOptions['onChange']
+  readonly #options: DiskAlarmOptions
   readonly #events: AsyncIterator<PeerEvent>
-  #timer: NodeJS.Timeout | undefined
+  #timer: Timer | undefined
+  isFull = false
 
-  constructor({ events, onChange }: DiskAlarmOptions) {
-    this.#onChange = onChange
-    this.#events = events[Symbol.asyncIterator]()
+  constructor(options: DiskAlarmOptions) {
+    this.#options = options
+    this.#events = options.events[Symbol.asyncIterator]()
     void this.#watch().catch(() => undefined)
   }
 
   close(): void {
-    clearTimeout(this.#timer)
-    void this.#events.return?.()
+    this.#timer?.cancel()
+    this.#events.return?.().catch(() => undefined)
   }
 
   async #watch(): Promise<void> {
@@ -32,8 +35,12 @@ export class DiskAlarm {
   }
 
   #raise(): void {
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => this.#onChange(false), limits.amqpBlockedMs)
-    this.#onChange(true)
+    const { clock, onOver } = this.#options
+    this.isFull = true
+    this.#timer?.cancel()
+    this.#timer = clock.after(limits.clientBlockedMs, () => {
+      this.isFull = false
+      onOver()
+    })
   }
 }

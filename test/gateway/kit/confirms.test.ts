@@ -1,9 +1,9 @@
 /** How publishers hear that their messages are stored, in whatever order that happens. */
 import * as assert from 'uvu/assert'
-import { Confirms } from '../../../node/gateway/amqp091/confirms.ts'
+import { Confirms } from '../../../node/gateway/kit/confirms.ts'
 import { suite } from '../../helper/suite.ts'
 
-const test = suite('amqp')
+const test = suite('kit')
 
 function begin() {
   const answers: string[] = []

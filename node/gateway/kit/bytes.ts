@@ -1,0 +1,161 @@
+/** Reads and writes the basic types of binary protocols. Numbers are big endian. */
+
+const wordSize = 2 ** 32
+
+export abstract class ByteReader {
+  readonly bytes: Buffer
+  readonly end: number
+  at: number
+
+  constructor(bytes: Buffer, at = 0, end = bytes.length) {
+    this.bytes = bytes
+    this.at = at
+    this.end = end
+  }
+
+  octet(): number {
+    return this.bytes[this.#skip(1)] as number
+  }
+
+  short(): number {
+    return this.bytes.readUInt16BE(this.#skip(2))
+  }
+
+  long(): number {
+    return this.bytes.readUInt32BE(this.#skip(4))
+  }
+
+  /** Exact up to 2^53, which delivery tags and sizes never exceed. */
+  longlong(): number {
+    return this.long() * wordSize + this.long()
+  }
+
+  shortstr(): string {
+    const length = this.octet()
+    const start = this.#skip(length)
+    return textIn(this.bytes, start, this.at)
+  }
+
+  /** A view. */
+  longstr(): Buffer {
+    return this.raw(this.long())
+  }
+
+  /** A view of the next `length` bytes. */
+  raw(length: number): Buffer {
+    const start = this.#skip(length)
+    return this.bytes.subarray(start, this.at)
+  }
+
+  /** The protocol's error for a field that ends behind `end`. */
+  protected abstract overrun(): Error
+
+  #skip(length: number): number {
+    const start = this.at
+    if (start + length > this.end) throw this.overrun()
+    this.at = start + length
+    return start
+  }
+}
+
+/** Most texts are short ASCII, for which this is quicker. Bytes that are not UTF-8 become replacement characters. */
+function textIn(bytes: Buffer, start: number, end: number): string {
+  let at = start
+  while (at < end && (bytes[at] as number) < 0x80) at++
+  return bytes.toString(at === end ? 'latin1' : 'utf8', start, end)
+}
+
+const sizeMin = 256
+const none = Buffer.alloc(0)
+
+/** Grows as needed. `take` returns what was written, and begins anew. */
+export class ByteWriter {
+  #bytes = none
+  #at = 0
+  /** Bytes that the next frames may need. */
+  #expected = sizeMin
+
+  get size(): number {
+    return this.#at
+  }
+
+  /** Keeps no memory, since a writer may be idle from now on. */
+  take(): Buffer {
+    const taken = this.#bytes.subarray(0, this.#at)
+    this.#expected = Math.max(sizeMin, this.#at)
+    this.#bytes = none
+    this.#at = 0
+    return taken
+  }
+
+  octet(value: number): void {
+    const at = this.#room(1)
+    this.#bytes[at] = value
+  }
+
+  short(value: number): void {
+    const at = this.#room(2)
+    this.#bytes.writeUInt16BE(value, at)
+  }
+
+  long(value: number): void {
+    const at = this.#room(4)
+    this.#bytes.writeUInt32BE(value, at)
+  }
+
+  longlong(value: number): void {
+    this.long(Math.floor(value / wordSize))
+    this.long(value % wordSize)
+  }
+
+  /** Cuts a longer text at 255 bytes, between two characters. */
+  shortstr(text: string): void {
+    const start = this.#room(256)
+    const length = this.#bytes.write(text, start + 1, 255)
+    this.#bytes[start] = length
+    this.#at = start + 1 + length
+  }
+
+  longstr(value: Uint8Array): void {
+    this.long(value.length)
+    this.raw(value)
+  }
+
+  raw(value: Uint8Array): void {
+    const at = this.#room(value.length)
+    this.#bytes.set(value, at)
+  }
+
+  /** Writes something with its size before it. */
+  sized(write: () => void): void {
+    const start = this.#room(4)
+    write()
+    this.longAt(start, this.#at - start - 4)
+  }
+
+  /** These overwrite what is there. */
+  octetAt(at: number, value: number): void {
+    this.#bytes[at] = value
+  }
+
+  longAt(at: number, value: number): void {
+    this.#bytes.writeUInt32BE(value, at)
+  }
+
+  longlongAt(at: number, value: number): void {
+    this.longAt(at, Math.floor(value / wordSize))
+    this.longAt(at + 4, value % wordSize)
+  }
+
+  /** May replace `#bytes`. */
+  #room(length: number): number {
+    const start = this.#at
+    if (start + length > this.#bytes.length) {
+      const larger = Buffer.allocUnsafe(Math.max(this.#expected, 2 * (start + length)))
+      this.#bytes.copy(larger, 0, 0, start)
+      this.#bytes = larger
+    }
+    this.#at = start + length
+    return start
+  }
+}

@@ -1,0 +1,192 @@
+/**
+ * The part of a client connection that all protocols share: the deadline for the login, heartbeats, pausing for memory
+ * or a full disk, and the end. A `Conversation` reads and writes the protocol.
+ */
+import { limits } from '../../limits.ts'
+import type { Broker, Clock, Timer } from '../contract.ts'
+import type { Connection as ServedConnection } from '../served.ts'
+import { Budget, type PeerBudget } from './budget.ts'
+import type { Login } from './login.ts'
+import { Outbox } from './outbox.ts'
+import type { ByteStream, StreamEnds } from './stream.ts'
+
+export interface Conversation {
+  onData(chunk: Buffer): void
+  /** The outbox takes messages again. */
+  onRoom(): void
+  /** The client has published to a full disk and is not read, or is read again. */
+  onBlocked(isBlocked: boolean): void
+  /** The peer ends the connection: tell the client the reason. */
+  onForced(reason: string): void
+  onClosed(): void
+  /** Called every few seconds, to renew the visibility timeouts of unsettled messages. */
+  renew(now: number): void
+  describe(): ConversationStatus
+}
+
+export interface ConversationStatus {
+  readonly protocol: string
+  readonly namespace: string
+  readonly channels: number
+  /** As the client has described itself. */
+  readonly client: Readonly<Record<string, string>>
+}
+
+export interface ConnectionParts {
+  stream: ByteStream
+  clock: Clock
+  memory: PeerBudget
+  served: ServedConnection
+  disk: { readonly isFull: boolean }
+  report: Broker['report']
+  onClosed(): void
+}
+
+export class ClientConnection {
+  readonly #parts: ConnectionParts
+  readonly clock: Clock
+  readonly ends: StreamEnds
+  readonly served: ServedConnection
+  readonly since: number
+  readonly budget: Budget
+  readonly outbox: Outbox
+  readonly conversation: Conversation
+  /** Set by `open`. */
+  login: Login | undefined
+  #timer: Timer
+  #heardAt: number
+  #isPaused = false
+  #isBlocked = false
+  #isEnding = false
+
+  constructor(parts: ConnectionParts, converse: (connection: ClientConnection) => Conversation) {
+    const { stream, clock, memory } = parts
+    this.#parts = parts
+    this.clock = clock
+    this.ends = stream.ends
+    this.served = parts.served
+    this.since = this.#heardAt = clock.now()
+    this.budget = new Budget(memory, {
+      onChange: () => this.#pace(),
+      onRoom: () => this.outbox.announceRoom(),
+      onEvicted: () => this.#onEvicted(),
+    })
+    this.outbox = new Outbox({ stream, clock, budget: this.budget, onRoom: () => this.conversation.onRoom() })
+    this.#timer = clock.after(limits.clientLoginMs, () => stream.destroy())
+    this.conversation = converse(this)
+    stream.start({
+      onData: (chunk) => {
+        this.#heardAt = clock.now()
+        this.conversation.onData(chunk)
+      },
+      onSent: () => {
+        if (this.#isPaused) this.#heardAt = clock.now()
+        this.outbox.onSent()
+      },
+      onClosed: () => this.#onClosed(),
+    })
+  }
+
+  get state(): 'running' | 'flow' | 'blocked' {
+    return this.#isBlocked ? 'blocked' : this.#isPaused ? 'flow' : 'running'
+  }
+
+  /**
+   * Ends the time for the login. With a `heartbeat`, calls `send` twice in each period, and ends the connection when
+   * the client has been silent for two periods.
+   */
+  open(login: Login, heartbeat?: { ms: number; send(): void }): void {
+    if (this.#isEnding) return
+    this.login = login
+    this.#timer.cancel()
+    if (heartbeat !== undefined) this.#timer = this.clock.every(heartbeat.ms / 2, () => this.#beat(heartbeat))
+    this.checkLogin()
+  }
+
+  /** Ends the connection if its user was removed. */
+  checkLogin(): void {
+    if (this.login?.isValid() === false) this.force(`user '${this.login.user.name}' is deleted`)
+  }
+
+  /** Counts published bytes that the peer has yet to store. A negative number gives them back. */
+  hold(bytes: number): void {
+    if (bytes > 0 && this.#parts.disk.isFull) this.#setBlocked(true)
+    this.budget.hold(bytes)
+  }
+
+  unblock(): void {
+    this.#setBlocked(false)
+  }
+
+  /** Gives the client a limited time to hear why its connection ends, and to close it. */
+  linger(): void {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    this.#timer.cancel()
+    this.#timer = this.clock.after(limits.clientLoginMs, () => this.destroy())
+  }
+
+  /** Sends the remaining output, and ends the connection. */
+  end(): void {
+    this.linger()
+    this.outbox.end()
+  }
+
+  /** Tells the client the reason, and ends the connection. */
+  force(reason: string): void {
+    this.conversation.onForced(reason)
+    this.end()
+  }
+
+  destroy(): void {
+    this.#parts.stream.destroy()
+  }
+
+  #setBlocked(isBlocked: boolean): void {
+    if (isBlocked === this.#isBlocked) return
+    this.#isBlocked = isBlocked
+    this.conversation.onBlocked(isBlocked)
+    this.#pace()
+  }
+
+  #pace(): void {
+    const isPaused = this.#isBlocked || this.budget.mustPause(this.#isPaused)
+    if (isPaused === this.#isPaused) return
+    this.#isPaused = isPaused
+    this.#heardAt = this.clock.now()
+    this.#parts.stream.setPaused(isPaused)
+  }
+
+  #beat({ ms, send }: { ms: number; send(): void }): void {
+    // A paused client cannot be heard. If its unread output is the cause, reading that output is its sign of life.
+    const isExcused = this.#isPaused && !this.budget.isUnread
+    if (!isExcused && this.clock.now() - this.#heardAt > 2 * ms) this.destroy()
+    else if (this.outbox.isEmpty) send()
+  }
+
+  #onEvicted(): void {
+    const why = 'it held memory that other clients needed, and neither read its messages nor finished its transactions'
+    const reason = `the connection from ${this.ends.remoteHost} was closed: ${why}`
+    const isReading = this.outbox.isEmpty
+    const end = this.#parts.report({
+      type: 'limit-reached',
+      limit: 'allClientsBytesMax',
+      reason,
+      time: this.clock.now(),
+    })
+    // The trouble is over with the connection.
+    end()
+    this.force(why)
+    if (!isReading) this.destroy()
+  }
+
+  #onClosed(): void {
+    this.#isEnding = true
+    this.#timer.cancel()
+    this.outbox.discard()
+    this.budget.close()
+    this.served.close()
+    this.#parts.onClosed()
+    this.conversation.onClosed()
+  }
+}

@@ -1,0 +1,120 @@
+/** The port of a protocol: accepts connections over TCP or TLS, shows them in the status, and closes them in order. */
+import { createServer, type Server, type Socket } from 'node:net'
+import { createServer as createSecureServer } from 'node:tls'
+import { limits } from '../../limits.ts'
+import type { Access } from '../access.ts'
+import type { Broker, Clock, Timer } from '../contract.ts'
+import { Served } from '../served.ts'
+import { type Clients, clientsOf } from './clients.ts'
+import { ClientConnection, type Conversation } from './connection.ts'
+import { DiskAlarm } from './disk-alarm.ts'
+import { type ByteStream, SocketStream } from './stream.ts'
+
+export interface ListenerOptions {
+  /** The name in the status, and the scheme of the endpoint. With TLS the scheme gets an `s`. */
+  protocol: string
+  broker: Broker
+  clock: Clock
+  access: Access
+  converse(connection: ClientConnection): Conversation
+}
+
+export class Listener {
+  readonly #options: ListenerOptions
+  readonly #clients: Clients
+  readonly #connections = new Set<ClientConnection>()
+  readonly #served: Served
+  readonly #disk: DiskAlarm
+  readonly #renewal: Timer
+  #port: { server: Server; destroySockets(): void } | undefined
+  #onEmpty: (() => void) | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(options: ListenerOptions) {
+    const { protocol, broker, clock, access } = options
+    this.#options = options
+    this.#clients = clientsOf(broker.peer, clock)
+    this.#served = new Served(broker, protocol)
+    this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
+    this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.conversation.renew(clock.now())))
+    access.logins.onChange(() => this.#each((each) => each.checkLogin()))
+  }
+
+  /** Opens the port. Throws `ListenFailed`. */
+  async listen(): Promise<{ address: string; endpoint: string }> {
+    const { protocol, access, broker } = this.#options
+    const server = serverFor(access, (socket) => this.accept(new SocketStream(socket)))
+    this.#port = { server, destroySockets: trackSockets(server) }
+    const address = await access.listen(server)
+    access.watch(server, broker)
+    const endpoint = `${protocol}${access.certificate === undefined ? '' : 's'}://${address}`
+    this.#served.open(endpoint)
+    return { address, endpoint }
+  }
+
+  /** Serves a client. A simulator calls this instead of `listen`. */
+  accept(stream: ByteStream): void {
+    const { clock, broker, converse } = this.#options
+    const { connections, memory } = this.#clients
+    const onClosed = () => {
+      connections.delete(connection)
+      this.#connections.delete(connection)
+      if (this.#connections.size === 0) this.#onEmpty?.()
+    }
+    const served = this.#served.connect(stream.ends.remoteHost)
+    const parts = { stream, clock, memory, served, disk: this.#disk, report: broker.report, onClosed }
+    const connection = new ClientConnection(parts, converse)
+    connections.add(connection)
+    this.#connections.add(connection)
+    if (this.#closing !== undefined) connection.destroy()
+  }
+
+  /** Tells all clients, and waits a moment for them to leave. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    const { access, clock } = this.#options
+    this.#renewal.cancel()
+    this.#disk.close()
+    this.#served.close()
+    access.close()
+    const closed = new Promise((resolve) => this.#port?.server.close(resolve) ?? resolve(undefined))
+    const { promise: empty, resolve } = Promise.withResolvers<void>()
+    this.#onEmpty = resolve
+    const late = clock.after(limits.clientCloseMs, () => this.#each((each) => each.destroy()))
+    this.#each((each) => each.force('the peer is closing'))
+    if (this.#connections.size > 0) await empty
+    late.cancel()
+    this.#port?.destroySockets()
+    await closed
+  }
+
+  #each(act: (connection: ClientConnection) => void): void {
+    for (const connection of this.#connections) act(connection)
+  }
+}
+
+/** Returns a function that destroys all sockets of the server, also those in the middle of a TLS handshake. */
+export function trackSockets(server: Server): () => void {
+  const sockets = new Set<Socket>()
+  server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
+  return () => {
+    for (const socket of sockets) socket.destroy()
+  }
+}
+
+function serverFor({ certificate }: Access, onSocket: (socket: Socket) => void): Server {
+  // Clients without a certificate send a password.
+  const certified = { requestCert: certificate?.ca !== undefined, rejectUnauthorized: false }
+  const server =
+    certificate === undefined
+      ? createServer({ noDelay: true }, onSocket)
+      : createSecureServer({ ...certificate, ...certified, handshakeTimeout: limits.clientLoginMs }, onSocket)
+  // Node only reports a handshake that has timed out, and leaves its socket open.
+  server.on('tlsClientError', (_error, socket: Socket) => socket.destroy())
+  server.maxConnections = limits.clientConnectionsMax
+  return server
+}

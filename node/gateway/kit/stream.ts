@@ -1,0 +1,88 @@
+/** The bytes of one client connection. A socket is such a stream, and a simulator can provide its own. */
+import type { Socket } from 'node:net'
+import { TLSSocket } from 'node:tls'
+import { limits } from '../../limits.ts'
+
+export interface StreamEvents {
+  /** `chunk` never changes, so the callee may keep views of it. */
+  onData(chunk: Buffer): void
+  /** The bytes of the last `write` have left this process. Never called during `write`. */
+  onSent(): void
+  onClosed(): void
+}
+
+/** The two ends of a connection. */
+export interface StreamEnds {
+  readonly remoteHost: string
+  readonly remotePort: number
+  readonly localHost: string
+  readonly localPort: number
+  readonly isSecure: boolean
+  /** The name in the client's certificate, if a trusted authority has signed the certificate. */
+  readonly certifiedName: string | undefined
+}
+
+export interface ByteStream {
+  readonly ends: StreamEnds
+  start(events: StreamEvents): void
+  /** The chunks must not change later. */
+  write(chunks: readonly Uint8Array[]): void
+  setPaused(isPaused: boolean): void
+  /** Closes the connection after all written bytes. */
+  end(): void
+  destroy(): void
+}
+
+export class SocketStream implements ByteStream {
+  readonly #socket: Socket
+  readonly ends: StreamEnds
+  #onSent: (() => void) | undefined
+
+  constructor(socket: Socket) {
+    this.#socket = socket
+    this.ends = {
+      remoteHost: socket.remoteAddress ?? '',
+      remotePort: socket.remotePort ?? 0,
+      localHost: socket.localAddress ?? '',
+      localPort: socket.localPort ?? 0,
+      isSecure: socket instanceof TLSSocket,
+      certifiedName: certifiedNameOf(socket),
+    }
+  }
+
+  start({ onData, onSent, onClosed }: StreamEvents): void {
+    this.#onSent = onSent
+    // Keep-alive finds dead machines whose clients have switched heartbeats off.
+    this.#socket.setNoDelay(true).setKeepAlive(true, limits.clientKeepAliveMs)
+    this.#socket.on('data', onData).once('close', onClosed)
+    this.#socket.on('error', () => undefined)
+  }
+
+  write(chunks: readonly Uint8Array[]): void {
+    const socket = this.#socket
+    if (!socket.writable) return
+    const last = chunks.length - 1
+    if (last > 0) socket.cork()
+    for (let at = 0; at <= last; at++) socket.write(chunks[at] as Uint8Array, at === last ? this.#onSent : undefined)
+    if (last > 0) socket.uncork()
+  }
+
+  setPaused(isPaused: boolean): void {
+    if (isPaused) this.#socket.pause()
+    else this.#socket.resume()
+  }
+
+  end(): void {
+    this.#socket.end()
+  }
+
+  destroy(): void {
+    this.#socket.destroy()
+  }
+}
+
+function certifiedNameOf(socket: Socket): string | undefined {
+  const name = socket instanceof TLSSocket && socket.authorized ? socket.getPeerCertificate().subject?.CN : undefined
+  // A certificate may have several names.
+  return typeof name === 'string' ? name : undefined
+}

@@ -1,0 +1,144 @@
+/** Clients that would make the peer's memory grow, and clients that say nothing. */
+import { once } from 'node:events'
+import * as assert from 'uvu/assert'
+import { serveAmqp, serveRabbitmqApi } from '../../../node/amqp.ts'
+import { openAmqp } from '../../../node/gateway/amqp091/server.ts'
+import { clientsOf } from '../../../node/gateway/kit/clients.ts'
+import { systemClock } from '../../../node/host/system.ts'
+import { startGateway } from '../../../node/index.ts'
+import { limits } from '../../../node/limits.ts'
+import { peerOf } from '../../helper/mesh.ts'
+import { suite, type TestTools } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
+import { certificates } from '../certificates.ts'
+import { FakeStream } from '../kit/fake-stream.ts'
+import { channelTo, endpointOf } from './endpoint.ts'
+import { beginningOf, bodyFrameOf, RawClient } from './raw-client.ts'
+
+const test = suite('amqp')
+const MiB = 2 ** 20
+const part = Buffer.alloc(MiB / 16)
+const slow = { deadlineMs: 60_000 }
+
+async function begin(use: TestTools['use']) {
+  const endpoint = await endpointOf(use)
+  const client = await (await RawClient.to(use, endpoint.server.address)).open()
+  const { memory, connections } = clientsOf(endpoint.peer, systemClock)
+  const isPaused = () => [...connections].some(({ state }) => state === 'flow')
+  return { endpoint, client, memory, isPaused }
+}
+
+function publishMany(client: RawClient, MiBs: number, fields: { routingKey: string; mandatory?: boolean }): void {
+  const frames = Buffer.concat([beginningOf(1, fields, part.length), bodyFrameOf(1, part)])
+  for (let i = 0; i < (MiBs * MiB) / part.length; i++) client.socket.write(frames)
+}
+
+test(
+  'a transaction that is never committed is refused, and a large one is stored',
+  async ({ use }) => {
+    const { client, memory } = await begin(use)
+    await client.ask('queue.declare', { queue: 'jobs', durable: true })
+    await client.ask('tx.select')
+    publishMany(client, 20, { routingKey: 'jobs' })
+    await client.ask('tx.commit')
+    assert.is(memory.kept, 0)
+    publishMany(client, 100, { routingKey: 'jobs' })
+    assert.match((await client.next('channel.close')).replyText, /^PRECONDITION_FAILED - open transactions/)
+    assert.is(memory.kept, 0)
+  },
+  slow,
+)
+
+test('unfinished messages on many channels are refused', async ({ use }) => {
+  const { client, memory } = await begin(use)
+  for (let channel = 2; channel < 12; channel++) {
+    client.send('channel.open', {}, channel)
+    client.socket.write(beginningOf(channel, { routingKey: 'jobs' }, 15 * MiB))
+    client.socket.write(bodyFrameOf(channel, part))
+  }
+  assert.is((await client.next('channel.close')).replyCode, 406)
+  assert.ok(memory.kept > 0 && memory.kept <= limits.clientBytesMax)
+  client.socket.destroy()
+  await until(() => memory.bytes === 0, 5_000, 'the memory to be free')
+})
+
+test(
+  'a client that does not read its returned messages is not read until it does',
+  async ({ use }) => {
+    const { client, memory, isPaused } = await begin(use)
+    client.socket.pause()
+    publishMany(client, 80, { routingKey: 'nowhere', mandatory: true })
+    await until(() => isPaused() && memory.unsent > 32 * MiB, 20_000, 'the pause')
+    assert.ok(memory.bytes < 40 * MiB && client.socket.writableLength > 0)
+    client.socket.resume()
+    await client.ask('basic.qos')
+  },
+  slow,
+)
+
+test(
+  'gets wait until their client has read the earlier answers',
+  async ({ use }) => {
+    const { endpoint, client, memory, isPaused } = await begin(use)
+    const channel = await channelTo(use, endpoint)
+    await channel.assertQueue('jobs', { durable: false })
+    for (let i = 0; i < 40; i++) channel.sendToQueue('jobs', Buffer.alloc(MiB))
+    await channel.waitForConfirms()
+    client.socket.pause()
+    for (let i = 0; i < 10_000; i++) client.send('basic.get', { queue: 'jobs', noAck: true })
+    await until(() => isPaused() && memory.unsent > MiB, 20_000, 'the pause')
+    assert.ok((await channel.checkQueue('jobs')).messageCount > 20)
+    assert.ok(memory.bytes < 10 * MiB)
+    client.socket.resume()
+    await client.ask('basic.qos')
+    assert.is((await channel.checkQueue('jobs')).messageCount, 0)
+  },
+  slow,
+)
+
+test(
+  'silent connections end on every port',
+  async ({ use }) => {
+    const options = { peer: await peerOf(use), listen: '127.0.0.1:0' }
+    const secure = { ...options, tls: certificates.old }
+    const starting = [serveAmqp(options), serveAmqp(secure), serveRabbitmqApi(options), serveRabbitmqApi(secure)]
+    const servers = (await Promise.all([...starting, startGateway(options)])).map((server) => use(server))
+    const clients = await Promise.all(servers.map(({ address }) => RawClient.to(use, address)))
+    // This client switches heartbeats off, and never opens a vhost.
+    const halfway = await RawClient.to(use, servers[0]?.address ?? '')
+    await halfway.logIn()
+    await halfway.next('connection.tune')
+    halfway.send('connection.tune-ok', {}, 0)
+    // The raw client would read an HTTP answer as frames.
+    for (const { socket } of clients) socket.removeAllListeners('data').resume()
+    await Promise.all([...clients, halfway].map(({ socket }) => once(socket, 'close')))
+  },
+  { deadlineMs: 40_000 },
+)
+
+test(
+  'a closing server does not wait for a TLS handshake',
+  async ({ use }) => {
+    const options = { peer: await peerOf(use), listen: '127.0.0.1:0', tls: certificates.old }
+    for (const serve of [serveAmqp, serveRabbitmqApi]) {
+      const server = use(await serve(options))
+      const client = await RawClient.to(use, server.address)
+      await server.close()
+      await until(() => client.isClosed, 5_000, 'the end')
+    }
+  },
+  { deadlineMs: limits.clientLoginMs },
+)
+
+test('AMQP runs on a byte stream that is no socket', async ({ use }) => {
+  const { listener, close } = await openAmqp({ peer: await peerOf(use) })
+  use(close)
+  const stream = new FakeStream()
+  use(() => stream.destroy())
+  listener.accept(stream)
+  stream.send(Buffer.from('AMQP\0\0\x09\x01', 'latin1'))
+  await new Promise(process.nextTick)
+  assert.match(Buffer.concat(stream.read()).toString('latin1'), /PLAIN AMQPLAIN/)
+})
+
+test.run()
