@@ -107,6 +107,15 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   friends: ['grapevine friends'],
   'peers list': ['grapevine peers list', 'grapevine peers list --json'],
   'peers remove': ['grapevine peers remove shop-2', 'grapevine peers remove shop-2 --force'],
+  'users list': ['grapevine users list', 'grapevine users list --json'],
+  'users add': ['grapevine users add shop', 'tail -1 password.txt | grapevine users add billing --sqs'],
+  'users remove': ['grapevine users remove shop'],
+  'users password': ['grapevine users password shop', 'grapevine users password billing --no-sqs'],
+  'users set-rights': [
+    "grapevine users set-rights shop --configure '.*' --write '.*' --read '.*'",
+    "grapevine users set-rights billing --namespace shop --read '^invoices$'",
+  ],
+  'users clear-rights': ['grapevine users clear-rights billing --namespace shop'],
   topics: ['grapevine topics', 'grapevine topics show orders'],
   'topics set': [
     'grapevine topics set audit --max-age 30d --max-bytes 10GB --keep 5',

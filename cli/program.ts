@@ -22,6 +22,7 @@ import { addSub } from './command/sub.ts'
 import { addTop } from './command/top.ts'
 import { addTopics } from './command/topics.ts'
 import { addUp } from './command/up.ts'
+import { addUsers } from './command/users.ts'
 import { addWhy } from './command/why.ts'
 import { complete } from './completion/complete.ts'
 import { ConfigurableCommand } from './config/command.ts'
@@ -72,6 +73,7 @@ export function grapevine(): Command {
     addStatus,
     addFriends,
     addPeers,
+    addUsers,
     addTopics,
     addTop,
     addWhy,
@@ -106,7 +108,7 @@ export function grapevine(): Command {
 }
 
 /** These only have commands below them. */
-export const parents: readonly string[] = ['exchange', 'log', 'peers', 'queue']
+export const parents: readonly string[] = ['exchange', 'log', 'peers', 'queue', 'users']
 
 /** All commands that do something. */
 export function actionsOf(program: Command): Command[] {

@@ -766,6 +766,23 @@ export const limits = {
   /** Answers remembered for repeated sends, and as much for repeated receives. More: the oldest are forgotten. */
   sqsRecentBytesMax: 32 * MiB,
 
+  /** The name of a user, and a password. Longer: `InvalidOption`. */
+  userNameCharsMax: 128,
+  passwordCharsMax: 1_024,
+  /** Different passwords that wait for their check, 50 ms each. More: the login is refused. */
+  passwordChecksMax: 500,
+  /** Refused logins that one port reports in a second. More are refused without a report. */
+  refusedLoginsPerSecondMax: 20,
+  /** A pattern of rights, and its states with all repeats written out. More: `InvalidOption`. */
+  patternCharsMax: 2_048,
+  patternStatesMax: 4_096,
+  /** Names for which a pattern remembers its answer. More: it begins anew. */
+  patternAnswersMax: 1_000,
+  /** Peers that are asked for their connections, connections in one answer, and the wait for it. More: left out. */
+  connectionsPeersMax: 64,
+  connectionsPageMax: 50,
+  connectionsAskMs: 2 * second,
+
   /** Connections to one port of a protocol. More: closed at once. */
   clientConnectionsMax: client.connectionsMax,
   /** How long a client may take for a TLS handshake, to log in, and to hear why its connection is closed. */

@@ -7,6 +7,9 @@
  */
 import type { Readable } from 'node:stream'
 import { type PinningDisk, pinningDisk } from './backup/pins.ts'
+import { Connections } from './broker/connections.ts'
+import { userKinds } from './broker/user-entries.ts'
+import { MeshUsers } from './broker/users.ts'
 import { Claims } from './claim/claims.ts'
 import { closedError, GrapevineError, isError } from './errors.ts'
 import { EventStream, severeEvents } from './events.ts'
@@ -94,7 +97,7 @@ export interface PeerParts {
 }
 
 const isGrave = new Set<PeerEvent['type']>(severeEvents)
-const isTrouble = new Set<PeerEvent['type']>([...severeEvents, 'refused', 'misbehaved'])
+const isTrouble = new Set<PeerEvent['type']>([...severeEvents, 'refused', 'login-refused', 'misbehaved'])
 const meshTimeoutMs = 2_000
 /** How long events of the start wait for a listener. */
 const earlyEventsMs = 1_000
@@ -130,6 +133,8 @@ interface Rooms {
   logs: Logs
   mesh: Mesh
   membership: Membership
+  users: MeshUsers
+  connections: Connections
 }
 
 class RunningPeer implements Peer {
@@ -234,9 +239,12 @@ class RunningPeer implements Peer {
       state: store.state,
       clock,
       hybrid,
-      kinds: [...topicKinds, queueKind, ...routingKinds, logKind, ...memberKinds],
+      kinds: [...topicKinds, queueKind, ...routingKinds, logKind, ...memberKinds, ...userKinds],
       onEntry: (entry) => this.#onRegistryEntry(entry),
-      onDropped: (name) => this.#rooms?.routing.onDropped(name),
+      onDropped: (name) => {
+        this.#rooms?.routing.onDropped(name)
+        this.#rooms?.users.accounts.onEntry(name)
+      },
       isHere,
       onLimit: this.#onLimit,
       onSkipped: (skipped) => this.#emit({ type: 'entry-skipped', ...skipped, time: clock.now() }),
@@ -505,7 +513,12 @@ class RunningPeer implements Peer {
       },
     })
     this.#undo.push(() => membership.close())
+    const users = new MeshUsers({ registry: entries, random, clock, tell, met })
+    this.#undo.push(() => users.close())
+    const others = () => known().filter((peer) => peer !== host.id && presence.card(peer)?.role !== 'guest')
     this.#rooms = {
+      users,
+      connections: new Connections({ me: host.id, calls, clock, others }),
       membership,
       store,
       host,
@@ -619,6 +632,15 @@ class RunningPeer implements Peer {
 
   removePeer(name: string, options: RemovePeerOptions = {}): Promise<Member> {
     return this.#running.membership.removal.remove(name, options)
+  }
+
+  get users(): MeshUsers {
+    return this.#running.users
+  }
+
+  /** The connections of clients of protocols. See `gateway/contract.ts`. */
+  get connections(): Connections {
+    return this.#running.connections
   }
 
   shortfalls(): Promise<Shortfall[]> {
@@ -858,6 +880,7 @@ class RunningPeer implements Peer {
     this.#rooms?.routing.onEntry(entry)
     this.#rooms?.temporary.onEntry(entry)
     this.#rooms?.logs.onEntry(entry)
+    this.#rooms?.users.accounts.onEntry(entry.name)
     const deletion = deletionOf(entry)
     if (deletion !== undefined)
       void this.#onDeleted(deletion).catch((error) => this.#onStorageError(deletion.topic, error))

@@ -11,7 +11,7 @@ import { textOf } from '../text.ts'
 export function addImport(exchange: Command): void {
   const command = exchange
     .command('import')
-    .description('Create the exchanges, queues and bindings that `rabbitmqctl export_definitions` wrote to a file.')
+    .description('Create the exchanges, queues, bindings and users that `rabbitmqctl export_definitions` wrote.')
     .argument('<file>')
   addPlaceOptions(command, folder).action(importFile)
 }

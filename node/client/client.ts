@@ -36,6 +36,7 @@ import type {
   Topic,
   TopicOptions,
   TopicStatus,
+  Users,
 } from '../types.ts'
 import { checkNames, checkObject, confirmOptionsOf, invalidArgument } from '../validate.ts'
 import { parseRecordId } from '../wire/record-id.ts'
@@ -50,6 +51,7 @@ import { RemoteQueue } from './queue.ts'
 import { RemoteSender } from './sender.ts'
 import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
 import { publishing, RemoteTopic } from './topic.ts'
+import { remoteUsers } from './users.ts'
 
 export interface ConnectOptions extends LinkOptions {
   /** `HOST:PORT` of the peer's local API. */
@@ -88,6 +90,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   readonly link: Link
   readonly publisher: RemoteOwner['publisher'] = new RemoteSender(this, publishing)
   readonly appender: RemoteOwner['appender'] = new RemoteSender(this, appending)
+  readonly users: Users = remoteUsers(this)
   readonly #work = new Map<Promise<unknown>, (() => void) | undefined>()
   readonly #open = new Set<OpenResource>()
   #state: 'open' | 'draining' | 'closed' = 'open'

@@ -1,11 +1,12 @@
 /**
  * Who may use a protocol, where it listens, and with which certificate: the same for all protocols. On loopback anybody
- * may, unless users are given; on other addresses only users.
+ * may, unless there are users; on other addresses only users.
  */
 
 import { X509Certificate } from 'node:crypto'
 import type { AddressInfo, Server } from 'node:net'
 import { createSecureContext, type Server as SecureServer } from 'node:tls'
+import type { User } from '../broker/permissions.ts'
 import { GrapevineError } from '../errors.ts'
 import type { Broker } from './contract.ts'
 import { isLoopback, type ListenAddress, parseHostPort } from './http/guard.ts'
@@ -36,6 +37,7 @@ interface Parts {
   where: ListenAddress
   passwords: Awaited<ReturnType<typeof passwordsOf>> | undefined
   certificate: WatchedFiles<Certificate> | undefined
+  broker: Broker | undefined
 }
 
 export class Access {
@@ -44,14 +46,14 @@ export class Access {
 
   private constructor(parts: Parts) {
     this.#parts = parts
-    this.logins = new Logins(parts)
+    this.logins = new Logins({ ...parts, isOnLoopback: isLoopback(parts.where.host) })
   }
 
-  /** `protocol`: its name, for errors. Throws `InvalidOption`. */
-  static async open(protocol: string, { listen, users, tls }: AccessOptions): Promise<Access> {
+  /** `protocol`: its name, for errors. `broker`: has the users of the mesh. Throws `InvalidOption`. */
+  static async open(protocol: string, { listen, users, tls }: AccessOptions, broker?: Broker): Promise<Access> {
     const where = parseHostPort(listen, 'listen')
-    if (users === undefined && !isLoopback(where.host)) {
-      const sentence = `${protocol} cannot listen on ${listen} without users, since everybody there could use it: give users (--users FILE), or listen on 127.0.0.1`
+    if (users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
+      const sentence = `${protocol} cannot listen on ${listen} without users, since everybody there could use it: give users (--users FILE, or \`grapevine users add\`), or listen on 127.0.0.1`
       throw new GrapevineError('InvalidOption', sentence, { option: 'users' })
     }
     return new Access({
@@ -59,6 +61,7 @@ export class Access {
       where,
       passwords: users === undefined ? undefined : await passwordsOf(users),
       certificate: tls && (await certificateOf(tls)),
+      broker,
     })
   }
 
@@ -76,9 +79,14 @@ export class Access {
     return this.#parts.certificate?.value
   }
 
-  /** Undefined for an unknown name. */
+  /** The secret with which a user signs requests. Undefined for an unknown name, and for a user with only a hash. */
   passwordOf(name: string): string | undefined {
-    return this.#parts.passwords?.value.get(name)
+    return this.logins.secretOf(name)
+  }
+
+  /** The user of an access key, for a request whose signature was checked with `passwordOf`. */
+  userOf(accessKey: string): User | undefined {
+    return this.passwordOf(accessKey) === undefined ? undefined : this.logins.loginOf(accessKey)?.user
   }
 
   /** Resolves with `HOST:PORT`, with the actual port. Throws `ListenFailed`. */
@@ -109,7 +117,15 @@ export class Access {
     const { passwords, certificate } = this.#parts
     if (passwords instanceof WatchedFiles) passwords.close()
     certificate?.close()
+    this.logins.close()
   }
+}
+
+async function hasUsers(broker: Broker | undefined): Promise<boolean> {
+  const accounts = broker?.users?.accounts
+  // A new peer learns of the users from the peers that it joins.
+  if (accounts?.areUsed === false) await accounts.ready()
+  return accounts?.areUsed === true
 }
 
 function certificateOf({ cert, key, ca }: TlsFiles): Promise<WatchedFiles<Certificate>> {

@@ -1,6 +1,8 @@
 /**
  * Everything that protocols may use of the core. See docs/architecture/protocols.md, "Protocols and their contract".
  */
+import type { Connections } from '../broker/connections.ts'
+import type { MeshUsers } from '../broker/users.ts'
 import { deadLetterHeaders } from '../group/delivery/dead-letter.ts'
 import type { InternalReadOptions } from '../log/log.ts'
 import type { LogChange, LogKeeping } from '../log/settings.ts'
@@ -142,6 +144,8 @@ interface LocalPeer extends Peer {
   readonly serving: Set<() => ServedProtocol>
   held(): ReadonlyMap<object, number>
   readonly clock: Clock
+  readonly users: MeshUsers
+  readonly connections: Connections
   report(event: PeerEvent): () => void
 }
 
@@ -183,6 +187,10 @@ export interface Broker {
   held(): ReadonlyMap<object, number>
   /** The peer's clock. Undefined when the peer runs in another process. */
   readonly clock: Clock | undefined
+  /** The users of the mesh. Use `access.ts`. Undefined when the peer runs in another process. */
+  readonly users: MeshUsers | undefined
+  /** The connections of clients on all peers. Undefined when the peer runs in another process. */
+  readonly connections: Connections | undefined
   /** Tells of trouble in the events, the log and `status()`. Call the result when it is over. */
   report(event: PeerEvent): () => void
 }
@@ -211,6 +219,8 @@ export function brokerOf(peer: Peer): Broker {
     serving: local.serving ?? new Set(),
     held: () => local.held?.() ?? new Map(),
     clock: local.clock,
+    users: local.users?.accounts && local.users,
+    connections: local.connections,
     report: (event) => local.report?.(event) ?? (() => undefined),
   }
 }

@@ -271,6 +271,15 @@ export class SimulatedPeer implements Peer {
     return this.#ask((peer) => peer.removePeer(name, options))
   }
 
+  readonly users: Peer['users'] = {
+    list: () => this.#ask((peer) => peer.users.list()),
+    add: (...given) => this.#ask((peer) => peer.users.add(...given)),
+    remove: (name) => this.#ask((peer) => peer.users.remove(name)),
+    setPassword: (...given) => this.#ask((peer) => peer.users.setPassword(...given)),
+    setRights: (...given) => this.#ask((peer) => peer.users.setRights(...given)),
+    clearRights: (...given) => this.#ask((peer) => peer.users.clearRights(...given)),
+  }
+
   shortfalls(): Promise<Shortfall[]> {
     return this.#ask((peer) => peer.shortfalls())
   }

@@ -67,6 +67,7 @@ test('every command has help, with --json', () => {
       'status',
       'friends',
       'peers',
+      'users',
       'topics',
       'top',
       'why',
@@ -88,7 +89,7 @@ test('every command has help, with --json', () => {
   ])) {
     assert.match(
       command.helpInformation(),
-      new RegExp(`Usage: grapevine ((exchange|log|peers|queue|groups|topics) )?${command.name()}`),
+      new RegExp(`Usage: grapevine ((exchange|log|peers|users|queue|groups|topics) )?${command.name()}`),
     )
     // A script is for a shell only.
     if (command.name() !== 'completion') assert.match(command.helpInformation(), '--json')

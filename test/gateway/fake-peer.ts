@@ -29,6 +29,8 @@ const publisher = '12D3KooWfake' as PeerId
 
 export class FakePeer implements Peer {
   readonly id = publisher
+  /** No test of the local API on this peer asks for users. */
+  declare readonly users: Peer['users']
   readonly kept = new Map<string, Kept[]>()
   readonly acked: string[] = []
   /** What subscribers were handed, where it is still in memory. */

@@ -204,7 +204,7 @@ export class Connection implements Session, Conversation {
   async #onLogin({ clientProperties, mechanism, response }: Fields<'connection.start-ok'>): Promise<void> {
     const { served, ends } = this.#client
     this.#state = 'checking'
-    const login = await this.#logins.logIn(credentialsIn(mechanism, response, ends.certifiedName))
+    const login = await this.#logins.logIn(credentialsIn(mechanism, response, ends.certifiedName), ends.remoteHost)
     if (login === undefined) throw loginRefusal(mechanism)
     if (this.#state !== 'checking') return
     this.#login = login
@@ -227,6 +227,8 @@ export class Connection implements Session, Conversation {
   }
 
   #onOpen({ virtualHost }: Fields<'connection.open'>, login: Login): void {
+    if (!login.user.mayEnter(virtualHost))
+      throw new AmqpError('NOT_ALLOWED', `access to vhost '${virtualHost}' refused for user '${this.user}'`)
     this.vhost = virtualHost
     this.#state = 'open'
     this.outbox.method(0, 'connection.open-ok')

@@ -47,12 +47,13 @@ export async function serveAmqp(options: AmqpOptions): Promise<AmqpServer> {
 /** Serves AMQP without a port: the caller hands byte streams to `listener.accept`. */
 export async function openAmqp(options: AmqpOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:5672', users, tls } = options
-  const access = await Access.open('AMQP', { listen, users, tls })
+  const broker = brokerOf(peer)
+  const access = await Access.open('AMQP', { listen, users, tls }, broker)
   if (access.certificate === undefined && !isLoopback(access.where.host)) {
     const sentence = `AMQP cannot listen on ${listen} without a certificate, since clients send their password: give one (--tls-cert, --tls-key)`
+    access.close()
     throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
   }
-  const broker = brokerOf(peer)
   const { core, deadLetters } = coreOf(broker)
   const { clock } = core
   const listener = new Listener({

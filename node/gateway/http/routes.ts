@@ -26,6 +26,7 @@ import { type Sessions, sessionRoutes } from './session.ts'
 import { serveSubscribe } from './subscribe.ts'
 import { subscriptionsRoute } from './subscriptions.ts'
 import { topicRoutes } from './topic.ts'
+import { userRoutes } from './users.ts'
 
 export function routesOf(broker: Broker, sessions: Sessions, history: History, served: Served): Route[] {
   const { peer } = broker
@@ -69,6 +70,7 @@ export function routesOf(broker: Broker, sessions: Sessions, history: History, s
       handle: ({ query: { id, timeoutMs } }) => peer.why(id, { timeoutMs }),
     }),
     ...peerRoutes(peer),
+    ...userRoutes(peer),
     ...topicRoutes(broker),
     ...groupRoutes(broker),
     ...queueRoutes(broker, served),

@@ -8,6 +8,7 @@
  * While clients wait for the budget of the peer, stalled connections that hold it are closed, the largest first.
  */
 import { limits } from '../../limits.ts'
+import type { Peer } from '../../types.ts'
 import type { Clock, Timer } from '../contract.ts'
 
 /** Kept bytes may take this part of a budget, so that messages still flow while transactions are open. */
@@ -25,6 +26,8 @@ export interface BudgetOwner {
   onEvicted(): void
 }
 
+const byPeer = new WeakMap<Peer, PeerBudget>()
+
 export class PeerBudget {
   readonly clock: Clock
   readonly budgets = new Set<Budget>()
@@ -38,6 +41,13 @@ export class PeerBudget {
 
   constructor(clock: Clock) {
     this.clock = clock
+  }
+
+  /** The budget that all ports of a peer share. */
+  static of(peer: Peer, clock: Clock): PeerBudget {
+    const budget = byPeer.get(peer) ?? new PeerBudget(clock)
+    byPeer.set(peer, budget)
+    return budget
   }
 
   get bytes(): number {

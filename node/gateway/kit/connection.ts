@@ -2,6 +2,7 @@
  * The part of a client connection that all protocols share: the deadline for the login, heartbeats, pausing for memory
  * or a full disk, and the end. A `Conversation` reads and writes the protocol.
  */
+import type { ConnectionInfo, OpenConnection } from '../../broker/connections.ts'
 import { limits } from '../../limits.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
@@ -24,13 +25,7 @@ export interface Conversation {
   describe(): ConversationStatus
 }
 
-export interface ConversationStatus {
-  readonly protocol: string
-  readonly namespace: string
-  readonly channels: number
-  /** As the client has described itself. */
-  readonly client: Readonly<Record<string, string>>
-}
+export type ConversationStatus = Pick<ConnectionInfo, 'protocol' | 'namespace' | 'channels' | 'client'>
 
 export interface ConnectionParts {
   stream: ByteStream
@@ -38,21 +33,21 @@ export interface ConnectionParts {
   memory: PeerBudget
   served: ServedConnection
   disk: { readonly isFull: boolean }
-  report: Broker['report']
+  broker: Pick<Broker, 'report' | 'connections'>
   onClosed(): void
 }
 
-export class ClientConnection {
+export class ClientConnection implements OpenConnection {
   readonly #parts: ConnectionParts
+  readonly name: string
   readonly clock: Clock
   readonly ends: StreamEnds
   readonly served: ServedConnection
-  readonly since: number
+  readonly #since: number
   readonly budget: Budget
   readonly outbox: Outbox
   readonly conversation: Conversation
-  /** Set by `open`. */
-  login: Login | undefined
+  #login: Login | undefined
   #timer: Timer
   #heardAt: number
   #isPaused = false
@@ -64,8 +59,10 @@ export class ClientConnection {
     this.#parts = parts
     this.clock = clock
     this.ends = stream.ends
+    const { remoteHost, remotePort, localHost, localPort } = stream.ends
+    this.name = `${remoteHost}:${remotePort} -> ${localHost}:${localPort}`
     this.served = parts.served
-    this.since = this.#heardAt = clock.now()
+    this.#since = this.#heardAt = clock.now()
     this.budget = new Budget(memory, {
       onChange: () => this.#pace(),
       onRoom: () => this.outbox.announceRoom(),
@@ -87,8 +84,11 @@ export class ClientConnection {
     })
   }
 
-  get state(): 'running' | 'flow' | 'blocked' {
-    return this.#isBlocked ? 'blocked' : this.#isPaused ? 'flow' : 'running'
+  describe(): Omit<ConnectionInfo, 'peer'> {
+    const { certifiedName: _, ...ends } = this.ends
+    const state = this.#isBlocked ? 'blocked' : this.#isPaused ? 'flow' : 'running'
+    const user = this.#login?.user.name.slice(0, limits.userNameCharsMax) ?? ''
+    return { ...this.conversation.describe(), ...ends, name: this.name, user, state, since: this.#since }
   }
 
   /**
@@ -97,15 +97,20 @@ export class ClientConnection {
    */
   open(login: Login, heartbeat?: { ms: number; send(): void }): void {
     if (this.#isEnding) return
-    this.login = login
+    this.#login = login
+    this.#parts.broker.connections?.open.add(this)
     this.#timer.cancel()
     if (heartbeat !== undefined) this.#timer = this.clock.every(heartbeat.ms / 2, () => this.#beat(heartbeat))
     this.checkLogin()
   }
 
-  /** Ends the connection if its user was removed. */
+  /** Ends the connection if its user was removed, or may no longer enter the namespace. */
   checkLogin(): void {
-    if (this.login?.isValid() === false) this.force(`user '${this.login.user.name}' is deleted`)
+    if (this.#login === undefined || this.#isEnding) return
+    const { user } = this.#login
+    if (!this.#login.isValid()) this.force(`user '${user.name}' is deleted`)
+    else if (!user.mayEnter(this.conversation.describe().namespace))
+      this.force(`user '${user.name}' has no rights in this namespace`)
   }
 
   /** Counts published bytes that the peer has yet to store. A negative number gives them back. */
@@ -122,6 +127,7 @@ export class ClientConnection {
   linger(): void {
     if (this.#isEnding) return
     this.#isEnding = true
+    this.#parts.broker.connections?.open.delete(this)
     this.#timer.cancel()
     this.#timer = this.clock.after(limits.clientLoginMs, () => this.destroy())
   }
@@ -168,7 +174,7 @@ export class ClientConnection {
     const why = 'it held memory that other clients needed, and neither read its messages nor finished its transactions'
     const reason = `the connection from ${this.ends.remoteHost} was closed: ${why}`
     const isReading = this.outbox.isEmpty
-    const end = this.#parts.report({
+    const end = this.#parts.broker.report({
       type: 'limit-reached',
       limit: 'allClientsBytesMax',
       reason,
@@ -183,6 +189,7 @@ export class ClientConnection {
   #onClosed(): void {
     this.#isEnding = true
     this.#timer.cancel()
+    this.#parts.broker.connections?.open.delete(this)
     this.outbox.discard()
     this.budget.close()
     this.served.close()

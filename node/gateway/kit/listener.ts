@@ -5,7 +5,7 @@ import { limits } from '../../limits.ts'
 import type { Access } from '../access.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import { Served } from '../served.ts'
-import { type Clients, clientsOf } from './clients.ts'
+import { PeerBudget } from './budget.ts'
 import { ClientConnection, type Conversation } from './connection.ts'
 import { DiskAlarm } from './disk-alarm.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
@@ -21,7 +21,7 @@ export interface ListenerOptions {
 
 export class Listener {
   readonly #options: ListenerOptions
-  readonly #clients: Clients
+  readonly #memory: PeerBudget
   readonly #connections = new Set<ClientConnection>()
   readonly #served: Served
   readonly #disk: DiskAlarm
@@ -33,7 +33,7 @@ export class Listener {
   constructor(options: ListenerOptions) {
     const { protocol, broker, clock, access } = options
     this.#options = options
-    this.#clients = clientsOf(broker.peer, clock)
+    this.#memory = PeerBudget.of(broker.peer, clock)
     this.#served = new Served(broker, protocol)
     this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
     this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.conversation.renew(clock.now())))
@@ -55,16 +55,13 @@ export class Listener {
   /** Serves a client. A simulator calls this instead of `listen`. */
   accept(stream: ByteStream): void {
     const { clock, broker, converse } = this.#options
-    const { connections, memory } = this.#clients
     const onClosed = () => {
-      connections.delete(connection)
       this.#connections.delete(connection)
       if (this.#connections.size === 0) this.#onEmpty?.()
     }
     const served = this.#served.connect(stream.ends.remoteHost)
-    const parts = { stream, clock, memory, served, disk: this.#disk, report: broker.report, onClosed }
+    const parts = { stream, clock, memory: this.#memory, served, disk: this.#disk, broker, onClosed }
     const connection = new ClientConnection(parts, converse)
-    connections.add(connection)
     this.#connections.add(connection)
     if (this.#closing !== undefined) connection.destroy()
   }

@@ -1,10 +1,18 @@
-/** Checks who connects: with a name and a password, or with the name in a certificate. */
+/**
+ * Checks who connects: with a name and a password, or with the name in a certificate. The users of `--users` come
+ * first, then those of the mesh. A port on loopback lets anybody in for as long as there are neither.
+ */
+import type { Account, Accounts } from '../../broker/accounts.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
-import { isEqualInConstantTime } from '../http/guard.ts'
+import { limits } from '../../limits.ts'
+import type { Broker } from '../contract.ts'
+import { isEqualInConstantTime, isLoopback } from '../http/guard.ts'
 import type { Passwords } from '../users.ts'
 
 export interface Login {
   readonly user: User
+  /** Whether the user may manage the whole mesh. */
+  readonly isAdministrator: boolean
   /** False once the user is removed. */
   isValid(): boolean
 }
@@ -22,34 +30,70 @@ export function plainCredentialsIn(response: Uint8Array): Credentials {
 }
 
 export interface LoginsParts {
+  /** The name of the protocol, for events. */
+  protocol: string
+  isOnLoopback: boolean
   /** The users of `--users`, who may do everything. */
   passwords: { readonly value: Passwords } | undefined
+  broker: Pick<Broker, 'users' | 'clock' | 'report'> | undefined
 }
 
 export class Logins {
   readonly #parts: LoginsParts
+  readonly #accounts: Accounts | undefined
   readonly #listeners = new Set<() => void>()
+  readonly #unwatch: (() => void) | undefined
+  #reported = { second: 0, count: 0 }
 
   constructor(parts: LoginsParts) {
     this.#parts = parts
+    this.#accounts = parts.broker?.users?.accounts
+    this.#unwatch = this.#accounts?.watch(() => this.announceChange())
   }
 
   /** Whether anybody may log in, with any credentials. */
   get isOpen(): boolean {
-    return this.#parts.passwords === undefined
+    const { isOnLoopback, passwords } = this.#parts
+    return isOnLoopback && passwords === undefined && this.#accounts?.areUsed !== true
   }
 
-  /** Resolves with undefined if the login is refused. */
-  async logIn({ name, password }: Credentials): Promise<Login | undefined> {
+  /** `address`: of the client. Resolves with undefined if the login is refused, and reports that. */
+  async logIn(credentials: Credentials, address: string): Promise<Login | undefined> {
+    const { name } = credentials
+    if (this.isOpen) return { user: { ...anybody, name }, isAdministrator: true, isValid: () => true }
+    const outcome = await this.#check(credentials, address)
+    if (typeof outcome !== 'string') return outcome
+    this.reportRefusal(name, address, outcome)
+    return undefined
+  }
+
+  /** The password itself, for protocols whose clients sign with it. Users of the mesh have to allow that. */
+  secretOf(name: string): string | undefined {
+    return this.#parts.passwords?.value.get(name) ?? this.#accounts?.find(name)?.password?.secret
+  }
+
+  /** The login of a user whom the caller has identified. Undefined for an unknown name. */
+  loginOf(name: string): Login | undefined {
     const { passwords } = this.#parts
-    const user = { ...anybody, name }
-    if (passwords === undefined) return { user, isValid: () => true }
-    const expected = passwords.value.get(name)
-    if (expected === undefined || !isEqualInConstantTime(password ?? expected, expected)) return undefined
-    return { user, isValid: () => passwords.value.has(name) }
+    if (passwords?.value.has(name))
+      return { user: { ...anybody, name }, isAdministrator: true, isValid: () => passwords.value.has(name) }
+    const account = this.#accounts?.find(name)
+    return account && loginOf(account)
   }
 
-  /** Calls `listener` when users may have been removed. */
+  /** Reports a refused login as an event, which the peer also logs. */
+  reportRefusal(name: string, address: string, reason: string): void {
+    const { broker, protocol } = this.#parts
+    const time = broker?.clock?.now() ?? 0
+    const second = Math.floor(time / 1_000)
+    if (second !== this.#reported.second) this.#reported = { second, count: 0 }
+    if (++this.#reported.count > limits.refusedLoginsPerSecondMax) return
+    // The name comes from a stranger and goes to terminals.
+    const user = name.slice(0, limits.userNameCharsMax).replace(/\p{C}/gu, '?')
+    broker?.report({ type: 'login-refused', protocol, user, address, reason, time })
+  }
+
+  /** Calls `listener` when users or their rights have changed. */
   onChange(listener: () => void): void {
     this.#listeners.add(listener)
   }
@@ -57,4 +101,25 @@ export class Logins {
   announceChange(): void {
     for (const listener of this.#listeners) listener()
   }
+
+  close(): void {
+    this.#unwatch?.()
+  }
+
+  /** Resolves with the reason of a refusal. */
+  async #check({ name, password }: Credentials, address: string): Promise<Login | string> {
+    const wrong = 'the password is wrong'
+    const expected = this.#parts.passwords?.value.get(name)
+    if (expected !== undefined)
+      return isEqualInConstantTime(password ?? expected, expected) ? (this.loginOf(name) as Login) : wrong
+    const account = this.#accounts?.find(name)
+    if (account === undefined) return 'there is no such user'
+    // Definitions of RabbitMQ often have this user, with a password that everybody knows.
+    if (name === 'guest' && !isLoopback(address.replace(/^::ffff:/, ''))) return 'guest may only connect from loopback'
+    return password === undefined || (await this.#accounts?.hasPassword(account, password)) ? loginOf(account) : wrong
+  }
+}
+
+function loginOf(account: Account): Login {
+  return { user: account, isAdministrator: account.isAdministrator, isValid: () => !account.isRemoved }
 }

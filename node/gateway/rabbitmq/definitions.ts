@@ -36,27 +36,63 @@ const binding = placed.extend({
   arguments: table,
 })
 
+const text = z
+  .string()
+  .nullish()
+  .transform((value) => value ?? '')
+const user = z.object({
+  name,
+  password: text,
+  password_hash: text,
+  hashing_algorithm: z
+    .string()
+    .nullish()
+    .transform((value) => value ?? 'rabbit_password_hashing_sha256'),
+  // Older versions write one text with commas.
+  tags: z.preprocess(
+    (value) => (typeof value === 'string' ? (value.match(/[^\s,]+/g) ?? []) : value),
+    z.array(z.string()).default([]),
+  ),
+})
+const permission = placed.extend({ user: name, configure: text, write: text, read: text })
+
 const shape = z.looseObject({
   original_vhost_name: name.optional(),
   exchanges: z.array(exchange).default([]),
   queues: z.array(queue).default([]),
   bindings: z.array(binding).default([]),
+  users: z.array(user).default([]),
+  permissions: z.array(permission).default([]),
 })
 
 type Placed<T> = Omit<T, 'vhost'> & { vhost: string }
 export type DefinedExchange = Placed<z.output<typeof exchange>>
 export type DefinedQueue = Placed<z.output<typeof queue>>
 export type DefinedBinding = Placed<z.output<typeof binding>>
+export type DefinedUser = z.output<typeof user>
+export type DefinedPermission = Placed<z.output<typeof permission>>
 
 export interface Definitions {
   readonly exchanges: readonly DefinedExchange[]
   readonly queues: readonly DefinedQueue[]
   readonly bindings: readonly DefinedBinding[]
-  /** Everything else that is in lists, such as `users`. */
+  readonly users: readonly DefinedUser[]
+  readonly permissions: readonly DefinedPermission[]
+  /** Everything else that is in lists, such as `parameters`. */
   readonly others: readonly { list: string; entry: Readonly<Record<string, unknown>> }[]
 }
 
-const known = ['rabbit_version', 'rabbitmq_version', 'vhosts', 'exchanges', 'queues', 'bindings', 'users', 'policies']
+const known = [
+  'rabbit_version',
+  'rabbitmq_version',
+  'vhosts',
+  'exchanges',
+  'queues',
+  'bindings',
+  'users',
+  'permissions',
+  'policies',
+]
 
 /** Throws `InvalidOption`. */
 export function readDefinitions(given: unknown): Definitions {
@@ -65,13 +101,15 @@ export function readDefinitions(given: unknown): Definitions {
     throw invalid('have neither exchanges nor queues: export them with `rabbitmqctl export_definitions`')
   const { data, error } = shape.safeParse(given)
   if (data === undefined) throw invalid(`cannot be read: ${z.prettifyError(error)}`)
-  const { original_vhost_name: only = '/', exchanges, queues, bindings, ...rest } = data
+  const { original_vhost_name: only = '/', exchanges, queues, bindings, users, permissions, ...rest } = data
   const place = <T extends { vhost?: string | undefined }>(entries: T[]) =>
     entries.map((entry) => ({ ...entry, vhost: entry.vhost ?? only }))
   return {
     exchanges: place(exchanges),
     queues: place(queues),
     bindings: place(bindings),
+    users,
+    permissions: place(permissions),
     others: Object.entries(rest).flatMap(([list, entries]) =>
       Array.isArray(entries) ? entries.map((entry) => ({ list, entry: Object(entry) })) : [],
     ),

@@ -2,13 +2,14 @@
  * Answers as the management API of RabbitMQ does, for `rabbitmqadmin` and the tests of client libraries.
  *
  * `routes.ts` has what can be asked, and uses the queues and exchanges of `amqp091/`. Refuses requests without the
- * password of a user, if there are users, and those of web pages from elsewhere. See docs/amqp.md.
+ * password of an administrator, if there are users, and those of web pages from elsewhere. See docs/amqp.md.
  */
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { fastify } from 'fastify'
 import { ZodError, z } from 'zod'
+import { anybody, type User } from '../../broker/permissions.ts'
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import { Access } from '../access.ts'
@@ -16,12 +17,20 @@ import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
 import { loginRefusal } from '../amqp091/login.ts'
 import { type AmqpOptions, type AmqpServer, coreOf } from '../amqp091/server.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback, type RequestHeaders, refusalOf } from '../http/guard.ts'
+import { isLoopback, refusalOf } from '../http/guard.ts'
 import { withoutSchemas } from '../http/route.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
 import { Served } from '../served.ts'
+import { addConnectionRoutes } from './connections.ts'
 import { addRoutes } from './routes.ts'
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    /** In the management API: the user who asks. */
+    user: User
+  }
+}
 
 /**
  * Serves the API. Throws `InvalidOption` for an address beyond loopback without users or certificate, and for files
@@ -29,19 +38,22 @@ import { addRoutes } from './routes.ts'
  */
 export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer> {
   const { peer, listen = '127.0.0.1:15672', users, tls } = options
-  const access = await Access.open('The management API', { listen, users, tls })
+  const broker = brokerOf(peer)
+  const access = await Access.open('The management API', { listen, users, tls }, broker)
   const { where, certificate } = access
   if (certificate === undefined && !isLoopback(where.host)) {
     const sentence = `the management API cannot listen on ${listen} without a certificate, since clients send their password: give one (--tls-cert, --tls-key)`
+    access.close()
     throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
   }
-  const broker = brokerOf(peer)
   const { core, deadLetters } = coreOf(broker)
   const served = new Served(broker, 'rabbitmq-api')
   const app = fastify({
     ...withoutSchemas,
     bodyLimit: limits.apiBodyBytesMax,
     forceCloseConnections: true,
+    // A name has up to 255 bytes, and three characters for each.
+    routerOptions: { maxParamLength: 3 * limits.routeBytesMax },
     serverFactory: (answer) =>
       certificate === undefined
         ? createServer(httpTimeouts, answer)
@@ -52,9 +64,11 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   app.removeAllContentTypeParsers()
   // Clients send empty bodies as JSON, and JSON without saying so.
   app.addContentTypeParser('*', { parseAs: 'string' }, async (_request: unknown, body: string) => jsonIn(body))
-  app.addHook('onRequest', async ({ headers, raw, method, routeOptions }) => {
-    const user = await userOf(access, headers)
-    served.connectionOf(raw, user).did(`${method} ${routeOptions.url ?? ''}`)
+  app.decorateRequest('user')
+  app.addHook('onRequest', async (request) => {
+    const { raw, method, routeOptions } = request
+    request.user = await userOf(access, raw)
+    served.connectionOf(raw, access.isOpen ? undefined : request.user.name).did(`${method} ${routeOptions.url ?? ''}`)
   })
   app.setErrorHandler(async (error, _request, reply) => {
     const { status, ...failure } = failureOf(error)
@@ -65,6 +79,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
     await reply.code(404).send({ error: 'Object Not Found', reason: 'Not Found' })
   })
   addRoutes(app, core)
+  addConnectionRoutes(app, broker)
   const close = async () => {
     deadLetters.close()
     served.close()
@@ -86,21 +101,27 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   return { address, endpoint, close, [Symbol.asyncDispose]: close }
 }
 
-/** Undefined where anybody may ask. Throws `AmqpError`. */
-async function userOf(access: Access, headers: RequestHeaders): Promise<string | undefined> {
+/** Rejects with `AmqpError`. */
+async function userOf(access: Access, { headers, socket }: IncomingMessage): Promise<User> {
   if (access.isOpen) {
     const refusal = refusalOf(headers, undefined)
     if (refusal) throw new AmqpError('ACCESS_REFUSED', refusal.message)
-    return undefined
+    return anybody
   }
   // Browsers send the password that they remember with requests of any page.
   const { origin, host, authorization = '' } = headers
   if (origin !== undefined && (!URL.canParse(origin) || new URL(origin).host !== host))
     throw new AmqpError('ACCESS_REFUSED', 'requests from pages of other origins are refused')
+  // Many clients send their password only after they were asked for it.
+  if (authorization === '') throw loginRefusal('PLAIN')
   const [, name = '', password = ''] =
     /^([^:]*):(.*)$/s.exec(Buffer.from(authorization.replace(/^Basic /i, ''), 'base64').toString()) ?? []
-  if ((await access.logins.logIn({ name, password })) === undefined) throw loginRefusal('PLAIN')
-  return name
+  const address = socket.remoteAddress ?? ''
+  const login = await access.logins.logIn({ name, password }, address)
+  if (login === undefined) throw loginRefusal('PLAIN')
+  if (login.isAdministrator) return login.user
+  access.logins.reportRefusal(name, address, 'the user is no administrator')
+  throw new AmqpError('ACCESS_REFUSED', 'Not administrator user')
 }
 
 function jsonIn(body: string): unknown {

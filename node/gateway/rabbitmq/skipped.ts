@@ -16,9 +16,10 @@ interface Kind {
 }
 
 const kinds: Readonly<Record<string, Kind>> = {
-  users: { what: 'user', reason: () => 'the file has only a hash of the password: name the user with --users' },
-  permissions: { what: 'permission', reason: () => 'every user may do everything' },
-  topic_permissions: { what: 'topic permission', reason: () => 'every user may do everything' },
+  topic_permissions: {
+    what: 'topic permission',
+    reason: () => 'rights do not depend on routing keys here, so the user may use all of them',
+  },
   policies: {
     what: 'policy',
     reason: ({ definition }) => `there are no policies; this one sets ${JSON.stringify(definition)}`,

@@ -3,7 +3,8 @@ import { once } from 'node:events'
 import * as assert from 'uvu/assert'
 import { serveAmqp, serveRabbitmqApi } from '../../../node/amqp.ts'
 import { openAmqp } from '../../../node/gateway/amqp091/server.ts'
-import { clientsOf } from '../../../node/gateway/kit/clients.ts'
+import { brokerOf } from '../../../node/gateway/contract.ts'
+import { PeerBudget } from '../../../node/gateway/kit/budget.ts'
 import { systemClock } from '../../../node/host/system.ts'
 import { startGateway } from '../../../node/index.ts'
 import { limits } from '../../../node/limits.ts'
@@ -23,8 +24,9 @@ const slow = { deadlineMs: 60_000 }
 async function begin(use: TestTools['use']) {
   const endpoint = await endpointOf(use)
   const client = await (await RawClient.to(use, endpoint.server.address)).open()
-  const { memory, connections } = clientsOf(endpoint.peer, systemClock)
-  const isPaused = () => [...connections].some(({ state }) => state === 'flow')
+  const memory = PeerBudget.of(endpoint.peer, systemClock)
+  const connections = brokerOf(endpoint.peer).connections?.open ?? []
+  const isPaused = () => [...connections].some((each) => each.describe().state === 'flow')
   return { endpoint, client, memory, isPaused }
 }
 

@@ -27,7 +27,15 @@ function begin() {
     const stream = new FakeStream()
     const told: string[] = []
     const served = new ServedConnection({ clientOf: () => assert.unreachable() as never, onClosed() {} })
-    const parts = { stream, clock, memory, served, disk: { isFull: false }, report, onClosed() {} }
+    const parts = {
+      stream,
+      clock,
+      memory,
+      served,
+      disk: { isFull: false },
+      broker: { report, connections: undefined },
+      onClosed() {},
+    }
     const connection = new ClientConnection(parts, () => ({
       onData() {},
       onRoom: () => told.push('room'),

@@ -15,15 +15,7 @@ test('clients of a RabbitMQ find their exchanges, queues and bindings after an i
   assert.equal(counts, { exchanges: 4, queues: 3, bindings: 5 })
   assert.equal(
     skipped.map(({ what, name }) => `${what} ${name}`),
-    [
-      'exchange later',
-      'queue log',
-      'queue passing',
-      'binding orders to log',
-      'permission guest',
-      'policy short',
-      'user guest',
-    ],
+    ['exchange later', 'queue log', 'queue passing', 'binding orders to log', 'policy short'],
   )
 
   const channel = await channelTo(use, endpoint)

@@ -1,0 +1,110 @@
+/** The client connections of the whole mesh: each peer knows its own, and asks the other peers for theirs. */
+import { z } from 'zod'
+import { limits } from '../limits.ts'
+import type { Calls, Subject } from '../members/calls.ts'
+import type { Clock } from '../ports.ts'
+import type { PeerId } from '../types.ts'
+
+const connectionInfo = z.object({
+  peer: z.string(),
+  /** Unique on its peer while the connection is open. */
+  name: z.string(),
+  protocol: z.string(),
+  namespace: z.string(),
+  user: z.string(),
+  /** `flow`: not read, for lack of memory. `blocked`: not read, because the disk is full. */
+  state: z.enum(['running', 'flow', 'blocked']),
+  since: z.number(),
+  channels: z.number(),
+  remoteHost: z.string(),
+  remotePort: z.number(),
+  localHost: z.string(),
+  localPort: z.number(),
+  isSecure: z.boolean(),
+  /** As the client has described itself. */
+  client: z.record(z.string(), z.string()),
+})
+export type ConnectionInfo = z.infer<typeof connectionInfo>
+
+export interface OpenConnection {
+  readonly name: string
+  describe(): Omit<ConnectionInfo, 'peer'>
+  /** Tells the client the reason, and ends the connection. */
+  force(reason: string): void
+}
+
+/** Lists a page of the connections whose names sort behind `after`. */
+const listCalls: Subject<{ after: string }, ConnectionInfo[]> = {
+  name: 'list-connections',
+  request: z.object({ after: z.string() }),
+  answer: z.array(connectionInfo),
+}
+
+const closeCalls: Subject<{ name: string; reason: string }, boolean> = {
+  name: 'close-connection',
+  request: z.object({ name: z.string(), reason: z.string() }),
+  answer: z.boolean(),
+}
+
+export interface ConnectionsOptions {
+  me: PeerId
+  calls: Calls
+  clock: Clock
+  /** The other peers that may serve clients. */
+  others(): PeerId[]
+}
+
+export class Connections {
+  readonly #options: ConnectionsOptions
+  /** The connections of this peer whose clients have logged in. Gateways add and delete them. */
+  readonly open = new Set<OpenConnection>()
+
+  constructor(options: ConnectionsOptions) {
+    this.#options = options
+    options.calls.serve(listCalls, ({ after }) =>
+      [...this.open]
+        .filter(({ name }) => name > after)
+        .sort((a, b) => (a.name < b.name ? -1 : 1))
+        .slice(0, limits.connectionsPageMax)
+        .map((connection) => this.#infoOf(connection)),
+    )
+    options.calls.serve(closeCalls, ({ name, reason }) => {
+      for (const connection of this.open) if (connection.name === name) connection.force(reason)
+      return true
+    })
+  }
+
+  /** Leaves out the connections of peers that do not answer in time. */
+  async list(): Promise<ConnectionInfo[]> {
+    const own = [...this.open].map((connection) => this.#infoOf(connection))
+    const asked = this.#options.others().slice(0, limits.connectionsPeersMax)
+    const others = await Promise.all(asked.map((peer) => this.#listOf(peer)))
+    return [...own, ...others.flat()]
+  }
+
+  /** False if the peer of the connection has not answered. */
+  async close({ peer, name }: ConnectionInfo, reason: string): Promise<boolean> {
+    return (await this.#call(peer as PeerId, closeCalls, { name, reason })) === true
+  }
+
+  #infoOf(connection: OpenConnection): ConnectionInfo {
+    return { ...connection.describe(), peer: this.#options.me }
+  }
+
+  async #listOf(peer: PeerId): Promise<ConnectionInfo[]> {
+    const all: ConnectionInfo[] = []
+    while (all.length < limits.clientConnectionsMax) {
+      const page = (await this.#call(peer, listCalls, { after: all.at(-1)?.name ?? '' })) ?? []
+      all.push(...page)
+      if (page.length < limits.connectionsPageMax) break
+    }
+    return all
+  }
+
+  async #call<R, A>(peer: PeerId, subject: Subject<R, A>, request: R): Promise<A | undefined> {
+    const { calls, clock } = this.#options
+    const late = new AbortController()
+    const timer = clock.after(limits.connectionsAskMs, () => late.abort())
+    return calls.call(peer, subject, request, late.signal).finally(() => timer.cancel())
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * The patterns of rights: regular expressions as in RabbitMQ, which match anywhere in a name unless they are anchored.
+ *
+ * A backtracking engine can take years for `(a+)+b`. This one follows all alternatives at once (Thompson's method), so
+ * its time is at most the size of the pattern times the length of the name. It reads names from right to left: one pass
+ * then tells for every position whether a match begins there, which also answers lookaheads such as `^(?!amq\.)`.
+ */
+import { limits } from '../limits.ts'
+import { type Expression, parsePattern } from './pattern-syntax.ts'
+
+type State =
+  | { readonly type: 'char'; readonly matches: (char: string) => boolean; readonly next: State }
+  | { readonly type: 'position'; readonly holds: (name: string, at: number) => boolean; readonly next: State }
+  | { readonly type: 'ahead'; readonly start: State; readonly isNegated: boolean; readonly next: State }
+  | { readonly type: 'fork'; readonly ways: State[] }
+  | { readonly type: 'match' }
+
+const match: State = { type: 'match' }
+
+export class NamePattern {
+  readonly text: string
+  readonly #start: State
+  readonly #answers = new Map<string, boolean>()
+  #size = 0
+
+  /** The empty pattern matches no name. Throws `SyntaxError`. */
+  constructor(text: string) {
+    if (text.length > limits.patternCharsMax)
+      throw new SyntaxError(`it has more than ${limits.patternCharsMax} characters`)
+    this.text = text
+    this.#start = this.#compile(parsePattern(text), match)
+  }
+
+  matches(name: string): boolean {
+    if (this.text === '.*') return true
+    if (this.text === '') return false
+    let answer = this.#answers.get(name)
+    if (answer !== undefined) return answer
+    answer = beginnings(this.#start, name, new Map()).includes(1)
+    if (this.#answers.size >= limits.patternAnswersMax) this.#answers.clear()
+    this.#answers.set(name, answer)
+    return answer
+  }
+
+  /** Returns the state that reads `expression` backwards, and then goes on with `next`. */
+  #compile(expression: Expression, next: State): State {
+    if (++this.#size > limits.patternStatesMax) throw new SyntaxError('it repeats too much')
+    switch (expression.type) {
+      case 'char':
+      case 'position':
+        return { ...expression, next }
+      case 'ahead':
+        return { type: 'ahead', start: this.#compile(expression.inner, match), isNegated: expression.isNegated, next }
+      case 'sequence':
+        return expression.parts.reduce((after, part) => this.#compile(part, after), next)
+      case 'choice':
+        return { type: 'fork', ways: expression.ways.map((way) => this.#compile(way, next)) }
+      case 'repeat':
+        return this.#compileRepeat(expression, next)
+    }
+  }
+
+  #compileRepeat({ inner, min, max }: Expression & { type: 'repeat' }, next: State): State {
+    let start = next
+    if (max === Number.POSITIVE_INFINITY) {
+      const ways = [next]
+      start = { type: 'fork', ways }
+      ways.push(this.#compile(inner, start))
+    } else
+      for (let count = min; count < max; count++) start = { type: 'fork', ways: [next, this.#compile(inner, start)] }
+    for (let count = 0; count < min; count++) start = this.#compile(inner, start)
+    return start
+  }
+}
+
+/** Has 1 for each position of the name at which a match begins. `known`: the results of lookaheads so far. */
+function beginnings(start: State, name: string, known: Map<State, Uint8Array>): Uint8Array {
+  const found = known.get(start) ?? new Uint8Array(name.length + 1)
+  if (known.has(start)) return found
+  let open: State[] = []
+  for (let at = name.length; at >= 0; at--) {
+    const seen = new Set<State>()
+    const further: State[] = []
+    for (let state: State | undefined = start; state !== undefined; state = open.pop()) {
+      if (seen.has(state)) continue
+      seen.add(state)
+      if (state.type === 'match') found[at] = 1
+      else if (state.type === 'fork') open.push(...state.ways)
+      else if (state.type === 'char') {
+        if (at > 0 && state.matches(name.charAt(at - 1))) further.push(state.next)
+      } else if (state.type === 'position') {
+        if (state.holds(name, at)) open.push(state.next)
+      } else if ((beginnings(state.start, name, known)[at] === 1) !== state.isNegated) open.push(state.next)
+    }
+    open = further
+  }
+  known.set(start, found)
+  return found
+}

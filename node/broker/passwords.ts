@@ -1,0 +1,78 @@
+/** Salted hashes of passwords: scrypt for new passwords, and the SHA-256 and SHA-512 hashes that RabbitMQ exports. */
+import { createHash, scrypt, scryptSync, timingSafeEqual } from 'node:crypto'
+import { z } from 'zod'
+import { limits } from '../limits.ts'
+import type { Clock, Random } from '../ports.ts'
+
+/** Bytes of the salt and of the hash. */
+const sizes = { scrypt: [16, 32], sha256: [4, 32], sha512: [4, 64] } as const
+
+export const passwordHash = z
+  .object({
+    algorithm: z.enum(['scrypt', 'sha256', 'sha512']),
+    /** The salt and the hash behind it, as RabbitMQ writes them. */
+    salted: z.base64(),
+  })
+  .refine(({ algorithm, salted }) => Buffer.from(salted, 'base64').length === sizes[algorithm][0] + sizes[algorithm][1])
+export type PasswordHash = z.infer<typeof passwordHash>
+
+export class PasswordHasher {
+  readonly #random: Random
+  readonly #clock: Clock
+  /** A quick digest of the right password, once a client has sent it. scrypt takes 50 ms, too long for each request. */
+  readonly #proven = new WeakMap<PasswordHash, Buffer>()
+  /** Checks that wait or run, so that many connections of one program share one check. */
+  readonly #checks = new Map<string, Promise<boolean>>()
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor({ random, clock }: { random: Random; clock: Clock }) {
+    this.#clock = clock
+    this.#random = random
+  }
+
+  /** Hashes on this thread, between other work: new passwords are rare, and simulated runs stay repeatable. */
+  async hash(password: string): Promise<PasswordHash> {
+    const salt = this.#random.bytes(sizes.scrypt[0])
+    const hash = await this.#inTurn(async () => {
+      await this.#clock.breathe()
+      return scryptSync(password, salt, sizes.scrypt[1])
+    })
+    return { algorithm: 'scrypt', salted: Buffer.concat([salt, hash]).toString('base64') }
+  }
+
+  /** Also false while too many checks wait. */
+  async matches(password: string, stored: PasswordHash): Promise<boolean> {
+    const { algorithm, salted } = stored
+    const bytes = Buffer.from(salted, 'base64')
+    const [salt, expected] = [bytes.subarray(0, sizes[algorithm][0]), bytes.subarray(sizes[algorithm][0])]
+    const digest = createHash(algorithm === 'sha512' ? 'sha512' : 'sha256')
+      .update(salt)
+      .update(password)
+      .digest()
+    const quick = algorithm === 'scrypt' ? this.#proven.get(stored) : expected
+    if (quick !== undefined) return timingSafeEqual(digest, quick)
+    const key = `${salted} ${digest.toString('base64')}`
+    const running = this.#checks.get(key)
+    if (running !== undefined) return running
+    if (this.#checks.size >= limits.passwordChecksMax) return false
+    const check = this.#inTurn(() => scryptOf(password, salt)).then((hash) => timingSafeEqual(hash, expected))
+    this.#checks.set(key, check)
+    const isRight = await check.finally(() => this.#checks.delete(key))
+    if (isRight) this.#proven.set(stored, digest)
+    return isRight
+  }
+
+  /** Runs one hash at a time, because the disk needs the same threads. */
+  #inTurn(hash: () => Promise<Buffer>): Promise<Buffer> {
+    const hashed = this.#last.then(hash, hash)
+    this.#last = hashed
+    return hashed
+  }
+}
+
+/** The cost is Node's default: N = 16,384, r = 8, p = 1. */
+function scryptOf(password: string, salt: Uint8Array): Promise<Buffer> {
+  return new Promise((resolve, reject) =>
+    scrypt(password, salt, sizes.scrypt[1], (error, hash) => (error === null ? resolve(hash) : reject(error))),
+  )
+}

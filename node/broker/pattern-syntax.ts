@@ -1,0 +1,97 @@
+/**
+ * Reads a regular expression. Refuses what `name-pattern.ts` cannot match in linear time, and what RabbitMQ and
+ * JavaScript would read differently: back references, lookbehind, flags, possessive repeats and POSIX classes.
+ */
+
+export type Expression =
+  | { readonly type: 'char'; readonly matches: (char: string) => boolean }
+  | { readonly type: 'position'; readonly holds: (name: string, at: number) => boolean }
+  | { readonly type: 'ahead'; readonly inner: Expression; readonly isNegated: boolean }
+  | { readonly type: 'sequence'; readonly parts: readonly Expression[] }
+  | { readonly type: 'choice'; readonly ways: readonly Expression[] }
+  | { readonly type: 'repeat'; readonly inner: Expression; readonly min: number; readonly max: number }
+
+/** The opening of a group, a class, an escape, a repeat, or one character. */
+const token =
+  /\((?:\?(?:[:=!]|P?<\w+>))?|\[\^?\]?(?:\\.|[^\]\\])*\]|\\x[\da-fA-F]{2}|\\.|(?:[*+?]|\{\d+(?:,\d*)?\})\??|./gs
+const repeat = /^(?:([*+?])|\{(\d+)(,?)(\d*)\})/
+
+const isWordAt = (name: string, at: number) => /\w/.test(name.charAt(at))
+const isStart = (_: string, at: number) => at === 0
+const isEnd = (name: string, at: number) => at === name.length
+const isBoundary = (name: string, at: number) => isWordAt(name, at - 1) !== isWordAt(name, at)
+
+const positions = new Map<string, (name: string, at: number) => boolean>([
+  ['^', isStart],
+  ['\\A', isStart],
+  ['$', isEnd],
+  ['\\z', isEnd],
+  ['\\Z', isEnd],
+  ['\\b', isBoundary],
+  ['\\B', (name, at) => !isBoundary(name, at)],
+])
+
+/** Throws `SyntaxError`. */
+export function parsePattern(text: string): Expression {
+  // The next token is the last.
+  const tokens = (text.match(token) ?? []).reverse()
+  const expression = choiceIn(tokens)
+  if (tokens.length > 0) throw new SyntaxError('a ) has no (')
+  return expression
+}
+
+function choiceIn(tokens: string[]): Expression {
+  const ways = [sequenceIn(tokens)]
+  while (tokens.at(-1) === '|') {
+    tokens.pop()
+    ways.push(sequenceIn(tokens))
+  }
+  return { type: 'choice', ways }
+}
+
+function sequenceIn(tokens: string[]): Expression {
+  const parts: Expression[] = []
+  while (tokens.length > 0 && tokens.at(-1) !== '|' && tokens.at(-1) !== ')') {
+    const inner = atomIn(tokens)
+    const bounds = boundsOf(tokens.at(-1) ?? '')
+    if (bounds !== undefined) tokens.pop()
+    parts.push(bounds === undefined ? inner : { type: 'repeat', inner, ...bounds })
+  }
+  return { type: 'sequence', parts }
+}
+
+function boundsOf(text: string): { min: number; max: number } | undefined {
+  const [found, sign, least, comma, most] = repeat.exec(text) ?? []
+  if (found === undefined) return undefined
+  if (sign !== undefined) return { min: sign === '+' ? 1 : 0, max: sign === '?' ? 1 : Number.POSITIVE_INFINITY }
+  const min = Number(least)
+  const max = comma === '' ? min : most === '' ? Number.POSITIVE_INFINITY : Number(most)
+  if (max < min) throw new SyntaxError(`the numbers in ${text} are out of order`)
+  return { min, max }
+}
+
+function atomIn(tokens: string[]): Expression {
+  const text = tokens.pop() as string
+  if (text.startsWith('(')) {
+    const inner = choiceIn(tokens)
+    if (tokens.pop() !== ')') throw new SyntaxError('a ( has no )')
+    return text === '(?=' || text === '(?!' ? { type: 'ahead', inner, isNegated: text === '(?!' } : inner
+  }
+  if (repeat.test(text))
+    throw new SyntaxError(`${text} has nothing to repeat; flags, lookbehind and possessive repeats are not supported`)
+  if (text === '[' || text === '\\') throw new SyntaxError(`${text} is not finished`)
+  const holds = positions.get(text)
+  return holds === undefined ? { type: 'char', matches: matcherOf(text) } : { type: 'position', holds }
+}
+
+function matcherOf(text: string): (char: string) => boolean {
+  if (text === '.') return (char) => char !== '\n'
+  if (text.length === 1) return (char) => char === text
+  const escapes = text.match(/\\x[\da-fA-F]{2}|\\./gs) ?? []
+  const unknown = escapes.find((each) => !/^\\(?:x..|[dDwWsStnrf]|[^a-zA-Z\d])$/s.test(each))
+  if (unknown !== undefined) throw new SyntaxError(`${unknown} is not supported`)
+  if (/\[:\^?\w+:\]/.test(text)) throw new SyntaxError('classes such as [:alpha:] are not supported')
+  // One class or escape cannot backtrack. In RabbitMQ a ] at the start of a class is a character.
+  const single = new RegExp(text.replace(/^(\[\^?)\]/, '$1\\]'))
+  return (char) => single.test(char)
+}

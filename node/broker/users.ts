@@ -1,0 +1,172 @@
+/** Adds, changes and removes the users of the mesh. `accounts.ts` answers who they are. See docs/users.md. */
+import { z } from 'zod'
+import { closedError, GrapevineError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import type { Clock, Random } from '../ports.ts'
+import type { Entry } from '../registry/entry.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { PasswordOptions, Rights, UserOptions, UserSummary, Users } from '../types.ts'
+import { checkObject, checkOptions, invalidArgument, invalidOption } from '../validate.ts'
+import { type Account, Accounts } from './accounts.ts'
+import { NamePattern } from './name-pattern.ts'
+import { type PasswordHash, PasswordHasher } from './passwords.ts'
+import { entryNameOf, type PasswordRecord, passwordEntries, rightsEntries, userEntries } from './user-entries.ts'
+
+export interface MeshUsersOptions {
+  registry: Registry
+  random: Random
+  clock: Clock
+  /** Resolves when friends have the entry. */
+  tell(entry: Entry): Promise<void>
+  /** Resolves when this peer has the entries of the peers that it joins. */
+  met(): Promise<void>
+}
+
+const flag = z.boolean().optional().describe('takes true or false')
+const password = z.string().min(1).max(limits.passwordCharsMax)
+const takesPassword = `takes a text of 1 to ${limits.passwordCharsMax} characters`
+const userOptions = z.strictObject({
+  password: password.optional().describe(takesPassword),
+  administrator: flag,
+  sqs: flag,
+})
+const passwordOptions = z.strictObject({ password: password.describe(takesPassword), sqs: flag })
+const pattern = z.string().default('').describe('takes a regular expression as a text')
+const rightsOptions = z.strictObject({ configure: pattern, write: pattern, read: pattern })
+
+export class MeshUsers implements Users {
+  readonly #options: MeshUsersOptions
+  readonly #hasher: PasswordHasher
+  readonly accounts: Accounts
+  #isClosed = false
+
+  constructor(options: MeshUsersOptions) {
+    this.#options = options
+    this.#hasher = new PasswordHasher(options)
+    this.accounts = new Accounts({ ...options, hasher: this.#hasher })
+  }
+
+  async list(): Promise<UserSummary[]> {
+    await this.#ready()
+    return this.accounts.all().map((account) => account.summary())
+  }
+
+  async add(name: string, options: UserOptions = {}): Promise<void> {
+    checkUserName(name)
+    checkObject('options', options)
+    const { password, administrator = false, sqs = false } = checkOptions(userOptions, options, { hidesValues: true })
+    if (sqs && password === undefined) throw invalidOption('sqs', 'needs a password, which is the secret key')
+    await this.#add(name, administrator, password === undefined ? undefined : await this.#recordOf(name, password, sqs))
+  }
+
+  /** As `add`, for a user of whose password only the hash is known. */
+  async addHashed(name: string, isAdministrator: boolean, hash: PasswordHash | undefined): Promise<void> {
+    checkUserName(name)
+    await this.#add(name, isAdministrator, hash && { hash })
+  }
+
+  async remove(name: string): Promise<void> {
+    const account = await this.#find(name)
+    const entries = [this.#put(entryNameOf(userEntries, name), undefined, account.since)]
+    // No peer keeps the hash or the secret.
+    if (account.password !== undefined) entries.push(this.#put(entryNameOf(passwordEntries, name), undefined, 0))
+    await Promise.all(entries)
+  }
+
+  async setPassword(name: string, given: string, options: PasswordOptions = {}): Promise<void> {
+    checkObject('options', options)
+    const { password, sqs } = checkOptions(passwordOptions, { ...options, password: given }, { hidesValues: true })
+    const account = await this.#find(name)
+    const record = await this.#recordOf(name, password, sqs ?? account.password?.secret !== undefined)
+    if (account.isRemoved) throw noUser(name)
+    await this.#put(entryNameOf(passwordEntries, name), record, account.since)
+  }
+
+  async setRights(name: string, namespace: string, rights: Partial<Rights>): Promise<void> {
+    const checked = checkRights(namespace, rights)
+    const { since } = await this.#find(name)
+    await this.#put(entryNameOf(rightsEntries, name, namespace), checked, since)
+  }
+
+  async clearRights(name: string, namespace: string): Promise<void> {
+    checkNamespace(namespace)
+    // Written even if this peer knows of no rights: another peer may have granted some.
+    await this.#put(entryNameOf(rightsEntries, name, namespace), undefined, (await this.#find(name)).since)
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+
+  async #add(name: string, isAdministrator: boolean, password: PasswordRecord | undefined): Promise<void> {
+    await this.#ready()
+    if (this.accounts.find(name) !== undefined)
+      throw new GrapevineError('InvalidOption', `the user ${JSON.stringify(name)} exists already`, { option: 'name' })
+    const { registry, tell } = this.#options
+    // The password and the rights of an earlier user of this name are older, so they do not count.
+    const after = this.accounts.changedAt(name)
+    const user = await registry.put(entryNameOf(userEntries, name), JSON.stringify({ isAdministrator }), after)
+    await Promise.all([tell(user), password && this.#put(entryNameOf(passwordEntries, name), password, user.time)])
+  }
+
+  async #recordOf(name: string, password: string, sqs: boolean): Promise<PasswordRecord> {
+    // Clients of SQS send the name between these characters.
+    if (sqs && /[\s:,=]/.test(name)) throw invalidOption('sqs', 'needs a user name without spaces, `:`, `,` and `=`')
+    return { hash: await this.#hasher.hash(password), ...(sqs && { secret: password }) }
+  }
+
+  async #find(name: string): Promise<Account> {
+    checkUserName(name)
+    await this.#ready()
+    const account = this.accounts.find(name)
+    if (account === undefined) throw noUser(name)
+    return account
+  }
+
+  async #ready(): Promise<void> {
+    if (!this.#isClosed) await this.accounts.ready()
+    if (this.#isClosed) throw closedError()
+  }
+
+  /** Without a record it writes a removal, which also succeeds when the registry is full. */
+  async #put(name: string, record: object | undefined, after: number): Promise<void> {
+    const { registry, tell } = this.#options
+    const value = record === undefined ? '' : JSON.stringify(record)
+    await tell(await registry.put(name, value, after, { mayOverfill: record === undefined }))
+  }
+}
+
+function noUser(name: string): GrapevineError<'InvalidOption'> {
+  const sentence = `there is no user ${JSON.stringify(name)}: \`grapevine users\` lists them`
+  return new GrapevineError('InvalidOption', sentence, { option: 'name' })
+}
+
+/** Throws `InvalidOption`. */
+export function checkUserName(name: string): void {
+  if (typeof name !== 'string' || !/^\P{C}+$/u.test(name) || name.length > limits.userNameCharsMax)
+    throw invalidArgument('name', name, `a text of 1 to ${limits.userNameCharsMax} printable characters`)
+}
+
+function checkNamespace(namespace: string): void {
+  if (
+    typeof namespace !== 'string' ||
+    !/^\P{C}+$/u.test(namespace) ||
+    Buffer.byteLength(namespace) > limits.routeBytesMax
+  )
+    throw invalidArgument('namespace', namespace, `a printable text of 1 to ${limits.routeBytesMax} bytes, such as "/"`)
+}
+
+/** Returns all three patterns. Throws `InvalidOption`. */
+export function checkRights(namespace: string, rights: Partial<Rights>): Rights {
+  checkNamespace(namespace)
+  checkObject('rights', rights)
+  const checked = checkOptions(rightsOptions, rights)
+  for (const [right, text] of Object.entries(checked)) {
+    try {
+      new NamePattern(text)
+    } catch (error) {
+      throw invalidOption(right, `is no usable regular expression: ${(error as Error).message}`)
+    }
+  }
+  return checked
+}

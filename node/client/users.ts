@@ -1,0 +1,23 @@
+/** `peer.users` for a peer in another process. */
+import type { Users } from '../types.ts'
+import { checkObject } from '../validate.ts'
+import type { RemoteOwner } from './owner.ts'
+
+export function remoteUsers(owner: RemoteOwner): Users {
+  const change = async (verb: string, names: object, options: object = {}): Promise<void> => {
+    owner.assertConnected()
+    checkObject('options', options)
+    await owner.link.ask(`/v1/users/${verb}`, { ...options, ...names })
+  }
+  return {
+    async list() {
+      owner.assertConnected()
+      return owner.link.ask('/v1/users')
+    },
+    add: (name, options) => change('add', { name }, options),
+    remove: (name) => change('remove', { name }),
+    setPassword: (name, password, options) => change('password', { name, password }, options),
+    setRights: (name, namespace, rights) => change('set-rights', { name, namespace }, rights),
+    clearRights: (name, namespace) => change('clear-rights', { name, namespace }),
+  }
+}

@@ -1,0 +1,56 @@
+/** Routes about the users of the mesh. */
+import { z } from 'zod'
+import type { Peer } from '../../types.ts'
+import { type Route, route } from './route.ts'
+
+const named = z.strictObject({ name: z.string() })
+const flag = z.boolean().optional()
+const text = z.string().optional()
+
+export function userRoutes(peer: Peer): Route[] {
+  const change = <B>(verb: string, summary: string, body: z.ZodType<B>, act: (body: B) => Promise<void>) =>
+    route({
+      method: 'POST',
+      path: `/v1/users/${verb}`,
+      summary,
+      answers: '{}',
+      body,
+      handle: (asked) => act(asked.body).then(() => ({})),
+    })
+  return [
+    route({
+      method: 'GET',
+      path: '/v1/users',
+      summary: 'The users of the mesh with their rights, without passwords.',
+      answers: 'UserSummary[]',
+      handle: () => peer.users.list(),
+    }),
+    change(
+      'add',
+      'Adds a user, who has no rights yet.',
+      named.extend({ password: text, administrator: flag, sqs: flag }),
+      ({ name, ...options }) => peer.users.add(name, options),
+    ),
+    change('remove', 'Removes a user, and closes its connections on all peers.', named, ({ name }) =>
+      peer.users.remove(name),
+    ),
+    change(
+      'password',
+      'Changes the password of a user.',
+      named.extend({ password: z.string(), sqs: flag }),
+      ({ name, password, ...options }) => peer.users.setPassword(name, password, options),
+    ),
+    change(
+      'set-rights',
+      'Replaces the rights of a user in a namespace.',
+      named.extend({ namespace: z.string(), configure: text, write: text, read: text }),
+      ({ name, namespace, ...rights }) => peer.users.setRights(name, namespace, rights),
+    ),
+    change(
+      'clear-rights',
+      'Takes away all rights of a user in a namespace.',
+      named.extend({ namespace: z.string() }),
+      ({ name, namespace }) => peer.users.clearRights(name, namespace),
+    ),
+  ]
+}

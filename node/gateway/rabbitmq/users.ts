@@ -1,0 +1,123 @@
+/**
+ * Takes over the users of a RabbitMQ, with the hashes of their passwords and their permissions. An import only adds:
+ * passwords and rights that the mesh has already stay as they are.
+ */
+import type { Account } from '../../broker/accounts.ts'
+import { type PasswordHash, passwordHash } from '../../broker/passwords.ts'
+import { checkRights, checkUserName, type MeshUsers } from '../../broker/users.ts'
+import { isError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
+import type { Broker } from '../contract.ts'
+import { type DefinedPermission, type DefinedUser, type Definitions, invalid } from './definitions.ts'
+import type { Skipped } from './skipped.ts'
+
+export interface UsersPlan {
+  /** The users and permissions of the definitions that exist after `apply`. */
+  readonly counts: { users: number; permissions: number }
+  readonly skipped: readonly Skipped[]
+  /** Can be repeated after a failure. */
+  apply(): Promise<void>
+}
+
+/** Checks the users and permissions against those of the mesh, and changes nothing. Rejects with `InvalidOption`. */
+export async function planUsers({ users }: Broker, definitions: Definitions): Promise<UsersPlan> {
+  if (users === undefined) throw invalid('can only be imported by a peer that `createPeer` or `connectPeer` returned')
+  await users.accounts.ready()
+  const plan = new Plan(users)
+  for (const user of definitions.users) await plan.addUser(user)
+  for (const permission of definitions.permissions) plan.addPermission(permission)
+  return plan
+}
+
+type Step = () => Promise<void>
+
+class Plan implements UsersPlan {
+  readonly #users: MeshUsers
+  readonly counts = { users: 0, permissions: 0 }
+  readonly skipped: Skipped[] = []
+  /** By name: whether a user of the definitions is taken over. */
+  readonly #isTaken = new Map<string, boolean>()
+  readonly #userSteps: Step[] = []
+  readonly #rightsSteps: Step[] = []
+
+  constructor(users: MeshUsers) {
+    this.#users = users
+  }
+
+  async addUser(user: DefinedUser): Promise<void> {
+    const { name, password, tags } = user
+    if (this.#isTaken.has(name)) throw invalid(`have the user ${JSON.stringify(name)} twice`)
+    const account = this.#users.accounts.find(name)
+    const reason = refusalOf(() => checkUserName(name)) ?? (await this.#problemOf(user, account))
+    this.#isTaken.set(name, reason === undefined)
+    if (reason !== undefined) return void this.skipped.push({ what: 'user', name, reason })
+    this.counts.users++
+    const administrator = tags.includes('administrator')
+    if (!administrator && tags.length > 0)
+      this.skipped.push({
+        what: 'user tags',
+        name,
+        reason: `only administrator has an effect here, not ${tags.join(', ')}`,
+      })
+    if (account !== undefined) return
+    this.#userSteps.push(() =>
+      password === ''
+        ? this.#users.addHashed(name, administrator, hashOf(user))
+        : this.#users.add(name, { password, administrator }),
+    )
+  }
+
+  addPermission(permission: DefinedPermission): void {
+    const reason = this.#planPermission(permission)
+    if (reason === undefined) this.counts.permissions++
+    else this.skipped.push({ what: 'permission', name: permission.user, vhost: permission.vhost, reason })
+  }
+
+  async apply(): Promise<void> {
+    for (const steps of [this.#userSteps, this.#rightsSteps])
+      while (steps.length > 0) await Promise.all(steps.splice(0, limits.importedAtOnce).map((step) => step()))
+  }
+
+  /** Returns the reason if the permission is not taken over. */
+  #planPermission({ user: name, vhost, ...rights }: DefinedPermission): string | undefined {
+    const account = this.#users.accounts.find(name)
+    if (!(this.#isTaken.get(name) ?? account !== undefined)) return 'its user is not taken over'
+    const refusal = refusalOf(() => checkRights(vhost, rights))
+    if (refusal !== undefined) return refusal
+    const known = account?.summary().rights.find(({ namespace }) => namespace === vhost)
+    if (known === undefined) this.#rightsSteps.push(() => this.#users.setRights(name, vhost, rights))
+    else if (known.configure !== rights.configure || known.write !== rights.write || known.read !== rights.read)
+      return 'the user has other rights there, which stay'
+    return undefined
+  }
+
+  async #problemOf(user: DefinedUser, account: Account | undefined): Promise<string | undefined> {
+    const { password, password_hash: given } = user
+    if (password.length > limits.passwordCharsMax) return 'its password is too long'
+    const hash = hashOf(user)
+    if (password === '' && given !== '' && hash === undefined)
+      return 'its password has neither a SHA-256 nor a SHA-512 hash: add the user with `grapevine users add`'
+    if (account === undefined) return undefined
+    const isSame =
+      password === ''
+        ? account.password?.hash.salted === hash?.salted
+        : await this.#users.accounts.hasPassword(account, password)
+    return isSame ? undefined : 'a user of this name exists with another password, which stays'
+  }
+}
+
+function hashOf({ password_hash: salted, hashing_algorithm: algorithm }: DefinedUser): PasswordHash | undefined {
+  return passwordHash.safeParse({ algorithm: algorithm.replace('rabbit_password_hashing_', '').toLowerCase(), salted })
+    .data
+}
+
+/** The message of the `InvalidOption` that `check` throws. */
+function refusalOf(check: () => unknown): string | undefined {
+  try {
+    check()
+    return undefined
+  } catch (error) {
+    if (isError(error, 'InvalidOption')) return error.message
+    throw error
+  }
+}
