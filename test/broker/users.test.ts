@@ -1,5 +1,7 @@
 /** The users of a mesh: through the API, through AMQP and the management API on other peers, and from a RabbitMQ. */
 import { createHash } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { connect } from 'amqplib'
 import * as assert from 'uvu/assert'
 import { type AmqpServer, serveAmqp, serveRabbitmqApi } from '../../node/amqp.ts'
@@ -112,6 +114,24 @@ test('only users who allow it have a secret for SQS, and users of a file may do 
   await peer.users.setPassword('bob', 'hashed', { sqs: false })
   assert.is(access.passwordOf('bob'), undefined)
 })
+
+test(
+  'a user who is taken out of the file loses its connections, and other users keep theirs',
+  async ({ use, dir }) => {
+    const users = join(dir(), 'users')
+    writeFileSync(users, 'ann:one\nbob:two\n', { mode: 0o600 })
+    const peer = await peerOf(use)
+    const server = use(await serveAmqp({ peer, listen, users }))
+    const [ann] = [await logIn(use, server, 'ann:one'), await logIn(use, server, 'bob:two')]
+    writeFileSync(users, 'bob:two\n')
+    assert.match(await ann.closed, "user 'ann' is deleted")
+    assert.equal(
+      (await brokerOf(peer).connections?.list())?.map(({ user }) => user),
+      ['bob'],
+    )
+  },
+  slow,
+)
 
 test('a connected program manages users, and wrong calls are refused without showing the password', async ({ use }) => {
   const peer = await peerOf(use)
