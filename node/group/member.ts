@@ -31,13 +31,15 @@ import { type DeadRecord, isKept, moveToDeadLetters } from './delivery/dead-lett
 import type { LoadedRecord } from './delivery/delivery.ts'
 import { DeliveryLog } from './delivery/delivery-log.ts'
 import { Dispatcher, type DispatcherOptions } from './delivery/dispatcher.ts'
-import { Duplicates } from './delivery/duplicates.ts'
+import { Duplicates, forAllKeys } from './delivery/duplicates.ts'
+import { emptyTally } from './delivery/lag.ts'
 import { LengthLimit } from './delivery/length-limit.ts'
 import { type LocalConsumer, LocalConsumers } from './delivery/local-consumers.ts'
-import { forAllKeys, Reader, type ReaderOptions, type SlotRecord } from './delivery/reader.ts'
+import { Reader, type ReaderOptions, type SlotRecord } from './delivery/reader.ts'
 import { Receipts } from './delivery/receipts.ts'
 import { RecordReports } from './delivery/record-reports.ts'
 import type { SendAttributes } from './delivery/send-attributes.ts'
+import { type IsInvisible, visibilityOf } from './delivery/visibility.ts'
 import { ControlLog } from './journal/control-log.ts'
 import { type Authored, eraOf, GroupState } from './journal/group-state.ts'
 import type { DeliveriesMessage, GroupMessage, Opening, Seek, SettingsChange } from './journal/message.ts'
@@ -128,6 +130,7 @@ export class Member {
   readonly #consumers = new LocalConsumers()
   readonly #attendant = new Attendant(this)
   readonly #sharing: WorkSharing
+  readonly #isInvisible: IsInvisible
   readonly #snapshots: SnapshotWriter
   readonly #reports: RecordReports
   readonly #watch: LimitWatch
@@ -196,7 +199,7 @@ export class Member {
     this.#state = new GroupState({
       me,
       onDone: (slot, feed, indexes) => {
-        this.#sharing.loans.onDone(feed, indexes)
+        this.#onDone(feed, indexes)
         const here = this.#dispatcher?.onDone(slot, feed, indexes) ?? []
         for (const index of here) this.#reports.addDoubleDelivery(slot, feed, index)
         return here
@@ -226,6 +229,8 @@ export class Member {
       mayLend: (peer, slot, term) => this.#mayLend(peer, slot, term),
     })
     const [controlLog, state, roster, sharing] = [this.#controlLog, this.#state, this.#roster, this.#sharing]
+    const { progress } = state
+    this.#isInvisible = visibilityOf({ backlog: this.#backlog, progress, clock, loans: sharing.loans, settings })
     this.#reports = new RecordReports(state, controlLog)
     this.#watch = new LimitWatch(options, parts.onLimit)
     this.#receiptLog = this.#newReceiptLog()
@@ -359,7 +364,19 @@ export class Member {
   /** Without members, from the last `status`. */
   counts(): Counts {
     const counts = this.#sharing.sum(this.#roster.active(this.#clock.now()))
-    return this.hasMembers ? counts : { ...counts, delayed: this.#reader?.delayed ?? 0 }
+    return this.hasMembers ? counts : { ...counts, delayed: this.#reader?.tally.delayed ?? 0 }
+  }
+
+  /** As `counts`, for the records of the last `status`. With `keepInFlight`, heartbeats only fill gaps. */
+  shares(): Counts {
+    const { out, delayed } = this.counts()
+    const tally = this.#reader?.tally ?? emptyTally
+    if (this.options.settings.keepInFlight)
+      return {
+        out: Math.max(tally.inFlight, Math.min(out, tally.inFlight + tally.perhapsInFlight)),
+        delayed: tally.delayed,
+      }
+    return { out, delayed: this.hasMembers ? Math.max(0, delayed - tally.delayedDuplicates) : delayed }
   }
 
   firstSent(key: string | undefined, sent: SendAttributes): Pick<RecordPlace, 'feed' | 'index'> | undefined {
@@ -710,7 +727,7 @@ export class Member {
         for (const [feed, , acks] of message.feeds)
           for (const [slot, , indexes] of acks) {
             this.#state.addDelivery(slot, feed, indexes, this.#parts.me)
-            this.#sharing.loans.onDone(feed, indexes)
+            this.#onDone(feed, indexes)
           }
         const { era } = this.#state
         const { keepInFlight, visibilityMs } = this.options.settings
@@ -762,6 +779,7 @@ export class Member {
       logOf: (isOurs) => (isOurs && !this.options.settings.quorum && this.#deliveryLog) || this.#receiptLog,
       open: () => this.open(),
       catchUp: () => this.#level(),
+      isInvisible: this.#isInvisible,
       holderOf: (slot) => this.#roster.holderOf(slot),
       openSlotOf: async (feed, index) => {
         const found = this.#log && (await findRecord(this.#log, feed, index))
@@ -783,8 +801,13 @@ export class Member {
     })
   }
 
-  #onDoneByReceipt(slot: number, feed: FeedId, indexes: Indexes): void {
+  #onDone(feed: FeedId, indexes: Indexes): void {
     this.#sharing.loans.onDone(feed, indexes)
+    if (this.options.settings.type === 'key-shared') this.#emptyCheck?.onDone()
+  }
+
+  #onDoneByReceipt(slot: number, feed: FeedId, indexes: Indexes): void {
+    this.#onDone(feed, indexes)
     this.#dispatcher?.onDone(slot, feed, indexes)
     this.#sharing.onDoneByReceipt(feed, indexes)
   }
@@ -847,6 +870,10 @@ export class Member {
       behindMs: (author, stamp) => topics.behindMs(author, stamp),
       isOurs: (slot) => this.#roster.isHeld(slot),
       heldUntil: (feed, index) => this.#sharing.loans.heldUntil(feed, index),
+      isInFlight: (slot, feed, index) =>
+        settings.keepInFlight === true &&
+        this.#state.progress.attempts(slot, feed, index) > 0 &&
+        this.#isInvisible(slot, feed, index),
       onRead: (hasOurs) => {
         this.#rest.onWork()
         // The record may be in the slot of a member that is gone.
@@ -864,6 +891,9 @@ export class Member {
       clock: this.#clock,
       open: (from) => reader.openRecords(from),
       returned: (since) => this.#sharing.loans.returned(since),
+      firstOfKeys: () => (roster.terms().every((_, slot) => roster.isHeld(slot)) ? undefined : reader.firstOfKeys()),
+      isBack: ({ slot, feed, index }) => this.#isInvisible(slot, feed, index) === false,
+      attemptsOf: ({ slot, feed, index }) => progress.attempts(slot, feed, index),
       isUnoffered: ({ slot, feed, index, attempts = 0 }) =>
         !roster.isHeld(slot) && !progress.isDone(slot, feed, index) && progress.attempts(slot, feed, index) <= attempts,
     })

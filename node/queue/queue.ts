@@ -1,7 +1,7 @@
 /** A queue as applications see it: a topic for sending, and a group with one member here for receiving. */
 import { GrapevineError } from '../errors.ts'
 import { Consumer } from '../group/delivery/consumer.ts'
-import { DeliveredRecord, decode } from '../group/delivery/delivered-record.ts'
+import { DeliveredRecord, decode, parseReceipt, Settlement } from '../group/delivery/delivered-record.ts'
 import type { Member } from '../group/member.ts'
 import { queueGroup } from '../group/settings.ts'
 import { limits } from '../limits.ts'
@@ -68,6 +68,15 @@ export interface QueuePart {
 }
 
 export type SentRecord = Pick<Receipt, 'feed' | 'index'>
+
+export interface LatestDelivery {
+  /** False if somebody has received the record since the receipt was given. */
+  isSame: boolean
+  /** The record is known to be visible again. */
+  isOver: boolean
+  /** Also works after the record was given back. */
+  settling: Settling
+}
 
 export interface MoveOptions {
   max: number
@@ -149,6 +158,16 @@ export class PublicQueue<T> implements Queue<T> {
     })
   }
 
+  /** The latest delivery of the record with this receipt. Undefined if the record is done, or this is no receipt. */
+  async latestDelivery(receipt: string): Promise<LatestDelivery | undefined> {
+    const { receipts } = this.#parts.member
+    const delivery = parseReceipt(receipt)
+    const found = delivery && (await receipts.latestOf(delivery))
+    if (found === undefined) return undefined
+    const { latest, isOver } = found
+    return { isSame: latest.attempt === delivery?.attempt, isOver, settling: new Settlement(receipts, latest) }
+  }
+
   get inFlight(): number {
     return this.#parts.member.inFlight
   }
@@ -201,12 +220,16 @@ export class PublicQueue<T> implements Queue<T> {
     return redrive({ dead, targetOf, original }, max)
   }
 
-  /** The record of which `own` is a duplicate, as far as this peer has heard. `options`: with which it was sent. */
+  /**
+   * The record of which `own` is a duplicate, as far as this peer has heard, or `own` without headers if it is known to
+   * be the first. `options`: with which it was sent.
+   */
   async duplicateOf(own: SentRecord, options: SendOptions): Promise<(SentRecord & { headers: Headers }) | undefined> {
     const { name, member, original } = this.#parts
     const { groupId, dedupId, dedupScope } = options
     const first = member.firstSent(groupId, { dedupId, isForAllKeys: dedupScope === 'queue' })
-    if (first === undefined || (first.feed === own.feed && first.index === own.index)) return undefined
+    if (first === undefined) return undefined
+    if (first.feed === own.feed && first.index === own.index) return { ...first, headers: {} }
     const record = await original({ name, group: queueGroup, ...first }, false)
     return record && { ...first, headers: record.headers ?? {} }
   }
@@ -286,7 +309,7 @@ export type QueueCounts = Omit<QueueStats, 'dead'>
 
 export async function countsOf(name: TopicName, member: Member, status?: GroupStatus): Promise<QueueCounts> {
   const { lag, settings } = status ?? (await member.status())
-  const { out, delayed } = member.counts()
+  const { out, delayed } = member.shares()
   return { name, settings, records: lag, ...sharesOf(lag, out, delayed) }
 }
 

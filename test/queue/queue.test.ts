@@ -464,7 +464,7 @@ test('of what turns out to be sent within five minutes, when something earlier c
       await send(queue, value)
     }
     await world.heal()
-    await world.until(async () => (await queue.stats()).records === 4)
+    await world.until(async () => (await queue.browse()).some(({ value }) => value === 'minute 0'))
     const [first, other] = await queue.receive({ max: 10, waitMs: 1_000 })
     assert.equal([first?.value, other?.value], ['minute 2', 'minute 8'])
     await first?.ack()

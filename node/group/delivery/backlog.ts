@@ -4,9 +4,9 @@
  *   waiting -> assigned -> in flight -> done
  *      ^__________|____________|          withdrawn, refused, or not settled in time
  */
-import type { DeadReason, FeedId, GroupSettings, PeerId } from '../../types.ts'
+import type { DeadReason, FeedId, PeerId } from '../../types.ts'
 import { Delivery, type UnusedAttempt } from './delivery.ts'
-import { DeliveryOrder, firstOf, isSuspect } from './delivery-order.ts'
+import { DeliveryOrder, firstOf, isSuspect, type OrderSettings } from './delivery-order.ts'
 import { type BacklogEntry, isKeyLane, QueuedRecord } from './queued-record.ts'
 import { RecordIndex } from './record-index.ts'
 
@@ -22,8 +22,8 @@ type AttemptsOf = (slot: number, feed: FeedId, index: number) => number
 export interface BacklogOptions {
   /** Delivers in log order. Default false: by priority, then by waiting time. */
   inLogOrder?: boolean
-  /** May change. With `strictPriority`, less urgent records get no turn before all others. */
-  settings?: Readonly<Pick<GroupSettings, 'strictPriority'>>
+  /** May change. */
+  settings?: OrderSettings
 }
 
 export class Backlog {
@@ -37,7 +37,7 @@ export class Backlog {
   #seekCount = 0
 
   constructor({ inLogOrder = false, settings }: BacklogOptions = {}) {
-    this.#order = new DeliveryOrder(inLogOrder, () => settings?.strictPriority === true)
+    this.#order = new DeliveryOrder(inLogOrder, settings)
   }
 
   get size(): number {
@@ -93,6 +93,11 @@ export class Backlog {
 
   deliveryOf(feed: FeedId, index: number): Delivery | undefined {
     return this.#index.get(feed, index)?.delivery
+  }
+
+  /** As `QueuedRecord.dueAt`. Undefined if the record is not here. */
+  dueAtOf(feed: FeedId, index: number): number | undefined {
+    return this.#index.get(feed, index)?.dueAt
   }
 
   /** Counts records in flight. Those that are only assigned are handed over with the slot. */
@@ -154,8 +159,10 @@ export class Backlog {
       // Whether it is a duplicate shows when the one before is done.
       if (dedupId !== undefined && ids.has(dedupId)) return
       if (dedupId !== undefined) ids.add(dedupId)
-      if (record.state !== 'waiting') continue
-      if (record.dueAt > 0 || record.deadReason !== undefined || taken.length >= max) return
+      // The first is taken already.
+      if (record === lane.records[0]) continue
+      if (record.state !== 'waiting' || record.dueAt > 0 || record.deadReason !== undefined || taken.length >= max)
+        return
       taken.push(this.#assign(record, this.#nextAttempt(record, attemptsOf), term))
     }
   }
@@ -347,11 +354,19 @@ export class Backlog {
     else this.done(delivery.feed, delivery.index)
   }
 
-  removeDone(isDone: (slot: number, feed: FeedId, index: number) => boolean): void {
+  /** Records in flight go only if they were purged. Returns the deliveries that end. */
+  removeDone(
+    isDone: (slot: number, feed: FeedId, index: number) => boolean,
+    isPurged?: (feed: FeedId, index: number) => boolean,
+  ): Delivery[] {
+    const ended: Delivery[] = []
     for (const record of this.#index.latestFirst()) {
       const { slot, feed, index } = record.entry
-      if (record.state === 'waiting' && isDone(slot, feed, index)) this.#remove(record)
+      if (!(record.state === 'in-flight' ? isPurged?.(feed, index) : isDone(slot, feed, index))) continue
+      if (record.delivery !== undefined) ended.push(record.delivery)
+      this.#remove(record)
     }
+    return ended
   }
 
   deliveries(slot?: number): Delivery[] {

@@ -2,21 +2,30 @@
  * Decides which record comes next, new or redelivered. Pure. See docs/architecture/delivery.md, "Redelivery and order".
  */
 import { limits } from '../../limits.ts'
-import { Lane, QueuedRecord } from './queued-record.ts'
+import type { GroupSettings } from '../../types.ts'
+import { isKeyLane, Lane, QueuedRecord } from './queued-record.ts'
 import { ReadyQueue } from './ready-queue.ts'
+
+/**
+ * With `strictPriority`, less urgent records get no turn before all others. With `keepInFlight`, records of a key come
+ * back as in SQS.
+ */
+export type OrderSettings = Readonly<Pick<GroupSettings, 'strictPriority' | 'keepInFlight'>>
 
 export class DeliveryOrder {
   /** Delivers in log order, whatever the priority, and however long a record waits. */
   readonly isLogOrder: boolean
+  readonly #settings: OrderSettings
   readonly #lanes = new Map<string, Lane>()
   readonly #ready: ReadyQueue<Lane | QueuedRecord>
   /** Ready records that may have to become dead letters: they were delivered before, or must not be any more. */
   suspects: QueuedRecord[] = []
 
-  /** `hasStrictPriority`: may change. */
-  constructor(isLogOrder: boolean, hasStrictPriority?: () => boolean) {
+  /** `settings`: may change. */
+  constructor(isLogOrder: boolean, settings: OrderSettings = {}) {
+    this.#settings = settings
     this.isLogOrder = isLogOrder
-    this.#ready = new ReadyQueue(hasStrictPriority)
+    this.#ready = new ReadyQueue(() => settings.strictPriority === true)
   }
 
   get readyCount(): number {
@@ -59,7 +68,8 @@ export class DeliveryOrder {
       insert(records, records.shift() as QueuedRecord)
     // The record may have used its last attempt. It is then moved although others of its lane are with consumers.
     if (lane.out > 0 && isSuspect(record)) this.suspects.push(record)
-    this.#wake(lane)
+    // A key whose receiver ran out of time must not hold up the other keys again.
+    this.#wake(lane, record.hasExpired && this.#isAsInSqs(lane) ? true : undefined)
   }
 
   remove(record: QueuedRecord): void {
@@ -97,8 +107,16 @@ export class DeliveryOrder {
     this.#ready.delete(record.lane ?? record)
   }
 
-  #wake({ records: [first], out }: Lane, goesLast?: boolean): void {
-    if (out === 0 && first?.state === 'waiting' && first.dueAt === 0) this.#setReady(first, goesLast)
+  #wake(lane: Lane, goesLast?: boolean): void {
+    const [first] = lane.records
+    if (first?.state !== 'waiting' || first.dueAt > 0) return
+    // A record that an application had comes again without waiting for the later records of its run.
+    const mayPass = first.wasDelivered && first.unusedAttempt === undefined && this.#isAsInSqs(lane)
+    if (lane.out === 0 || mayPass) this.#setReady(first, goesLast)
+  }
+
+  #isAsInSqs(lane: Lane): boolean {
+    return this.#settings.keepInFlight === true && isKeyLane(lane)
   }
 
   #setReady(record: QueuedRecord, goesLast = record.standing === 'refused'): void {

@@ -28,6 +28,8 @@ export class Delivery {
   heldBy: 'consumer' | 'application' | undefined = undefined
   /** Set by the `AckHandler`. */
   isSettled = false
+  /** Set by the dispatcher: a purge removed the record while an application had it. */
+  isPurged = false
 
   constructor(
     { slot, feed, index, from, offset, expires, dedupId }: BacklogEntry,

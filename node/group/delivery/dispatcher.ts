@@ -175,6 +175,7 @@ export class Dispatcher implements AckHandler {
   ack(delivery: Delivery, isPatient = false): Promise<void> {
     this.#refuseLost(delivery)
     delivery.isSettled = true
+    if (delivery.isPurged) return Promise.resolve()
     const { assignedTo } = delivery
     setLate(delivery, 0)
     const written = this.#finish(delivery, isPatient)
@@ -227,7 +228,7 @@ export class Dispatcher implements AckHandler {
     const { settings, onDelayed } = this.#options
     this.#refuseLost(delivery)
     this.tryExtend(delivery, ms)
-    if (settings.keepInFlight) void onDelayed(delivery, ms)
+    if (settings.keepInFlight && !delivery.isPurged) void onDelayed(delivery, ms)
   }
 
   /** As `extend`, if it is still in flight. */
@@ -313,10 +314,14 @@ export class Dispatcher implements AckHandler {
     return inFlight
   }
 
-  /** A delayed record that is done would hold up those behind it. */
+  /** A delayed record that is done, or a purged one in flight, would hold up those behind it. */
   removeDone(): void {
     const { backlog, progress } = this.#options
-    backlog.removeDone((slot, feed, index) => progress.isDone(slot, feed, index))
+    const isPurged = (feed: FeedId, index: number) => progress.isPurged(feed, index)
+    for (const delivery of backlog.removeDone((slot, feed, index) => progress.isDone(slot, feed, index), isPurged)) {
+      delivery.isPurged = isPurged(delivery.feed, delivery.index)
+      release(delivery)
+    }
     this.#onChange()
   }
 
@@ -453,6 +458,8 @@ export class Dispatcher implements AckHandler {
     const now = clock.now()
     const isOurs = ackTermOf(delivery.slot, now) === delivery.term
     if (!delivery.isSettled && isOurs && backlog.isInTime(delivery, now)) return
+    // The application cannot know of the purge, and settling the record changes nothing.
+    if (!delivery.isSettled && delivery.isPurged) return
     const reason = delivery.isSettled ? 'settled' : isOurs ? 'expired' : 'taken'
     throw leaseLost(group, delivery, reason, holderOf(delivery.slot))
   }

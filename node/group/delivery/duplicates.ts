@@ -3,9 +3,18 @@
  */
 import { limits } from '../../limits.ts'
 import type { FeedId } from '../../types.ts'
+import type { SendAttributes } from './send-attributes.ts'
 
 /** Two windows, because the beginning of one depends on the one before; and clocks differ. */
 export const rememberedMs = 2 * limits.queueDedupMs + limits.clockAheadMsMax
+
+/** Begins the ids that count for all keys. Those of single keys begin with a digit. */
+export const forAllKeys = '/'
+
+/** Each key has ids of its own, unless the sender wants it otherwise. The length marks the key's end. */
+export function scopedId(key: string, { isForAllKeys, dedupId }: SendAttributes): string {
+  return `${isForAllKeys ? forAllKeys : `${key.length}/${key}/`}${dedupId}`
+}
 
 export interface Sent {
   feed: FeedId
@@ -105,6 +114,21 @@ export class Duplicates {
     return isFirstOnly ? windowOf(sent, at).from < at : hasOther(sent, at, own, isDone)
   }
 
+  /**
+   * Whether each open record of the id is a duplicate, by `feed/index`: of a window in which nothing is done, the first
+   * record counts. Undefined if the id has a single record. `isFirstOnly`: as in `isDuplicate`.
+   */
+  verdictsOn(id: string, isDone: Holds, isFirstOnly: boolean): Map<string, boolean> | undefined {
+    const sent = this.#sentUnder(id)
+    if (sent.length < 2) return undefined
+    const verdicts = new Map<string, boolean>()
+    for (const window of windowsOf(sent)) {
+      const isDelivered = !isFirstOnly && window.some((one) => isHeldBy(isDone, one))
+      for (const [i, { feed, index }] of window.entries()) verdicts.set(`${feed}/${index}`, isDelivered || i > 0)
+    }
+    return verdicts
+  }
+
   /** Begins a window with an open record if the done ones before it may have been duplicates themselves. */
   #beginWhereUnsure(sent: readonly KnownSent[], at: number, isDone: Holds): void {
     const one = sent[at] as KnownSent
@@ -157,6 +181,16 @@ function windowOf(sent: readonly KnownSent[], at: number): { from: number; end: 
     end = time + limits.queueDedupMs
   }
   return { from, end }
+}
+
+function windowsOf(sent: readonly KnownSent[]): KnownSent[][] {
+  const windows: KnownSent[][] = []
+  for (const one of sent) {
+    const last = windows.at(-1)
+    if (last?.[0] !== undefined && !one.isFirst && one.time < last[0].time + limits.queueDedupMs) last.push(one)
+    else windows.push([one])
+  }
+  return windows
 }
 
 function isHeldBy(holds: Holds, { feed, index, slot = 0 }: Sent): boolean {

@@ -1,13 +1,30 @@
+/** Counts the open records of a group in the log, without expired records and duplicates. */
+import type { FeedId } from '../../types.ts'
 import type { OpenRecords, OpenRecordsOptions } from './open-records.ts'
 
+export interface LagOptions extends Pick<OpenRecordsOptions, 'log' | 'clock' | 'slots'> {
+  /** Whether somebody has received the record and still has time. Undefined if that is not known here. */
+  isInFlight?(slot: number, feed: FeedId, index: number): boolean | undefined
+}
+
+export interface Tally {
+  /** By their senders. */
+  delayed: number
+  delayedDuplicates: number
+  inFlight: number
+  perhapsInFlight: number
+}
+
+export const emptyTally: Readonly<Tally> = { delayed: 0, delayedDuplicates: 0, inFlight: 0, perhapsInFlight: 0 }
+
 export class Lag {
-  readonly #options: Pick<OpenRecordsOptions, 'log' | 'clock' | 'slots'>
+  readonly #options: LagOptions
   readonly #open: OpenRecords
   /** The next count begins here. Without consumers, nothing moves the low watermark. */
   #countedTo = 0
-  #delayed = 0
+  #tally = emptyTally
 
-  constructor(options: Pick<OpenRecordsOptions, 'log' | 'clock' | 'slots'>, open: OpenRecords) {
+  constructor(options: LagOptions, open: OpenRecords) {
     this.#options = options
     this.#open = open
   }
@@ -17,31 +34,42 @@ export class Lag {
   }
 
   get delayed(): number {
-    return this.#delayed
+    return this.#tally.delayed
+  }
+
+  get tally(): Tally {
+    return this.#tally
   }
 
   async bySlot(low: number): Promise<number[]> {
-    const { log, clock, slots } = this.#options
+    const { log, clock, slots, isInFlight } = this.#options
     const lags = new Array<number>(slots.count).fill(0)
     const { rewinds } = this.#open
-    let delayed = 0
+    const filter = this.#open.newFilter()
+    const tally = { ...emptyTally }
     let isDone = true
     for (let offset = Math.max(low, this.#countedTo, await this.#open.firstOffset()); ; ) {
       const pause = clock.breathe()
       if (pause !== undefined) await pause
       const at = await log.at(offset)
       if (at === undefined) {
-        this.#delayed = delayed
+        this.#tally = tally
         return lags
       }
       offset = at.nextOffset
-      const open = 'damaged' in at ? undefined : this.#open.of(at.batch)
+      const open = 'damaged' in at ? undefined : this.#open.of(at.batch, filter)
       isDone &&= open?.length === 0 && this.#open.rewinds === rewinds
       if (isDone) this.#countedTo = offset
-      for (const { slot, isDelayed, isExpired } of open ?? []) {
-        if (isExpired) continue
+      if ('damaged' in at) continue
+      const { feed, fields: head } = at.batch.head
+      for (const { slot, i, isDelayed, isExpired, isDuplicate } of open ?? []) {
+        if (isDuplicate && isDelayed) tally.delayedDuplicates++
+        if (isExpired || isDuplicate) continue
         lags[slot] = (lags[slot] ?? 0) + 1
-        if (isDelayed) delayed++
+        const isOut = !isDelayed && isInFlight !== undefined && isInFlight(slot, feed, head.firstIndex + i)
+        if (isDelayed) tally.delayed++
+        else if (isOut) tally.inFlight++
+        else if (isOut === undefined) tally.perhapsInFlight++
       }
     }
   }

@@ -11,9 +11,11 @@ import type { Start } from '../journal/message.ts'
 import type { Slots } from '../membership/slots.ts'
 import { wantedSince } from '../progress/position.ts'
 import type { Progress } from '../progress/progress.ts'
+import { DuplicateFilter, type DuplicateFilterOptions } from './duplicate-filter.ts'
+import { scopedId } from './duplicates.ts'
 import type { AttributesOf } from './send-attributes.ts'
 
-export interface OpenRecordsOptions {
+export interface OpenRecordsOptions extends Pick<DuplicateFilterOptions, 'duplicates'> {
   group: string
   log: TopicLog
   clock: Clock
@@ -34,6 +36,8 @@ export interface OpenRecord {
   isDelayed: boolean
   /** The holder of its slot has yet to remove it. */
   isExpired: boolean
+  /** Only recognised with a filter. The holder of its slot has yet to remove it. */
+  isDuplicate: boolean
   notBefore: number
   /** Defined if the group keeps keys in order. */
   key: string | undefined
@@ -69,7 +73,12 @@ export class OpenRecords {
     })
   }
 
-  of(batch: Batch): OpenRecord[] {
+  /** For one pass over the log. */
+  newFilter(): DuplicateFilter {
+    return new DuplicateFilter(this.#options)
+  }
+
+  of(batch: Batch, filter?: DuplicateFilter): OpenRecord[] {
     const { slots, progress, attributesOf, byKey, clock, group, wallTime } = this.#options
     const { feed, fields: head } = batch.head
     const since = this.wantedSince(batch.head)
@@ -78,13 +87,17 @@ export class OpenRecords {
     const records = recordsOf(batch)
     for (let i = 0; records !== undefined && i < records.count; i++) {
       const key = byKey ? records.key(i) : undefined
-      const { dedupId, notBefore = 0, expires } = attributesOf?.(records, i) ?? {}
+      const attributes = attributesOf?.(records, i) ?? {}
+      const { dedupId, notBefore = 0, expires } = attributes
       const slot = slots.of(feed, head.firstIndex + i, key, dedupId)
       if (progress.isDone(slot, feed, head.firstIndex + i) || isForOthers(records, i, group)) continue
       if (this.isRepeated(records, i, key)) continue
-      if (head.time + records.timeDelta(i) < since) continue
+      const time = head.time + records.timeDelta(i)
+      if (time < since) continue
       const isExpired = expires !== undefined && expires <= wallTime()
-      open.push({ slot, i, isDelayed: notBefore > clock.now(), isExpired, notBefore, key })
+      const id = dedupId === undefined || key === undefined ? dedupId : scopedId(key, attributes)
+      const isDuplicate = id !== undefined && filter?.isDuplicate(id, feed, head.firstIndex + i, time) === true
+      open.push({ slot, i, isDelayed: notBefore > clock.now(), isExpired, isDuplicate, notBefore, key })
     }
     return open
   }
@@ -107,17 +120,24 @@ export class OpenRecords {
     return time < wantedSince(start(), { feed, seq }, (since) => latestBy(publisher, since))
   }
 
-  /** Without expired records. */
-  async *batches(from: number, low: number): AsyncGenerator<{ at: StoredBatch; open: OpenRecord[] }> {
+  /** Without expired records and duplicates. */
+  async *batches(
+    from: number,
+    low: number,
+    to = Number.POSITIVE_INFINITY,
+  ): AsyncGenerator<{ at: StoredBatch; open: OpenRecord[] }> {
     const { clock, log } = this.#options
-    for (let offset = Math.max(low, from); ; ) {
+    const filter = this.newFilter()
+    for (let offset = Math.max(low, from); offset < to; ) {
       const pause = clock.breathe()
       if (pause !== undefined) await pause
       const at = await log.at(offset)
       if (at === undefined) return
       offset = at.nextOffset
       if ('damaged' in at) continue
-      const open = this.of(at.batch).filter(({ i, isExpired }) => at.offset + i >= from && !isExpired)
+      const open = this.of(at.batch, filter).filter(
+        ({ i, isExpired, isDuplicate }) => at.offset + i >= from && !isExpired && !isDuplicate,
+      )
       if (open.length > 0) yield { at, open }
     }
   }

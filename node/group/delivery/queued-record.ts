@@ -42,7 +42,7 @@ export class Lane implements QueueNode {
   next: QueueNode | undefined = undefined
   /** In log order. */
   readonly records: QueuedRecord[] = []
-  /** How many of them are assigned or in flight. The others wait until this is 0. */
+  /** How many of them are assigned or in flight. Records that no application had wait until this is 0. */
   out = 0
 
   constructor(key: string) {

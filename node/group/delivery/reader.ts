@@ -7,8 +7,8 @@ import type { FeedId } from '../../types.ts'
 import type { Batch } from '../../wire/head.ts'
 import type { RecordBatch } from '../../wire/record.ts'
 import type { Backlog } from './backlog.ts'
-import { type Duplicates, rememberedMs, type Sent } from './duplicates.ts'
-import { Lag } from './lag.ts'
+import { type Duplicates, rememberedMs, type Sent, scopedId } from './duplicates.ts'
+import { Lag, type LagOptions, type Tally } from './lag.ts'
 import type { WaitingRecord } from './length-limit.ts'
 import { LowWatermark, type LowWatermarkOptions } from './low-watermark.ts'
 import { MissedRecords } from './missed-records.ts'
@@ -17,7 +17,7 @@ import { laneOf } from './queued-record.ts'
 import { ReadLimit, type StoppedAt } from './read-limit.ts'
 import { correctedAttributes, type SendAttributes, type SenderClockOptions } from './send-attributes.ts'
 
-export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions {
+export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions, LagOptions {
   backlog: Backlog
   duplicates: Duplicates
   /** Defined while a borrower has the record, and after it was refused with a delay. */
@@ -27,13 +27,8 @@ export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions {
   onRead(hasOurs: boolean): void
 }
 
-/** Begins the ids that count for all keys. Those of single keys begin with a digit. */
-export const forAllKeys = '/'
-
-/** Each key has ids of its own, unless the sender wants it otherwise. The length marks the key's end. */
-function scopedId(key: string, { isForAllKeys, dedupId }: SendAttributes): string {
-  return `${isForAllKeys ? forAllKeys : `${key.length}/${key}/`}${dedupId}`
-}
+/** How far behind the low watermark `firstOfKeys` looks, in records. Bounds the cost of an empty receive (guess). */
+const keySearchMax = 5_000
 
 export interface SlotRecord {
   slot: number
@@ -174,6 +169,21 @@ export class Reader {
     }
   }
 
+  /** The earliest open record of each key, unless it is delayed. */
+  async *firstOfKeys(): AsyncGenerator<SlotRecord> {
+    await this.#low.advance()
+    const low = this.#low.offset
+    const keys = new Set<string>()
+    for await (const { at, open } of this.#open.batches(0, low, low + keySearchMax)) {
+      const { feed, fields: head } = at.batch.head
+      for (const { slot, i, isDelayed, key } of open) {
+        if (key === undefined || keys.has(key)) continue
+        keys.add(key)
+        if (!isDelayed) yield { slot, feed, index: head.firstIndex + i }
+      }
+    }
+  }
+
   /** The first of the records with the same deduplication id, as far as this member has read. */
   firstSent(key: string | undefined, sent: SendAttributes): Sent | undefined {
     const { byKey, duplicates, progress, wallTime } = this.#options
@@ -186,8 +196,9 @@ export class Reader {
     return this.#lag.bySlot(this.#low.offset)
   }
 
-  get delayed(): number {
-    return this.#lag.delayed
+  /** As of the last `lag`. */
+  get tally(): Tally {
+    return this.#lag.tally
   }
 
   async #readAll(): Promise<void> {

@@ -8,6 +8,7 @@ import type { Progress } from '../progress/progress.ts'
 import type { Delivery, DeliveryId, Settler } from './delivery.ts'
 import type { DeliveryLog } from './delivery-log.ts'
 import { leaseLost } from './lease-lost.ts'
+import type { IsInvisible } from './visibility.ts'
 
 export interface ReceiptsOptions {
   group: string
@@ -18,6 +19,7 @@ export interface ReceiptsOptions {
   /** Resolves when we know what friends know. */
   catchUp(): Promise<void>
   holderOf(slot: number): PeerId | undefined
+  isInvisible: IsInvisible
   /** Undefined if the record is done, or not here. */
   openSlotOf(feed: FeedId, index: number): Promise<number | undefined>
   write(message: WaitMessage): Promise<unknown>
@@ -60,6 +62,22 @@ export class Receipts implements Settler<DeliveryId> {
     return this.#wait(delivery, ms, false)
   }
 
+  /**
+   * The latest delivery of the same record. `isOver`: the record is known to be visible again. Undefined if the record
+   * is done.
+   */
+  async latestOf(delivery: DeliveryId): Promise<{ latest: DeliveryId; isOver: boolean } | undefined> {
+    const { progress, catchUp, isInvisible } = this.#options
+    const { feed, index } = delivery
+    const slot = await this.#openSlotOf(delivery)
+    if (slot === undefined) return undefined
+    // It may have been extended elsewhere a moment ago.
+    if (isInvisible(slot, feed, index) === false) await catchUp()
+    if (progress.isDone(slot, feed, index)) return undefined
+    const attempt = Math.max(delivery.attempt, progress.attempts(slot, feed, index))
+    return { latest: { ...delivery, attempt }, isOver: isInvisible(slot, feed, index) === false }
+  }
+
   async #wait(delivery: DeliveryId, ms: number, isRefused: boolean): Promise<void> {
     const slot = await this.#slotOf(delivery)
     const { feed, index, attempt } = delivery
@@ -68,8 +86,17 @@ export class Receipts implements Settler<DeliveryId> {
 
   /** Rejects with `LeaseLost` if the record is done, or somebody has received it since. */
   async #slotOf(delivery: DeliveryId): Promise<number> {
-    const { group, progress, open, catchUp, holderOf } = this.#options
-    const { feed, index, attempt } = delivery
+    const { group, progress, holderOf } = this.#options
+    const slot = await this.#openSlotOf(delivery)
+    if (slot === undefined) throw leaseLost(group, delivery, 'settled', undefined)
+    if (progress.attempts(slot, delivery.feed, delivery.index) > delivery.attempt)
+      throw leaseLost(group, delivery, 'expired', holderOf(slot))
+    return slot
+  }
+
+  /** Undefined if the record is done. */
+  async #openSlotOf({ feed, index, attempt }: DeliveryId): Promise<number | undefined> {
+    const { progress, open, catchUp } = this.#options
     await open()
     const attempts = (slot: number | undefined) => (slot === undefined ? 0 : progress.attempts(slot, feed, index))
     let slot = progress.slotOf(feed, index)
@@ -80,8 +107,6 @@ export class Receipts implements Settler<DeliveryId> {
       // The latest attempt as far as anybody remembers.
       if (slot === undefined && progress.hasForgotten) slot = await this.#options.openSlotOf(feed, index)
     }
-    if (slot === undefined) throw leaseLost(group, delivery, 'settled', undefined)
-    if (attempts(slot) > attempt) throw leaseLost(group, delivery, 'expired', holderOf(slot))
     return slot
   }
 }

@@ -12,7 +12,7 @@ export interface UnofferedRecord {
   slot: number
   feed: FeedId
   index: number
-  /** Undefined for a new record. */
+  /** How often it was delivered before it came back, if that was told. */
   attempts?: number
 }
 
@@ -21,6 +21,11 @@ export interface EmptyCheckOptions {
   clock: SteadyClock
   open(from: number): AsyncIterable<UnofferedRecord>
   returned(since: number): Iterable<UnofferedRecord>
+  /** The next record of each key. Undefined if keys are not kept in order, or all slots are ours. */
+  firstOfKeys(): AsyncIterable<UnofferedRecord> | undefined
+  /** Whether it is known that no receiver has the record. */
+  isBack(record: UnofferedRecord): boolean
+  attemptsOf(record: UnofferedRecord): number
   /** Whether another member holds its slot and is not known to have delivered it since. */
   isUnoffered(record: UnofferedRecord): boolean
 }
@@ -31,6 +36,7 @@ export class EmptyCheck {
   /** Each mark: records from `offset` on came then or later. Two, so that one is always old enough. */
   #marks: { at: number; offset: number }[] = []
   #end: number
+  #doneAt = Number.NEGATIVE_INFINITY
 
   constructor(options: EmptyCheckOptions) {
     this.#options = options
@@ -40,18 +46,25 @@ export class EmptyCheck {
 
   /** Resolves when each recent record was delivered, done or offered, or when `isOver`. */
   async settled(isOver: () => boolean): Promise<void> {
-    const { clock, open, returned, isUnoffered } = this.#options
+    const { clock, open, returned, firstOfKeys, isBack, attemptsOf, isUnoffered } = this.#options
     const end = clock.now() + recentMs
-    const wait = async (record: UnofferedRecord) => {
-      while (!isOver() && clock.now() < end && isUnoffered(record)) await this.#moment()
+    const isFreed = this.#doneAt > clock.now() - recentMs
+    const wait = async (record: UnofferedRecord, hasReturned = isBack(record)) => {
+      const awaited = { ...record, attempts: record.attempts ?? (hasReturned ? attemptsOf(record) : 0) }
+      while (!isOver() && clock.now() < end && isUnoffered(awaited)) await this.#moment()
     }
-    for (const record of returned(clock.now() - recentMs)) await wait(record)
+    for (const record of returned(clock.now() - recentMs)) await wait(record, true)
     const [first] = this.#recentMarks()
-    if (first === undefined) return
-    for await (const record of open(first.offset)) {
-      if (isOver() || clock.now() >= end) return
-      await wait(record)
-    }
+    for (const records of [isFreed ? firstOfKeys() : undefined, first && open(first.offset)])
+      for await (const record of records ?? []) {
+        if (isOver() || clock.now() >= end) return
+        await wait(record)
+      }
+  }
+
+  /** A record is done, so the next one of its key may be delivered. */
+  onDone(): void {
+    this.#doneAt = this.#options.clock.now()
   }
 
   close(): void {

@@ -53,6 +53,7 @@ export class Loans {
   readonly #held = new Map<string, HeldRecord>()
   /** Reports that overtook the lender's message. */
   readonly #early = new Map<string, BorrowerReport>()
+  #missedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: LoansOptions) {
     this.#options = options
@@ -60,6 +61,15 @@ export class Loans {
 
   get isEmpty(): boolean {
     return this.#held.size === 0
+  }
+
+  /** When a record was last left out or forgotten. Records that were handed out before may be out, and not be here. */
+  get missedAt(): number {
+    return this.#missedAt
+  }
+
+  onMissed(): void {
+    this.#missedAt = this.#options.clock.now()
   }
 
   /** Returns the records that the member may lend. */
@@ -91,26 +101,31 @@ export class Loans {
     for (const returned of extensions) this.#onReturned(by, returned, by)
   }
 
-  /** Records that borrowers returned since then, and that can be delivered again. */
-  returned(since: number): (HeldRecord & { attempts: number })[] {
+  /** Records that were returned since then, or whose time ended, and that can be delivered again. */
+  returned(since: number): HeldRecord[] {
     const now = this.#options.clock.now()
-    return [...this.#held.values()].flatMap((held) =>
-      held.by === undefined && held.attempts !== undefined && held.until > since && held.until <= now
-        ? { ...held, attempts: held.attempts }
-        : [],
-    )
+    return [...this.#held.values()].filter(({ until }) => until > since && until <= now)
   }
 
   onWait(records: WaitMessage['records'], since: number, from?: PeerId): void {
+    const now = this.#options.clock.now()
     for (const [slot, feed, index, ms] of records) {
       const until = since + ms
-      // The delay was over before we heard of it, and somebody may have the record by now.
-      if (ms > 0 && until <= this.#options.clock.now()) continue
+      const id = `${feed}/${index}`
+      if (ms > 0 && until <= now) {
+        // The time was over before we heard of it. Somebody else may have the record by now.
+        if (from !== undefined && this.#held.get(id)?.witnesses?.includes(from)) this.#end(feed, index, from)
+        continue
+      }
       this.#end(feed, index, from)
-      const isOutElsewhere = this.#held.get(`${feed}/${index}`)?.witnesses !== undefined
+      const known = this.#held.get(id)
+      const isOutElsewhere = known?.witnesses !== undefined
+      if (ms === 0 || isOutElsewhere) continue
+      // A loan stays a loan, so that its borrower can extend and return it.
+      if (known?.by !== undefined && known.until > now) known.until = Math.max(known.until, until)
       // Room is kept for loans, because a lent record would be done twice.
-      if (ms === 0 || isOutElsewhere || this.#held.size >= limits.groupAttemptsMax) continue
-      this.#hold({ slot, feed, index, by: undefined, until })
+      else if (this.#held.size >= limits.groupAttemptsMax) this.onMissed()
+      else this.#hold({ slot, feed, index, by: undefined, until })
     }
   }
 
@@ -121,7 +136,10 @@ export class Loans {
     for (const [feed, attempts] of feeds)
       for (const [slot, , indexes] of attempts)
         for (const index of indexes) {
-          if (this.#held.size >= limits.groupAttemptsMax) return
+          if (this.#held.size >= limits.groupAttemptsMax) {
+            this.onMissed()
+            return
+          }
           this.#end(feed, index, from)
           const known = this.#held.get(`${feed}/${index}`)
           const rival = known?.witnesses !== undefined && known.until > now ? known : undefined
@@ -167,7 +185,8 @@ export class Loans {
     for (const [slot, feed, index, by, ms] of lent) {
       if (this.#held.has(`${feed}/${index}`)) continue
       if (by === null) this.onWait([[slot, feed, index, ms]], since)
-      else if (!isOld) this.#hold({ slot, feed, index, by, until: now + ms })
+      else if (isOld) this.onMissed()
+      else this.#hold({ slot, feed, index, by, until: now + ms })
     }
   }
 
@@ -214,6 +233,8 @@ export class Loans {
     const held = this.#held.get(id)
     if (held === undefined || held.by !== undefined) return
     const { witnesses, rival } = held
+    // `returned` still needs a record that came back just now.
+    if (held.attempts !== undefined && held.until <= this.#options.clock.now()) return
     if (witnesses !== undefined && !witnesses.includes(from)) {
       if (rival?.witnesses?.includes(from)) held.rival = undefined
     } else if (rival === undefined) this.#held.delete(id)
@@ -224,7 +245,9 @@ export class Loans {
     const id = `${held.feed}/${held.index}`
     this.#held.delete(id)
     this.#held.set(id, held)
-    if (this.#held.size > limits.groupAttemptsMax) this.#held.delete(this.#held.keys().next().value as string)
+    if (this.#held.size <= limits.groupAttemptsMax) return
+    this.#held.delete(this.#held.keys().next().value as string)
+    this.onMissed()
   }
 }
 

@@ -117,11 +117,13 @@ export class WorkSharing {
         this.#lent?.onAsk(by, message)
         break
       case 'lend':
-        if (!isOld) this.#onLend(by, message)
+        if (isOld) this.loans.onMissed()
+        else this.#onLend(by, message)
         break
       case 'return':
         if (message.to === me) this.#lent?.onReturn(by, message)
-        if (!isOld) this.loans.onReturn(by, message)
+        if (isOld) this.loans.onMissed()
+        else this.loans.onReturn(by, message)
         break
       default:
         message satisfies never

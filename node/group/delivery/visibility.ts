@@ -1,0 +1,28 @@
+/** Tells on any member whether a record that was delivered is still invisible. */
+import type { SteadyClock } from '../../feed/steady.ts'
+import type { FeedId, GroupSettings } from '../../types.ts'
+import type { Progress } from '../progress/progress.ts'
+import type { Backlog } from './backlog.ts'
+
+export interface VisibilityOptions {
+  backlog: Backlog
+  progress: Progress
+  clock: SteadyClock
+  loans: { heldUntil(feed: FeedId, index: number): number | undefined; readonly missedAt: number }
+  /** May change. */
+  settings: Readonly<Pick<GroupSettings, 'keepInFlight'>>
+}
+
+/** Undefined if this member cannot know. */
+export type IsInvisible = (slot: number, feed: FeedId, index: number) => boolean | undefined
+
+/** The holder of a slot always knows. Other members hear of visibility timeouts only with `keepInFlight`. */
+export function visibilityOf({ backlog, progress, clock, loans, settings }: VisibilityOptions): IsInvisible {
+  return (slot, feed, index) => {
+    const dueAt = backlog.dueAtOf(feed, index)
+    if (dueAt !== undefined) return dueAt > clock.now()
+    if (loans.heldUntil(feed, index) !== undefined) return true
+    const isHeard = loans.missedAt < clock.of(progress.firstAttemptAt(slot, feed, index) ?? 0)
+    return settings.keepInFlight && isHeard ? false : undefined
+  }
+}
