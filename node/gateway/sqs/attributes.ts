@@ -1,4 +1,4 @@
-/** The attributes that a client gives a queue: their limits, defaults, and how they are kept. */
+/** The attributes that a client gives a queue: their limits and defaults. */
 import { SqsError } from './error.ts'
 import { type Input, textMapIn } from './input.ts'
 import { isFifoName } from './name.ts'
@@ -27,7 +27,8 @@ const choices: Readonly<Record<string, readonly string[]>> = {
   SqsManagedSseEnabled: ['true', 'false'],
 }
 const texts = ['Policy', 'RedrivePolicy', 'RedriveAllowPolicy', 'KmsMasterKeyId']
-const onlyFifo = ['FifoQueue', 'ContentBasedDeduplication', 'DeduplicationScope', 'FifoThroughputLimit']
+const unknownUnlessFifo = ['FifoQueue', 'ContentBasedDeduplication']
+const onlyFifo = ['DeduplicationScope', 'FifoThroughputLimit']
 /** Described by `GetQueueAttributes`, and not to be set. */
 const described = [
   'ApproximateNumberOfMessages',
@@ -54,6 +55,8 @@ const usualFifo: Attributes = {
   FifoThroughputLimit: 'perQueue',
 }
 
+export const isNumber = (name: string): boolean => Object.hasOwn(numbers, name)
+
 export function usualOf(queue: string): Attributes {
   return isFifoName(queue) ? usualFifo : usual
 }
@@ -62,16 +65,19 @@ export function usualOf(queue: string): Attributes {
 export function attributesIn(input: Input): Attributes {
   const given = Object.entries(textMapIn(input, 'Attributes'))
   return Object.fromEntries(
-    given.map(([name, value]) => [name, /^(true|false)$/i.test(value) ? value.toLowerCase() : value]),
+    given.map(([name, value]) => [
+      name,
+      Object.hasOwn(choices, name) && /^(true|false)$/i.test(value) ? value.toLowerCase() : value,
+    ]),
   )
 }
 
 export function checkAttributes(queue: string, attributes: Attributes): void {
   for (const [name, value] of Object.entries(attributes)) {
-    if (name === 'FifoQueue' && !isFifoName(queue)) throw unknownAttribute(name)
+    if (unknownUnlessFifo.includes(name) && !isFifoName(queue)) throw unknownAttribute(name)
     if (onlyFifo.includes(name) && !isFifoName(queue))
       throw new SqsError('InvalidAttributeName', `You can specify the ${name} only when FifoQueue is set to true.`)
-    const range = Object.hasOwn(numbers, name) ? numbers[name] : undefined
+    const range = isNumber(name) ? numbers[name] : undefined
     const choice = Object.hasOwn(choices, name) ? choices[name] : undefined
     const isValid =
       texts.includes(name) ||

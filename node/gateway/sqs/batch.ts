@@ -1,6 +1,6 @@
 /** Batches: each entry succeeds or fails by itself. */
 import { SqsError, sqsErrorOf } from './error.ts'
-import { type Input, isObject, neededText } from './input.ts'
+import { type Input, isObject, neededText, textIn } from './input.ts'
 
 const entriesMax = 10
 
@@ -21,7 +21,7 @@ export function entriesIn(input: Input): Input[] {
       `Maximum number of entries per request are ${entriesMax}. You have sent ${entries.length}.`,
     )
   if (!entries.every(isObject)) throw new SqsError('SerializationException', 'Each entry has to be an object.')
-  const ids = entries.map((entry) => neededText(entry, 'Id'))
+  const ids = entries.map((entry) => textIn(entry, 'Id') ?? neededText(entry, 'Id'))
   if (!ids.every((id) => /^[\w-]{1,80}$/.test(id)))
     throw new SqsError(
       'InvalidBatchEntryId',

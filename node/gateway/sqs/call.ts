@@ -7,6 +7,8 @@ import type { MoveTasks } from './tasks.ts'
 export interface Call {
   input: Input
   place: Place
+  /** The header `X-Amzn-Trace-Id`. */
+  trace: string | undefined
   /** Aborted when the client is gone before the answer was written. */
   signal: AbortSignal
   /** Whose the received messages are. */

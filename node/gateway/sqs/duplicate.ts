@@ -17,7 +17,7 @@ interface Deduplication {
 /** What an id and its answer take in memory. */
 const sentBytes = 500
 
-/** What was sent through this server is known at once. Of other messages, the peer hears a moment later. */
+/** The queue decides, since it also knows of purges. Until it has read the message, this server's answers count. */
 export async function firstSent(
   { sends }: Queues,
   { core, name, settings }: SqsQueue,
@@ -27,14 +27,14 @@ export async function firstSent(
   const { dedupId, dedupScope, groupId } = sent
   // Ids have no spaces.
   const id = `${name}/${settings.createdMs}/${dedupScope === 'group' ? `${groupId} ` : ''}${dedupId}`
-  const known = sends.get(id)
-  if (known !== undefined) return known
   const first = await core.duplicateOf?.(own.receipt, { dedupId, dedupScope, groupId })
   const sequence = first?.headers[sqsHeaders.sequence]
-  const ids =
-    first === undefined
-      ? own.ids
-      : { MessageId: messageIdOf(first.feed, first.index), ...(sequence !== undefined && { SequenceNumber: sequence }) }
+  const known = first === undefined ? sends.get(id) : undefined
+  if (known !== undefined) return known
+  const isOwn = first === undefined || (first.feed === own.receipt.feed && first.index === own.receipt.index)
+  const ids = isOwn
+    ? own.ids
+    : { MessageId: messageIdOf(first.feed, first.index), ...(sequence !== undefined && { SequenceNumber: sequence }) }
   sends.set(id, ids, sentBytes)
   return ids
 }

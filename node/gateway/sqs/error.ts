@@ -28,6 +28,7 @@ const kinds = {
   InternalFailure: { code: 'InternalFailure', status: 500 },
   InvalidParameterValueException: { code: 'InvalidParameterValue', status: 400 },
   InvalidSignatureException: { code: 'SignatureDoesNotMatch', status: 403 },
+  MissingAction: { code: 'MissingAction', status: 404 },
   MissingAuthenticationTokenException: { code: 'MissingAuthenticationToken', status: 403 },
   MissingRequiredParameterException: { code: 'MissingParameter', status: 400 },
   RequestEntityTooLarge: { code: 'RequestEntityTooLarge', status: 413 },
@@ -65,6 +66,10 @@ export function invalid(parameter: string, value: unknown, reason: string): SqsE
   const shown = typeof value === 'string' ? value.slice(0, 300) : JSON.stringify(value)?.slice(0, 300)
   const message = `Value ${shown} for parameter ${parameter} is invalid. Reason: ${reason}`
   return new SqsError('InvalidParameterValueException', message)
+}
+
+export function unknownAction(action: string): SqsError {
+  return new SqsError('UnknownOperationException', `The action ${action.slice(0, 100)} is not valid for this endpoint.`)
 }
 
 export function noQueue(): SqsError {

@@ -3,14 +3,37 @@ import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import { limits } from '../../limits.ts'
 import type { Access } from '../access.ts'
+import { httpTimeouts } from '../kit/http-timeouts.ts'
+import { trackSockets } from '../kit/listener.ts'
 
-export function serverFor({ certificate }: Access, listener: RequestListener): Server {
-  const options = { headersTimeout: limits.sqsHeadersMs, requestTimeout: limits.sqsRequestMs }
+export interface HttpServer {
+  readonly server: Server
+  /** Ends all connections, also those that are still in their TLS handshake. */
+  close(): Promise<void>
+}
+
+type Timeouts = Record<'sqsHeadersMs' | 'sqsRequestMs' | 'sqsIdleMs', number>
+
+export function serverFor(
+  { certificate }: Pick<Access, 'certificate'>,
+  listener: RequestListener,
+  { sqsHeadersMs, sqsRequestMs, sqsIdleMs }: Timeouts = limits,
+): HttpServer {
+  const options = { ...httpTimeouts, headersTimeout: sqsHeadersMs, requestTimeout: sqsRequestMs }
   const server =
     certificate === undefined
       ? createServer(options, listener)
-      : createSecureServer({ ...options, ...certificate, handshakeTimeout: limits.sqsHeadersMs }, listener)
-  server.keepAliveTimeout = limits.sqsIdleMs
+      : createSecureServer({ ...options, ...certificate, handshakeTimeout: sqsHeadersMs }, listener)
+  server.keepAliveTimeout = sqsIdleMs
+  // Ends a connection whose client does not read its answer.
+  server.timeout = sqsIdleMs
   server.maxConnections = limits.sqsConnectionsMax
-  return server
+  const destroySockets = trackSockets(server)
+  const close = async () => {
+    const closed = new Promise((resolve) => server.close(resolve))
+    server.closeAllConnections()
+    destroySockets()
+    await closed
+  }
+  return { server, close }
 }

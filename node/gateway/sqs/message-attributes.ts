@@ -56,7 +56,7 @@ function checked(name: string, value: unknown): MessageAttribute {
   if (!isObject(value)) throw new SqsError('SerializationException', `The attribute ${name} has to be an object.`)
   const [type, text, binary] = [textIn(value, 'DataType'), textIn(value, 'StringValue'), textIn(value, 'BinaryValue')]
   const kind = /^(String|Number|Binary)(\..*)?$/.exec(type ?? '')?.[1]
-  if (type === undefined || kind === undefined || type.length > 256)
+  if (type === undefined || kind === undefined || type.length > 256 || !isAllowed(type))
     throw new SqsError(
       'InvalidParameterValueException',
       `The type of message (user) attribute '${name}' is invalid. You must use only the following supported type prefixes: Binary, Number, String.`,

@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { hash } from 'node:crypto'
 import type { FeedId, Headers } from '../../types.ts'
 import { type BrokerRecord, deadLetterHeaders } from '../contract.ts'
+import { unpackContent } from './content.ts'
 import { attributesOf, isAllowed, md5Of } from './message-attributes.ts'
 import { arnOf, type Place } from './name.ts'
 import { handleOf } from './receipt.ts'
@@ -18,7 +19,7 @@ const tenantHeader = 'grapevine-tenant'
 export interface Asked {
   /** Names of system attributes, or `All`. */
   system: ReadonlySet<string>
-  /** Names of message attributes, `All`, or the beginning of names as in `order.*`. */
+  /** Names of message attributes, `All`, `*`, or the beginning of names as in `order.*`. */
   attributes: readonly string[]
 }
 
@@ -40,10 +41,10 @@ export interface Received {
 }
 
 export function messageOf(record: BrokerRecord, asked: Asked, { queue, place, receivedAt }: Received): object {
-  const { headers, value } = record
+  const { headers, value } = unpackContent(record.value, record.headers)
   const body = bodyOf(value)
   const origin = originOf(record)
-  const system = asked.system.size === 0 ? {} : chosen(systemAttributesOf(record, place), asked.system)
+  const system = asked.system.size === 0 ? {} : chosen(systemAttributesOf(record, headers, place), asked.system)
   const attributes = asked.attributes.length === 0 ? {} : matching(attributesOf(headers), asked.attributes)
   const sum = md5Of(attributes)
   return {
@@ -74,8 +75,8 @@ function originOf({ headers, feed, index, time }: BrokerRecord): { feed: FeedId;
   }
 }
 
-function systemAttributesOf(record: BrokerRecord, place: Place): Record<string, string | undefined> {
-  const { headers, key, attempt, publisher, firstReceivedAt = Date.now() } = record
+function systemAttributesOf(record: BrokerRecord, headers: Headers, place: Place): Record<string, string | undefined> {
+  const { key, attempt, publisher, firstReceivedAt = Date.now() } = record
   const source = headers[deadLetterHeaders.topic]
   const receivedBefore = Number(headers[deadLetterHeaders.attempts] ?? 0)
   return {
@@ -99,7 +100,8 @@ function chosen(all: Record<string, string | undefined>, names: ReadonlySet<stri
 }
 
 function matching<T>(all: Readonly<Record<string, T>>, names: readonly string[]): Record<string, T> {
+  if (names.includes('All') || names.includes('*')) return all
   const isAsked = (name: string) =>
-    names.some((each) => each === name || each === 'All' || (each.endsWith('.*') && name.startsWith(each.slice(0, -2))))
+    names.some((each) => each === name || (each.endsWith('.*') && name.startsWith(each.slice(0, -2))))
   return Object.fromEntries(Object.entries(all).filter(([name]) => isAsked(name)))
 }

@@ -74,8 +74,11 @@ function handleOf({ source, id }: MoveTask): string {
   return Buffer.from(`${source}/${id}`).toString('base64url')
 }
 
+/** Also reads the form that Amazon's handles have, a JSON object. */
 function openHandle(input: Input): { source: string; id: string } {
-  const [source = '', id] = Buffer.from(neededText(input, 'TaskHandle'), 'base64url').toString().split('/')
+  const text = Buffer.from(neededText(input, 'TaskHandle'), 'base64url').toString()
+  const [, taskId, arn] = /^\{"taskId":"([^"]*)","sourceArn":"([^"]*)"\}$/.exec(text) ?? []
+  const [source = '', id] = taskId === undefined ? text.split('/') : [nameInArn(arn), taskId]
   if (id === undefined)
     throw new SqsError('InvalidParameterValueException', 'Value for parameter TaskHandle is invalid.')
   return { source, id }

@@ -1,5 +1,5 @@
 /** Names of queues, as URLs and ARNs have them. There are no accounts, so all queues are in account 000000000000. */
-import { invalid, missing, SqsError } from './error.ts'
+import { invalid, missing, noQueue } from './error.ts'
 
 const account = '000000000000'
 
@@ -23,9 +23,15 @@ export function arnOf(queue: string, { region }: Pick<Place, 'region'>): string 
 /** Takes a plain name too, as AWS does. */
 export function nameInUrl(url: string | undefined): string {
   if (url === undefined || url === '') throw missing('QueueUrl')
-  const name = url.slice(url.lastIndexOf('/') + 1)
-  if (name === '') throw new SqsError('QueueDoesNotExist', 'The specified queue does not exist.')
+  const path = url.endsWith('/') ? url.slice(0, -1) : url
+  const name = path.slice(path.lastIndexOf('/') + 1)
+  if (name === '') throw noQueue()
   return name
+}
+
+export function splitUrl(url: string): [path: string, search: string] {
+  const at = url.indexOf('?')
+  return at < 0 ? [url, ''] : [url.slice(0, at), url.slice(at + 1)]
 }
 
 /** Undefined if it is no ARN of a queue. */

@@ -10,8 +10,8 @@ export interface Asked {
 
 export interface Protocol {
   readonly contentType: string
-  /** Throws `SqsError` for a malformed request. `path` is that of the request. */
-  read(body: Buffer, headers: IncomingHttpHeaders, path: string): Asked
+  /** Throws `SqsError` for a malformed request. `url`: the path of the request, with its query string. */
+  read(body: Buffer, headers: IncomingHttpHeaders, url: string): Asked
   write(action: string, result: object, requestId: string): string
   writeError(error: SqsError, requestId: string): string
 }

@@ -1,8 +1,9 @@
-/** The older Query protocol: forms come in, XML goes out. Lists and maps are numbered, as in `Attribute.1.Name`. */
-import { SqsError } from './error.ts'
-import type { Protocol } from './protocol.ts'
+/** The older Query protocol: requests are forms. Lists and maps are numbered, as in `Attribute.1.Name`. */
+import { SqsError, unknownAction } from './error.ts'
+import { splitUrl } from './name.ts'
+import type { Asked, Protocol } from './protocol.ts'
+import { jsonAnswers, xmlAnswers } from './query-answer.ts'
 
-const namespace = 'http://queue.amazonaws.com/doc/2012-11-05/'
 const fieldsMax = 1_000
 const depthMax = 6
 
@@ -30,45 +31,27 @@ const maps = new Map(
     Tag: 'Tags',
   }),
 )
-/** Elements of lists in answers. That of `Successful` begins with the action. */
-const elements = new Map(
-  Object.entries({
-    Failed: 'BatchResultErrorEntry',
-    Messages: 'Message',
-    QueueUrls: 'QueueUrl',
-    queueUrls: 'QueueUrl',
-    Results: 'ListMessageMoveTasksResultEntry',
-  }),
-)
+/** Clients write an empty list or map as its name without a value. */
+const collections = new Set([...lists.values(), ...maps.values(), 'tags'])
 
-export const query: Protocol = {
-  contentType: 'text/xml',
+const queuePath = /^\/\d{12}\/[^/]+\/?$/
+/** Actions that concern no existing queue. */
+const rootActions = ['CreateQueue', 'ListQueues']
 
-  read(body, _headers, path) {
-    const form = new URLSearchParams(body.toString())
-    if (form.size > fieldsMax)
-      throw new SqsError('SerializationException', `The request has more than ${fieldsMax} parameters.`)
-    const { Action, Version: _, ...tree } = treeOf(form)
-    if (typeof Action !== 'string')
-      throw new SqsError('UnknownOperationException', 'The request has no parameter Action: is it meant for SQS?')
-    // Old clients name the queue by the path alone.
-    const url = path === '/' ? {} : { QueueUrl: path }
-    return { action: Action, input: { ...url, ...inputOf(tree) } }
-  },
+export const query: Protocol = { read, ...xmlAnswers }
+export const queryWithJson: Protocol = { read, ...jsonAnswers }
 
-  write(action, result, requestId) {
-    const fields = Object.entries(result).map(([name, value]) => elementOf(name, value, action))
-    // Old clients of Python need it also around nothing.
-    const content = `<${action}Result>${fields.join('')}</${action}Result>`
-    const about = `<ResponseMetadata><RequestId>${requestId}</RequestId></ResponseMetadata>`
-    return `<?xml version="1.0"?><${action}Response xmlns="${namespace}">${content}${about}</${action}Response>`
-  },
-
-  writeError({ code, message, isOfSender }, requestId) {
-    const type = isOfSender ? 'Sender' : 'Receiver'
-    const about = `<Type>${type}</Type><Code>${code}</Code><Message>${escaped(message)}</Message><Detail/>`
-    return `<?xml version="1.0"?><ErrorResponse xmlns="${namespace}"><Error>${about}</Error><RequestId>${requestId}</RequestId></ErrorResponse>`
-  },
+/** Parameters are in the URL, in the body, or in both. */
+function read(body: Buffer, _headers: unknown, url: string): Asked {
+  const [path, search] = splitUrl(url)
+  const form = new URLSearchParams(`${search}&${body}`)
+  if (form.size > fieldsMax)
+    throw new SqsError('SerializationException', `The request has more than ${fieldsMax} parameters.`)
+  const { Action, Version: _, ...tree } = treeOf(form)
+  if (typeof Action !== 'string') throw new SqsError('MissingAction', 'The request has no parameter Action.')
+  if (rootActions.includes(Action) && queuePath.test(path)) throw unknownAction(Action)
+  // Old clients name the queue by the path alone.
+  return { action: Action, input: { ...(path !== '/' && { QueueUrl: path }), ...inputOf(tree) } }
 }
 
 function treeOf(form: URLSearchParams): Tree {
@@ -101,6 +84,7 @@ function inputOf(tree: Tree): Record<string, unknown> {
   const input: Record<string, unknown> = Object.create(null)
   for (const [name, value] of Object.entries(tree)) {
     const [list, map] = [lists.get(name), maps.get(name)]
+    if (value === '' && collections.has(list ?? map ?? name)) continue
     if (typeof value === 'string') input[list ?? name] = list === undefined ? value : [value]
     else if (list !== undefined)
       input[list] = inOrder(value).map((item) => (typeof item === 'string' ? item : inputOf(item)))
@@ -116,40 +100,14 @@ function inOrder(numbered: Tree): (Tree | string)[] {
     .map(([, item]) => item)
 }
 
-/** `Attribute.1.Name=A&Attribute.1.Value=B` is `{ A: 'B' }`. */
+/** `Attribute.1.Name=A&Attribute.1.Value=B` is `{ A: 'B' }`. A single entry needs no number. */
 function mapOf(name: string, numbered: Tree): Record<string, unknown> {
   const map: Record<string, unknown> = Object.create(null)
-  for (const item of inOrder(numbered)) {
+  const isSingle = numbered.Name !== undefined || numbered.Key !== undefined
+  for (const item of isSingle ? [numbered] : inOrder(numbered)) {
     const key = typeof item === 'string' ? undefined : (item.Name ?? item.Key)
     if (typeof item === 'string' || typeof key !== 'string') throw malformed(name)
     map[key] = typeof item.Value === 'object' ? inputOf(item.Value) : item.Value
   }
   return map
-}
-
-function elementOf(name: string, value: unknown, action: string): string {
-  if (Array.isArray(value)) {
-    const element = elements.get(name) ?? `${action}ResultEntry`
-    return value.map((item) => elementOf(element, item, action)).join('')
-  }
-  if (typeof value !== 'object' || value === null) return `<${name}>${escaped(String(value))}</${name}>`
-  const map = [...maps.keys()].find((each) => maps.get(each) === name)
-  const [key, fields] = [map === 'Tag' ? 'Key' : 'Name', Object.entries(value)]
-  if (map !== undefined)
-    return fields
-      .map(([each, of]) => `<${map}><${key}>${escaped(each)}</${key}>${elementOf('Value', of, action)}</${map}>`)
-      .join('')
-  return `<${name}>${fields.map(([each, of]) => elementOf(each, of, action)).join('')}</${name}>`
-}
-
-const entities: Readonly<Record<string, string>> = {
-  '&': '&amp;',
-  '<': '&lt;',
-  '>': '&gt;',
-  '"': '&quot;',
-  '\r': '&#13;',
-}
-
-function escaped(text: string): string {
-  return text.replace(/[&<>"\r]/g, (character) => entities[character] ?? character)
 }

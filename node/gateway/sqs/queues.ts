@@ -14,6 +14,7 @@ import { MoveEntries } from './move-entries.ts'
 import { isFifoName } from './name.ts'
 import { allows, checkAllowPolicy, type RedrivePolicy, redrivePolicyOf } from './policy.ts'
 import { RecentAnswers } from './recent.ts'
+import { checkTogether, firstDifference, withChanges } from './stored-attributes.ts'
 
 export interface SqsQueue {
   readonly name: string
@@ -111,35 +112,37 @@ export class Queues {
     return [...new Set<string>([...this.#registry.names(settingsEntry), ...used])].sort()
   }
 
-  async create(name: string, attributes: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
+  async create(name: string, asked: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
+    checkAttributes(name, asked)
     const known = await this.get(name).catch(() => undefined)
     if (known !== undefined) {
-      const has = attributesOf(known)
-      const other = Object.keys(attributes).find((each) => !isSame(attributes[each], has[each]))
+      const other = firstDifference(name, known.settings.attributes, asked)
       if (other === undefined) return
       const sentence = `A queue already exists with the same name and a different value for attribute ${other}`
       throw new SqsError('QueueNameExists', sentence)
     }
-    await this.#checkPolicies(name, attributes)
+    checkTogether({}, asked)
+    await this.#checkPolicies(name, asked)
+    const attributes = withChanges({}, asked)
     const now = this.clock.now()
     await this.#save(name, { attributes, createdMs: now, changedMs: now })
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
-    await this.#open(name, coreOptionsOf({ ...usualOf(name), ...attributes }))
+    await this.#open(name, coreOptionsOf(name, attributes))
   }
 
   async change(queue: SqsQueue, changes: Attributes): Promise<void> {
     const { name, settings, core } = queue
+    checkAttributes(name, changes)
+    checkTogether(settings.attributes, changes)
     await this.#checkPolicies(name, changes)
-    const attributes = Object.fromEntries(
-      Object.entries({ ...settings.attributes, ...changes }).filter(([, value]) => value !== ''),
-    )
+    const attributes = withChanges(settings.attributes, changes)
     const now = this.clock.now()
     await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now })
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
     const { visibilityMs, maxReceives, deadLetter } = (await core.stats()).settings
     // The peer ignores settings that it was asked for before; asking for the current ones first makes them new again.
     await this.#open(name, { visibilityMs, maxReceives, deadLetter })
-    await this.#open(name, coreOptionsOf({ ...usualOf(name), ...attributes }))
+    await this.#open(name, coreOptionsOf(name, attributes))
   }
 
   async delete(queue: SqsQueue): Promise<void> {
@@ -206,7 +209,9 @@ export class Queues {
     const known = this.#parsed.get(name)
     if (known?.text === text) return known.settings
     const saved: Settings = { ...unset, ...JSON.parse(text) }
-    const settings = { ...saved, redrive: redrivePolicyOf(saved.attributes.RedrivePolicy) }
+    // Earlier versions kept attributes as clients wrote them.
+    const attributes = withChanges(saved.attributes, {})
+    const settings = { ...saved, attributes, redrive: redrivePolicyOf(attributes.RedrivePolicy) }
     this.#parsed.set(name, { text, settings })
     return settings
   }
@@ -220,14 +225,12 @@ export class Queues {
   }
 
   async #checkPolicies(name: string, attributes: Attributes): Promise<void> {
-    checkAttributes(name, attributes)
     checkAllowPolicy(attributes.RedriveAllowPolicy)
     const text = attributes.RedrivePolicy
     const policy = redrivePolicyOf(text)
     if (policy === undefined) return
     const target = await this.get(policy.deadLetter).catch(() => undefined)
     if (target === undefined) throw invalid('RedrivePolicy', text, 'Dead letter target does not exist.')
-    if (target.name === name) throw invalid('RedrivePolicy', text, 'A queue cannot be its own dead-letter queue here.')
     if (target.isFifo !== isFifoName(name))
       throw invalid('RedrivePolicy', text, 'Dead-letter queue must be same type of queue as the source.')
     if (!allows(target.settings.attributes.RedriveAllowPolicy, name))
@@ -253,32 +256,19 @@ export class Queues {
 
 /** The attributes that a client may set, with defaults. */
 export function attributesOf({ name, settings }: SqsQueue): Attributes {
-  const attributes = { ...usualOf(name), ...settings.attributes }
-  // The two ways of encryption exclude each other.
-  return attributes.KmsMasterKeyId ? { ...attributes, SqsManagedSseEnabled: 'false' } : attributes
+  return { ...usualOf(name), ...settings.attributes }
 }
 
-function coreOptionsOf(attributes: Attributes): Omit<QueueOptions, 'codec'> {
-  // Without a policy, messages stay until they expire.
-  const { deadLetter, maxReceives = 0 } = redrivePolicyOf(attributes.RedrivePolicy) ?? {}
+function coreOptionsOf(name: string, stored: Attributes): Omit<QueueOptions, 'codec'> {
+  const attributes = { ...usualOf(name), ...stored }
+  const policy = redrivePolicyOf(attributes.RedrivePolicy)
+  // Without a policy, and in a queue that is its own dead-letter queue, messages stay until they expire.
+  const { deadLetter, maxReceives = 0 } = (policy?.deadLetter === name ? undefined : policy) ?? {}
   return {
     keepInFlight: true,
     // The core has no shorter time.
     visibilityMs: Math.max(100, Number(attributes.VisibilityTimeout) * 1_000),
     maxReceives,
     ...(deadLetter !== undefined && { deadLetter }),
-  }
-}
-
-/** Policies are the same with other spaces, or with their fields in another order. */
-function isSame(a: string | undefined, b: string | undefined): boolean {
-  return a === b || (a?.startsWith('{') === true && normal(a) === normal(b))
-}
-
-function normal(policy = ''): string {
-  try {
-    return JSON.stringify(Object.entries(JSON.parse(policy)).sort())
-  } catch {
-    return policy
   }
 }

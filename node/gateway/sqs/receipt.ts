@@ -1,6 +1,8 @@
 /** Receipt handles: the queue, the receipt that all peers know, and when the message was received. */
 import { SqsError } from './error.ts'
 
+const receiptPattern = /^[0-9a-f]{32}(\/\d{1,15}){3}$/
+
 export interface Handle {
   receipt: string
   /** In ms. Undefined in handles of earlier versions. */
@@ -15,8 +17,8 @@ export function handleOf(queue: string, receipt: string, receivedAt: number): st
 export function openHandle(queue: string, handle: string): Handle {
   const prefix = `${queue}:`
   const [receipt = '', time] = handle.startsWith(prefix) ? handle.slice(prefix.length).split('@') : []
-  if (receipt !== '') return { receipt, receivedAt: time === undefined ? undefined : Number(time) }
+  if (receiptPattern.test(receipt)) return { receipt, receivedAt: time === undefined ? undefined : Number(time) }
   const shown = handle.slice(0, 200)
-  const sentence = `The input receipt handle "${shown}" is not a valid receipt handle of the queue ${queue}.`
+  const sentence = `The input receipt handle "${shown}" is not a valid receipt handle.`
   throw new SqsError('ReceiptHandleIsInvalid', sentence)
 }

@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto'
 import { each, entriesIn } from './batch.ts'
 import { type Call, queueOf } from './call.ts'
+import { packContent } from './content.ts'
 import { firstSent } from './duplicate.ts'
 import { invalid, missing, SqsError } from './error.ts'
 import { type Input, idIn, integerIn, neededText } from './input.ts'
@@ -92,7 +93,7 @@ function outgoingIn(input: Input): Outgoing {
   }
 }
 
-async function send({ queues }: Call, queue: SqsQueue, message: Outgoing): Promise<object> {
+async function send({ queues, trace: requestTrace }: Call, queue: SqsQueue, message: Outgoing): Promise<object> {
   const { body, attributes, system } = message
   const settings = attributesOf(queue)
   const bytesMax = Number(settings.MaximumMessageSize)
@@ -102,18 +103,18 @@ async function send({ queues }: Call, queue: SqsQueue, message: Outgoing): Promi
       `One or more parameters are invalid. Reason: Message must be shorter than ${bytesMax} bytes.`,
     )
   const { sequence, options } = queue.isFifo ? fifoOptionsOf(queue, message) : standardOptionsOf(message)
-  const trace = system.AWSTraceHeader?.StringValue
-  const receipt = await queue.core.send(Buffer.from(body), {
+  const trace = system.AWSTraceHeader?.StringValue ?? requestTrace
+  const { value, headers } = packContent(body, {
+    ...headersOf(attributes),
+    ...(trace !== undefined && { [sqsHeaders.trace]: trace }),
+  })
+  const receipt = await queue.core.send(value, {
     // Only a standard queue lets a message have less than the queue's delay.
     delayMs: ((queue.isFifo ? undefined : message.delaySeconds) ?? Number(settings.DelaySeconds)) * 1_000,
     expiresMs: Number(settings.MessageRetentionPeriod) * 1_000,
     expiresDead: queue.deadRetentionMs,
     ...options,
-    headers: {
-      ...headersOf(attributes),
-      ...options.headers,
-      ...(trace !== undefined && { [sqsHeaders.trace]: trace }),
-    },
+    headers: { ...headers, ...options.headers },
   })
   const [sum, systemSum] = [md5Of(attributes), md5Of(system)]
   const ids = {

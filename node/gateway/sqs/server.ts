@@ -1,7 +1,7 @@
 /**
  * Answers as Amazon SQS does, so that programs written for it use the queues of a peer.
  *
- * Requests are POSTs in the JSON protocol (`json.ts`) or the Query protocol (`query.ts`), which only differ in how they
+ * Requests come in the JSON protocol (`json.ts`) or the Query protocol (`query.ts`), which only differ in how they
  * are written. `actions.ts` does what they ask for. Refuses requests larger than the limits, and those without the
  * signature of a user. Where anybody may ask, refuses web pages of other origins. See docs/sqs.md.
  */
@@ -10,18 +10,18 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { refusalOf } from '../http/guard.ts'
 import { Served } from '../served.ts'
 import { actions } from './actions.ts'
 import { BodyReader, discard } from './body.ts'
 import type { Call } from './call.ts'
-import { SqsError, sqsErrorOf } from './error.ts'
+import { SqsError, sqsErrorOf, unknownAction } from './error.ts'
 import { serverFor } from './http-server.ts'
 import { json } from './json.ts'
+import { checkOrigin } from './origin.ts'
 import type { Protocol } from './protocol.ts'
-import { query } from './query.ts'
+import { query, queryWithJson } from './query.ts'
 import { Queues } from './queues.ts'
-import { SignatureReader } from './signature.ts'
+import { regionOf, SignatureReader } from './signature.ts'
 import { MoveTasks } from './tasks.ts'
 
 const forgetMs = 5_000
@@ -57,7 +57,7 @@ export async function serveSqs({ peer, listen = '127.0.0.1:9324', users, tls }: 
     bodies: new BodyReader(),
     served,
   }
-  const server = serverFor(access, (request, response) => void serve(core, request, response))
+  const { server, close: closeServer } = serverFor(access, (request, response) => void serve(core, request, response))
   const address = await access.listen(server)
   access.watch(server, broker)
   const endpoint = `${schemeOf(access)}://${address}`
@@ -69,9 +69,7 @@ export async function serveSqs({ peer, listen = '127.0.0.1:9324', users, tls }: 
     access.close()
     core.tasks.close()
     forgetting.cancel()
-    const closed = new Promise((resolve) => server.close(resolve))
-    server.closeAllConnections()
-    await closed
+    await closeServer()
   }
   return { address, endpoint, close, [Symbol.asyncDispose]: close }
 }
@@ -87,7 +85,7 @@ interface Core extends Pick<Call, 'queues' | 'tasks'> {
 
 async function serve(core: Core, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const requestId = randomUUID()
-  const protocol = request.headers['x-amz-target'] === undefined ? query : json
+  const protocol = protocolOf(request)
   let [status, body, headers] = [200, '', {}]
   try {
     body = await answer(protocol, core, request, { requestId, response })
@@ -105,7 +103,14 @@ async function serve(core: Core, request: IncomingMessage, response: ServerRespo
   if (response.destroyed) return
   const length = Buffer.byteLength(body)
   const about = { 'content-type': protocol.contentType, 'content-length': length, 'x-amzn-requestid': requestId }
+  // A cached answer to a GET would show a message again.
+  if (request.method === 'GET') response.setHeader('cache-control', 'no-store')
   response.writeHead(status, { ...about, ...headers }).end(body)
+}
+
+function protocolOf({ headers }: IncomingMessage): Protocol {
+  if (headers['x-amz-target'] !== undefined) return json
+  return headers.accept?.startsWith('application/json') ? queryWithJson : query
 }
 
 async function answer(
@@ -115,19 +120,14 @@ async function answer(
   { requestId, response }: { requestId: string; response: ServerResponse },
 ): Promise<string> {
   const { headers, method, url = '/' } = request
-  // A page of another site can make a browser send a GET without saying where it comes from.
-  if (method !== 'POST') throw new SqsError('UnknownOperationException', 'SQS is asked with POST here.')
+  if (method !== 'POST' && method !== 'GET') throw new SqsError('UnknownOperationException', 'SQS takes GET and POST.')
   const { body, user } = await checked(core, request)
   const { action, input } = protocol.read(body, headers, url)
   const act = actions.get(action)
-  if (act === undefined)
-    throw new SqsError(
-      'UnknownOperationException',
-      `The action ${action.slice(0, 100)} is not valid for this endpoint.`,
-    )
+  if (act === undefined) throw unknownAction(action)
   // A proxy in front may have ended TLS.
   const scheme = headers['x-forwarded-proto'] === 'https' ? 'https' : schemeOf(core.access)
-  const place = { endpoint: `${scheme}://${headers.host}`, region: regionIn(headers.authorization) }
+  const place = { endpoint: `${scheme}://${headers.host}`, region: regionOf(request) }
   const connection = core.served.connectionOf(request, user)
   connection.did(action)
   const waits = action === 'ReceiveMessage'
@@ -137,6 +137,7 @@ async function answer(
     const result = await act({
       input,
       place,
+      trace: headers['x-amzn-trace-id']?.toString(),
       // Made for the few actions that wait, since it costs as much as reading the request.
       get signal() {
         signal ??= goneSignalOf(response)
@@ -169,8 +170,7 @@ async function checked(
   request: IncomingMessage,
 ): Promise<{ body: Buffer; user?: string }> {
   if (access.isOpen) {
-    const refusal = refusalOf(request.headers, undefined)
-    if (refusal) throw new SqsError('AccessDeniedException', refusal.message)
+    checkOrigin(request)
     return { body: await bodies.read(request) }
   }
   // Any host and origin will do: a page that makes a browser send a request cannot sign it.
@@ -178,9 +178,4 @@ async function checked(
   const body = await bodies.read(request)
   check(body)
   return { body, user }
-}
-
-/** The region that the client signed for: `Credential=KEY/DATE/REGION/sqs/aws4_request`. */
-function regionIn(authorization = ''): string {
-  return /Credential=[^/]*\/\d+\/([\w-]+)\//.exec(authorization)?.[1] ?? 'us-east-1'
 }

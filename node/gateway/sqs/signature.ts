@@ -1,15 +1,19 @@
 /**
- * Checks requests that are signed with AWS Signature Version 4: the access key is the name of a user, and the secret
- * key is the password, which is never sent. Refuses all it can before the body is read.
+ * Checks requests that are signed with AWS Signature Version 4, in their headers or in a presigned URL. The access key
+ * is the name of a user, and the secret key is the password, which is never sent. Refuses all it can before the body.
  */
 import { createHmac, createSecretKey, hash, type KeyObject, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { SqsError } from './error.ts'
+import { splitUrl } from './name.ts'
 
 type Signed = Pick<IncomingMessage, 'headersDistinct' | 'method' | 'url'>
 
 /** As AWS has it: the difference that clocks may have, and so the time in which a request can be sent again. */
 const skewMs = 15 * 60_000
+/** A presigned URL is valid for at most a week. */
+const expiresSecondsMax = 604_800
+const signatureParameter = 'X-Amz-Signature'
 /** Headers that decide what a request does. Nobody on the way may change or add one. */
 const alwaysSigned = ['host', 'x-amz-date', 'x-amz-target']
 
@@ -41,7 +45,7 @@ export class SignatureReader {
 
   /** Throws `SqsError` for everything that is wrong whatever the body is. */
   read(request: Signed, now: number): Signature {
-    const { signature, ...claim } = claimIn(request)
+    const { signature, validMs, ...claim } = claimIn(request)
     const { user, scope } = claim
     const password = this.#passwordOf(user)
     if (password === undefined)
@@ -49,7 +53,7 @@ export class SignatureReader {
         'UnrecognizedClientException',
         `The security token included in the request is invalid: there is no user with the access key ${user}.`,
       )
-    checkTime(claim.time, now)
+    checkTime(claim.time, validMs, now)
     const check = (body: Uint8Array) => {
       const expected = sign(request, claim, this.#keyOf(user, password, scope), body)
       if (!timingSafeEqual(expected, Buffer.from(signature, 'hex')))
@@ -69,35 +73,78 @@ export class SignatureReader {
   }
 }
 
-function claimIn({ headersDistinct: headers }: Signed): Claim & { signature: string } {
+/** The parts of a signature, from the headers or from a presigned URL. */
+interface Fields {
+  algorithm: string
+  credential: string
+  headers: string
+  signature: string
+  time: string
+  /** How long after `time` the request may be sent. */
+  validMs: number
+}
+
+function fieldsIn({ headersDistinct: headers, url = '/' }: Signed): Fields {
   const [authorization] = headers.authorization ?? []
-  if (authorization === undefined)
-    throw new SqsError('MissingAuthenticationTokenException', 'Request is missing Authentication Token.')
+  if (authorization === undefined) return presignedFieldsIn(new URLSearchParams(splitUrl(url)[1]))
   const field = (name: string) => new RegExp(`[ ,]${name}=([^\\s,]+)`).exec(authorization)?.[1] ?? ''
-  const [, user, scope, date, service] =
-    /^([^/]+)\/((\d{8})\/[\w-]+\/([\w-]+)\/aws4_request)$/.exec(field('Credential')) ?? []
-  const signature = field('Signature')
-  if (!authorization.startsWith('AWS4-HMAC-SHA256 ') || !user || !scope || !/^[0-9a-f]{64}$/.test(signature))
+  return {
+    algorithm: authorization.split(' ', 1)[0] ?? '',
+    credential: field('Credential'),
+    headers: field('SignedHeaders'),
+    signature: field('Signature'),
+    time: headers['x-amz-date']?.[0] ?? '',
+    validMs: skewMs,
+  }
+}
+
+function presignedFieldsIn(search: URLSearchParams): Fields {
+  if (!search.has(signatureParameter))
+    throw new SqsError('MissingAuthenticationTokenException', 'Request is missing Authentication Token.')
+  const field = (name: string) => search.get(`X-Amz-${name}`) ?? ''
+  const seconds = search.get('X-Amz-Expires') ?? String(skewMs / 1_000)
+  if (!/^\d{1,6}$/.test(seconds) || Number(seconds) > expiresSecondsMax)
+    throw incomplete(`X-Amz-Expires has to be a number of seconds up to ${expiresSecondsMax}.`)
+  return {
+    algorithm: field('Algorithm'),
+    credential: field('Credential'),
+    headers: field('SignedHeaders'),
+    signature: field('Signature'),
+    time: field('Date'),
+    validMs: 1_000 * Number(seconds),
+  }
+}
+
+function claimIn(request: Signed): Claim & Pick<Fields, 'signature' | 'validMs'> {
+  const { algorithm, credential, headers, signature, time, validMs } = fieldsIn(request)
+  const [, user, scope, date, service] = /^([^/]+)\/((\d{8})\/[\w-]+\/([\w-]+)\/aws4_request)$/.exec(credential) ?? []
+  if (algorithm !== 'AWS4-HMAC-SHA256' || !user || !scope || !/^[0-9a-f]{64}$/.test(signature))
     throw incomplete(
-      'The Authorization header has to be: AWS4-HMAC-SHA256 Credential=KEY/DATE/REGION/sqs/aws4_request, SignedHeaders=…, Signature=….',
+      'The Authorization header has to be: AWS4-HMAC-SHA256 Credential=KEY/DATE/REGION/sqs/aws4_request, SignedHeaders=…, Signature=…. A presigned URL has the same in X-Amz- parameters.',
     )
-  const [time = ''] = headers['x-amz-date'] ?? []
   if (!/^\d{8}T\d{6}Z$/.test(time)) throw incomplete('The request needs a header X-Amz-Date such as 20150830T123600Z.')
-  const names = field('SignedHeaders').split(';')
-  const unsigned = alwaysSigned.find((name) => headers[name] !== undefined && !names.includes(name))
+  const names = headers.split(';')
+  const unsigned = alwaysSigned.find((name) => request.headersDistinct[name] !== undefined && !names.includes(name))
   if (unsigned !== undefined) throw incomplete(`'${unsigned}' must be a 'SignedHeader' in the AWS Authorization.`)
   if (service !== 'sqs') throw mismatch("Credential should be scoped to correct service: 'sqs'.")
   if (!time.startsWith(`${date}T`)) throw mismatch(`The date in Credential is not that of X-Amz-Date, ${time}.`)
-  return { user, scope, time, headers: names.join(';'), signature }
+  return { user, scope, time, headers, signature, validMs }
 }
 
-function checkTime(time: string, now: number): void {
+function checkTime(time: string, validMs: number, now: number): void {
   const iso = time.replace(/^(....)(..)(..T..)(..)(..Z)$/, '$1-$2-$3:$4:$5')
   const [here, then] = [new Date(now).toISOString().replace(/[-:]|\.\d+/g, ''), Date.parse(iso)]
-  if (then < now - skewMs) throw mismatch(`Signature expired: ${time} is more than 15 minutes before ${here}.`)
+  const valid = validMs === skewMs ? '15 minutes' : `${validMs / 1_000} seconds`
+  if (then < now - validMs) throw mismatch(`Signature expired: ${time} is more than ${valid} before ${here}.`)
   // Also a time that does not exist.
   if (!(then <= now + skewMs))
     throw mismatch(`Signature not yet current: ${time} is more than 15 minutes after ${here}.`)
+}
+
+/** The region that the client signed for, whether or not its signature is checked. */
+export function regionOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers' | 'url'>): string {
+  const credential = headers.authorization ?? new URLSearchParams(splitUrl(url)[1]).get('X-Amz-Credential') ?? ''
+  return /\/\d{8}\/([\w-]+)\//.exec(credential)?.[1] ?? 'us-east-1'
 }
 
 /** The signature that a request should have. */
@@ -105,7 +152,7 @@ export function sign(request: Signed, { scope, time, headers }: Claim, key: KeyO
   const { headersDistinct, method, url = '/' } = request
   const valuesOf = (name: string) => (Object.hasOwn(headersDistinct, name) ? headersDistinct[name] : undefined) ?? []
   const lines = headers.split(';').map((name) => `${name}:${valuesOf(name).map(trimmed).join(',')}\n`)
-  const [path = '', search = ''] = url.split(/\?(.*)/s)
+  const [path, search] = splitUrl(url)
   // Once more than the client did for the URL, as all services but S3 have it.
   const place = path.split('/').map(encoded).join('/')
   const canonical = [method, place, canonicalSearch(search), lines.join(''), headers, hash('sha256', body)]
@@ -120,8 +167,10 @@ export function signingKeyOf(password: string, scope: string): KeyObject {
 }
 
 function canonicalSearch(search: string): string {
-  const fields = [...new URLSearchParams(search)].map(([name, value]) => `${encoded(name)}=${encoded(value)}`)
-  return fields.sort().join('&')
+  const signed = [...new URLSearchParams(search)].filter(([name]) => name !== signatureParameter)
+  // A space sorts before all encoded characters, so `Name.1` comes before `Name.10`.
+  const fields = signed.map(([name, value]) => `${encoded(name)} ${encoded(value)}`)
+  return fields.sort().join('&').replaceAll(' ', '=')
 }
 
 function encoded(text: string): string {

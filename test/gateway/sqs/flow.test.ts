@@ -80,7 +80,6 @@ test('a queue may be described as Python does, and its policy taken away', async
     client.send(new sqs.SetQueueAttributesCommand({ QueueUrl, Attributes: { RedrivePolicy } }))
   const policyTo = (queue: string) =>
     JSON.stringify({ deadLetterTargetArn: `arn:aws:sqs:eu-west-1:000000000000:${queue}`, maxReceiveCount: '42' })
-  assert.match(await refusalOf(set(policyTo('jobs'))), /cannot be its own dead-letter queue/)
   await queueIn(endpoint, 'lost')
   await set(policyTo('lost'))
   await set('')

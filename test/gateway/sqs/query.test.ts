@@ -56,7 +56,7 @@ test('forms are answered in XML', async ({ use }) => {
   )
   assert.match(received.text, /<Attribute><Name>SenderId<\/Name><Value>12D3Koo\w+<\/Value><\/Attribute>/)
   const nothing = await ask({ Action: 'ReceiveMessage', QueueUrl: url })
-  assert.match(nothing.text, '<ReceiveMessageResult></ReceiveMessageResult>')
+  assert.match(nothing.text, '<ReceiveMessageResult/>')
   const refused = await ask({ Action: 'GetQueueUrl', QueueName: 'none' })
   assert.is(refused.status, 400)
   assert.match(refused.text, '<Error><Type>Sender</Type><Code>AWS.SimpleQueueService.NonExistentQueue</Code>')
@@ -87,7 +87,7 @@ test('requests that no program of this machine sends are refused', async ({ use 
   const statusOf = async (body: string, headers: Record<string, string>) => (await post(endpoint, body, headers)).status
   assert.is(await statusOf('{}', { ...target, origin: 'https://example.org' }), 403)
   assert.is(await statusOf('Action=ListQueues', { origin: 'null' }), 403)
-  assert.is((await fetch(`${endpoint}/?Action=ListQueues`)).status, 400)
+  assert.is((await fetch(`${endpoint}/?Action=ListQueues`, { method: 'PUT' })).status, 400)
   assert.is(await statusOf('{', target), 400)
   assert.is(await statusOf('[]', target), 400)
   assert.is(await statusOf('{}', { 'x-amz-target': 'AmazonSQS.constructor' }), 400)
