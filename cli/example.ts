@@ -68,6 +68,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'exchange unbind': ["grapevine exchange unbind orders eu --route 'eu.*'"],
   'exchange publish': ['grapevine exchange publish orders hello --route eu.created --mandatory'],
   'exchange rm': ['grapevine exchange rm orders --yes'],
+  'exchange export': ['grapevine exchange export > definitions.json'],
   'exchange import': ['grapevine exchange import definitions.json'],
   'exchange list': ['grapevine exchange list --json'],
   log: [

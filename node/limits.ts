@@ -527,6 +527,28 @@ export const limits = {
   /** Priorities go from 0 (the least urgent) to this, as in JMS. */
   queuePriorityMax: 9,
   queuePriority: 4,
+  /** The highest priority that the rules of a queue may allow, as in AMQP. */
+  queueLevelMax: 255,
+  /** How long a message that must not wait may take to reach a consumer of a durable queue (guess). */
+  queueImmediateMs: 1 * second,
+  /** How often a peer looks for queues whose messages it has to expire. */
+  queueDutiesMs: 500,
+  /** How long a peer waits for the consumer counts of others. Later answers are left out. */
+  queueCountMs: 2 * second,
+  /** The same before a queue is deleted. A rule deletes nothing without all answers, and tries again. */
+  queueSurveyMs: 4 * second,
+  queueRecheckMs: 5 * second,
+  /** Members that are asked who uses a queue, beside the peers that have it open. */
+  queueSurveyedMax: 16,
+  /** The longest time that a peer holds back new uses of a queue while another peer decides whether to delete it. */
+  queueHoldMs: 15 * second,
+  /** How long a consumer without credit keeps the messages that were set aside for it. */
+  queueCreditGraceMs: 100,
+  /** Copies of one message that are on their way to its queues at the same time. More: the client waits. */
+  fanOutBytesMax: 16 * MiB,
+  /** How long a peer waits for the claim on a queue name before it goes on without, and how long it holds the claim. */
+  nameRaceMs: 5 * second,
+  nameHeldMs: 5 * second,
   /** One record in this many is the one that waits longest, whatever its priority (guess). */
   queueFairEvery: 10,
   /** Sets of records with delivery counts. More: the oldest are counted from 0 again. */

@@ -7,6 +7,7 @@
  */
 import type { Readable } from 'node:stream'
 import { type PinningDisk, pinningDisk } from './backup/pins.ts'
+import { Broker } from './broker/broker.ts'
 import { Connections } from './broker/connections.ts'
 import { userKinds } from './broker/user-entries.ts'
 import { MeshUsers } from './broker/users.ts'
@@ -34,9 +35,12 @@ import type { CheckedOptions } from './options.ts'
 import type { Clock, Ports } from './ports.ts'
 import { advertiseRetention } from './presence/advertised-retention.ts'
 import { Presence } from './presence/presence.ts'
+import { NameRace } from './queue/name-race.ts'
+import { Policies, policyKind } from './queue/policies.ts'
 import type { Bindings } from './queue/queue.ts'
 import { Queues } from './queue/queues.ts'
 import { Requests } from './queue/requests.ts'
+import { soleConsumerKind } from './queue/sole-consumers.ts'
 import { Absences } from './queue/temporary/absences.ts'
 import { TemporaryQueues } from './queue/temporary/queues.ts'
 import type { Entry } from './registry/entry.ts'
@@ -44,6 +48,7 @@ import { RegistryExchange } from './registry/exchange.ts'
 import { QueueRegistry, queueKind } from './registry/queues.ts'
 import { Registry } from './registry/registry.ts'
 import { configuredBy, type Deletion, deletionOf, TopicRegistry, topicKinds } from './registry/topics.ts'
+import { DeadLetters } from './routing/dead-letters.ts'
 import { routingKinds } from './routing/entries.ts'
 import { Routing } from './routing/routing.ts'
 import { openStore, type Store } from './store/store.ts'
@@ -114,6 +119,8 @@ export async function startPeer(parts: PeerParts): Promise<Peer> {
 }
 
 interface Rooms {
+  broker: Broker
+  policies: Policies
   store: Store
   host: Host
   presence: Presence
@@ -230,6 +237,7 @@ class RunningPeer implements Peer {
       onChange: (peer) => {
         routing.onPeer(peer)
         temporary.onPeer(peer)
+        queues.rules.onPeer(peer)
       },
     })
     this.#undo.push(() => absences.close())
@@ -239,7 +247,16 @@ class RunningPeer implements Peer {
       state: store.state,
       clock,
       hybrid,
-      kinds: [...topicKinds, queueKind, ...routingKinds, logKind, ...memberKinds, ...userKinds],
+      kinds: [
+        ...topicKinds,
+        queueKind,
+        soleConsumerKind,
+        policyKind,
+        ...routingKinds,
+        logKind,
+        ...memberKinds,
+        ...userKinds,
+      ],
       onEntry: (entry) => this.#onRegistryEntry(entry),
       onDropped: (name) => {
         this.#rooms?.routing.onDropped(name)
@@ -414,6 +431,7 @@ class RunningPeer implements Peer {
       onMisbehaved,
       onLimit: this.#onLimit,
       deadLettersOf: (member) => queues.deadOf(member),
+      sendDeadLetter: (...dead) => deadLetters.sendOfGroup(...dead),
     })
     this.#undo.push(() => groups.close())
     const patternGroups = new PatternGroups({
@@ -428,17 +446,22 @@ class RunningPeer implements Peer {
       await topics.joined()
       await exchange.level()
     }
-    const routing = new Routing({
+    const routing: Routing = new Routing({
       me: host.id,
       registry: entries,
       topicRegistry: registry,
       topics,
       clock,
       isHere,
-      sendTo: (...message) => temporary.sendTo(...message),
+      temporary: () => temporary,
+      rules: () => queues.rules,
       tell,
       met,
     })
+    this.#undo.push(() => routing.autoDeletion.close())
+    const policies = new Policies(entries, tell)
+    const race = new NameRace({ claims, members, clock: host.clock })
+    this.#undo.push(() => race.close())
     const bindings = routing.temporary
     const temporary = new TemporaryQueues({
       me: host.id,
@@ -449,13 +472,40 @@ class RunningPeer implements Peer {
       topicRegistry: registry,
       placement,
       bindings,
+      race,
+      policies,
+      onDead: (...dead) => void deadLetters.send(...dead).catch(() => undefined),
+      givesReceipts: (peer) => presence.card(peer)?.storage !== undefined,
       onLimit: this.#onLimit,
       isHere,
       tell,
     })
     this.#undo.push(() => temporary.close())
     this.#undo.push(presence.onChange((peer) => absences.onCard(peer)))
-    const queues = new Queues({ groups, topics, placement, clock, bindings: routing.queues })
+    this.#undo.push(presence.onChange((peer) => temporary.onCard(peer)))
+    const queues: Queues = new Queues({
+      me: host.id,
+      groups,
+      topics,
+      placement,
+      registry: entries,
+      queueRegistry,
+      members,
+      calls,
+      race,
+      policies,
+      clock,
+      steady: host.clock,
+      random,
+      bindings: routing.queues,
+      isHere,
+      tell,
+      met,
+      onDead: (...dead) => deadLetters.send(...dead),
+      onForwarding: () => deadLetters.forward(),
+    })
+    this.#undo.push(() => queues.rules.close())
+    const deadLetters: DeadLetters = new DeadLetters({ topics, queues, routing, clock })
     const requests = new Requests({ me: host.id, groups, topics, clock, random })
     this.#undo.push(() => requests.close())
     const logs = new Logs({
@@ -519,6 +569,8 @@ class RunningPeer implements Peer {
     this.#rooms = {
       users,
       connections: new Connections({ me: host.id, calls, clock, others }),
+      broker: new Broker({ clock, topics, groups, queues, temporary, routing, policies }),
+      policies,
       membership,
       store,
       host,
@@ -548,6 +600,7 @@ class RunningPeer implements Peer {
     // An earlier run may have ended without this.
     routing.temporary.withdrawLeftovers()
     temporary.withdrawLeftovers()
+    queues.rules.start()
     for (const topic of options.carry) {
       await placement.carry(topic, 'carried').catch((error) => {
         // One misplaced folder, which is reported, must not stop the other topics.
@@ -722,9 +775,9 @@ class RunningPeer implements Peer {
     return this.#running.routing.queues
   }
 
-  /** For protocols. See `gateway/contract.ts`. */
-  get router(): Pick<Routing, 'settings' | 'isBound' | 'route'> {
-    return this.#running.routing
+  /** The contract with the gateways. */
+  get broker(): Broker {
+    return this.#running.broker
   }
 
   /** Decides who owns a name. See `claim/claims.ts`. */
@@ -732,7 +785,7 @@ class RunningPeer implements Peer {
     return this.#running.claims
   }
 
-  /** Queues in memory. See `gateway/contract.ts`. */
+  /** Gateways reach temporary queues through `broker`. This is for tests of the core. */
   get temporary(): TemporaryQueues {
     return this.#running.temporary
   }
@@ -879,6 +932,11 @@ class RunningPeer implements Peer {
     if (removed !== undefined) this.#rooms?.membership.onRemoval(removed)
     this.#rooms?.routing.onEntry(entry)
     this.#rooms?.temporary.onEntry(entry)
+    this.#rooms?.queues.rules.onEntry(entry)
+    if (this.#rooms?.policies.onEntry(entry)) {
+      this.#rooms.queues.rules.onPolicies()
+      this.#rooms.temporary.onPolicies()
+    }
     this.#rooms?.logs.onEntry(entry)
     this.#rooms?.users.accounts.onEntry(entry.name)
     const deletion = deletionOf(entry)

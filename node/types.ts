@@ -449,6 +449,27 @@ export interface QueueOptions<C extends CodecName = 'json'> {
   quorum?: boolean
 }
 
+/** Rules of a queue that hold for every sender and consumer, on every peer and through every protocol. */
+export interface QueueRules {
+  /** The longest time that a record waits, ms. With 0, only a consumer that is waiting gets the record. */
+  expiresMs?: number | undefined
+  /** The delay of records that are sent without `delayMs`. */
+  delayMs?: number | undefined
+  /** Dead letters, expired records and records without room are routed through this exchange. */
+  deadLetterExchange?: string | undefined
+  /** Their route there. Default: each keeps its own. */
+  deadLetterRoute?: string | undefined
+  /** Deletes the queue with its records when no peer has had a consumer, received or declared it for so long, ms. */
+  unusedMs?: number | undefined
+  /** Deletes the queue with its records when its last consumer leaves. */
+  autoDelete?: boolean | undefined
+  /** Only one `consume()` in the whole mesh gets records. The others stand by. */
+  singleActive?: boolean | undefined
+}
+
+/** `null` removes a rule. */
+export type QueueRulesChange = { [Rule in keyof QueueRules]?: QueueRules[Rule] | null }
+
 export interface SendOptions {
   /** Delays the delivery, ms. Up to a year, default 0. A clock that is ahead adds up to a minute. */
   delayMs?: number
@@ -554,6 +575,8 @@ export interface Queue<T> {
    */
   redrive(options?: { max?: number; to?: string }): Promise<number>
   stats(): Promise<QueueStats>
+  /** Changes the rules that are named, for all peers, and resolves with all rules. Rejects with `InvalidOption`. */
+  configure(change?: QueueRulesChange): Promise<QueueRules>
   /** Deletes the queue and its records on all peers, as `Topic.delete` does. Its dead letters stay. */
   delete(): Promise<void>
   events(): AsyncIterable<GroupEvent>

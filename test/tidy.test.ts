@@ -13,7 +13,7 @@ const root = join(import.meta.dirname, '..')
 /** Rooms of `node/` from the ground up: a file may import its own room and every lower layer. */
 const layers: string[][] = [
   ['wire', 'limits', 'errors', 'inbox', 'events', 'types', 'ports', 'version', 'validate'],
-  ['feed', 'store'],
+  ['feed', 'store', 'message'],
   ['host', 'friends', 'presence'],
   ['sync', 'registry'],
   ['members'],
@@ -42,7 +42,7 @@ const doors = [
 ]
 
 /** Rooms without any state of the core. Protocols in `node/gateway/` may import these and each other; `contract.ts` gives them the rest. */
-const openToProtocols = ['types', 'broker', 'errors', 'limits', 'wire', 'inbox', 'version']
+const openToProtocols = ['types', 'broker', 'message', 'errors', 'limits', 'wire', 'inbox', 'version']
 
 const ambient: [found: RegExp, instead: string][] = [
   [/\bDate\.now\(|\bnew Date\(\)|\bperformance\./, 'the clock of ports.ts, or the `now` that was handed in'],

@@ -1,8 +1,8 @@
-/** `grapevine exchange import`: takes over the exchanges, queues and bindings of a RabbitMQ. */
+/** `grapevine exchange import` and `export`: read and write definitions in the format of RabbitMQ. */
 import { readFile } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { GrapevineError } from '../../node/index.ts'
-import { folder } from '../argument.ts'
+import { folder, knownFolder } from '../argument.ts'
 import { parseExactly, trailingCommaIn } from '../document.ts'
 import { addPlaceOptions, type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
@@ -11,9 +11,18 @@ import { textOf } from '../text.ts'
 export function addImport(exchange: Command): void {
   const command = exchange
     .command('import')
-    .description('Create the exchanges, queues, bindings and users that `rabbitmqctl export_definitions` wrote.')
+    .description('Create the exchanges, queues, policies and users that `rabbitmqctl export_definitions` wrote.')
     .argument('<file>')
   addPlaceOptions(command, folder).action(importFile)
+  const exporting = exchange
+    .command('export')
+    .description('Print the exchanges, queues, bindings, policies and users as JSON that `exchange import` reads.')
+  addPlaceOptions(exporting, knownFolder).action(exportAll)
+}
+
+async function exportAll(options: PlaceOptions): Promise<void> {
+  const { exportDefinitions } = await import('../../node/amqp.ts')
+  await writeJson(await withPeer(options, ({ peer }) => exportDefinitions({ peer })))
 }
 
 async function importFile(file: string, options: PlaceOptions): Promise<void> {

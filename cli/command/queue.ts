@@ -7,6 +7,7 @@ import { addPlaceOptions, type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, newline, note, table, write, writeJson } from '../output.ts'
 import { type ByteQueue, type QueueCommandOptions, withQueue } from '../queue/open.ts'
 import { receive, settle } from '../queue/receive.ts'
+import { addRuleOptions, changeRules, type RuleOptions } from '../queue/rules.ts'
 import { send } from '../queue/send.ts'
 import { addSourceOptions } from '../source.ts'
 import { argumentOf } from '../text.ts'
@@ -33,7 +34,7 @@ export function addQueue(program: Command): void {
     .option('--wait <duration>', 'how long to wait for the first', period)
     .option('--ack', 'acknowledge each once it is written')
     .action(receive)
-  addLaterSettings(verb('set', 'Create a queue, or change its settings for all.', folder)).action(set)
+  addRuleOptions(addLaterSettings(verb('set', 'Create a queue, or change its settings for all.', folder))).action(set)
   verb('ack', 'Acknowledge received records by their receipts, or settle them otherwise.')
     .argument('<receipts...>')
     .addOption(new Option('--nack', 'have them handed out again instead').conflicts(['reject', 'release', 'extend']))
@@ -98,8 +99,12 @@ function addLaterSettings(command: Command): Command {
     )
 }
 
-async function set(name: string, options: QueueCommandOptions): Promise<void> {
-  const { settings } = await withQueue(name, options, (queue) => queue.stats(), { creates: true })
+async function set(name: string, options: QueueCommandOptions & RuleOptions): Promise<void> {
+  const change = async (queue: ByteQueue) => {
+    const rules = await changeRules(queue, options)
+    return { ...(await queue.stats()).settings, ...rules }
+  }
+  const settings = await withQueue(name, options, change, { creates: true })
   if (options.json) return writeJson(settings)
   const { type, visibilityMs, maxReceives, deadLetter, quorum, leaseMs: _, ...later } = settings
   const rows = [

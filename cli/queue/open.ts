@@ -6,6 +6,7 @@ import {
   type Peer,
   type Queue,
   type QueueOptions,
+  type QueueSummary,
 } from '../../node/index.ts'
 import { type Opened, type PlaceOptions, withPeer } from '../open.ts'
 
@@ -61,13 +62,15 @@ export async function withQueue<R>(
 /** A queue that another peer has just created may not be known here yet. */
 async function isKnown(peer: Peer, name: string, stop: AbortSignal): Promise<boolean> {
   const end = Date.now() + discoveryMs
-  while (!stop.aborted) {
+  for (let isFirst = true; !stop.aborted; isFirst = false) {
     if ((await peer.topics()).some((topic) => topic.name === name)) return true
+    // A dead-letter queue, and a queue that a protocol has declared, have no topic before their first record.
+    const isListed = (queue: QueueSummary) => queue.name === name || queue.settings.deadLetter === name
+    if ((isFirst || Date.now() > end) && (await peer.queues()).some(isListed)) return true
     if (Date.now() > end) break
     await sleep(100)
   }
-  // A dead-letter queue has no topic before its first record.
-  return (await peer.queues()).some(({ settings }) => settings.deadLetter === name)
+  return false
 }
 
 async function queueOf(peer: Peer, name: string, asked: QueueOptions): Promise<ByteQueue> {

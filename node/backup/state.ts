@@ -16,6 +16,7 @@ const dropped = [
   'cut/',
   // Temporary queues ended with their processes. Withdrawing them now could end later queues of the same names.
   'registry/temporary/',
+  'registry/consumer/',
   'registry/binding/peer/',
 ]
 /** These rows also say of which partitions the peer has copies, so they stay, without their promises. */

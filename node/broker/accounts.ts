@@ -3,7 +3,7 @@ import type { Entry } from '../registry/entry.ts'
 import { parseValue } from '../registry/kind.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { UserSummary } from '../types.ts'
-import type { NamePattern } from './name-pattern.ts'
+import type { NamePattern } from '../wire/name-pattern.ts'
 import type { PasswordHasher } from './passwords.ts'
 import type { Right, User } from './permissions.ts'
 import {

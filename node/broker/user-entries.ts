@@ -7,7 +7,7 @@
  */
 import { z } from 'zod'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
-import { NamePattern } from './name-pattern.ts'
+import { NamePattern } from '../wire/name-pattern.ts'
 import { passwordHash } from './passwords.ts'
 
 export const userEntries = 'user/'

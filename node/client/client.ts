@@ -140,6 +140,12 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
     return this.link.ask('/v1/exchanges/import', Object(definitions))
   }
 
+  /** For `exportDefinitions`. */
+  async exportDefinitions(): Promise<object> {
+    this.assertConnected()
+    return this.link.ask('/v1/exchanges/export', {})
+  }
+
   /** For `createBackup`. */
   async archive(): Promise<Readable> {
     this.assertConnected()

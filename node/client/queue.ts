@@ -5,8 +5,9 @@ import { openFrame, receivedHead, usualReceipt } from '../gateway/http/frame.ts'
 import type { BrowsedJson, QueueRecordJson } from '../gateway/http/queue.ts'
 import { checkNackOptions, queueGroup } from '../group/settings.ts'
 import { limits } from '../limits.ts'
+import { sendHeaders } from '../message/headers.ts'
 import { notReceived } from '../queue/browse.ts'
-import { headersOf, headersToResend } from '../queue/headers.ts'
+import { headersOf, headersToResend, noDelay } from '../queue/headers.ts'
 import { browseMax, copyOf, type QueuePart, tooLong } from '../queue/queue.ts'
 import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from '../queue/settings.ts'
 import type { Codec } from '../topic/codec.ts'
@@ -17,6 +18,8 @@ import type {
   GroupEvent,
   Message,
   QueueOptions,
+  QueueRules,
+  QueueRulesChange,
   QueueStats,
   Receipt,
   ReceiveOptions,
@@ -72,7 +75,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const asked = checkSendOptions(options, own.fifo === true)
     const { groupId, headers, confirm, timeoutMs } = asked
     // The headers of a dead letter may be passed back unchanged.
-    const sent = { ...headersToResend(headers ?? {}), ...headersOf(asked, Date.now()) }
+    const undelayed = options.delayMs === 0 && { [sendHeaders.notBefore]: noDelay }
+    const sent = { ...headersToResend(headers ?? {}), ...headersOf(asked, Date.now()), ...undelayed }
     const settings = { headers: sent, key: groupId, confirm, timeoutMs }
     if (own.overflow !== 'reject-publish') return topic.publish(value, settings)
     const copy = copyOf(codec, value)
@@ -188,6 +192,10 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
     const asked = { ...(Number.isFinite(max) && { max }), ...(options.to !== undefined && { to: options.to }) }
     return (await this.#ask<{ count: number }>('redrive', asked)).count
+  }
+
+  configure(change: QueueRulesChange = {}): Promise<QueueRules> {
+    return this.#ask('configure', { change })
   }
 
   stats(): Promise<QueueStats> {

@@ -3,23 +3,14 @@
  */
 import type { Connections } from '../broker/connections.ts'
 import type { MeshUsers } from '../broker/users.ts'
-import { deadLetterHeaders } from '../group/delivery/dead-letter.ts'
+import type { Broker as LocalBroker } from '../broker/broker.ts'
+import { GrapevineError } from '../errors.ts'
 import type { InternalReadOptions } from '../log/log.ts'
 import type { LogChange, LogKeeping } from '../log/settings.ts'
+import { deadLetterHeaders } from '../message/headers.ts'
 import type { Clock, Timer } from '../ports.ts'
-import { headersOf as sendHeadersOf } from '../queue/headers.ts'
 import { type Bindings, browseMax, type MoveOptions, type PublicQueue, type QueuePart } from '../queue/queue.ts'
-import type {
-  SharedQueue,
-  TemporaryMessage,
-  TemporaryOptions,
-  TemporaryQueue,
-  TemporaryRecord,
-  TemporarySendOptions,
-} from '../queue/temporary/queue.ts'
-import type { TemporaryQueues } from '../queue/temporary/queues.ts'
 import type { QueueRegistry } from '../registry/queues.ts'
-import type { Route, Routing } from '../routing/routing.ts'
 import type { SubscriptionSummary } from '../topic/cursor-overview.ts'
 import type { InternalSubscribeOptions, Outcomes } from '../topic/topic.ts'
 import type {
@@ -49,24 +40,12 @@ import type {
   Subscription,
   Topic,
   TopicChange,
+  TopicName,
   TopicSettings,
 } from '../types.ts'
 
-export type {
-  Clock,
-  QueueRegistry,
-  Route,
-  SharedQueue,
-  SubscriptionSummary,
-  TemporaryMessage,
-  TemporaryOptions,
-  TemporaryQueue,
-  TemporaryQueues,
-  TemporaryRecord,
-  TemporarySendOptions,
-  Timer,
-}
-export { browseMax, deadLetterHeaders, sendHeadersOf }
+export type { Clock, QueueRegistry, SubscriptionSummary, Timer }
+export { browseMax, deadLetterHeaders }
 
 export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
   /** The visibility timeout, ms. Undefined when the peer runs in another process. */
@@ -139,8 +118,7 @@ interface LocalPeer extends Peer {
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   readonly queueRegistry: QueueRegistry
   readonly bindings: Bindings
-  readonly router: Router
-  readonly temporary: TemporaryQueues
+  readonly broker: LocalBroker
   readonly serving: Set<() => ServedProtocol>
   held(): ReadonlyMap<object, number>
   readonly clock: Clock
@@ -148,8 +126,6 @@ interface LocalPeer extends Peer {
   readonly connections: Connections
   report(event: PeerEvent): () => void
 }
-
-export type Router = Pick<Routing, 'settings' | 'isBound' | 'route'>
 
 export interface Kept {
   groups: GroupSummary[]
@@ -174,13 +150,8 @@ export interface Broker {
   readonly queueRegistry: QueueRegistry | undefined
   /** Binds queues to exchanges without opening them, which takes their settings. */
   readonly bindings: Bindings
-  /**
-   * Looks up exchanges and routes of messages without waiting, once `peer.exchange()` has resolved. Undefined when the
-   * peer runs in another process.
-   */
-  readonly router: Router | undefined
-  /** Queues in memory that belong to one connection. Undefined when the peer runs in another process. */
-  readonly temporary: TemporaryQueues | undefined
+  /** Gives records the delay and the time to live that the rules of the topic's queue ask for. */
+  withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
   /** Describes each protocol that is served, for `status()`. Use `served.ts`. */
   readonly serving: Set<() => ServedProtocol>
   /** How many unsettled records each holder has that was given to `receive`. */
@@ -214,8 +185,7 @@ export function brokerOf(peer: Peer): Broker {
       bind: (name, ...binding) => peer.queue(name).bind(...binding),
       unbind: (name, ...binding) => peer.queue(name).unbind(...binding),
     },
-    router: local.router,
-    temporary: local.temporary,
+    withRules: (on, records) => local.broker?.intake.withRules(on, records) ?? records,
     serving: local.serving ?? new Set(),
     held: () => local.held?.() ?? new Map(),
     clock: local.clock,
@@ -223,6 +193,14 @@ export function brokerOf(peer: Peer): Broker {
     connections: local.connections,
     report: (event) => local.report?.(event) ?? (() => undefined),
   }
+}
+
+/** Throws `InvalidOption` for a peer of another process. */
+export function localBrokerOf(peer: Peer, protocol: string): LocalBroker {
+  const { broker } = peer as Partial<LocalPeer>
+  if (broker !== undefined) return broker
+  const sentence = `${protocol.toUpperCase()} is served by the process that runs the peer: use \`grapevine up --serve ${protocol}\` there`
+  throw new GrapevineError('InvalidOption', sentence, { option: 'peer' })
 }
 
 /** Gives back a record that no application has seen. A peer that a program made itself may only know `nack`. */

@@ -24,6 +24,7 @@ import type {
   RecordStanding,
   TopicName,
 } from '../types.ts'
+import type { RecordInput } from '../wire/body.ts'
 import type { RecordBatch } from '../wire/record.ts'
 import { Attendant } from './delivery/attendant.ts'
 import { Backlog } from './delivery/backlog.ts'
@@ -87,6 +88,7 @@ export interface MemberParts {
   onMisbehaved(peer: PeerId, reason: string): void
   onLimit: OnLimit
   deadLettersOf(member: Member): DeadLetters
+  sendDeadLetter(member: Member, letter: RecordInput, reason: DeadReason): Promise<void>
 }
 
 export interface DeadLetters {
@@ -160,6 +162,7 @@ export class Member {
   readonly #receiptLog: DeliveryLog
   #leaveBy = Number.POSITIVE_INFINITY
   #idle = false
+  #deadLettersUnderWay = 0
   #failure: unknown
   #closed = false
   #goneListeners: readonly (() => void)[] = []
@@ -473,7 +476,13 @@ export class Member {
 
   borrow(max: number, runs = false): Promise<LoadedRecord[]> | undefined {
     if (this.options.attributesOf === undefined || !this.#isHeard) return undefined
-    return this.#sharing.borrow(max, this.#roster.active(this.#clock.now()), runs)
+    const borrowing = this.#sharing.borrow(max, this.#roster.active(this.#clock.now()), runs)
+    if (!this.#isAttended) return borrowing
+    return borrowing?.then((lent) => {
+      // The lender may be an attendant that has just left for us.
+      if (lent.length === 0) this.#passedAt = this.#clock.now()
+      return lent
+    })
   }
 
   get borrowed(): BorrowedRecords | undefined {
@@ -489,6 +498,11 @@ export class Member {
 
   get hasMembers(): boolean {
     return this.#roster.active(this.#clock.now()).length > 0
+  }
+
+  /** Whether another peer takes part. */
+  get hasOthers(): boolean {
+    return this.#roster.active(this.#clock.now()).some((peer) => peer !== this.#parts.me)
   }
 
   /** Whether slots are being handed over. While somebody here asks, records that wait here are in such slots. */
@@ -507,8 +521,17 @@ export class Member {
 
   /** Takes part, if the queue has records to remove in time and nobody else does it. */
   attend(): void {
+    if (this.#isAttended) this.#attendant.attend()
+  }
+
+  get #isAttended(): boolean {
     const { keepDropped, maxLength, maxBytes } = this.options.settings
-    if (keepDropped || maxLength || maxBytes) this.#attendant.attend()
+    return Boolean(keepDropped || maxLength || maxBytes)
+  }
+
+  /** Resolves when the records that have died here are dead letters. */
+  async deadLettersSent(): Promise<void> {
+    while (!this.#closed && (this.#deadLettersUnderWay > 0 || this.#dispatcher?.isMovingDead)) await this.#moment()
   }
 
   /** Whether one more record may be sent. Rejects as `open`. */
@@ -713,8 +736,10 @@ export class Member {
     const { topic, group, settings } = this.options
     if (!isKept(settings, reason)) return
     const { feed, index } = dead.delivery
-    const { topics, clock } = this.#parts
-    await moveToDeadLetters(dead, { topics, to: settings.deadLetter, group, topic, reason, attempts })
+    const { sendDeadLetter, clock } = this.#parts
+    const send = (letter: RecordInput) => sendDeadLetter(this, letter, reason)
+    this.#deadLettersUnderWay++
+    await moveToDeadLetters(dead, { send, group, topic, reason, attempts }).finally(() => this.#deadLettersUnderWay--)
     this.events.emit({ type: 'dead-letter', id: `${feed}/${index}`, reason, time: clock.now() })
   }
 
@@ -844,6 +869,7 @@ export class Member {
         return told
       },
       isCutOff: () => settings.keepInFlight === true && !settings.quorum && this.#controlLog.isCutOff,
+      awaitsUrgent: () => settings.strictPriority === true && this.#reader?.isCatchingUp === true,
       onRoom: () => this.#reader?.onRoom(),
       onIdle: () => this.#onIdle(),
       onFreed: () => this.#heartbeat.beatBy(roster.handOverBeatAt(clock.now(), isBusy)),
@@ -879,6 +905,9 @@ export class Member {
         // The record may be in the slot of a member that is gone.
         if (hasOurs ? this.#hasRecords : this.#parts.pulses.isDue(this.#rest)) this.wakeUp()
         if (hasOurs) this.#dispatcher?.onAdded()
+      },
+      onCaughtUp: () => {
+        if (settings.strictPriority) this.#dispatcher?.serve()
       },
     })
   }

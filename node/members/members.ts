@@ -7,7 +7,7 @@ import { limits } from '../limits.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { Card } from '../presence/card.ts'
 import type { Presence } from '../presence/presence.ts'
-import type { PeerId } from '../types.ts'
+import type { PeerId, TopicName } from '../types.ts'
 import type { MemberEntries } from './entries.ts'
 import type { Departure } from './voters.ts'
 
@@ -114,6 +114,15 @@ export class Members {
       .filter(({ peer }) => this.cardOf(peer) === undefined && this.departureOf(peer) !== 'stopped')
       .map((member) => ({ ...member, isPresent: false }))
     return [...present, ...absent].filter(({ peer, hasDisk }) => !this.isLost(peer, hasDisk))
+  }
+
+  /** The present members that stay, in an order that depends on the name alone. Leaves out older versions. */
+  ranked(name: TopicName): PeerId[] {
+    const staying = this.cards().filter(({ storage, isLeaving }) => storage !== undefined && !isLeaving)
+    return this.#options.presence.ranked(
+      name,
+      staying.map(({ peer }) => peer),
+    )
   }
 
   /** Peers and addresses that this peer was told to join, has discovered or remembers, and has not tried yet. */

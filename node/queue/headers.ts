@@ -1,25 +1,23 @@
 /** Delay, priority, expiry and deduplication in a record's headers, applied by the holder of its slot. */
-import { deadLetterHeaders, earlierPrefix } from '../group/delivery/dead-letter.ts'
 import type { SendAttributes } from '../group/delivery/send-attributes.ts'
 import { limits } from '../limits.ts'
-import { notBeforeHeader as notBefore } from '../topic/publisher.ts'
+import { deadLetterHeaders, deathsHeader, earlierPrefix, sendHeaders } from '../message/headers.ts'
 import type { Headers } from '../types.ts'
 import type { RecordBatch } from '../wire/record.ts'
 
-const expires = 'grapevine-expires'
-/** When it expires as a dead letter. `true`: as before. */
-const expiresDead = 'grapevine-expires-dead'
-const priority = 'grapevine-priority'
-const tenantHeader = 'grapevine-tenant'
-const dedup = 'grapevine-dedup'
-const dedupScope = 'grapevine-dedup-scope'
+const { notBefore, expires, expiresDead, priority, level, tenant: tenantHeader, dedup, dedupScope } = sendHeaders
+
+/** As `notBefore`, from a program in another process: the delay of the queue does not apply. The peer removes it. */
+export const noDelay = '0'
 
 export interface RequestedAttributes {
-  delayMs?: number
-  priority?: number
+  delayMs?: number | undefined
+  priority?: number | undefined
+  /** Replaces `priority` in a queue with more than ten priorities. */
+  level?: number | undefined
   tenant?: string | undefined
   expiresMs?: number | undefined
-  expiresDead?: boolean | number
+  expiresDead?: boolean | number | undefined
   dedupId?: string | undefined
   dedupScope?: 'group' | 'queue' | undefined
 }
@@ -33,6 +31,7 @@ export function headersOf(wishes: RequestedAttributes, now: number): Headers {
     ...(typeof wishes.expiresDead === 'number' && { [expiresDead]: String(Math.ceil(now + wishes.expiresDead)) }),
     ...(expiresMs !== undefined && wishes.expiresDead === true && { [expiresDead]: 'true' }),
     ...(urgency !== limits.queuePriority && { [priority]: String(urgency) }),
+    ...(wishes.level !== undefined && { [level]: String(wishes.level) }),
     ...(wishes.tenant !== undefined && { [tenantHeader]: wishes.tenant }),
     ...(dedupId !== undefined && { [dedup]: dedupId }),
     ...(dedupId !== undefined && scope === 'queue' && { [dedupScope]: scope }),
@@ -50,12 +49,12 @@ export function attributesOf(records: RecordBatch, at: number): SendAttributes {
 let last: { headers: Headers; attributes: SendAttributes } = { headers: {}, attributes: {} }
 
 function readAttributes(headers: Headers): SendAttributes {
-  const urgency = numberIn(headers[priority])
+  const urgency = upTo(limits.queueLevelMax, headers[level]) ?? upTo(limits.queuePriorityMax, headers[priority])
   const isDead = headers[deadLetterHeaders.reason] !== undefined
   const hasOwnTime = isDead && headers[expiresDead] !== 'true'
   const until = numberIn(headers[hasOwnTime ? expiresDead : expires])
   const asked = {
-    ...(urgency !== undefined && urgency <= limits.queuePriorityMax && { priority: urgency }),
+    ...(urgency !== undefined && { priority: urgency }),
     ...(headers[tenantHeader] !== undefined && { tenant: headers[tenantHeader] }),
     ...(until !== undefined && { expires: until }),
   }
@@ -70,8 +69,8 @@ function readAttributes(headers: Headers): SendAttributes {
 }
 
 /** Attributes that end when a record is sent again: it is neither too late nor its own duplicate. */
-const once = [notBefore, expires, expiresDead, dedup, dedupScope]
-const over = new Set<string>([...Object.values(deadLetterHeaders), ...once])
+const once: string[] = [notBefore, expires, expiresDead, dedup, dedupScope]
+const over = new Set<string>([...Object.values(deadLetterHeaders), deathsHeader, level, ...once])
 
 export function headersToResend(headers: Headers): Headers {
   return Object.fromEntries(
@@ -94,4 +93,9 @@ export function headersWithoutTimes(headers: Headers): Headers {
 
 function numberIn(text: string | undefined): number | undefined {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined
+}
+
+function upTo(max: number, text: string | undefined): number | undefined {
+  const value = numberIn(text)
+  return value !== undefined && value <= max ? value : undefined
 }

@@ -1,10 +1,11 @@
 /** A queue as applications see it: a topic for sending, and a group with one member here for receiving. */
 import { GrapevineError } from '../errors.ts'
-import { Consumer } from '../group/delivery/consumer.ts'
+import { Consumer, type Seat } from '../group/delivery/consumer.ts'
 import { DeliveredRecord, decode, parseReceipt, Settlement } from '../group/delivery/delivered-record.ts'
 import type { Member } from '../group/member.ts'
 import { queueGroup } from '../group/settings.ts'
 import { limits } from '../limits.ts'
+import type { TypedBindOptions } from '../message/properties.ts'
 import type { Clock } from '../ports.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type { Topics } from '../topic/topics.ts'
@@ -17,6 +18,8 @@ import type {
   Message,
   PeerId,
   Queue,
+  QueueRules,
+  QueueRulesChange,
   QueueStats,
   Receipt,
   ReceiveOptions,
@@ -31,6 +34,9 @@ import { browse } from './browse.ts'
 import { headersOf, headersToResend } from './headers.ts'
 import type { Receiver } from './receiver.ts'
 import { isFrom, placeOf, type RedriveParts, redrive, type Target } from './redrive.ts'
+import type { RuleKeeping } from './rule-keeping.ts'
+import { noRules } from './rules.ts'
+import { changedRules, publicRulesOf } from './rules-change.ts'
 import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from './settings.ts'
 
 export interface OpenQueue {
@@ -49,12 +55,13 @@ export interface QueueParts {
   deadCount(member: Member): Promise<number>
   original: RedriveParts['original']
   bindings: Bindings
+  rules: Pick<RuleKeeping, 'catalog' | 'intake' | 'seats' | 'usage'>
 }
 
 /** Handed in, because exchanges are built on queues. */
 export interface Bindings {
-  bind(queue: TopicName, ...binding: Parameters<Queue<unknown>['bind']>): Promise<void>
-  unbind(queue: TopicName, ...binding: Parameters<Queue<unknown>['bind']>): Promise<void>
+  bind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
+  unbind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
 }
 
 const receiptChars = 100
@@ -101,12 +108,15 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async send(value: T, options: SendOptions = {}): Promise<Receipt> {
-    const { member, codec, clock } = this.#parts
+    const { member, codec, rules } = this.#parts
     const asked = checkSendOptions(options, member.options.settings.type === 'key-shared')
     const { groupId, headers, confirm, timeoutMs } = asked
     const settings = {
       // The headers of a dead letter may be passed back unchanged.
-      headers: { ...headersToResend(headers ?? {}), ...headersOf(asked, clock.now()) },
+      headers: {
+        ...headersToResend(headers ?? {}),
+        ...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }),
+      },
       ...(groupId !== undefined && { key: groupId }),
       ...(confirm !== undefined && { confirm }),
       ...(timeoutMs !== undefined && { timeoutMs }),
@@ -115,6 +125,7 @@ export class PublicQueue<T> implements Queue<T> {
     if (member.options.settings.overflow !== 'reject-publish') return topic.publish(value, settings)
     const copy = copyOf(codec, value)
     if (await this.hasRoom()) return topic.publish(copy, settings)
+    await rules.intake.onRefused(this.name, { value: codec.encode(copy), headers: settings.headers, key: groupId })
     throw tooLong(this.name)
   }
 
@@ -129,6 +140,7 @@ export class PublicQueue<T> implements Queue<T> {
     const { clock, receiver, codec } = this.#parts
     const { max, waitMs, runs, signal } = checkReceiveOptions(options)
     const end = clock.now() + waitMs
+    this.#parts.rules.usage.touch(this.name)
     for (;;) {
       const lent = await receiver.ask({ max, runs }, Math.max(0, end - clock.now()), signal)
       const records: DeliveredRecord<T>[] = []
@@ -172,9 +184,11 @@ export class PublicQueue<T> implements Queue<T> {
     return this.#parts.member.inFlight
   }
 
-  consume(options: ConsumeOptions = {}): Consumer<T> {
+  /** `seat`: for a consumer that was admitted already. */
+  consume(options: ConsumeOptions = {}, seat?: Seat): Consumer<T> {
     checkNames('consume', options)
-    return new Consumer<T>(this.#parts.member, this.#parts.codec, options)
+    const { member, codec, rules } = this.#parts
+    return new Consumer<T>(member, codec, options, () => seat ?? rules.seats.enter(this.name, false))
   }
 
   async browse(options: { max?: number } = {}): Promise<Message<T>[]> {
@@ -215,7 +229,7 @@ export class PublicQueue<T> implements Queue<T> {
       throw invalidOption('to', `is ${to}, where the dead letters are: take another queue`)
     await topics.catchUp(dead.member.options.topic)
     const topic = topics.topic<Uint8Array>(to, codecOf('bytes'))
-    const target = { topic, group: queueGroup }
+    const target = { topic, group: queueGroup, headers: () => this.#parts.rules.intake.headersFor(to, {}) }
     const targetOf = (headers: Headers) => (isFrom({ name, group: queueGroup }, headers) ? target : undefined)
     return redrive({ dead, targetOf, original }, max)
   }
@@ -265,6 +279,16 @@ export class PublicQueue<T> implements Queue<T> {
       this.#parts.deadCount(this.#parts.member),
     ])
     return { ...counts, dead }
+  }
+
+  async configure(change: QueueRulesChange = {}): Promise<QueueRules> {
+    const { member, rules } = this.#parts
+    const { catalog } = rules
+    // A member that is open here tells its group what follows from the rules.
+    await Promise.all([member.open(), catalog.refresh()])
+    const changed = changedRules(catalog.ownRulesOf(this.name) ?? noRules, change)
+    if (changed !== undefined) await catalog.setRules(this.name, changed)
+    return publicRulesOf(catalog.rulesOf(this.name) ?? noRules)
   }
 
   delete(): Promise<void> {

@@ -2,24 +2,27 @@
 import { isError } from '../errors.ts'
 import type { Groups } from '../group/groups.ts'
 import type { DeadLetters, Member } from '../group/member.ts'
-import { type CheckedGroupOptions, queueGroup } from '../group/settings.ts'
+import { type CheckedGroupOptions, type GroupChange, queueGroup } from '../group/settings.ts'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import { findRecord } from '../topic/find.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { CodecName, Headers, Queue, QueueOptions, QueueSummary, TopicName } from '../types.ts'
+import type { CodecName, GroupSettings, Headers, Queue, QueueOptions, QueueSummary, TopicName } from '../types.ts'
+import { forwardingQueue } from '../wire/namespace.ts'
 import type { RecordBatch } from '../wire/record.ts'
-import { parseTopic } from '../wire/topic.ts'
+import { isTopicName, parseTopic } from '../wire/topic.ts'
 import { browse } from './browse.ts'
 import { attributesOf } from './headers.ts'
 import { type Bindings, browseMax, countsOf, type OpenQueue, PublicQueue, type QueueCounts, sharesOf } from './queue.ts'
 import { Receiver } from './receiver.ts'
 import { isFrom, type RedriveParts, redrive } from './redrive.ts'
+import { RuleKeeping, type RuleKeepingOptions } from './rule-keeping.ts'
+import { groupSettingsOf, type Rules } from './rules.ts'
 import { checkMax, checkQueueOptions } from './settings.ts'
 
-export interface QueuesOptions {
+export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   groups: Groups
   topics: Topics
   placement: ReplicaPlacement
@@ -28,12 +31,45 @@ export interface QueuesOptions {
 }
 
 export class Queues {
+  readonly rules: RuleKeeping
   readonly #options: QueuesOptions
   readonly #open = new Map<TopicName, OpenQueue>()
+  readonly #rules = new WeakMap<Member, Rules>()
 
   constructor(options: QueuesOptions) {
     this.#options = options
+    this.rules = new RuleKeeping({ ...options, queues: this })
     options.groups.cleanQueues(attributesOf)
+  }
+
+  /** Undefined unless the queue is open here. */
+  memberOf(name: TopicName): Member | undefined {
+    return this.#open.get(name)?.member
+  }
+
+  openNames(): Iterable<TopicName> {
+    return this.#open.keys()
+  }
+
+  /** The rules that the queue of this member has, or had when it was deleted. */
+  rulesOf(member: Member): Rules | undefined {
+    return this.#rules.get(member)
+  }
+
+  /** Call this when the rules of a queue have changed. `earlier`: if it was not open here at that time. */
+  onRules(name: TopicName, earlier?: Rules): void {
+    const member = this.memberOf(name)
+    const rules = this.rules.catalog.rulesOf(name)
+    if (member === undefined || rules === undefined) return
+    const before = groupSettingsOf(name, (queue) => (queue === name ? (earlier ?? this.#rules.get(member)) : undefined))
+    this.#rules.set(member, rules)
+    const usual: GroupChange = { ...settingsWithoutRules, ...defaultSettingsOf(name) }
+    const ended = Object.keys(before).map((setting) => [setting, usual[setting as keyof GroupChange]])
+    member.change({ ...Object.fromEntries(ended), ...this.#settingsByRules(name) })
+  }
+
+  #settingsByRules(name: TopicName): GroupChange {
+    return groupSettingsOf(name, (queue) => this.rules.catalog.rulesOf(queue))
   }
 
   queue<T>(text: string, options: QueueOptions<CodecName> = {}): Queue<T> {
@@ -56,17 +92,21 @@ export class Queues {
     return held
   }
 
-  /** Queues that have records among `known`, and those opened here. */
+  /** Queues that have records among `known`, those opened here, and declared queues that no peer has opened. */
   async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
     const { groups } = this.#options
-    const names = groups.topicsOf(known, queueGroup)
+    const opened = groups.topicsOf(known, queueGroup).filter((name) => name !== forwardingQueue)
+    const declared = new Set(this.rules.catalog.declared().filter((name) => !this.rules.isOpened(name)))
+    const names = [...new Set([...opened, ...declared])].sort()
     const deadOf = async (text: string) => {
       const name = parseTopic(text)
-      return names.includes(name)
+      return opened.includes(name)
         ? (await groups.summary(name, queueGroup, attributesOf))?.lag
         : this.#unopenedCount(name, known)
     }
-    const found = await Promise.all(names.slice(0, limits.groupsListedMax).map((name) => this.#summary(name, deadOf)))
+    const summaryOf = (name: TopicName) =>
+      declared.has(name) ? this.#declared(name, known) : this.#summary(name, deadOf)
+    const found = await Promise.all(names.slice(0, limits.groupsListedMax).map(summaryOf))
     return found.filter((summary) => summary !== undefined)
   }
 
@@ -86,6 +126,13 @@ export class Queues {
       // The name of the dead-letter queue comes from other peers and may be invalid.
       dead: await deadOf(settings.deadLetter).catch(() => undefined),
     }
+  }
+
+  /** A queue that no peer has opened, so all of its records wait. */
+  async #declared(name: TopicName, known: ReadonlySet<TopicName>): Promise<QueueSummary> {
+    const settings = { ...defaultSettingsOf(name), ...this.#settingsByRules(name) }
+    const records = await this.#unopenedCount(name, known)
+    return { name, settings, members: [], records, ready: records, inFlight: 0, delayed: 0, dead: 0 }
   }
 
   /** A queue that this peer has only sent to. */
@@ -112,6 +159,7 @@ export class Queues {
       topics,
       clock,
       bindings,
+      rules: this.rules,
       original: this.#original,
       open: () => this.#openQueue(name, checked),
       delete: () => groups.deleteQueue(name),
@@ -169,7 +217,10 @@ export class Queues {
 
   #openQueue(name: TopicName, checked: CheckedGroupOptions): OpenQueue {
     const { groups, clock } = this.#options
-    const member = groups.member(name, queueGroup, checked, attributesOf)
+    const rules = this.rules.catalog.rulesOf(name)
+    const settings = rules && { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
+    const member = groups.member(name, queueGroup, settings ? { ...checked, settings } : checked, attributesOf)
+    if (rules !== undefined) this.#rules.set(member, rules)
     member.attend()
     const known = this.#open.get(name)
     // While draining, keep the receiver that knows the receipts.
@@ -181,13 +232,13 @@ export class Queues {
   }
 
   /** Opens a queue with the settings that it has, or with the defaults. */
-  async openWithCurrentSettings(name: TopicName): Promise<RedriveParts['dead']> {
+  async openWithCurrentSettings(name: TopicName): Promise<{ member: Member; queue: PublicQueue<Uint8Array> }> {
     const known = this.#open.get(name)
-    let { settings } = known?.member.options ?? checkQueueOptions(name, {})
+    let settings = known?.member.options.settings ?? defaultSettingsOf(name)
     for (;;) {
       const checked: CheckedGroupOptions = { settings, asked: {}, from: 'earliest' }
-      const { member } = this.#openQueue(name, checked)
       try {
+        const { member } = this.#openQueue(name, checked)
         await member.open()
         return { member, queue: this.#queue<Uint8Array>(name, checked, codecOf('bytes')) }
       } catch (error) {
@@ -196,4 +247,20 @@ export class Queues {
       }
     }
   }
+}
+
+/** What a setting goes back to when the rule that it followed from is removed. */
+const settingsWithoutRules: GroupChange = {
+  keepPlace: false,
+  dropDead: false,
+  keepDropped: false,
+  strictPriority: false,
+  maxLength: 0,
+  maxBytes: 0,
+  overflow: 'drop-head',
+}
+
+/** A long name leaves no room for the ending of the usual queue for dead letters. */
+function defaultSettingsOf(name: TopicName): GroupSettings {
+  return checkQueueOptions(name, isTopicName(`${name}.dead`) ? {} : { deadLetter: forwardingQueue }).settings
 }

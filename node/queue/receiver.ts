@@ -167,10 +167,12 @@ export class Receiver implements LocalConsumer {
 
   /** Resolves when all slot holders have had time to offer records, or when `isOver`. */
   async #confirmEmpty(dispatcher: Dispatcher, leftMs: number, isOver: () => boolean): Promise<void> {
-    await this.#member.settled('there', leftMs)
+    let left = await this.#member.settled('there', leftMs)
     const end = this.#clock.now() + handoverMs
     let ms = 0
     do {
+      // A member may have left meanwhile.
+      if (ms > 0) left = await this.#member.settled('there', Math.max(0, left))
       await this.#member.othersOffered(isOver).catch(() => undefined)
       // Gives records that have just arrived a moment to reach us.
       do {

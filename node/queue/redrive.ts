@@ -1,10 +1,10 @@
 /** Sends dead letters back to where they were. Earlier versions dropped large values or headers: see `recordIn`. */
 import { GrapevineError, isError } from '../errors.ts'
-import { deadLetterHeaders } from '../group/delivery/dead-letter.ts'
 import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import type { Member } from '../group/member.ts'
 import { queueGroup } from '../group/settings.ts'
 import { limits } from '../limits.ts'
+import { deadLetterHeaders } from '../message/headers.ts'
 import { recordsOf } from '../topic/message.ts'
 import { recipientHeader } from '../topic/recipient.ts'
 import type { FeedId, Headers, ReceiveOptions, Topic, TopicName } from '../types.ts'

@@ -1,4 +1,4 @@
-/** Settings of queues that only a protocol knows, such as tags. All peers share them; the core does not read them. */
+/** The rules of queues, and the settings that only a protocol knows, such as tags. All peers share them. */
 import type { z } from 'zod'
 import type { TopicName } from '../types.ts'
 import { isTopicName } from '../wire/topic.ts'
@@ -16,6 +16,13 @@ export const queueKind: EntryKind = {
     return isTopicName(queue) && about.length === 1 ? undefined : invalidName
   },
   deletionsOf: (path) => deletionsOf(path.split('/')[0] ?? ''),
+}
+
+/** The setting of a queue that an entry has. */
+export function queueSettingOf({ name }: Entry): { queue: TopicName; about: string } | undefined {
+  if (!name.startsWith(queueEntries)) return undefined
+  const [queue, about = ''] = name.slice(queueEntries.length).split('/')
+  return { queue: queue as TopicName, about }
 }
 
 export class QueueRegistry {
@@ -40,9 +47,13 @@ export class QueueRegistry {
 
   /** `about` names the protocol, and what it keeps. Undefined if there is nothing, or the queue was deleted since. */
   get(queue: TopicName, about: string): string | undefined {
+    return this.entry(queue, about)?.value
+  }
+
+  entry(queue: TopicName, about: string): Entry | undefined {
     const entry = this.#registry.get(`${queueEntries}${queue}/${about}`)
     if (entry === undefined || entry.time <= this.#topics.deletedAt(queue)) return undefined
-    return this.#hasShape(entry, this.#shapes.get(about)) ? entry.value : undefined
+    return this.#hasShape(entry, this.#shapes.get(about)) ? entry : undefined
   }
 
   /** Whether it was deleted and nobody has used it since. */
@@ -50,11 +61,19 @@ export class QueueRegistry {
     return this.#topics.isDeleted(queue)
   }
 
-  /** Makes a deleted queue anew. Rejects with `RegistryFull`, and `InvalidOption` if the value is too large. */
-  async set(queue: TopicName, about: string, value: string): Promise<void> {
+  /**
+   * Makes a deleted queue anew. `later` gets a later time, and reaches friends first. Rejects with `RegistryFull`, and
+   * `InvalidOption` if a value is too large.
+   */
+  async set(queue: TopicName, about: string, value: string, later?: [about: string, value: string]): Promise<void> {
     await this.#topics.use(queue)
-    const name = `${queueEntries}${queue}/${about}`
-    await this.#tell(await this.#registry.put(name, value, this.#topics.deletedAt(queue)))
+    const put = (about: string, value: string, after: number) =>
+      this.#registry.put(`${queueEntries}${queue}/${about}`, value, after)
+    const first = put(about, value, this.#topics.deletedAt(queue))
+    // An entry counts at once, unless it was refused.
+    const written = this.entry(queue, about)
+    const second = later !== undefined && written?.value === value ? [put(...later, written.time)] : []
+    await Promise.all((await Promise.all([...second, first])).map(this.#tell))
   }
 
   /** The queues that have such a setting. */

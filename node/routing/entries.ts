@@ -5,12 +5,13 @@
  */
 import { z } from 'zod'
 import { limits } from '../limits.ts'
+import { propertyTypes, type TypedBindOptions } from '../message/properties.ts'
 import { temporaryEntries } from '../queue/temporary/queues.ts'
 import type { Entry } from '../registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
 import type { Registry } from '../registry/registry.ts'
 import { deletionsOf, type TopicRegistry } from '../registry/topics.ts'
-import type { BindOptions, ExchangeSettings, PeerId, TopicName } from '../types.ts'
+import type { ExchangeSettings, PeerId, TopicName } from '../types.ts'
 import { sha256 } from '../wire/bytes.ts'
 import { isOwn, isTopicName } from '../wire/topic.ts'
 
@@ -45,7 +46,20 @@ const storedBinding = z.object({
   route: z.string().max(limits.routeBytesMax),
   headers: z.record(z.string(), z.union([z.string(), z.literal(true)])).optional(),
   match: z.enum(matchKinds).optional(),
+  types: z.record(z.string(), z.enum(propertyTypes)).optional(),
 })
+const exchangeFlags = z.object({
+  /** The name of the exchange, if it is stored as a hash. */
+  name: z.string().optional(),
+  /** Every exchange is on disk. Protocols only compare this with later declarations. */
+  isDurable: z.boolean(),
+  /** Clients cannot publish to the exchange. Other exchanges and dead letters can. */
+  isInternal: z.boolean(),
+  /** The exchange is deleted when its last binding is removed. */
+  isAutoDelete: z.boolean(),
+})
+export type ExchangeFlags = z.infer<typeof exchangeFlags>
+const storedFlags = z.object({ flags: exchangeFlags })
 
 const isEmpty = (value: string): boolean => value === ''
 
@@ -62,7 +76,7 @@ export const routingKinds: EntryKind[] = [
   { prefix: temporaryEntries, isRemoval: isEmpty, isTemporary: () => true },
 ]
 
-export type CheckedBinding = BindOptions & { route: string }
+export type CheckedBinding = TypedBindOptions & { route: string }
 
 /** The same for the same binding, whatever the order of its headers. */
 export function bindingEntryOf(
@@ -70,8 +84,9 @@ export function bindingEntryOf(
   { to, name }: Destination | PeerDestination,
   binding: CheckedBinding,
 ): string {
-  const { route, headers = {}, match } = binding
-  const about = JSON.stringify([route, match, Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1))])
+  const { route, headers = {}, match, types = {} } = binding
+  const sorted = (record: object) => Object.entries(record).sort(([a], [b]) => (a < b ? -1 : 1))
+  const about = JSON.stringify([route, match, sorted(headers), ...sorted(types)])
   return `${bindingEntries}${to}/${name}/${source}/${printOf(about)}`
 }
 
@@ -89,6 +104,11 @@ export function bindingIn({ name: entry, value, time }: Entry): Binding | undefi
 
 export function exchangeIn({ value }: Entry): ExchangeSettings | undefined {
   return parseValue(storedExchange, value)
+}
+
+/** Undefined for an exchange that no protocol has declared. */
+export function flagsIn({ value }: Entry): ExchangeFlags | undefined {
+  return parseValue(storedFlags, value)?.flags
 }
 
 function isName(name = ''): boolean {

@@ -1,5 +1,6 @@
 /** Finds the bindings of one exchange that a message matches: a matcher for each type, as RabbitMQ has them. */
 import { hashText, mix } from '../group/membership/slots.ts'
+import { applicationProperty, type Property } from '../message/properties.ts'
 import type { ExchangeType, Headers } from '../types.ts'
 import type { Binding } from './entries.ts'
 import { TopicTrie } from './topic-trie.ts'
@@ -88,16 +89,23 @@ class HeadersMatcher extends FanoutMatcher {
 }
 
 /** Without headers to compare, `all` matches everything and `any` nothing. */
-export function matchesHeaders({ headers = {}, match = 'all' }: Pick<Binding, 'headers' | 'match'>, given: Headers) {
+export function matchesHeaders(binding: Pick<Binding, 'headers' | 'match' | 'types'>, given: Headers): boolean {
+  const { headers = {}, match = 'all', types } = binding
   const isAll = match.startsWith('all')
   const countsX = match.endsWith('-with-x')
   for (const name in headers) {
     if (!countsX && name.startsWith('x-')) continue
     const wanted = headers[name]
-    const has = Object.hasOwn(given, name) && (wanted === true || given[name] === wanted)
+    const found = types === undefined ? untypedHeader(given, name) : applicationProperty(given, name)
+    const hasType = found?.type === undefined || found.type === (types?.[name] ?? 'string')
+    const has = found !== undefined && (wanted === true || (found.text === wanted && hasType))
     if (has !== isAll) return has
   }
   return isAll
+}
+
+function untypedHeader(headers: Headers, name: string): Property | undefined {
+  return Object.hasOwn(headers, name) ? { text: headers[name] as string, type: undefined } : undefined
 }
 
 /**

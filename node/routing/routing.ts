@@ -5,33 +5,40 @@
  * a peer without exchanges pays nothing. See docs/architecture/registry.md, "Exchanges".
  */
 import { GrapevineError } from '../errors.ts'
+import { routingHeaders } from '../message/headers.ts'
+import type { TypedBindOptions } from '../message/properties.ts'
 import type { Clock } from '../ports.ts'
 import { headersOf, headersToResend } from '../queue/headers.ts'
 import type { Bindings } from '../queue/queue.ts'
-import type { TemporaryQueue, TemporarySendOptions } from '../queue/temporary/queue.ts'
-import { fullError, type TemporaryQueues } from '../queue/temporary/queues.ts'
+import type { RuleKeeping } from '../queue/rule-keeping.ts'
+import type { TemporaryQueue } from '../queue/temporary/queue.ts'
+import { refusedError, type TemporaryQueues } from '../queue/temporary/queues.ts'
+import type { TemporarySendOptions } from '../queue/temporary/shared-queue.ts'
 import type { Entry } from '../registry/entry.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { TopicRegistry } from '../registry/topics.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type { Topics } from '../topic/topics.ts'
 import type {
-  BindOptions,
   Exchange,
   ExchangeOptions,
   ExchangeSettings,
   ExchangeSummary,
+  Headers,
   PeerId,
   PublishOptions,
   Routed,
   RouteOptions,
   TopicName,
 } from '../types.ts'
+import { nameOf, storedNameOf } from '../wire/namespace.ts'
 import { parseTopic } from '../wire/topic.ts'
+import { AutoDeletion } from './auto-deletion.ts'
 import {
   type Binding,
   bindingEntryOf,
   type Destination,
+  type ExchangeFlags,
   type Existence,
   exchangeEntries,
   existenceIn,
@@ -39,7 +46,6 @@ import {
   type PeerDestination,
   printOf,
 } from './entries.ts'
-import type { Routable } from './matcher.ts'
 import { checkBinding, checkExchangeOptions, checkRouteOptions, exchangeConflict, noExchange } from './settings.ts'
 import { RoutingTable } from './table.ts'
 import { TemporaryBindings } from './temporary-bindings.ts'
@@ -50,18 +56,14 @@ export interface RoutingOptions {
   topicRegistry: TopicRegistry
   topics: Topics
   clock: Clock
-  /** Temporary queues of other peers. */
-  sendTo: TemporaryQueues['sendTo']
+  temporary(): TemporaryQueues
+  rules(): Pick<RuleKeeping, 'catalog' | 'intake'>
   isHere(peer: PeerId): boolean
   /** Resolves when friends have the entry. */
   tell(entry: Entry): Promise<void>
   /** Resolves when the registry has what friends know, or there are none. */
   met(): Promise<void>
 }
-
-/** Say where a message came from. Consumers see them among its headers. */
-const exchangeHeader = 'grapevine-exchange'
-const routeHeader = 'grapevine-route'
 
 export class Routing {
   readonly #options: RoutingOptions
@@ -70,7 +72,13 @@ export class Routing {
     bind: (name, ...binding) => this.#bind({ to: 'queue', name }, ...binding),
     unbind: (name, ...binding) => this.#unbind({ to: 'queue', name }, ...binding),
   }
+  /** The bindings of exchanges to other exchanges. */
+  readonly links: Bindings = {
+    bind: (name, ...binding) => this.#bind({ to: 'exchange', name }, ...binding),
+    unbind: (name, ...binding) => this.#unbind({ to: 'exchange', name }, ...binding),
+  }
   readonly temporary: TemporaryBindings
+  readonly autoDeletion: AutoDeletion
   readonly #existence: Existence
   #known: RoutingTable | undefined
   #met: Promise<void> | undefined
@@ -78,6 +86,14 @@ export class Routing {
   constructor(options: RoutingOptions) {
     this.#options = options
     this.#existence = existenceIn(options.registry, options.topicRegistry, options.isHere)
+    this.autoDeletion = new AutoDeletion({
+      ...options,
+      unboundEntryOf: (name) =>
+        this.flags(name)?.isAutoDelete && !this.isBound(name)
+          ? options.registry.get(`${exchangeEntries}${name}`)
+          : undefined,
+      delete: (name) => this.delete(name),
+    })
     this.temporary = new TemporaryBindings({
       me: options.me,
       registry: options.registry,
@@ -88,12 +104,15 @@ export class Routing {
   }
 
   get #table(): RoutingTable {
-    this.#known ??= new RoutingTable(this.#options.registry, this.#existence)
+    this.#known ??= new RoutingTable(this.#options.registry, this.#existence, (name) =>
+      this.autoDeletion.onUnbound(name),
+    )
     return this.#known
   }
 
   onEntry(entry: Entry): void {
     this.#known?.onChange(entry.name)
+    this.autoDeletion.onEntry(entry)
     this.temporary.onEntry(entry)
   }
 
@@ -116,13 +135,31 @@ export class Routing {
     return this.#table.settings(exchange)
   }
 
+  flags(exchange: TopicName): ExchangeFlags | undefined {
+    return this.#table.flags(exchange)
+  }
+
+  /** The name of an exchange inside its namespace. */
+  nameOf(exchange: string): string {
+    return this.#table.flags(exchange as TopicName)?.name ?? nameOf(exchange)
+  }
+
   isBound(exchange: TopicName): boolean {
     return this.#table.isBound(exchange)
   }
 
-  /** For protocols, which publish many messages at once: the queues that get a message, and a way to all others. */
-  route(exchange: TopicName, message: Routable): Route {
-    const { queues, temporary } = this.#table.route(exchange, message)
+  /** The queues that get a message, each once. The headers are those of the message as it is stored. */
+  route({ exchange, namespace, routes }: Address, headers: Headers): Route {
+    if (exchange === undefined) return this.#routeByName(namespace, routes)
+    const found = routes.map((route) => this.#table.route(exchange, { route, key: route, headers }))
+    const [only] = found
+    const { queues, temporary } =
+      only !== undefined && found.length === 1
+        ? only
+        : {
+            queues: new Set(found.flatMap((each) => [...each.queues])),
+            temporary: found.flatMap((each) => each.temporary),
+          }
     if (temporary.length === 0) return { queues }
     return {
       queues,
@@ -130,25 +167,43 @@ export class Routing {
     }
   }
 
+  #routeByName(namespace: string, routes: readonly string[]): Route {
+    const [{ catalog }, temporary] = [this.#options.rules(), this.#options.temporary()]
+    const [queues, others] = [new Set<TopicName>(), new Set<TopicName>()]
+    for (const name of routes.flatMap((route) => storedNameOf(namespace, route) ?? [])) {
+      if (!catalog.isDeclared(name) && temporary.has(name)) others.add(name)
+      else if (catalog.has(name)) queues.add(name)
+    }
+    if (others.size === 0) return { queues }
+    const send = async (name: TopicName, ...sent: Parameters<NonNullable<Route['sendToOthers']>>) => {
+      if ((await temporary.send(name, ...sent)) === false) throw refusedError(name)
+      return 0
+    }
+    return { queues, sendToOthers: (...sent) => [...others].map((name) => send(name, ...sent)) }
+  }
+
+  /** Creates the exchange unless it exists. It keeps the first flags that it gets. Rejects with `ExchangeConflict`. */
+  async declare(name: TopicName, settings: ExchangeSettings, flags?: ExchangeFlags): Promise<void> {
+    await this.#meet()
+    const has = this.#table.settings(name)
+    const conflict = has && exchangeConflict(name, settings, has)
+    if (conflict !== undefined) throw conflict
+    if (has === undefined || (flags !== undefined && this.#table.flags(name) === undefined))
+      await this.#put(`${exchangeEntries}${name}`, { ...settings, flags }, this.#existence.exchange(name))
+  }
+
   async exchange<T>(text: string, options: ExchangeOptions = {}): Promise<Exchange<T>> {
     const name = parseTopic(text)
     const { codec, settings } = checkExchangeOptions(options)
-    await this.#meet()
-    const has = this.#table.settings(name)
-    if (has === undefined) {
-      if (settings === undefined) throw noExchange(name)
-      await this.#put(`${exchangeEntries}${name}`, settings, this.#existence.exchange(name))
-    } else if (settings !== undefined) {
-      const conflict = exchangeConflict(name, settings, has)
-      if (conflict !== undefined) throw conflict
-    }
+    await (settings === undefined ? this.#meet() : this.declare(name, settings))
+    if (settings === undefined && this.#table.settings(name) === undefined) throw noExchange(name)
     const itself: Destination = { to: 'exchange', name }
     return {
       name,
       publish: (value, asked) => this.#publish(name, codecOf(codec), value, asked),
       bind: (source, asked) => this.#bind(itself, source, asked),
       unbind: (source, asked) => this.#unbind(itself, source, asked),
-      delete: () => this.#delete(name),
+      delete: () => this.delete(name),
     }
   }
 
@@ -168,24 +223,30 @@ export class Routing {
       .sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  async #bind(destination: Destination, source: string, options: BindOptions = {}): Promise<void> {
+  async #bind(destination: Destination, source: string, options: TypedBindOptions = {}): Promise<void> {
     const { topicRegistry } = this.#options
     const { entry, binding } = await this.#bindingOf(destination, source, options)
     const { to, name } = destination
     parseTopic(name)
     if (to === 'exchange' && this.#table.settings(name) === undefined) throw noExchange(name)
-    if (this.#table.binding(entry) !== undefined) return
+    const known = this.#table.binding(entry)
+    if (known !== undefined && (known.types !== undefined || binding.types === undefined)) return
     if (to === 'queue') await topicRegistry.use(name)
     const after = Math.max(this.#existence[to](name), this.#existence.exchange(parseTopic(source)))
     await this.#put(entry, binding, after)
   }
 
-  async #unbind(destination: Destination, source: string, options: BindOptions = {}): Promise<void> {
-    const { entry } = await this.#bindingOf(destination, source, options)
+  async #unbind(destination: Destination, source: string, options: TypedBindOptions = {}): Promise<void> {
+    const { entry, binding } = await this.#bindingOf(destination, source, options)
+    // Version 0.1.0 stored bindings without their types.
+    const untyped = bindingEntryOf(parseTopic(source), destination, { ...binding, types: undefined })
     if (this.#table.binding(entry) !== undefined) await this.#put(entry, undefined, 0)
+    else if (this.#table.binding(untyped)?.types === undefined && this.#table.binding(untyped) !== undefined)
+      await this.#put(untyped, undefined, 0)
+    await this.autoDeletion.done()
   }
 
-  async #temporaryEntry({ name }: TemporaryQueue, source: string, options: BindOptions = {}) {
+  async #temporaryEntry({ name }: TemporaryQueue, source: string, options: TypedBindOptions = {}) {
     const to: PeerDestination = { to: 'peer', name: this.#options.me }
     const { entry: shared, binding, type } = await this.#bindingOf(to, source, options)
     // One queue of these gets each message, so each needs a binding of its own.
@@ -193,7 +254,7 @@ export class Routing {
     return { entry, write: () => this.#put(entry, binding, this.#existence.exchange(parseTopic(source))) }
   }
 
-  async #bindingOf(destination: Destination | PeerDestination, source: string, options: BindOptions) {
+  async #bindingOf(destination: Destination | PeerDestination, source: string, options: TypedBindOptions) {
     const exchange = parseTopic(source)
     await this.#meet()
     const settings = this.#table.settings(exchange)
@@ -202,7 +263,7 @@ export class Routing {
     return { entry: bindingEntryOf(exchange, destination, binding), binding, type: settings.type }
   }
 
-  async #delete(name: TopicName): Promise<void> {
+  async delete(name: TopicName): Promise<void> {
     const settings = this.#options.registry.get(`${exchangeEntries}${name}`)
     const newest = Math.max(settings?.time ?? 0, this.#table.newestTime({ to: 'exchange', name }))
     if (this.#table.settings(name) !== undefined) await this.#put(`${goneExchangeEntries}${name}`, undefined, newest)
@@ -215,19 +276,23 @@ export class Routing {
     const bytes = codec.encode(value)
     const found = this.#table.route(exchange, { route, key, headers: options.headers ?? {} })
     const { groupId, headers: given, confirm, timeoutMs, expiresMs } = sending
-    const about: Record<string, string> = headersOf(sending, clock.now())
-    const headers = given === undefined ? about : { ...headersToResend(given), ...about }
-    headers[exchangeHeader] = exchange
-    if (route !== '') headers[routeHeader] = route
-    const settings: PublishOptions = { headers }
+    const common: Record<string, string> = given === undefined ? {} : headersToResend(given)
+    common[routingHeaders.exchange] = exchange
+    if (route !== '') common[routingHeaders.route] = route
+    const settings: PublishOptions = {}
     if (groupId !== undefined) settings.key = groupId
     if (confirm !== undefined) settings.confirm = confirm
     if (timeoutMs !== undefined) settings.timeoutMs = timeoutMs
-    const sent = Array.from(found.queues, (queue) => this.#sendToQueue(queue, bytes, settings))
+    const { intake } = this.#options.rules()
+    const wishes = { ...sending, delayMs: options.delayMs }
+    const sent = Array.from(found.queues, (queue) =>
+      this.#sendToQueue(queue, bytes, { ...settings, headers: { ...common, ...intake.headersFor(queue, wishes) } }),
+    )
     if (found.temporary.length > 0) {
       // Programs may use the memory of their value again.
       const kept = bytes === value ? new Uint8Array(bytes) : bytes
-      sent.push(...this.#sendToTemporary(found.temporary, kept, { ...settings, expiresMs }))
+      const headers = { ...common, ...headersOf(sending, clock.now()) }
+      sent.push(...this.#sendToTemporary(found.temporary, kept, { ...settings, headers, expiresMs }))
     }
     if (sent.length > 0) return outcomeOf(exchange, sent)
     if (!mandatory) return { queues: 0, copies: 0 }
@@ -255,10 +320,10 @@ export class Routing {
     }
     for (const queue of here) {
       const isSent = queue.send(value, options)
-      yield { queue: queue.name, copies: isSent ? Promise.resolve(0) : Promise.reject(fullError()) }
+      yield { queue: queue.name, copies: isSent ? Promise.resolve(0) : Promise.reject(refusedError(queue.name)) }
     }
     for (const [peer, targets] of elsewhere)
-      yield { queue: `of ${peer}`, copies: this.#options.sendTo(peer, targets, value, options) }
+      yield { queue: `of ${peer}`, copies: this.#options.temporary().sendTo(peer, targets, value, options) }
   }
 
   #meet(): Promise<void> {
@@ -270,6 +335,13 @@ export class Routing {
     const { registry, tell } = this.#options
     await tell(await registry.put(name, value === undefined ? '' : JSON.stringify(value), after))
   }
+}
+
+/** Where a message is sent. Without an exchange, each route names a queue of the namespace. */
+export interface Address {
+  readonly exchange: TopicName | undefined
+  readonly namespace: string
+  readonly routes: readonly string[]
 }
 
 export interface Route {

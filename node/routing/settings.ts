@@ -2,8 +2,9 @@
 import { z } from 'zod'
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
+import type { TypedBindOptions } from '../message/properties.ts'
 import { checkSendOptions } from '../queue/settings.ts'
-import type { BindOptions, ExchangeOptions, ExchangeSettings, ExchangeType, RouteOptions, TopicName } from '../types.ts'
+import type { ExchangeOptions, ExchangeSettings, ExchangeType, RouteOptions, TopicName } from '../types.ts'
 import { checkObject, checkOptions, checkTexts, invalidOption } from '../validate.ts'
 import { shown } from '../wire/given.ts'
 import { parseTopic } from '../wire/topic.ts'
@@ -43,15 +44,16 @@ export function checkExchangeOptions(options: ExchangeOptions) {
   return { codec, settings }
 }
 
-export function checkBinding(type: ExchangeType, options: BindOptions): CheckedBinding {
-  checkObject('options', options)
+export function checkBinding(type: ExchangeType, given: TypedBindOptions): CheckedBinding {
+  checkObject('options', given)
+  const { types, ...options } = given
   const { route, headers, match } = checkOptions(bindShape, options)
   checkRoute(route)
   if (type === 'consistent-hash' && weightOf(route) === undefined)
     throw invalidOption('route', `is ${shown(route)}: in a consistent-hash exchange it is a weight from 1 to 9999`)
   if (type !== 'headers' && (headers ?? match) !== undefined)
     throw invalidOption(headers ? 'headers' : 'match', `is for exchanges of type headers, and this one is ${type}`)
-  return { route, ...(headers && { headers }), ...(match && { match }) }
+  return { route, ...(headers && { headers }), ...(match && { match }), ...(types && { types }) }
 }
 
 export function checkRouteOptions(options: RouteOptions) {

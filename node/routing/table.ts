@@ -6,9 +6,11 @@ import {
   bindingEntries,
   bindingIn,
   type Destination,
+  type ExchangeFlags,
   type Existence,
   exchangeEntries,
   exchangeIn,
+  flagsIn,
   goneExchangeEntries,
   isOver,
 } from './entries.ts'
@@ -17,6 +19,7 @@ import { type Matcher, matcherOf, type Routable } from './matcher.ts'
 interface Known {
   /** Undefined while only bindings are known, which may arrive first. */
   settings: ExchangeSettings | undefined
+  flags?: ExchangeFlags | undefined
   readonly bindings: Set<Binding>
   matcher: Matcher | undefined
 }
@@ -30,7 +33,11 @@ export class RoutingTable {
   /** Peers with bindings that are not in the mesh. Their bindings count again if they come back. */
   readonly #absent = new Set<PeerId>()
 
-  constructor(registry: Registry, existence: Existence) {
+  readonly #onUnbound: (exchange: TopicName) => void
+
+  /** `onUnbound`: an exchange has lost its last binding, and not only because a peer is away. */
+  constructor(registry: Registry, existence: Existence, onUnbound: (exchange: TopicName) => void = () => {}) {
+    this.#onUnbound = onUnbound
     this.#registry = registry
     this.#existence = existence
     for (const prefix of [exchangeEntries, bindingEntries])
@@ -59,6 +66,10 @@ export class RoutingTable {
 
   settings(exchange: TopicName): ExchangeSettings | undefined {
     return this.#exchanges.get(exchange)?.settings
+  }
+
+  flags(exchange: TopicName): ExchangeFlags | undefined {
+    return this.#exchanges.get(exchange)?.flags
   }
 
   /** Whether it has a binding, also to a temporary queue. */
@@ -120,6 +131,7 @@ export class RoutingTable {
     const entry = this.#registry.get(`${exchangeEntries}${name}`)
     const known = this.#open(name)
     known.settings = entry === undefined || isOver(entry, this.#existence) ? undefined : exchangeIn(entry)
+    known.flags = entry && known.settings && flagsIn(entry)
     known.matcher = undefined
     this.#forgetEmpty(name)
   }
@@ -131,11 +143,13 @@ export class RoutingTable {
   #readBinding(name: string): void {
     const entry = this.#registry.get(name)
     const binding = entry === undefined || isOver(entry, this.#existence) ? undefined : bindingIn(entry)
-    if (name.startsWith(`${bindingEntries}peer/`) && entry !== undefined && !this.#existence.isHere(entry.author))
-      this.#absent.add(entry.author)
+    const isAway =
+      name.startsWith(`${bindingEntries}peer/`) && entry !== undefined && !this.#existence.isHere(entry.author)
+    if (isAway) this.#absent.add(entry.author)
     const old = this.#bindings.get(name)
     if (old !== undefined) this.#remove(old)
     if (binding !== undefined) this.#add(binding)
+    if (old !== undefined && !isAway && !this.isBound(old.source)) this.#onUnbound(old.source)
   }
 
   #add(binding: Binding): void {

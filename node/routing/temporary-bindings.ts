@@ -2,18 +2,19 @@
  * Bindings of this peer's temporary queues. Those that are bound alike share one entry of the registry, so that a
  * thousand subscribers of an exchange are one binding, and one message, to other peers.
  */
+import type { TypedBindOptions } from '../message/properties.ts'
 import type { TemporaryQueue } from '../queue/temporary/queue.ts'
 import type { TemporaryBindings as Contract } from '../queue/temporary/queues.ts'
 import type { Entry } from '../registry/entry.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { BindOptions, PeerId } from '../types.ts'
+import type { PeerId } from '../types.ts'
 import { type Binding, bindingEntries } from './entries.ts'
 
 export interface TemporaryBindingsOptions {
   me: PeerId
   registry: Registry
   /** Checks a binding, and returns the name of its entry. */
-  entryOf(queue: TemporaryQueue, exchange: string, options: BindOptions | undefined): Promise<EntryToWrite>
+  entryOf(queue: TemporaryQueue, exchange: string, options: TypedBindOptions | undefined): Promise<EntryToWrite>
   binding(entry: string): Binding | undefined
   withdraw(entry: string): Promise<void>
 }
@@ -43,7 +44,7 @@ export class TemporaryBindings implements Contract {
     this.#prefix = `${bindingEntries}peer/${options.me}/`
   }
 
-  async bind(queue: TemporaryQueue, exchange: string, options?: BindOptions): Promise<void> {
+  async bind(queue: TemporaryQueue, exchange: string, options?: TypedBindOptions): Promise<void> {
     const { entry, write } = await this.#options.entryOf(queue, exchange, options)
     if (queue.isDeleted) return
     const entries = this.#entries.get(queue) ?? new Set()
@@ -64,7 +65,7 @@ export class TemporaryBindings implements Contract {
     })
   }
 
-  async unbind(queue: TemporaryQueue, exchange: string, options?: BindOptions): Promise<void> {
+  async unbind(queue: TemporaryQueue, exchange: string, options?: TypedBindOptions): Promise<void> {
     const { entry } = await this.#options.entryOf(queue, exchange, options)
     if (this.#entries.get(queue)?.delete(entry)) await this.#release(queue, entry)
   }

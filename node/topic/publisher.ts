@@ -2,9 +2,11 @@
  * Publishes to one topic: queues records, then seals, sends and writes one batch at a time. Confirmations overlap.
  * See docs/architecture/topics.md, "Publishing and confirmation".
  */
+
 import { GrapevineError } from '../errors.ts'
 import type { FeedWriter } from '../feed/writer.ts'
 import { limits } from '../limits.ts'
+import { sendHeaders } from '../message/headers.ts'
 import type { Meter } from '../ports.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { FeedId, PeerId, Receipt } from '../types.ts'
@@ -12,9 +14,6 @@ import { BodyBuilder, type RecordInput, recordSize, sizeBehind } from '../wire/b
 import type { Batch } from '../wire/head.ts'
 import type { Confirmations, ConfirmOptions } from './confirm.ts'
 import type { BatchLinger } from './linger.ts'
-
-/** When a delayed job of a queue is due. */
-export const notBeforeHeader = 'grapevine-not-before'
 
 /** Receives outcomes in one call for neighbours in a batch, so that bulk needs no promise per record. */
 export interface Sink extends ConfirmOptions {
@@ -122,7 +121,7 @@ export class Publisher {
   /** Copies the record, and returns the bytes it takes in a batch. Throws `QueueFull`, `RecordTooLarge`. */
   enqueue(record: Omit<RecordInput, 'time'>, sink: Sink): number {
     const bytes = recordSize(record)
-    const isDelayed = record.headers?.[notBeforeHeader] !== undefined
+    const isDelayed = record.headers?.[sendHeaders.notBefore] !== undefined
     this.#batchFor(bytes, isDelayed ? limits.queueDelayedBatchBytes : limits.batchBytesMax).add(record, bytes, sink)
     this.#onQueued(bytes)
     return bytes

@@ -183,7 +183,7 @@ export class Topics {
   }
 
   /** Like `topic`, also for topics of Grapevine itself. */
-  own<T>(topic: TopicName, codec: Codec): Topic<T> {
+  own<T>(topic: TopicName, codec: Codec): PublicTopic<T> {
     return new PublicTopic<T>({
       ...this.#partsOf(topic),
       name: topic,

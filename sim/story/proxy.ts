@@ -110,6 +110,7 @@ export function queueProxy<T>(ask: CallInside, inside: Queue<T>): Queue<T> {
     purge: (options) => ask(() => inside.purge(options)),
     redrive: (options) => ask(() => inside.redrive(options)),
     stats: () => ask(() => inside.stats()),
+    configure: (change) => ask(() => inside.configure(change)),
     bind: (exchange, options) => ask(() => inside.bind(exchange, options)),
     unbind: (exchange, options) => ask(() => inside.unbind(exchange, options)),
     delete: () => ask(() => inside.delete()),

@@ -1,7 +1,7 @@
 /** The patterns of rights, compared with JavaScript's regular expressions. */
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
-import { NamePattern } from '../../node/broker/name-pattern.ts'
+import { NamePattern } from '../../node/wire/name-pattern.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('broker')

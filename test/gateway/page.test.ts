@@ -1,13 +1,13 @@
 /** What people do on the page, in both themes and at the width of a phone. */
 import type { Page } from 'playwright-core'
 import * as assert from 'uvu/assert'
-import { brokerOf } from '../../node/gateway/contract.ts'
 import { startGateway } from '../../node/gateway/http/server.ts'
 import type { Peer } from '../../node/types.ts'
 import { barriers, executablePath, startBrowser, visit } from '../helper/browser.ts'
 import { meshOf } from '../helper/mesh.ts'
 import { type Suite, suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
+import { temporaryOf } from '../queue/temporary-queues.ts'
 import { endpointOf, queueIn } from './sqs/endpoint.ts'
 
 const all = suite('gateway/page')
@@ -141,7 +141,7 @@ for (const look of looks)
     await here.queue('eu').bind('orders', { route: 'eu.*' })
     await audit.bind('orders', { route: '#' })
     await here.queue('log').bind('audit')
-    const temporary = await brokerOf(here).temporary?.declare(undefined)
+    const temporary = await temporaryOf(here)?.declare(undefined)
     await temporary?.bind('audit')
     await page.getByRole('row').filter({ hasText: 'eu.*' }).getByRole('link', { name: 'eu', exact: true }).waitFor()
 

@@ -1,16 +1,13 @@
 /** Temporary queues of simulated peers, as protocols use them. */
 import * as assert from 'uvu/assert'
-import {
-  brokerOf,
-  type SharedQueue,
-  type TemporaryQueue,
-  type TemporaryQueues,
-  type TemporaryRecord,
-} from '../../node/gateway/contract.ts'
 import { limits } from '../../node/limits.ts'
+import type { TemporaryQueue } from '../../node/queue/temporary/queue.ts'
+import type { TemporaryQueues } from '../../node/queue/temporary/queues.ts'
+import type { SharedQueue, TemporaryRecord } from '../../node/queue/temporary/shared-queue.ts'
 import { type SimulatedPeer, simulate } from '../../sim/index.ts'
 import { refusal } from '../helper/refusal.ts'
 import { suite } from '../helper/suite.ts'
+import { temporaryOf } from './temporary-queues.ts'
 
 const test = suite('temporary queues of several peers')
 
@@ -21,7 +18,7 @@ function within<T>(peer: SimulatedPeer, act: (temporary: TemporaryQueues) => Pro
   peer.run(async (inside) => {
     if (isOver) return
     isOver = true
-    await Promise.resolve(act(brokerOf(inside).temporary as TemporaryQueues)).then(resolve, reject)
+    await Promise.resolve(act(temporaryOf(inside))).then(resolve, reject)
   })
   return promise
 }
@@ -204,7 +201,7 @@ test(
               held++
               setTimeout(() => settle(record), world.random() * 300)
             }
-            const found = brokerOf(inside).temporary?.open('jobs')
+            const found = temporaryOf(inside).open('jobs')
             if (found === undefined) again()
             else found.consume({ credit: 5, hasRoom: () => held < 5, onRecord, onQueueGone: again })
           }
@@ -215,7 +212,7 @@ test(
       a.run(async (inside) => {
         for (; !isOver; await world.sleep(500)) {
           const text = String(sent.length)
-          brokerOf(inside).temporary?.send('jobs', new Uint8Array(Buffer.from(text)))
+          temporaryOf(inside).send('jobs', new Uint8Array(Buffer.from(text)))
           sent.push(text)
         }
       })

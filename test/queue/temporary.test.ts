@@ -1,13 +1,10 @@
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/limits.ts'
+import type { Rules } from '../../node/queue/rules.ts'
 import { SharedMemory } from '../../node/queue/temporary/memory.ts'
-import {
-  type TemporaryConsumer,
-  type TemporaryOptions,
-  TemporaryQueue,
-  type TemporaryRecord,
-} from '../../node/queue/temporary/queue.ts'
+import { TemporaryQueue } from '../../node/queue/temporary/queue.ts'
+import type { TemporaryConsumer, TemporaryRecord } from '../../node/queue/temporary/shared-queue.ts'
 import { type HandClock, handClock } from '../helper/clock.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -27,7 +24,7 @@ interface Opened {
   send(text: string, expiresMs?: number): boolean
 }
 
-function open(options: TemporaryOptions = {}): Opened {
+function open(rules: Rules = {}): Opened {
   const [clock, reached, dead] = [handClock(), new Set<string>(), [] as string[]]
   const memory = new SharedMemory((limit) => {
     reached.add(limit)
@@ -35,7 +32,9 @@ function open(options: TemporaryOptions = {}): Opened {
   })
   const queue = new TemporaryQueue({
     name: 'replies',
-    options: { onDead: (message, reason) => dead.push(`${textOf(message)} ${reason}`), ...options },
+    rules: () => rules,
+    about: '',
+    onDead: (message, reason) => dead.push(`${textOf(message)} ${reason}`),
     clock,
     memory,
     bindings: { bind: async () => undefined, unbind: async () => undefined },
@@ -140,16 +139,16 @@ test('messages expire when they are the oldest, and wait without a timer for eac
 })
 
 test('a full queue gives up its oldest message, or refuses the new one', () => {
-  const dropping = open({ maxRecords: 2 })
+  const dropping = open({ maxLength: 2 })
   for (const text of ['a', 'b', 'c']) assert.ok(dropping.send(text))
-  assert.equal(dropping.dead, ['a length'])
-  const refusing = open({ maxBytes: 3, overflow: 'refuse' })
+  assert.equal(dropping.dead, ['a maxlen'])
+  const refusing = open({ maxBytes: 3, overflow: 'reject-publish' })
   assert.equal(
     ['aa', 'b', 'c'].map((text) => refusing.send(text)),
     [true, true, false],
   )
   assert.equal([refusing.queue.ready, refusing.dead], [2, []])
-  const passing = open({ maxRecords: 0, overflow: 'refuse' })
+  const passing = open({ maxLength: 0, overflow: 'reject-publish' })
   assert.not(passing.send('nobody takes it'))
   passing.queue.consume(consumer())
   assert.ok(passing.send('taken'))

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as assert from 'uvu/assert'
-import { brokerOf } from '../../node/gateway/contract.ts'
 import { eventsOf, peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
+import { temporaryOf } from '../queue/temporary-queues.ts'
 import { releasedCheckout } from './checkout.ts'
 
 const test = suite('released mesh')
@@ -27,7 +27,7 @@ async function answerBeside(released: string, { use, dir }: TestTools): Promise<
   const [one, two] = await Promise.all([peerOf(use, { join: addresses }), peerOf(use, { join: addresses })])
   const events = [eventsOf(one), eventsOf(two)]
   await until(async () => (await one.friends()).length === 2, 20_000, 'the peers are friends')
-  const [atOne, atTwo] = [brokerOf(one).temporary, brokerOf(two).temporary]
+  const [atOne, atTwo] = [temporaryOf(one), temporaryOf(two)]
   const [requests, replies] = [await atOne?.declare('requests'), await atTwo?.declare(undefined)]
   await one.exchange('news', { type: 'fanout' })
   await replies?.bind('news')

@@ -1,6 +1,6 @@
 /** Requests to receive messages and to settle them. */
 import type { Channel } from './channel.ts'
-import { ackPatiently, type Settle } from './deliveries.ts'
+import { ackPatiently, type Settle, sourceOf } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
 import type { Requests } from './requests.ts'
 
@@ -17,18 +17,10 @@ export const basicRequests: Requests<'basic'> = {
     const queue = await channel.queue(name)
     const tag = consumerTag === '' ? `amq.ctag-${crypto.randomUUID()}` : consumerTag
     if (channel.consumers.has(tag)) throw new AmqpError('NOT_ALLOWED', `attempt to reuse consumer tag '${tag}'`)
-    const others = [...queue.consumers]
-    if (others.some(({ isExclusive }) => isExclusive) || (exclusive && others.length > 0))
-      throw new AmqpError(
-        'ACCESS_REFUSED',
-        `queue '${queue.name}' in vhost '${channel.session.vhost}' in exclusive use`,
-      )
     const { 'x-priority': asked = 0 } = given
     if (typeof asked !== 'number' && typeof asked !== 'bigint')
       throw new AmqpError('PRECONDITION_FAILED', "invalid arg 'x-priority': it takes an integer")
-    // Before the first message.
-    if (!nowait) channel.send('basic.consume-ok', { consumerTag: tag })
-    await channel.consume({ tag, queue, noAck, isExclusive: exclusive, priority: Number(asked) })
+    await channel.consume({ tag, queue, noAck, isExclusive: exclusive, priority: Number(asked) }, nowait)
   },
 
   async 'basic.cancel'(channel, { consumerTag, nowait }) {
@@ -39,14 +31,15 @@ export const basicRequests: Requests<'basic'> = {
   async 'basic.get'(channel, { queue: name, noAck }) {
     const queue = await channel.queue(name)
     await channel.publisher.stored()
-    queue.onUsed()
+    queue.touch()
     const record = await queue.take()
     if (record === undefined) {
       channel.send('basic.get-empty')
       return
     }
-    const { ready: messageCount } = await queue.counts()
-    channel.deliveries.answer(record, { queue, noAck, messageCount })
+    // The client gets the message that was taken for it, even if the queue is gone by now.
+    const messageCount = await queue.ready().catch(() => 0)
+    channel.deliveries.answer(record, { source: sourceOf(queue), noAck, messageCount })
   },
 
   'basic.ack': (channel, { deliveryTag, multiple }) =>

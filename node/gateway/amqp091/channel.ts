@@ -2,6 +2,8 @@
  * A channel: does what its client asks for, one thing after the other. The tables in `requests.ts` say how; this file
  * has what they share.
  */
+import type { SendOutcomes } from '../../broker/producer.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
 import { limits } from '../../limits.ts'
 import { atMost } from '../kit/at-most.ts'
 import { Confirms } from '../kit/confirms.ts'
@@ -11,15 +13,13 @@ import { Consumer, type ConsumerParts } from './consumer.ts'
 import { Contents, detached } from './contents.ts'
 import type { Session } from './core.ts'
 import { Deliveries } from './deliveries.ts'
-import type { Publish } from './destinations.ts'
-import { AmqpError, amqpErrorOf } from './errors.ts'
+import { AmqpError, amqpErrorOf, lockedError } from './errors.ts'
 import { frameHeadSize, frameTypes } from './frames.ts'
 import { type Fields, type MethodName, methods } from './methods.ts'
-import { coreNameOf, replyTo } from './names.ts'
 import type { Content } from './outbox.ts'
 import { PublishPattern } from './publish-pattern.ts'
-import { type Alike, type Outcome, Publisher } from './publisher.ts'
-import type { AmqpQueue } from './queue.ts'
+import { type Alike, type Publish, Publisher } from './publisher.ts'
+import { createReplies, existingQueue, replyTo } from './queues.ts'
 import { requests } from './requests.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -28,9 +28,10 @@ interface Command {
   content: Content | undefined
 }
 
+type ConsumerOptions = Pick<ConsumerParts, 'tag' | 'queue' | 'noAck' | 'isExclusive' | 'priority'>
 type Request = (channel: Channel, fields: object) => Promise<void> | void
 
-const unconfirmed: Outcome = { isConfirmed: false, onRouted: () => 0, onStored() {}, onFailed() {} }
+const unconfirmed: SendOutcomes = { isConfirmed: false, onRouted: () => 0, onStored() {}, onFailed() {} }
 
 export class Channel {
   readonly number: number
@@ -44,7 +45,7 @@ export class Channel {
   sharedPrefetch = 0
   /** The queue that the client means by an empty name. */
   lastQueue = ''
-  #replies: Promise<AmqpQueue> | undefined
+  #replies: Promise<BrokerQueue> | undefined
   #replyQueue: string | undefined
   readonly #contents: Contents
   /** The last publish as it was written, since most are alike. */
@@ -67,15 +68,15 @@ export class Channel {
   constructor(number: number, session: Session) {
     this.number = number
     this.session = session
-    const { core, vhost, user, outbox } = session
-    this.deliveries = new Deliveries(number, outbox, core.clock)
+    const { scope, user, outbox } = session
+    this.deliveries = new Deliveries(number, outbox, scope)
     this.#contents = new Contents(session.budget)
     const onUnroutable = ({ exchange, routingKey }: Publish, content: Content) => {
       this.send('basic.return', { replyCode: 312, replyText: 'NO_ROUTE', exchange, routingKey })
       outbox.content(number, content)
     }
     this.publisher = new Publisher(
-      { core, vhost, user, hold: (bytes) => session.hold(bytes), replyQueue: () => this.#replyQueue, onUnroutable },
+      { scope, user, hold: (bytes) => session.hold(bytes), replyQueue: () => this.#replyQueue, onUnroutable },
       unconfirmed,
     )
   }
@@ -109,7 +110,7 @@ export class Channel {
   #learn(bytes: Buffer, body: number): void {
     const { repeated } = this.publisher
     if (repeated === undefined || this.#publishAt === undefined || this.#isBusy) return
-    if (this.#alike?.publish === repeated.publish && this.#alike.read === repeated.read) return
+    if (this.#alike?.envelope === repeated.envelope) return
     const pattern = PublishPattern.of(bytes, this.#publishAt, body)
     this.#alike = pattern && { ...repeated, pattern }
   }
@@ -119,10 +120,9 @@ export class Channel {
     const alike = this.#alike
     if (alike === undefined || this.#isBusy || this.transaction !== undefined || this.#contents.isExpected)
       return undefined
-    const { pattern } = alike
+    const { pattern, envelope } = alike
     let size = pattern.bodySizeAt(bytes, at)
-    const queue = size === 0 ? undefined : this.publisher.queueOf(alike)
-    if (queue === undefined) return undefined
+    if (size === 0 || !this.publisher.producer.takesAlike(envelope)) return undefined
     const bodies: Uint8Array[] = []
     let [next, sum] = [at, 0]
     for (; size > 0; size = pattern.bodySizeAt(bytes, next)) {
@@ -131,7 +131,7 @@ export class Channel {
       sum += size
       next = body + size + 1
     }
-    this.publisher.publishAlike(queue, bodies, sum)
+    this.publisher.producer.sendAlike(envelope, bodies, sum)
     return next
   }
 
@@ -156,61 +156,69 @@ export class Channel {
   }
 
   /** The queue with this name, or the last one that was declared here. Rejects with `AmqpError`. */
-  async queue(name: string): Promise<AmqpQueue> {
-    const { vhost, core } = this.session
+  async queue(name: string): Promise<BrokerQueue> {
+    const { scope } = this.session
     if (name === replyTo) {
-      this.#replies ??= core.queues.createReplies(vhost, this.session)
+      this.#replies ??= createReplies(scope)
       const queue = await this.#replies
       this.#replyQueue = queue.name
       return queue
     }
-    const meant = name === '' ? this.lastQueue : name
-    const queue = meant === '' ? undefined : await core.queues.find(coreNameOf(vhost, meant), this.session)
-    if (queue === undefined) throw new AmqpError('NOT_FOUND', `no queue '${meant}' in vhost '${vhost}'`)
+    const queue = await existingQueue(scope, name === '' ? this.lastQueue : name)
+    if (queue.isLocked) throw lockedError(queue.name)
     return queue
   }
 
   get isConfirming(): boolean {
-    return this.publisher.outcome instanceof Confirms
+    return this.publisher.producer.outcomes instanceof Confirms
   }
 
   confirm(): void {
     if (this.isConfirming) return
-    this.publisher.outcome = new Confirms({
+    this.publisher.producer.outcomes = new Confirms({
       ack: (deliveryTag, multiple) => this.send('basic.ack', { deliveryTag, multiple }),
       nack: (deliveryTag) => this.send('basic.nack', { deliveryTag }),
     })
   }
 
-  async consume(options: Pick<ConsumerParts, 'tag' | 'queue' | 'noAck' | 'isExclusive' | 'priority'>): Promise<void> {
-    const { tag, queue } = options
+  async consume(options: ConsumerOptions, nowait: boolean): Promise<void> {
+    const { tag } = options
     const { outbox, takesCancels } = this.session
     const consumer = new Consumer({
       ...options,
       prefetch: this.prefetch,
-      hasRoom: () => !outbox.isFull && (this.sharedPrefetch === 0 || this.#hasSharedRoom),
+      sharedRoom: () => this.#sharedRoom,
+      isWritable: () => !outbox.isFull && !(this.#isSettling && this.sharedPrefetch > 0),
       deliver: (consumer, record) => {
         this.deliveries.deliver(record, consumer)
         if (this.sharedPrefetch > 0) this.#passTurn(consumer)
       },
-      onEnded: () => this.session.wait(-1),
-      onQueueGone: () => {
-        this.consumers.delete(tag)
-        if (takesCancels) this.send('basic.cancel', { consumerTag: tag, nowait: true })
+      onCancelled: () => {
+        if (this.#forget(tag) && takesCancels) this.send('basic.cancel', { consumerTag: tag, nowait: true })
       },
     })
+    await consumer.admit()
     this.consumers.set(tag, consumer)
     this.session.wait(1)
-    await queue.consume(consumer)
+    if (!nowait) this.send('basic.consume-ok', { consumerTag: tag })
+    if (this.#state === 'open') consumer.start()
   }
 
-  get #hasSharedRoom(): boolean {
-    return !this.#isSettling && this.deliveries.prefetchedCount < this.sharedPrefetch
+  get #sharedRoom(): number {
+    if (this.sharedPrefetch === 0) return Number.POSITIVE_INFINITY
+    return Math.max(0, this.sharedPrefetch - this.deliveries.prefetchedCount)
+  }
+
+  #forget(tag: string): boolean {
+    const isKnown = this.consumers.delete(tag)
+    if (isKnown) this.session.wait(-1)
+    return isKnown
   }
 
   /** Others come first when there is room again. */
   #passTurn(consumer: Consumer): void {
     if (this.consumers.delete(consumer.tag)) this.consumers.set(consumer.tag, consumer)
+    for (const each of this.consumers.values()) each.grantCredit()
   }
 
   settle(...settled: Parameters<Deliveries['settle']>): void {
@@ -221,16 +229,11 @@ export class Channel {
     if (this.sharedPrefetch > 0) this.onRoom()
   }
 
-  /** Ends a consumer, and its queue if that goes with the last one. */
+  /** Resolves when the core has ended the consumer, and deleted its queue if that goes with the last one. */
   async cancel(tag: string): Promise<void> {
     const consumer = this.consumers.get(tag)
-    if (consumer === undefined) return
-    this.consumers.delete(tag)
-    consumer.end()
-    const { queue } = consumer
-    if (!queue.settings?.autoDelete || (await queue.counts()).consumers > 0) return
-    await queue.delete()
-    this.session.core.exchanges.onQueuesGone()
+    this.#forget(tag)
+    await consumer?.end()
   }
 
   /** Resolves when the commands that have come so far are done. */
@@ -250,7 +253,7 @@ export class Channel {
   /** Answers `channel.close` once the unacknowledged messages are back, so that the next request finds them. */
   async answerClose(): Promise<void> {
     if (this.#state === 'open') this.#state = 'closing'
-    await atMost(this.session.core.clock, limits.amqpCloseMs, this.#release())
+    await atMost(this.session.scope.clock, limits.amqpCloseMs, this.#release())
     this.session.outbox.method(this.number, 'channel.close-ok')
     this.#state = 'closed'
   }
@@ -281,7 +284,7 @@ export class Channel {
     const returned: (Promise<void> | void)[] = []
     // Earlier acknowledgements need not be on disk, so this does not wait for all settlements.
     this.deliveries.settle(this.deliveries.take(0, true), (record) => void returned.push(record.nack()))
-    return Promise.allSettled([...ended, ...returned])
+    return Promise.allSettled([...ended, ...returned, this.#replies?.then((queue) => queue.delete())])
   }
 
   #read(bytes: Buffer, start: number, end: number): Method {

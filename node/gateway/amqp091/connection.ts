@@ -1,4 +1,7 @@
 /** A connection: the greeting, its channels, heartbeats, and the end. */
+import assert from 'node:assert/strict'
+import type { Broker } from '../../broker/broker.ts'
+import type { Scope } from '../../broker/scope.ts'
 import { limits } from '../../limits.ts'
 import { version } from '../../version.ts'
 import { atMost } from '../kit/at-most.ts'
@@ -8,7 +11,7 @@ import type { Login, Logins } from '../kit/login.ts'
 import { ByteReader } from './bytes.ts'
 import { Channel } from './channel.ts'
 import { type Method, readMethod } from './codec.ts'
-import type { Core, Session } from './core.ts'
+import type { Session } from './core.ts'
 import { AmqpError, amqpErrorOf } from './errors.ts'
 import { FrameReader, frameTypes } from './frames.ts'
 import { Gets } from './gets.ts'
@@ -37,20 +40,20 @@ const capabilities = {
 
 export interface ConnectionParts {
   client: ClientConnection
-  core: Core
+  broker: Broker
   logins: Logins
 }
 
 export class Connection implements Session, Conversation {
   readonly #client: ClientConnection
   readonly #logins: Logins
-  readonly core: Core
+  readonly #broker: Broker
   readonly outbox: Outbox
   readonly budget: Budget
   readonly gets: Gets
   readonly #frames: FrameReader
   readonly #channels = new Map<number, Channel>()
-  vhost = '/'
+  #scope: Scope | undefined
   user = ''
   takesCancels = false
   consumerCount = 0
@@ -65,15 +68,21 @@ export class Connection implements Session, Conversation {
   /** The client's `connection.close` is being answered. */
   #leaving: Promise<void> | undefined
 
-  constructor({ client, core, logins }: ConnectionParts) {
+  constructor({ client, broker, logins }: ConnectionParts) {
     this.#client = client
     this.#logins = logins
-    this.core = core
+    this.#broker = broker
     this.budget = client.budget
     this.outbox = new Outbox(client.outbox)
     this.gets = new Gets(this.outbox)
     this.#frames = new FrameReader(limits.amqpFrameBytesMax, (...frame) => this.#onFrame(...frame))
     client.served.holds(() => this.#sum(({ deliveries }) => deliveries.heldCount))
+  }
+
+  /** Channels exist only once the connection is open. */
+  get scope(): Scope {
+    assert(this.#scope !== undefined)
+    return this.#scope
   }
 
   renew(now: number): void {
@@ -82,7 +91,7 @@ export class Connection implements Session, Conversation {
 
   describe(): ConversationStatus {
     const channels = this.#sum(({ isClosed }) => (isClosed ? 0 : 1))
-    return { protocol: 'AMQP 0-9-1', namespace: this.vhost, channels, client: this.#about }
+    return { protocol: 'AMQP 0-9-1', namespace: this.#scope?.namespace ?? '/', channels, client: this.#about }
   }
 
   did(action: string): void {
@@ -229,7 +238,7 @@ export class Connection implements Session, Conversation {
   #onOpen({ virtualHost }: Fields<'connection.open'>, login: Login): void {
     if (!login.user.mayEnter(virtualHost))
       throw new AmqpError('NOT_ALLOWED', `access to vhost '${virtualHost}' refused for user '${this.user}'`)
-    this.vhost = virtualHost
+    this.#scope = this.#broker.enter(login.user, virtualHost)
     this.#state = 'open'
     this.outbox.method(0, 'connection.open-ok')
     const ms = this.#heartbeatMs
@@ -238,7 +247,7 @@ export class Connection implements Session, Conversation {
 
   /** Finishes the commands that came before, and answers once the unacknowledged messages are back. */
   async #answerClose(): Promise<void> {
-    const { clock } = this.core
+    const { clock } = this.#broker
     this.#state = 'closed'
     const busy = [...this.#channels.values()].flatMap((channel) => channel.idle() ?? [])
     if (busy.length > 0) await atMost(clock, limits.amqpCloseMs, Promise.all(busy))
@@ -252,9 +261,8 @@ export class Connection implements Session, Conversation {
     this.#channels.clear()
     this.gets.close()
     // Messages go back slowly while other peers are gone. Exclusive queues need not wait for that.
-    await atMost(this.core.clock, limits.amqpCloseMs, Promise.allSettled(closed))
-    await this.core.queues.deleteThoseOf(this)
-    this.core.exchanges.onQueuesGone()
+    await atMost(this.#broker.clock, limits.amqpCloseMs, Promise.allSettled(closed))
+    await this.#scope?.[Symbol.asyncDispose]()
   }
 
   #sum(of: (channel: Channel) => number): number {

@@ -1,24 +1,25 @@
-/** A consumer of a channel: takes records from a queue while it has room, and passes them to the client. */
+/** A consumer of a channel: tells the core how many messages its client takes, and passes them on. */
+import type { ConsumeOptions, Consumer as CoreConsumer, Delivery, Sink } from '../../broker/consumer.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
 import { limits } from '../../limits.ts'
+import { type Source, sourceOf } from './deliveries.ts'
 import type { DeliveryTemplate } from './outbox.ts'
-import type { AmqpQueue, Delivered, QueueConsumer } from './queue.ts'
 
-export interface ConsumerParts {
+export interface ConsumerParts extends Omit<ConsumeOptions, 'credit'> {
   tag: string
-  queue: AmqpQueue
+  queue: BrokerQueue
   noAck: boolean
-  isExclusive: boolean
-  priority: number
   /** The most unacknowledged messages, or 0 for any number. */
   prefetch: number
-  /** Whether the channel takes another message. */
-  hasRoom(): boolean
-  deliver(consumer: Consumer, record: Delivered): void
-  onQueueGone(): void
-  onEnded(): void
+  /** How many more messages the limit of the whole channel allows. */
+  sharedRoom(): number
+  /** Whether the client reads fast enough for another message. */
+  isWritable(): boolean
+  deliver(consumer: Consumer, delivery: Delivery): void
+  onCancelled(): void
 }
 
-/** `from`: the exchange, as the core calls it. */
+/** `from`: the stored name of the exchange. */
 interface LastDelivery {
   readonly properties: Uint8Array
   readonly from: string | undefined
@@ -26,66 +27,79 @@ interface LastDelivery {
   readonly template: DeliveryTemplate
 }
 
-export class Consumer implements QueueConsumer {
-  readonly #parts: ConsumerParts
+export class Consumer implements Sink {
   readonly tag: string
-  readonly queue: AmqpQueue
+  readonly source: Source
   readonly noAck: boolean
-  readonly isExclusive: boolean
-  readonly priority: number
-  readonly credit: number
+  readonly #parts: ConsumerParts
   /** Most messages are sent like the last one. */
   lastDelivery: LastDelivery | undefined
   /** Messages that the client has to acknowledge. */
   held = 0
-  isEnded = false
-  #waiting: (() => void)[] = []
+  #core: CoreConsumer | undefined
+  #state: 'admitting' | 'running' | 'ended' = 'admitting'
+  /** The core has found no room, and waits for `resume`. */
+  #isAwaited = false
 
   constructor(parts: ConsumerParts) {
     this.#parts = parts
     this.tag = parts.tag
-    this.queue = parts.queue
+    this.source = sourceOf(parts.queue)
     this.noAck = parts.noAck
-    this.isExclusive = parts.isExclusive
-    this.priority = parts.priority
-    const { prefetch, noAck } = parts
-    this.credit = noAck ? limits.groupConcurrencyMax : prefetch || Number.POSITIVE_INFINITY
+  }
+
+  /** Rejects with `BrokerError`. No message comes before `start`. */
+  async admit(): Promise<void> {
+    const { queue, isExclusive, priority } = this.#parts
+    this.#core = await queue.consume({ credit: this.#credit, isExclusive, priority }, this)
+  }
+
+  start(): void {
+    if (this.#state === 'ended') this.#parts.onCancelled()
+    else this.#state = 'running'
+    this.onRoom()
   }
 
   hasRoom(): boolean {
-    return !this.isEnded && this.held < this.credit && this.#parts.hasRoom()
+    const hasRoom = this.#state === 'running' && this.held < this.#credit && this.#parts.isWritable()
+    this.#isAwaited ||= !hasRoom
+    return hasRoom
   }
 
-  room(): Promise<void> {
-    return new Promise((resolve) => this.#waiting.push(resolve))
+  onDelivery(delivery: Delivery): void {
+    this.#parts.deliver(this, delivery)
+  }
+
+  onCancelled(): void {
+    if (this.#state === 'running') this.#parts.onCancelled()
+    this.#state = 'ended'
   }
 
   /** Call this when a message was settled. */
   onSettled(): void {
-    if (this.#waiting.length > 0 && this.hasRoom()) for (const resolve of this.#waiting.splice(0)) resolve()
+    if (!this.#isAwaited || this.#state !== 'running') return
+    this.#isAwaited = false
+    this.#core?.resume()
   }
 
-  /** Call this when the channel has room again. */
+  /** Call this when the client reads again, or the limit of the channel allows more. */
   onRoom(): void {
+    this.grantCredit()
     this.onSettled()
-    if (!this.isEnded) this.queue.serve()
   }
 
-  onRecord(record: Delivered): void {
-    this.#parts.deliver(this, record)
-  }
-
-  onQueueGone(): void {
-    this.end()
-    this.#parts.onQueueGone()
+  grantCredit(): void {
+    if (this.#state === 'running') this.#core?.grant(this.#credit)
   }
 
   /** The client keeps what it has. */
-  end(): void {
-    if (this.isEnded) return
-    this.isEnded = true
-    this.queue.leave(this)
-    for (const resolve of this.#waiting.splice(0)) resolve()
-    this.#parts.onEnded()
+  async end(): Promise<void> {
+    this.#state = 'ended'
+    await this.#core?.close()
+  }
+
+  get #credit(): number {
+    if (this.noAck) return limits.groupConcurrencyMax
+    return Math.min(this.#parts.prefetch || Number.POSITIVE_INFINITY, this.held + this.#parts.sharedRoom())
   }
 }

@@ -1,24 +1,12 @@
-/** The parts that all connections of a server share, and all channels of a connection. */
-import type { Broker, Clock, Router, TemporaryQueues } from '../contract.ts'
+/** What all channels of a connection share. */
+import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
-import type { Exchanges } from './exchanges.ts'
 import type { Gets } from './gets.ts'
 import type { MethodName } from './methods.ts'
 import type { Outbox } from './outbox.ts'
-import type { Queues } from './queues.ts'
-
-export interface Core {
-  readonly broker: Broker
-  readonly clock: Clock
-  readonly router: Router
-  readonly temporary: TemporaryQueues
-  readonly queues: Queues
-  readonly exchanges: Exchanges
-}
 
 export interface Session {
-  readonly core: Core
-  readonly vhost: string
+  readonly scope: Scope
   readonly user: string
   readonly outbox: Outbox
   readonly budget: Budget

@@ -1,52 +1,67 @@
 /** The messages that a channel delivers: numbers each, and remembers it until its client acknowledges it. */
-import type { BrokerRecord, Clock } from '../contract.ts'
+import type { Delivery } from '../../broker/consumer.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
+import type { Scope } from '../../broker/scope.ts'
+import { routingHeaders } from '../../message/headers.ts'
+import type { Headers } from '../../types.ts'
 import { type Renewal, type Tagged, Unsettled } from '../kit/unsettled.ts'
 import { changeProperties } from './change.ts'
 import type { Consumer } from './consumer.ts'
 import { AmqpError } from './errors.ts'
 import { PropertiesWriter } from './message.ts'
-import { amqpNameOf, exchangeHeader, routeHeader } from './names.ts'
 import { deliveryTemplateOf, type Outbox } from './outbox.ts'
-import type { AmqpQueue, Delivered } from './queue.ts'
+import { settingsOf } from './queues.ts'
 
 export interface Held extends Tagged {
-  readonly record: Delivered
+  readonly record: Delivery
   /** Undefined for a message that the client asked for. */
   readonly consumer: Consumer | undefined
 }
 
-export type Settle = (record: Delivered) => Promise<void> | void
+export type Settle = (record: Delivery) => Promise<void> | void
+
+/** The queue that a message comes from. */
+export interface Source {
+  readonly name: string
+  /** Consumers of quorum queues are told how often a message came back. */
+  readonly isQuorum: boolean
+}
+
+export function sourceOf(queue: BrokerQueue): Source {
+  return { name: queue.name, isQuorum: settingsOf(queue)?.arguments['x-queue-type'] === 'quorum' }
+}
 
 interface Answer {
-  queue: AmqpQueue
+  source: Source
   noAck: boolean
   messageCount: number
 }
 
-const nameOf = (exchange: string | undefined) => (exchange === undefined ? '' : amqpNameOf(exchange))
-
-/** AMQP has no answer to an acknowledgement. */
-export function ackPatiently(record: Delivered): Promise<void> | void {
-  return 'ackPatiently' in record && record.ackPatiently !== undefined ? record.ackPatiently() : record.ack()
+/** A message that came through no exchange has the name of its queue as its routing key. */
+export function routingKeyOf(headers: Headers, queue: string): string {
+  return headers[routingHeaders.exchange] === undefined ? queue : (headers[routingHeaders.route] ?? '')
 }
 
+/** AMQP has no answer to an acknowledgement. */
+export const ackPatiently: Settle = (record) => record.ackPatiently()
+
 const renewal: Renewal<Held> = {
-  visibilityMsOf: ({ record }) => (record as Partial<BrokerRecord>).visibilityMs,
-  extend: ({ record }, ms) => (record as BrokerRecord).extend(ms),
+  visibilityMsOf: ({ record }) => record.visibilityMs,
+  extend: ({ record }, ms) => record.extend(ms),
 }
 
 export class Deliveries {
   readonly #channel: number
   readonly #outbox: Outbox
   readonly #properties = new PropertiesWriter()
-  readonly #clock: Clock
+  readonly #scope: Scope
   readonly unsettled = new Unsettled<Held>()
   #prefetched = 0
 
-  constructor(channel: number, outbox: Outbox, clock: Clock) {
+  constructor(channel: number, outbox: Outbox, scope: Scope) {
     this.#channel = channel
     this.#outbox = outbox
-    this.#clock = clock
+    this.#scope = scope
   }
 
   get heldCount(): number {
@@ -59,11 +74,11 @@ export class Deliveries {
   }
 
   /** Sends a message to a consumer. */
-  deliver(record: Delivered, consumer: Consumer): void {
+  deliver(record: Delivery, consumer: Consumer): void {
     const { headers, value, attempt } = record
-    const properties = this.#propertiesOf(record, consumer.queue)
-    const exchange = headers[exchangeHeader]
-    const routingKey = exchange === undefined ? consumer.queue.name : (headers[routeHeader] ?? '')
+    const properties = this.#propertiesOf(record, consumer.source)
+    const exchange = headers[routingHeaders.exchange]
+    const routingKey = routingKeyOf(headers, consumer.source.name)
     let last = consumer.lastDelivery
     if (
       last === undefined ||
@@ -71,7 +86,7 @@ export class Deliveries {
       last.from !== exchange ||
       last.routingKey !== routingKey
     ) {
-      const fields = { consumerTag: consumer.tag, exchange: nameOf(exchange), routingKey }
+      const fields = { consumerTag: consumer.tag, exchange: this.#scope.exchanges.nameOf(exchange ?? ''), routingKey }
       const template = deliveryTemplateOf(this.#channel, fields, properties)
       last = { properties, from: exchange, routingKey, template }
       consumer.lastDelivery = last
@@ -80,29 +95,28 @@ export class Deliveries {
   }
 
   /** Sends the answer to `basic.get`. */
-  answer(record: Delivered, { queue, noAck, messageCount }: Answer): void {
+  answer(record: Delivery, { source, noAck, messageCount }: Answer): void {
     const { headers, value, attempt } = record
-    const exchange = headers[exchangeHeader]
-    const routingKey = exchange === undefined ? queue.name : (headers[routeHeader] ?? '')
+    const exchange = headers[routingHeaders.exchange]
+    const routingKey = routingKeyOf(headers, source.name)
     this.#outbox.method(this.#channel, 'basic.get-ok', {
       deliveryTag: this.#hold(record, undefined, noAck),
       redelivered: attempt > 1,
-      exchange: nameOf(exchange),
+      exchange: this.#scope.exchanges.nameOf(exchange ?? ''),
       routingKey,
       messageCount,
     })
-    this.#outbox.content(this.#channel, { properties: this.#propertiesOf(record, queue), body: value })
+    this.#outbox.content(this.#channel, { properties: this.#propertiesOf(record, source), body: value })
   }
 
-  /** Consumers of quorum queues are told how often a message came back. */
-  #propertiesOf({ headers, attempt }: Delivered, { settings }: AmqpQueue): Buffer {
+  #propertiesOf({ headers, attempt }: Delivery, { isQuorum }: Source): Buffer {
     const properties = this.#properties.of(headers)
-    if (attempt === 1 || settings?.arguments['x-queue-type'] !== 'quorum') return properties
+    if (attempt === 1 || !isQuorum) return properties
     return changeProperties(properties, { headers: { 'x-delivery-count': attempt - 1 } })
   }
 
   /** Returns the tag with which the client settles the message. */
-  #hold(record: Delivered, consumer: Consumer | undefined, noAck: boolean): number {
+  #hold(record: Delivery, consumer: Consumer | undefined, noAck: boolean): number {
     const deliveryTag = this.unsettled.nextTag()
     if (noAck) {
       this.unsettled.track(ackPatiently(record))
@@ -112,7 +126,7 @@ export class Deliveries {
       consumer.held++
       this.#prefetched++
     }
-    this.unsettled.add({ tag: deliveryTag, record, consumer, since: this.#clock.now() })
+    this.unsettled.add({ tag: deliveryTag, record, consumer, since: this.#scope.clock.now() })
     return deliveryTag
   }
 

@@ -1,4 +1,5 @@
 /** Errors of AMQP: a reply code, and a text for people. Some codes close the channel, others the connection. */
+import { BrokerError } from '../../broker/errors.ts'
 import { isError } from '../../errors.ts'
 import { replyCodes } from './methods.ts'
 
@@ -36,12 +37,46 @@ export class AmqpError extends Error {
 
 export function amqpErrorOf(error: unknown): AmqpError {
   if (error instanceof AmqpError) return error
+  if (error instanceof BrokerError) return refusalOf(error)
   const message = error instanceof Error ? error.message : String(error)
   if (isError(error, 'InvalidOption') || isError(error, 'InvalidTopic') || isError(error, 'GroupConflict'))
     return new AmqpError('PRECONDITION_FAILED', message)
   if (isError(error, 'RegistryFull')) return new AmqpError('PRECONDITION_FAILED', message)
+  // RabbitMQ answers so while the node of a queue is down.
+  if (isError(error, 'RequestTimeout') || isError(error, 'NoExchange')) return new AmqpError('NOT_FOUND', message)
   if (isError(error, 'PeerClosed')) return new AmqpError('CONNECTION_FORCED', 'the peer is closed')
   return new AmqpError('INTERNAL_ERROR', message)
+}
+
+function refusalOf({ refusal, subject: { kind, name, namespace } }: BrokerError): AmqpError {
+  const what = `${kind} '${name}' in vhost '${namespace}'`
+  switch (refusal) {
+    case 'forbidden':
+      return kind === 'namespace'
+        ? new AmqpError('NOT_ALLOWED', `access to vhost '${namespace}' refused`)
+        : new AmqpError('ACCESS_REFUSED', `access to ${what} refused`)
+    case 'not-found':
+      return new AmqpError('NOT_FOUND', `no ${what}`)
+    case 'invalid-name':
+      return new AmqpError('PRECONDITION_FAILED', `the name ${JSON.stringify(name)} is too long here, or empty`)
+    case 'locked':
+      return lockedError(name)
+    case 'in-use':
+      return new AmqpError('PRECONDITION_FAILED', `${what} in use`)
+    case 'not-empty':
+      return new AmqpError('PRECONDITION_FAILED', `${what} not empty`)
+    case 'exclusive-consumer':
+      return new AmqpError('ACCESS_REFUSED', `${what} in exclusive use`)
+    case 'internal-exchange':
+      return new AmqpError('ACCESS_REFUSED', `cannot publish to internal ${what}`)
+    default:
+      return refusal satisfies never
+  }
+}
+
+export function lockedError(queue: string): AmqpError {
+  const sentence = `cannot obtain exclusive access to locked queue '${queue}': it belongs to another connection`
+  return new AmqpError('RESOURCE_LOCKED', sentence)
 }
 
 /** As in RabbitMQ, what is gone already counts as deleted or unbound: then this resolves with undefined. */
@@ -49,7 +84,11 @@ export async function unlessMissing<T>(act: () => Promise<T>): Promise<T | undef
   try {
     return await act()
   } catch (error) {
-    if (error instanceof AmqpError && error.code === 'NOT_FOUND') return undefined
+    const isMissing =
+      error instanceof BrokerError
+        ? error.refusal === 'not-found'
+        : error instanceof AmqpError && error.code === 'NOT_FOUND'
+    if (isMissing) return undefined
     throw error
   }
 }

@@ -5,29 +5,16 @@
  * other protocols see readable headers: those of the application as texts, and `content-type`, `reply-to` and others.
  */
 import { limits } from '../../limits.ts'
+import { headersOf, type Property, type PropertyType, propertiesIn } from '../../message/properties.ts'
 import type { Headers } from '../../types.ts'
 import { ByteReader, ByteWriter } from './bytes.ts'
 import { readProperties, writeProperties } from './codec.ts'
-import { deathOf, isDead, withDeath } from './death.ts'
+import { isDead, withDeaths } from './death.ts'
 import type { FieldValue } from './field-table.ts'
 import type { Properties } from './methods.ts'
 
 /** The properties in base64. */
 const exactHeader = 'grapevine-amqp'
-/** Headers of the core begin like this. Those of an application get `:` before it, as in SQS. */
-const ownHeaders = 'grapevine-'
-
-const readable = {
-  contentType: 'content-type',
-  contentEncoding: 'content-encoding',
-  correlationId: 'correlation-id',
-  replyTo: 'reply-to',
-  messageId: 'message-id',
-  appId: 'app-id',
-  type: 'type',
-} as const satisfies Partial<Record<keyof Properties, string>>
-const readableEntries = Object.entries(readable) as [keyof typeof readable, string][]
-const propertyByHeader = new Map(readableEntries.map(([property, header]) => [header, property]))
 
 /** Most messages have the usual properties, and need no header. */
 const noHeaders: Headers = {}
@@ -48,30 +35,37 @@ export class PropertiesReader {
   read(exact: Buffer): ReadProperties {
     if (this.#last?.exact.equals(exact)) return this.#last
     const properties = readProperties(new ByteReader(exact))
-    this.#last = { exact: Buffer.from(exact), properties, headers: headersOf(exact, properties) }
+    this.#last = { exact: Buffer.from(exact), properties, headers: headersFor(exact, properties) }
     return this.#last
   }
 }
 
-function headersOf(exact: Buffer, properties: Properties): Headers {
+function headersFor(exact: Buffer, properties: Properties): Headers {
   if (exact.equals(usual)) return noHeaders
-  const headers: Record<string, string> = {}
-  // Both must fit into the headers of a record.
+  // Both forms must fit into the headers of a record.
   const given = exact.length > limits.amqpReadableBytesMax ? {} : (properties.headers ?? {})
-  for (const name in given) {
-    const value = given[name]
-    if (value !== undefined && name !== '__proto__')
-      headers[name.startsWith(ownHeaders) ? `:${name}` : name] = textOf(value)
-  }
-  for (const [property, header] of readableEntries) {
-    const value = properties[property]
-    if (value !== undefined) headers[header] = value
-  }
+  const headers = headersOf(
+    properties,
+    Object.entries(given).map(([name, value]) => [name, propertyOf(value)]),
+  )
   headers[exactHeader] = exact.toString('base64')
   return headers
 }
 
-export function textOf(value: FieldValue): string {
+export function propertyOf(value: FieldValue): Property & { type: PropertyType } {
+  return { text: textOf(value), type: typeOf(value) }
+}
+
+function typeOf(value: FieldValue): PropertyType {
+  if (typeof value === 'string') return 'string'
+  if (typeof value === 'boolean') return 'boolean'
+  if (typeof value !== 'object') return 'number'
+  if (value === null) return 'null'
+  if (value instanceof Date) return 'timestamp'
+  return value instanceof Uint8Array ? 'bytes' : 'json'
+}
+
+function textOf(value: FieldValue): string {
   if (typeof value === 'string') return value
   if (value === null) return ''
   if (value instanceof Date) return value.toISOString()
@@ -89,7 +83,7 @@ export class PropertiesWriter {
   /** The properties of a message, or of a dead letter. */
   of(headers: Headers): Buffer {
     const exact = this.exactOf(headers)
-    return isDead(headers) ? withDeath(exact, deathOf(headers)) : exact
+    return isDead(headers) ? withDeaths(exact, headers) : exact
   }
 
   /** As their sender wrote them. */
@@ -106,15 +100,8 @@ export class PropertiesWriter {
 
 /** The properties for a message that a program of another protocol has sent. */
 function propertiesOf(headers: Headers): Buffer {
-  const properties: { -readonly [P in keyof Properties]: Properties[P] } = { deliveryMode: 2 }
-  const table: Record<string, string> = Object.create(null)
-  for (const [header, value] of Object.entries(headers)) {
-    const property = propertyByHeader.get(header)
-    if (property !== undefined) properties[property] = value
-    else if (!header.startsWith(ownHeaders))
-      table[header.startsWith(`:${ownHeaders}`) ? header.slice(1) : header] = value
-  }
+  const { standard, application } = propertiesIn(headers)
   const to = new ByteWriter()
-  writeProperties(to, { headers: table, ...properties })
+  writeProperties(to, { deliveryMode: 2, headers: application, ...standard })
   return to.take()
 }

@@ -1,11 +1,11 @@
 /** The work of a channel since `tx.select` or the last commit. Messages are published one after the other. */
+import type { SendOutcomes } from '../../broker/producer.ts'
 import { limits } from '../../limits.ts'
 import type { Channel } from './channel.ts'
 import { detached, keepIn } from './contents.ts'
 import type { Held, Settle } from './deliveries.ts'
-import type { Publish } from './destinations.ts'
 import type { Content } from './outbox.ts'
-import type { Outcome } from './publisher.ts'
+import type { Publish } from './publisher.ts'
 
 interface Message {
   readonly publish: Publish
@@ -64,8 +64,8 @@ export class Transaction {
   async #publishAll(messages: readonly Message[]): Promise<void> {
     const { publisher, session } = this.#channel
     let failed = 0
-    const outcome: Outcome = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => failed++ }
-    publisher.outcome = outcome
+    const outcomes: SendOutcomes = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => failed++ }
+    publisher.producer.outcomes = outcomes
     let unstored = 0
     for (const { publish, content, bytes } of messages) {
       await publisher.publish(publish, content)

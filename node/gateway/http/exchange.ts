@@ -98,5 +98,16 @@ export function exchangeRoutes({ peer, bindings }: Broker): Route[] {
         return importDefinitions({ peer, definitions: body })
       },
     }),
+    route({
+      method: 'POST',
+      path: '/v1/exchanges/export',
+      summary: 'The exchanges, queues, bindings, policies and users of all vhosts, as RabbitMQ exports them.',
+      answers: 'definitions',
+      body: z.unknown(),
+      async handle() {
+        const { exportDefinitions } = await import('../rabbitmq/export.ts')
+        return exportDefinitions({ peer })
+      },
+    }),
   ]
 }

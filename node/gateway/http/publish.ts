@@ -101,7 +101,7 @@ class PublishSession {
     const { head, body } = openFrame(bytes, publishHead)
     if (this.#isBulk && head.topic !== undefined) throw badRequest('all parts of one publishMany go to one topic')
     const topic = head.topic === undefined ? this.#topic : this.#broker.topic(head.topic)
-    const records = openOutgoing(body, head.count)
+    const records = this.#broker.withRules(topic.name, openOutgoing(body, head.count))
     this.#hold(bytes.length)
     const each = bytes.length / records.length
     if (this.#isBulk) this.#parts.push({ records, bytes: bytes.length })

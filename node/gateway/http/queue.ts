@@ -156,6 +156,14 @@ export function queueRoutes(broker: Broker, served: Served): Route[] {
     }),
     route({
       method: 'POST',
+      path: '/v1/queue/configure',
+      summary: 'Changes the rules of a queue that `change` names, and answers with all of them.',
+      answers: 'QueueRules',
+      body: queueRef.extend({ change: z.record(z.string(), z.unknown()).default({}) }),
+      handle: ({ body }) => queueOf(body).configure(body.change),
+    }),
+    route({
+      method: 'POST',
       path: '/v1/queue/room',
       summary: 'Says whether a queue with a bound and `reject-publish` takes one more record.',
       answers: '{ hasRoom }',

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
+import { type DefinedPolicy, policyBody } from './policies.ts'
 
 /** Erlang does not tell an empty object from an empty array. */
 const table = z.preprocess(
@@ -63,6 +64,7 @@ const shape = z.looseObject({
   bindings: z.array(binding).default([]),
   users: z.array(user).default([]),
   permissions: z.array(permission).default([]),
+  policies: z.array(placed.extend({ name, ...policyBody.shape })).default([]),
 })
 
 type Placed<T> = Omit<T, 'vhost'> & { vhost: string }
@@ -78,6 +80,7 @@ export interface Definitions {
   readonly bindings: readonly DefinedBinding[]
   readonly users: readonly DefinedUser[]
   readonly permissions: readonly DefinedPermission[]
+  readonly policies: readonly DefinedPolicy[]
   /** Everything else that is in lists, such as `parameters`. */
   readonly others: readonly { list: string; entry: Readonly<Record<string, unknown>> }[]
 }
@@ -101,7 +104,7 @@ export function readDefinitions(given: unknown): Definitions {
     throw invalid('have neither exchanges nor queues: export them with `rabbitmqctl export_definitions`')
   const { data, error } = shape.safeParse(given)
   if (data === undefined) throw invalid(`cannot be read: ${z.prettifyError(error)}`)
-  const { original_vhost_name: only = '/', exchanges, queues, bindings, users, permissions, ...rest } = data
+  const { original_vhost_name: only = '/', exchanges, queues, bindings, users, permissions, policies, ...rest } = data
   const place = <T extends { vhost?: string | undefined }>(entries: T[]) =>
     entries.map((entry) => ({ ...entry, vhost: entry.vhost ?? only }))
   return {
@@ -110,6 +113,7 @@ export function readDefinitions(given: unknown): Definitions {
     bindings: place(bindings),
     users,
     permissions: place(permissions),
+    policies: place(policies),
     others: Object.entries(rest).flatMap(([list, entries]) =>
       Array.isArray(entries) ? entries.map((entry) => ({ list, entry: Object(entry) })) : [],
     ),

@@ -2,17 +2,19 @@
  * Creates the exchanges, queues and bindings of a RabbitMQ from its exported definitions. `definitions.ts` reads them,
  * `plan.ts` checks them against what there is. See docs/amqp.md.
  */
+import { BrokerError } from '../../broker/errors.ts'
+import { anybody, type User } from '../../broker/permissions.ts'
 import { GrapevineError, isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
-import { AmqpError } from '../amqp091/errors.ts'
-import { Exchanges } from '../amqp091/exchanges.ts'
-import { coreNameOf } from '../amqp091/names.ts'
-import { Queues } from '../amqp091/queues.ts'
-import { brokerOf } from '../contract.ts'
+import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
+import { bindOptionsOf, declareExchange, provideExchange } from '../amqp091/exchanges.ts'
+import { adoptQueues, declareQueue, existingQueue } from '../amqp091/queues.ts'
+import { brokerOf, localBrokerOf } from '../contract.ts'
 import { type DefinedBinding, invalid, readDefinitions } from './definitions.ts'
-import { importer, Planner } from './plan.ts'
+import { Planner } from './plan.ts'
 import type { Skipped } from './skipped.ts'
+import { planUsers } from './users.ts'
 
 export interface ImportOptions {
   peer: Peer
@@ -41,40 +43,49 @@ export interface RemoteImporter {
 export async function importDefinitions({ peer, definitions }: ImportOptions): Promise<Imported> {
   const remote = peer as Peer & Partial<RemoteImporter>
   if (remote.importDefinitions !== undefined) return remote.importDefinitions(definitions)
+  return importAs(anybody, { peer, definitions })
+}
+
+/** As `importDefinitions`, with the rights of a user. */
+export async function importAs(user: User, options: ImportOptions): Promise<Imported> {
   try {
-    return await importHere(peer, definitions)
+    return await importHere(user, options)
   } catch (error) {
-    throw error instanceof AmqpError ? invalid(`cannot be imported: ${error.message}`, error) : error
+    throw isRefusal(error) ? invalid(`cannot be imported: ${amqpErrorOf(error).message}`, error) : error
   }
 }
 
-async function importHere(peer: Peer, definitions: unknown): Promise<Imported> {
-  const broker = brokerOf(peer)
-  const { router, temporary, queueRegistry: registry } = broker
-  if (router === undefined || temporary === undefined || registry === undefined)
-    throw invalid('can only be imported by a peer that `createPeer` or `connectPeer` returned')
-  // Only durable queues are created here. Servers of AMQP look after their dead letters.
-  const queues = new Queues({ broker, registry, temporary, onDead: () => undefined, onForwarding: () => undefined })
-  const exchanges = new Exchanges(broker, router)
-  const read = readDefinitions(definitions)
-  const plan = await new Planner(queues, await peer.exchanges()).plan(read)
+const longNumber = /^-?[\d.]{16,}$/
+const isRefusal = (error: unknown) => error instanceof AmqpError || error instanceof BrokerError
 
-  const bind = async (binding: DefinedBinding) => {
-    const { vhost, source, destination, destination_type: to, routing_key: routingKey, arguments: given } = binding
-    const core = coreNameOf(vhost, destination)
-    if (to === 'exchange') await exchanges.expect(vhost, destination)
-    await exchanges.change('bind', vhost, { source, routingKey, arguments: given }, async (from, options) => {
-      if (to === 'exchange') await (await peer.exchange(core)).bind(from, options)
-      else await broker.bindings.bind(core, from, options)
-    })
+async function importHere(user: User, { peer, definitions }: ImportOptions): Promise<Imported> {
+  const broker = localBrokerOf(peer, 'amqp')
+  adoptQueues(broker)
+  const scopeOf = (vhost: string) => broker.enter(user, vhost)
+  const read = readDefinitions(definitions)
+  const plan = await new Planner(scopeOf).plan(read)
+  const users = await planUsers(brokerOf(peer), read)
+  const bind = async (defined: DefinedBinding) => {
+    const { vhost, source, destination, destination_type: to, routing_key: routingKey, arguments: given } = defined
+    const [scope, binding] = [scopeOf(vhost), { source, routingKey, arguments: given }]
+    const options = await bindOptionsOf(scope, binding)
+    // The command line passes a number that JSON would round as a text, so its type is not known.
+    if (Object.values(given).some((value) => typeof value === 'string' && longNumber.test(value)))
+      options.types = undefined
+    if (to === 'exchange') await provideExchange(scope, destination)
+    if (to === 'exchange') await scope.exchanges.link('bind', destination, source, options)
+    else await (await existingQueue(scope, destination)).bind('bind', source, options)
   }
   const done = { exchanges: 0, queues: 0, bindings: 0 }
-  await each('exchanges', plan.exchanges, done, (each) => exchanges.declare(each.vhost, each.name, each.declaration))
-  await each('queues', plan.queues, done, ({ vhost, name, settings }) =>
-    queues.declare(vhost, name, settings, importer),
+  await each('exchanges', plan.exchanges, done, ({ vhost, name, declaration }) =>
+    declareExchange(scopeOf(vhost), name, declaration),
   )
+  await each('queues', plan.queues, done, ({ vhost, name, settings }) => declareQueue(scopeOf(vhost), name, settings))
   await each('bindings', plan.bindings, done, bind)
-  return { ...done, skipped: [...plan.skipped] }
+  for (const policy of plan.policies) await broker.setPolicy(policy.namespace, policy.name, policy)
+  // Last, because the first user ends anonymous logins.
+  await users.apply()
+  return { ...done, skipped: [...plan.skipped, ...users.skipped] }
 }
 
 type Counts = Omit<Imported, 'skipped'>
@@ -102,5 +113,5 @@ async function each<T>(
   const [error] = failures
   const counts = `The import stopped after ${done.exchanges} exchanges, ${done.queues} queues and ${done.bindings} bindings, and can be repeated`
   if (isError(error)) throw new GrapevineError(error.code, `${counts}: ${error.message}`, error.data, error)
-  throw error instanceof AmqpError ? invalid(`cannot be imported. ${counts}: ${error.message}`, error) : error
+  throw isRefusal(error) ? invalid(`cannot be imported. ${counts}: ${amqpErrorOf(error).message}`, error) : error
 }

@@ -1,16 +1,18 @@
 /** Publishes and gets single messages, with their properties as JSON. */
 import { isUtf8 } from 'node:buffer'
 import { z } from 'zod'
+import type { Delivery } from '../../broker/consumer.ts'
+import type { Scope } from '../../broker/scope.ts'
 import { limits } from '../../limits.ts'
+import { routingHeaders } from '../../message/headers.ts'
 import { ByteReader, ByteWriter } from '../amqp091/bytes.ts'
 import { propertyFields, readProperties, writeProperties } from '../amqp091/codec.ts'
-import type { Core } from '../amqp091/core.ts'
+import { routingKeyOf } from '../amqp091/deliveries.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { PropertiesWriter } from '../amqp091/message.ts'
 import type { Properties } from '../amqp091/methods.ts'
-import { amqpNameOf, coreNameOf, exchangeHeader, routeHeader } from '../amqp091/names.ts'
 import { Publisher } from '../amqp091/publisher.ts'
-import type { Delivered } from '../amqp091/queue.ts'
+import { existingQueue } from '../amqp091/queues.ts'
 
 const text = z.string().optional()
 const count = z.coerce.number().int().nonnegative()
@@ -55,8 +57,8 @@ const jsonNames = propertyFields.map(
 
 /** Resolves with whether a queue has the message. Rejects with `AmqpError`. */
 export async function publish(
-  core: Core,
-  { vhost, exchange }: { vhost: string; exchange: string },
+  scope: Scope,
+  exchange: string,
   { properties: given, routing_key: routingKey, payload, payload_encoding: encoding }: z.output<typeof publishBody>,
 ): Promise<boolean> {
   let [queues, failed] = [0, 0]
@@ -73,7 +75,7 @@ export async function publish(
   const known = jsonNames.map(([name, inJson]) => [name, given[inJson as keyof typeof given]])
   writeProperties(properties, Object.fromEntries(known) as Properties)
   const body = Buffer.from(payload, encoding === 'base64' ? 'base64' : 'utf8')
-  const publisher = new Publisher({ core, vhost, hold() {}, onUnroutable() {} }, outcome)
+  const publisher = new Publisher({ scope, hold() {}, onUnroutable() {} }, outcome)
   const fields = { ticket: 0, exchange, routingKey, mandatory: false, immediate: false }
   await publisher.publish(fields, { properties: properties.take(), body })
   await publisher.stored()
@@ -83,13 +85,13 @@ export async function publish(
 
 /** Takes messages from a queue. Rejects with `AmqpError`. */
 export async function get(
-  core: Core,
-  { vhost, name }: { vhost: string; name: string },
+  scope: Scope,
+  name: string,
   { count: max, ackmode, encoding, truncate }: z.output<typeof getBody>,
 ) {
-  const queue = await core.queues.find(coreNameOf(vhost, name), core)
-  if (queue === undefined) throw new AmqpError('NOT_FOUND', `no queue '${name}' in vhost '${vhost}'`)
-  const taken: Delivered[] = []
+  const queue = await existingQueue(scope, name)
+  queue.touch()
+  const taken: Delivery[] = []
   try {
     for (let bytes = 0; taken.length < max && bytes < limits.rabbitmqGetBytesMax; ) {
       const record = await queue.take()
@@ -97,16 +99,15 @@ export async function get(
       taken.push(record)
       bytes += record.value.length
     }
-    const { ready } = await queue.counts()
+    const ready = await queue.ready()
     const writer = new PropertiesWriter()
     return taken.map(({ headers, value, attempt }, at) => {
       const isText = encoding === 'auto' && isUtf8(value)
-      const exchange = headers[exchangeHeader]
       return {
         payload_bytes: value.length,
         redelivered: attempt > 1,
-        exchange: exchange === undefined ? '' : amqpNameOf(exchange),
-        routing_key: exchange === undefined ? name : (headers[routeHeader] ?? ''),
+        exchange: scope.exchanges.nameOf(headers[routingHeaders.exchange] ?? ''),
+        routing_key: routingKeyOf(headers, name),
         message_count: ready + taken.length - 1 - at,
         properties: jsonOf(readProperties(new ByteReader(writer.of(headers)))),
         payload: Buffer.from(value.subarray(0, truncate)).toString(isText ? 'utf8' : 'base64'),
@@ -118,7 +119,7 @@ export async function get(
   }
 }
 
-function settle(record: Delivered, ackmode: z.output<typeof getBody>['ackmode']): Promise<void> | void {
+function settle(record: Delivery, ackmode: z.output<typeof getBody>['ackmode']): Promise<void> | void {
   if (ackmode.endsWith('requeue_true')) return record.nack()
   return ackmode === 'ack_requeue_false' ? record.ack() : record.reject()
 }

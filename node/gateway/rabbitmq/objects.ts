@@ -1,16 +1,22 @@
 /** Describes vhosts, exchanges, queues and bindings as the management API of RabbitMQ does. */
 import { createHash } from 'node:crypto'
-import type { ExchangeBinding, ExchangeSummary, ExchangeType, TopicName } from '../../types.ts'
-import { deadLetterQueue } from '../amqp091/arguments.ts'
-import type { Core } from '../amqp091/core.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { BindingDescription, ExchangeDescription } from '../../broker/exchanges.ts'
+import type { User } from '../../broker/permissions.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
+import type { Scope } from '../../broker/scope.ts'
+import type { ExchangeBinding, Peer, QueueSummary } from '../../types.ts'
+import { storedNameOf } from '../../wire/namespace.ts'
+import type { QueueSettings } from '../amqp091/arguments.ts'
 import { predeclared, types } from '../amqp091/exchanges.ts'
-import { amqpNameOf, findCoreName, vhostOf } from '../amqp091/names.ts'
-import type { QueueSettings } from '../amqp091/queue.ts'
-import { settingsEntry } from '../amqp091/queues.ts'
+import { settingsOf } from '../amqp091/queues.ts'
+import { describePolicy } from './policies.ts'
 
-interface Described {
-  name: string
-  vhost: string
+export interface ObjectsParts {
+  peer: Peer
+  broker: Broker
+  /** Sees only the vhosts that the user may enter. */
+  user: User
 }
 
 interface Counts {
@@ -23,70 +29,74 @@ const typeNames = new Map([...types].map(([name, type]) => [type, name]))
 const usual: QueueSettings = { durable: true, exclusive: false, autoDelete: false, arguments: {} }
 
 export class Objects {
-  readonly #core: Core
+  readonly #parts: ObjectsParts
 
-  constructor(core: Core) {
-    this.#core = core
+  constructor(parts: ObjectsParts) {
+    this.#parts = parts
   }
 
-  async exchanges(vhost?: string) {
-    const created = (await this.#core.broker.peer.exchanges()).map(describeExchange)
-    const vhosts = vhost === undefined ? new Set(['/', ...created.map((each) => each.vhost)]) : [vhost]
-    // Predeclared ones are created when they are first used.
-    const always = [...vhosts].flatMap((vhost) =>
-      [['', 'direct'] as const, ...predeclared].map(([name, type]) => ({ ...aboutExchange(type), name, vhost })),
-    )
-    return inVhost([...always, ...created.filter(({ name }) => !predeclared.has(name))], vhost)
+  /** Throws `BrokerError`. */
+  scope(vhost: string): Scope {
+    return this.#parts.broker.enter(this.#parts.user, vhost)
   }
 
-  /** Queues in the memory of peers are found by name only. */
+  exchanges(vhost?: string) {
+    // Predeclared exchanges are created when they are first used.
+    const always = [['', 'direct'] as const, ...predeclared].map(([name, type]) => ({ name, type, flags: undefined }))
+    return this.#inEach(vhost, async ({ exchanges, namespace }) => {
+      const created = (await exchanges.list()).exchanges.filter(({ name }) => !predeclared.has(name))
+      return [...always, ...created].map((exchange) => describeExchange(namespace, exchange))
+    })
+  }
+
+  /** Temporary queues are found by name only. */
   async queues(vhost?: string) {
-    const { broker, queues } = this.#core
-    const used = await broker.peer.queues()
-    const counts = new Map<TopicName, Counts>(
-      used.map(({ name, ready, inFlight, members }) => [name, { ready, inFlight, consumers: members.length }]),
+    const summaries = new Map<string | undefined, QueueSummary>(
+      (await this.#parts.peer.queues()).map((each) => [each.name, each]),
     )
-    const names = new Set([...(broker.queueRegistry?.names(settingsEntry) ?? []), ...counts.keys()])
-    names.delete(deadLetterQueue as TopicName)
-    const all = [...names].sort().map((core) => describeQueue(core, queues.settingsOf(core), counts.get(core)))
-    return inVhost(all, vhost)
+    return this.#inEach(vhost, async ({ queues, namespace }) => {
+      const described = []
+      for (const name of await queues.names()) {
+        const queue = await queues.find(name)
+        const { ready, inFlight, members = [] } = summaries.get(storedNameOf(namespace, name)) ?? {}
+        // A peer also takes part in a queue without any consumer, so that its messages expire.
+        const consumers = members.length === 0 ? 0 : await queue?.consumers()
+        if (queue !== undefined) described.push(describeQueue(namespace, queue, { ready, inFlight, consumers }))
+      }
+      return described
+    })
   }
 
   /** Undefined if there is none. */
   async queue(vhost: string, name: string) {
-    const { broker, queues, temporary } = this.#core
-    const core = findCoreName(vhost, name)
-    if (core === undefined) return undefined
-    const shared = temporary.open(core)
-    if (shared !== undefined) return describeQueue(core, JSON.parse(shared.about), await shared.counts())
-    const found = await queues.find(core, this)
-    if (found === undefined) return undefined
-    const { inFlight } = broker.queue(core, {})
-    return describeQueue(core, found.settings, { ...(await found.counts()), inFlight })
+    const queue = await this.scope(vhost).queues.find(name)
+    return queue && describeQueue(vhost, queue, await queue.counts())
   }
 
-  async bindings(vhost?: string) {
-    const exchanges = await this.#core.broker.peer.exchanges()
-    const routed = exchanges.flatMap(({ name: source, bindings }) => bindings.map((to) => describeBinding(source, to)))
-    const direct = (await this.queues(vhost)).map(({ name, vhost }) =>
-      describeLink({
-        source: '',
-        vhost,
-        destination: name,
-        destination_type: 'queue',
-        routing_key: name,
-        arguments: {},
-      }),
-    )
-    return inVhost([...direct, ...routed], vhost)
+  bindings(vhost?: string) {
+    return this.#inEach(vhost, async ({ queues, exchanges, namespace }) => {
+      const direct = (await queues.names()).map((name) => ({ source: '', to: 'queue' as const, name, route: name }))
+      return [...direct, ...(await exchanges.list()).bindings].map((binding) => describeBinding(namespace, binding))
+    })
+  }
+
+  async policies(vhost?: string) {
+    const { broker, user } = this.#parts
+    const isShown = (namespace: string) => (vhost ?? namespace) === namespace && user.mayEnter(namespace)
+    return (await broker.policies()).filter(({ namespace }) => isShown(namespace)).map(describePolicy)
   }
 
   /** All vhosts exist: these have something in them. */
   async vhosts() {
     const queues = await this.queues()
-    const all = [...(await this.exchanges()), ...queues]
-    const names = new Set(['/', ...all.map(({ vhost }) => vhost)])
-    return [...names].sort().map((name) => ({ name, ...totalsOf(inVhost(queues, name)) }))
+    const names = await this.#parts.broker.namespaces(this.#parts.user)
+    return names.map((name) => ({ name, ...totalsOf(queues.filter(({ vhost }) => vhost === name)) }))
+  }
+
+  /** Without `vhost`, in all that the user may enter. */
+  async #inEach<T>(vhost: string | undefined, list: (scope: Scope) => Promise<T[]>): Promise<T[]> {
+    const vhosts = vhost === undefined ? await this.#parts.broker.namespaces(this.#parts.user) : [vhost]
+    return (await Promise.all(vhosts.map((each) => list(this.scope(each))))).flat()
   }
 
   async definitions(vhost?: string) {
@@ -95,6 +105,8 @@ export class Objects {
       await this.queues(vhost),
       await this.bindings(vhost),
     ]
+    const durable = new Set(queues.map(({ vhost, name }) => JSON.stringify([vhost, name])))
+    const isDurable = ({ vhost, destination }: Link) => durable.has(JSON.stringify([vhost, destination]))
     return {
       rabbit_version: rabbitVersion,
       vhosts: (vhost === undefined ? await this.vhosts() : [{ name: vhost }]).map(({ name }) => ({ name })),
@@ -102,7 +114,11 @@ export class Objects {
       queues: queues.map(({ name, vhost, durable, auto_delete, arguments: given }) => {
         return { name, vhost, durable, auto_delete, arguments: given }
       }),
-      bindings: bindings.filter(({ source }) => source !== '').map(({ properties_key, ...binding }) => binding),
+      policies: await this.policies(vhost),
+      // The bindings of temporary queues end with them.
+      bindings: bindings
+        .filter((each) => each.source !== '' && (each.destination_type === 'exchange' || isDurable(each)))
+        .map(({ properties_key, ...binding }) => binding),
     }
   }
 }
@@ -110,30 +126,23 @@ export class Objects {
 /** The version whose API this is. */
 export const rabbitVersion = '4.2.5'
 
-const inVhost = <T extends { vhost: string }>(all: T[], vhost: string | undefined) =>
-  vhost === undefined ? all : all.filter((each) => each.vhost === vhost)
-
-const placeOf = (core: string): Described => ({ name: amqpNameOf(core), vhost: vhostOf(core) })
-
-const describeExchange = ({ name, type, alternate }: ExchangeSummary) => ({
-  ...placeOf(name),
-  ...aboutExchange(type, alternate),
-})
-
-function aboutExchange(type: ExchangeType, alternate?: string) {
+function describeExchange(vhost: string, { name, type, alternate, flags }: ExchangeDescription) {
   return {
+    name,
+    vhost,
     type: typeNames.get(type) ?? type,
-    durable: true,
-    auto_delete: false,
-    internal: false,
-    arguments: alternate === undefined ? {} : { 'alternate-exchange': amqpNameOf(alternate) },
+    durable: flags?.isDurable ?? true,
+    auto_delete: flags?.isAutoDelete ?? false,
+    internal: flags?.isInternal ?? false,
+    arguments: alternate === undefined ? {} : { 'alternate-exchange': alternate },
   }
 }
 
-function describeQueue(core: string, settings: QueueSettings = usual, counts: Counts = {}) {
-  const { ready = 0, inFlight = 0, consumers = 0 } = counts
+function describeQueue(vhost: string, queue: BrokerQueue, { ready = 0, inFlight = 0, consumers = 0 }: Counts) {
+  const settings = settingsOf(queue) ?? usual
   return {
-    ...placeOf(core),
+    name: queue.name,
+    vhost,
     type: settings.arguments['x-queue-type'] ?? 'classic',
     durable: settings.durable,
     exclusive: settings.exclusive,
@@ -158,16 +167,27 @@ export function totalsOf(queues: readonly Totals[]): Totals {
   }
 }
 
-function describeBinding(source: string, { to, name, route, headers, match }: ExchangeBinding) {
-  const wanted = Object.entries(headers ?? {}).map(([header, value]) => [header, value === true ? null : value])
+function describeBinding(vhost: string, { source, to, name, route, headers, types, match }: BindingDescription) {
+  const argumentOf = (header: string, text: string | true) =>
+    text === true ? null : ['number', 'boolean', 'json'].includes(types?.[header] ?? '') ? jsonOr(text) : text
+  const wanted = Object.entries(headers ?? {}).map(([header, text]) => [header, argumentOf(header, text)])
   return describeLink({
-    source: amqpNameOf(source),
-    vhost: vhostOf(source),
-    destination: amqpNameOf(name),
+    source,
+    vhost,
+    destination: name,
     destination_type: to,
     routing_key: route,
     arguments: { ...Object.fromEntries(wanted), ...(match && { 'x-match': match }) },
   })
+}
+
+/** JSON has no form for some numbers, such as `NaN`. */
+function jsonOr(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text
+  }
 }
 
 interface Link {
@@ -176,7 +196,7 @@ interface Link {
   destination: string
   destination_type: ExchangeBinding['to']
   routing_key: string
-  arguments: Readonly<Record<string, string | null>>
+  arguments: Readonly<Record<string, unknown>>
 }
 
 /** Adds the name of the binding in paths. */

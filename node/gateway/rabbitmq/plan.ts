@@ -1,12 +1,13 @@
 /** Decides what an import creates. Everything is checked here, so that a wrong file changes nothing. */
-import type { ExchangeSummary, TopicName } from '../../types.ts'
-import { checkArguments } from '../amqp091/arguments.ts'
+import type { Policy } from '../../broker/broker.ts'
+import type { Scope } from '../../broker/scope.ts'
+import { storedNameOf } from '../../wire/namespace.ts'
+import { checkArguments, type QueueSettings } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { type ExchangeDeclaration, headersIn, predeclared, types } from '../amqp091/exchanges.ts'
-import { coreNameOf, findCoreName } from '../amqp091/names.ts'
-import type { QueueSettings } from '../amqp091/queue.ts'
-import type { Queues } from '../amqp091/queues.ts'
+import { checkSame, settingsOf } from '../amqp091/queues.ts'
 import type { DefinedBinding, DefinedExchange, DefinedQueue, Definitions } from './definitions.ts'
+import { type DefinedPolicy, policyOf } from './policies.ts'
 import { type Skipped, skippedIn } from './skipped.ts'
 
 interface Named {
@@ -18,29 +19,25 @@ export interface Plan {
   readonly exchanges: readonly (Named & { declaration: ExchangeDeclaration })[]
   readonly queues: readonly (Named & { settings: QueueSettings })[]
   readonly bindings: readonly DefinedBinding[]
+  readonly policies: readonly Policy[]
   readonly skipped: readonly Skipped[]
 }
 
-/** The owner of no queue. */
-export const importer = {}
-
 export class Planner {
-  readonly #queues: Queues
-  /** Types of the exchanges that are there now, or will be. */
-  readonly #types = new Map<TopicName, string>()
-  readonly #existing: ReadonlyMap<TopicName, ExchangeSummary>
-  readonly #planned = new Set<TopicName>()
+  readonly #scopeOf: (vhost: string) => Scope
+  /** The types of the exchanges that will be created, and the queues, by their stored names. */
+  readonly #types = new Map<string | undefined, string>()
+  readonly #planned = new Set<string | undefined>()
   readonly #skipped: Skipped[] = []
 
-  constructor(queues: Queues, exchanges: readonly ExchangeSummary[]) {
-    this.#queues = queues
-    this.#existing = new Map(exchanges.map((exchange) => [exchange.name, exchange]))
-    for (const { name, type } of exchanges) this.#types.set(name, type)
+  constructor(scopeOf: (vhost: string) => Scope) {
+    this.#scopeOf = scopeOf
   }
 
-  /** Rejects with `AmqpError` if something exists with other settings, or cannot exist. */
+  /** Rejects with `AmqpError` or `BrokerError` if something exists with other settings, or cannot exist. */
   async plan(definitions: Definitions): Promise<Plan> {
-    const exchanges = definitions.exchanges.flatMap((exchange) => this.#planExchange(exchange))
+    const exchanges: Plan['exchanges'][number][] = []
+    for (const exchange of definitions.exchanges) exchanges.push(...(await this.#planExchange(exchange)))
     const queues: Plan['queues'][number][] = []
     for (const queue of definitions.queues) queues.push(...(await this.#planQueue(queue)))
     const bindings: DefinedBinding[] = []
@@ -51,7 +48,8 @@ export class Planner {
       if (reason === undefined) bindings.push(binding)
       else this.#skip('binding', { ...binding, name: `${binding.source} to ${binding.destination}` }, reason)
     }
-    return { exchanges, queues, bindings, skipped: [...this.#skipped, ...skippedIn(definitions)] }
+    const policies = definitions.policies.flatMap((policy) => this.#planPolicy(policy))
+    return { exchanges, queues, bindings, policies, skipped: [...this.#skipped, ...skippedIn(definitions)] }
   }
 
   #skip(what: string, { name, vhost }: Named, reason: string): [] {
@@ -59,22 +57,24 @@ export class Planner {
     return []
   }
 
-  #planExchange(exchange: DefinedExchange): Plan['exchanges'][number][] {
+  async #planExchange(exchange: DefinedExchange): Promise<Plan['exchanges'][number][]> {
     const { vhost, name, durable, auto_delete: autoDelete, internal, arguments: given } = exchange
     const type = types.get(exchange.type)
     if (name === '' || predeclared.has(name)) return []
     if (name.startsWith('amq.')) return this.#skip('exchange', exchange, 'it is one of RabbitMQ itself')
     if (type === undefined) return this.#skip('exchange', exchange, `there is no type ${exchange.type}`)
-    const core = coreNameOf(vhost, name)
-    const { 'alternate-exchange': alternate, ...others } = given
-    const has = this.#existing.get(core)
-    const alternateCore = typeof alternate === 'string' ? coreNameOf(vhost, alternate) : undefined
-    if (has !== undefined && (has.type !== type || has.alternate !== alternateCore))
+    const { 'alternate-exchange': named, ...others } = given
+    const alternate = typeof named === 'string' ? named : undefined
+    const stored = storedName(vhost, name)
+    if (alternate !== undefined) storedName(vhost, alternate)
+    const has = await this.#scopeOf(vhost).exchanges.find(name)
+    const { isDurable = durable, isAutoDelete = autoDelete, isInternal = internal } = has?.flags ?? {}
+    const hasOtherFlags = isDurable !== durable || isAutoDelete !== autoDelete || isInternal !== internal
+    if (has !== undefined && (has.type !== type || has.alternate !== alternate || hasOtherFlags))
       throw new AmqpError('PRECONDITION_FAILED', `exchange '${name}' in vhost '${vhost}' exists with other settings`)
-    this.#types.set(core, type)
-    const lost = [...(internal ? ['internal'] : []), ...(autoDelete ? ['auto-delete'] : []), ...Object.keys(others)]
-    if (lost.length > 0)
-      this.#skip('exchange', exchange, `it is created, without ${lost.join(', ')} until a program declares it`)
+    this.#types.set(stored, type)
+    const lost = Object.keys(others)
+    if (lost.length > 0) this.#skip('exchange', exchange, `it is created, without ${lost.join(', ')}`)
     return [{ vhost, name, declaration: { type: exchange.type, durable, autoDelete, internal, arguments: given } }]
   }
 
@@ -85,35 +85,53 @@ export class Planner {
       return this.#skip('queue', queue, `there are no queues of type ${String(type)}`)
     if (!durable || exclusive)
       return this.#skip('queue', queue, 'it is not durable: the programs that use it declare it')
-    const core = coreNameOf(vhost, name)
-    const found = await this.#queues.find(core, importer)
     const settings = { durable, exclusive, autoDelete, arguments: queue.arguments }
-    // Declaring a queue that exists only compares it.
-    if (found !== undefined) await this.#queues.declare(vhost, name, settings, importer)
-    else checkArguments(settings.arguments, name, vhost)
-    this.#planned.add(core)
+    checkArguments(settings.arguments, name, vhost)
+    const found = await this.#scopeOf(vhost).queues.find(name)
+    if (found !== undefined) checkSame(found, settings, vhost)
+    this.#planned.add(storedName(vhost, name))
     return [{ vhost, name, settings }]
+  }
+
+  #planPolicy(defined: DefinedPolicy): Policy[] {
+    this.#scopeOf(defined.vhost)
+    try {
+      const { policy, lost } = policyOf(defined)
+      if (lost.length > 0) this.#skip('policy', defined, `it is created, without ${lost.join(', ')}`)
+      return [policy]
+    } catch (error) {
+      if (!(error instanceof AmqpError)) throw error
+      return this.#skip('policy', defined, error.message)
+    }
   }
 
   async #obstacleOf(binding: DefinedBinding): Promise<string | undefined> {
     const { vhost, source, destination, destination_type: to, routing_key: key } = binding
     const missing = (what: string, name: string) => `there is no ${what} ${name}, neither here nor in what is imported`
-    const type = this.#typeOf(vhost, source)
+    const type = await this.#typeOf(vhost, source)
     if (type === undefined) return missing('exchange', source)
-    if (to === 'exchange' && this.#typeOf(vhost, destination) === undefined) return missing('exchange', destination)
+    if (to === 'exchange' && (await this.#typeOf(vhost, destination)) === undefined)
+      return missing('exchange', destination)
     if (to === 'queue' && !(await this.#isQueue(vhost, destination))) return missing('queue', destination)
     if (type === 'consistent-hash' && !/^[1-9]\d{0,3}$/.test(key)) return `${key} is no weight from 1 to 9999`
     if (type === 'headers') headersIn(binding.arguments)
     return undefined
   }
 
-  #typeOf(vhost: string, name: string): string | undefined {
-    const core = findCoreName(vhost, name)
-    return predeclared.get(name) ?? (core && this.#types.get(core))
+  async #typeOf(vhost: string, name: string): Promise<string | undefined> {
+    const planned = predeclared.get(name) ?? this.#types.get(storedNameOf(vhost, name))
+    return planned ?? (await this.#scopeOf(vhost).exchanges.find(name))?.type
   }
 
   async #isQueue(vhost: string, name: string): Promise<boolean> {
-    const core = findCoreName(vhost, name)
-    return core !== undefined && (this.#planned.has(core) || (await this.#queues.isInCore(core)))
+    if (this.#planned.has(storedNameOf(vhost, name))) return true
+    const found = await this.#scopeOf(vhost).queues.find(name)
+    return found !== undefined && !found.isLocked && settingsOf(found)?.durable !== false
   }
+}
+
+function storedName(vhost: string, name: string): string {
+  const stored = storedNameOf(vhost, name)
+  if (stored !== undefined) return stored
+  throw new AmqpError('PRECONDITION_FAILED', `the name ${JSON.stringify(name)} is too long here, or empty`)
 }

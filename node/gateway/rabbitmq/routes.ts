@@ -1,13 +1,19 @@
 /** The routes of the management API that `rabbitmqadmin` and the tests of client libraries use. */
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { z } from 'zod'
-import type { Core } from '../amqp091/core.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { User } from '../../broker/permissions.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
+import type { Peer } from '../../types.ts'
 import { AmqpError } from '../amqp091/errors.ts'
-import { coreNameOf } from '../amqp091/names.ts'
-import type { AmqpQueue } from '../amqp091/queue.ts'
-import { importDefinitions } from './import.ts'
+import { bindOptionsOf, declareExchange, deleteExchange, linkExchange } from '../amqp091/exchanges.ts'
+import { declareQueue } from '../amqp091/queues.ts'
+import { brokerOf, localBrokerOf } from '../contract.ts'
+import { connectionsOf } from './connections.ts'
+import { importAs } from './import.ts'
 import { get, getBody, publish, publishBody } from './messages.ts'
 import { Objects, rabbitVersion, totalsOf } from './objects.ts'
+import { policyBody, policyOf } from './policies.ts'
 
 /** `rabbitmqadmin` sends texts. */
 const flag = z.union([z.boolean(), z.stringbool()]).default(false)
@@ -31,39 +37,51 @@ interface Params {
   key: string
 }
 
-type Act = (asked: { params: Params; body: unknown; reply: FastifyReply }) => unknown
+interface Asked {
+  params: Params
+  query: Readonly<Record<string, string | undefined>>
+  body: unknown
+  reply: FastifyReply
+  user: User
+  objects: Objects
+}
 
-export function addRoutes(app: FastifyInstance, core: Core): void {
-  const add = (method: 'GET' | 'PUT' | 'POST' | 'DELETE', url: string, act: Act) =>
+type Add = (method: 'GET' | 'PUT' | 'POST' | 'DELETE', url: string, act: (asked: Asked) => unknown) => void
+
+export function addRoutes(app: FastifyInstance, peer: Peer): void {
+  const broker = localBrokerOf(peer, 'amqp')
+  const add: Add = (method, url, act) =>
     app.route({
       method,
       url: `/api${url}`,
-      handler: async ({ params, body, query }, reply) => {
-        const answer = await act({ params: params as Params, body, reply })
+      handler: async (request, reply) => {
+        const { params, body, query } = request as Pick<Asked, 'params' | 'body' | 'query'>
+        const { user } = request
+        const answer = await act({ params, query, body, reply, user, objects: new Objects({ peer, broker, user }) })
         if (answer === undefined) return reply.code(reply.statusCode === 200 ? 204 : reply.statusCode).send()
-        return withColumns(answer, (query as { columns?: string }).columns)
+        return withColumns(answer, query.columns)
       },
     })
-  const objects = new Objects(core)
-  addReads(add, core, objects)
-  addChanges(add, core, objects)
-  addBindings(add, core, objects)
-  add('POST', '/exchanges/:vhost/:name/publish', async ({ params: { vhost, name }, body }) => {
+  addReads(add, peer)
+  addChanges(add)
+  addBindings(add)
+  addPolicies(add, broker)
+  add('POST', '/exchanges/:vhost/:name/publish', async ({ params: { vhost, name }, body, objects }) => {
     const exchange = name === 'amq.default' ? '' : name
-    return { routed: await publish(core, { vhost, exchange }, publishBody.parse(body)) }
+    return { routed: await publish(objects.scope(vhost), exchange, publishBody.parse(body)) }
   })
-  add('POST', '/queues/:vhost/:name/get', ({ params, body }) => get(core, params, getBody.parse(body)))
+  add('POST', '/queues/:vhost/:name/get', ({ params: { vhost, name }, body, objects }) =>
+    get(objects.scope(vhost), name, getBody.parse(body)),
+  )
+  add('POST', '/definitions', ({ body, user }) => importAs(user, { peer, definitions: body }))
 }
 
-type Add = (method: 'GET' | 'PUT' | 'POST' | 'DELETE', url: string, act: Act) => void
-
-function addReads(add: Add, core: Core, objects: Objects): void {
-  const { peer } = core.broker
-  add('GET', '/overview', async () => {
+function addReads(add: Add, peer: Peer): void {
+  add('GET', '/overview', async ({ objects }) => {
     const [queues, exchanges, connections] = [
       await objects.queues(),
       await objects.exchanges(),
-      await connectionsOf(core),
+      await connectionsOf(brokerOf(peer)),
     ]
     return {
       management_version: rabbitVersion,
@@ -81,114 +99,110 @@ function addReads(add: Add, core: Core, objects: Objects): void {
       },
     }
   })
-  add('GET', '/connections', () => connectionsOf(core))
-  add('GET', '/vhosts', () => objects.vhosts())
-  add('GET', '/vhosts/:vhost', ({ params: { vhost } }) => ({ name: vhost }))
-  for (const kind of ['exchanges', 'queues', 'bindings'] as const) {
-    add('GET', `/${kind}`, () => objects[kind]())
-    add('GET', `/${kind}/:vhost`, ({ params: { vhost } }) => objects[kind](vhost))
+  add('GET', '/connections', () => connectionsOf(brokerOf(peer)))
+  add('GET', '/vhosts', ({ objects }) => objects.vhosts())
+  add('GET', '/vhosts/:vhost', ({ params: { vhost }, objects }) => ({ name: objects.scope(vhost).namespace }))
+  for (const kind of ['exchanges', 'queues', 'bindings', 'policies'] as const) {
+    add('GET', `/${kind}`, ({ objects }) => objects[kind]())
+    add('GET', `/${kind}/:vhost`, ({ params: { vhost }, objects }) => objects[kind](vhost))
   }
-  add('GET', '/exchanges/:vhost/:name', async ({ params: { vhost, name } }) =>
+  add('GET', '/exchanges/:vhost/:name', async ({ params: { vhost, name }, objects }) =>
     orNotFound((await objects.exchanges(vhost)).find((each) => each.name === name)),
   )
-  add('GET', '/queues/:vhost/:name', async ({ params: { vhost, name } }) =>
+  add('GET', '/queues/:vhost/:name', async ({ params: { vhost, name }, objects }) =>
     orNotFound(await objects.queue(vhost, name)),
   )
-  add('GET', '/queues/:vhost/:name/bindings', async ({ params: { vhost, name } }) =>
+  add('GET', '/queues/:vhost/:name/bindings', async ({ params: { vhost, name }, objects }) =>
     (await objects.bindings(vhost)).filter((each) => each.destination_type === 'queue' && each.destination === name),
   )
-  add('GET', '/definitions', () => objects.definitions())
-  add('GET', '/definitions/:vhost', ({ params: { vhost } }) => objects.definitions(vhost))
+  add('GET', '/definitions', ({ objects }) => objects.definitions())
+  add('GET', '/definitions/:vhost', ({ params: { vhost }, objects }) => objects.definitions(vhost))
 }
 
-function addChanges(add: Add, core: Core, objects: Objects): void {
-  const { exchanges, queues, broker } = core
-  const find = async (vhost: string, name: string): Promise<AmqpQueue> =>
-    orNotFound(await queues.find(coreNameOf(vhost, name), core))
-  const removeQueue = async (vhost: string, name: string) => {
-    await (await find(vhost, name)).delete()
-    await exchanges.onUnbound()
-  }
-  add('PUT', '/exchanges/:vhost/:name', async ({ params: { vhost, name }, body, reply }) => {
+function addChanges(add: Add): void {
+  add('PUT', '/exchanges/:vhost/:name', async ({ params: { vhost, name }, body, reply, objects }) => {
     const { auto_delete: autoDelete, ...declaration } = exchangeBody.parse(body)
     const isNew = !(await objects.exchanges(vhost)).some((each) => each.name === name)
-    await exchanges.declare(vhost, name, { ...declaration, autoDelete })
+    await declareExchange(objects.scope(vhost), name, { ...declaration, autoDelete })
     if (isNew) reply.code(201)
   })
-  add('DELETE', '/exchanges/:vhost/:name', async ({ params: { vhost, name } }) => {
+  add('DELETE', '/exchanges/:vhost/:name', async ({ params: { vhost, name }, query, objects }) => {
     orNotFound((await objects.exchanges(vhost)).find((each) => each.name === name))
-    await exchanges.delete(vhost, name, false)
+    await deleteExchange(objects.scope(vhost), name, flag.parse(query['if-unused']))
   })
-  add('PUT', '/queues/:vhost/:name', async ({ params: { vhost, name }, body, reply }) => {
+  add('PUT', '/queues/:vhost/:name', async ({ params: { vhost, name }, body, reply, objects }) => {
     const { auto_delete: autoDelete, ...settings } = queueBody.parse(body)
-    const { isNew } = await queues.declare(vhost, name, { ...settings, autoDelete, exclusive: false }, core)
+    const { isNew } = await declareQueue(objects.scope(vhost), name, { ...settings, autoDelete, exclusive: false })
     if (isNew) reply.code(201)
   })
-  add('DELETE', '/queues/:vhost/:name', ({ params: { vhost, name } }) => removeQueue(vhost, name))
-  add('DELETE', '/queues/:vhost/:name/contents', async ({ params: { vhost, name } }) => {
-    await (await find(vhost, name)).purge()
+  add('DELETE', '/queues/:vhost/:name', async (asked) => {
+    const { 'if-unused': ifUnused, 'if-empty': ifEmpty } = asked.query
+    await (await queueOf(asked)).delete({ ifUnused: flag.parse(ifUnused), ifEmpty: flag.parse(ifEmpty) })
+  })
+  add('DELETE', '/queues/:vhost/:name/contents', async (asked) => {
+    await (await queueOf(asked)).purge()
   })
   // A vhost is there as soon as something is in it.
-  add('PUT', '/vhosts/:vhost', () => undefined)
-  add('DELETE', '/vhosts/:vhost', async ({ params: { vhost } }) => {
+  add('PUT', '/vhosts/:vhost', ({ params: { vhost }, objects }) => void objects.scope(vhost))
+  add('DELETE', '/vhosts/:vhost', async ({ params: { vhost }, objects }) => {
     if (vhost === '/') throw new AmqpError('ACCESS_REFUSED', 'the vhost / has the queues of all protocols, and stays')
-    for (const { name } of await objects.queues(vhost)) await removeQueue(vhost, name)
-    const all = await broker.peer.exchanges()
-    const inVhost = new Set((await objects.exchanges(vhost)).map(({ name }) => name && coreNameOf(vhost, name)))
-    for (const { name } of all) if (inVhost.has(name)) await (await broker.peer.exchange(name)).delete()
+    const { queues, exchanges } = objects.scope(vhost)
+    for (const name of await queues.names()) await (await queues.find(name))?.delete()
+    for (const { name } of (await exchanges.list()).exchanges) await exchanges.delete(name, { ifUnused: false })
   })
-  add('POST', '/definitions', ({ body }) => importDefinitions({ peer: broker.peer, definitions: body }))
 }
 
-function addBindings(add: Add, core: Core, objects: Objects): void {
-  const { exchanges, queues, broker } = core
+function addBindings(add: Add): void {
   const path = '/bindings/:vhost/e/:source/:kind/:name'
-  const change = async (act: 'bind' | 'unbind', { vhost, source, kind, name }: Params, body: unknown) => {
+  const change = async (act: 'bind' | 'unbind', asked: Asked, body: unknown) => {
+    const { vhost, source, kind, name } = asked.params
     const { routing_key: routingKey, arguments: given } = bindingBody.parse(body)
-    const to = coreNameOf(vhost, name)
-    if (kind === 'e') await exchanges.expect(vhost, name)
-    const destination = kind === 'e' ? await broker.peer.exchange(to) : orNotFound(await queues.find(to, core))
-    const binding = { source, routingKey, arguments: given }
-    await exchanges.change(act, vhost, binding, (from, options) => destination[act](from, options))
+    const [scope, binding] = [asked.objects.scope(vhost), { source, routingKey, arguments: given }]
+    if (kind === 'e') await linkExchange(scope, act, name, binding)
+    else await (await queueOf(asked)).bind(act, source, await bindOptionsOf(scope, binding))
   }
-  const between = async ({ vhost, source, kind, name }: Params) =>
+  const between = async ({ params: { vhost, source, kind, name }, objects }: Asked) =>
     (await objects.bindings(vhost)).filter(
       (each) => each.source === source && each.destination === name && each.destination_type.startsWith(kind),
     )
-  add('GET', path, ({ params }) => between(params))
-  add('POST', path, async ({ params, body, reply }) => {
-    await change('bind', params, body)
-    reply.code(201)
+  add('GET', path, between)
+  add('POST', path, async (asked) => {
+    await change('bind', asked, asked.body)
+    asked.reply.code(201)
   })
-  add('DELETE', `${path}/:key`, async ({ params }) => {
+  add('DELETE', `${path}/:key`, async (asked) => {
     // The path is decoded once.
-    const isAsked = (key: string) => key === params.key || decodeURIComponent(key) === params.key
-    const found = (await between(params)).find(({ properties_key: key }) => isAsked(key))
-    await change('unbind', params, orNotFound(found))
+    const isAsked = (key: string) => key === asked.params.key || decodeURIComponent(key) === asked.params.key
+    const found = (await between(asked)).find(({ properties_key: key }) => isAsked(key))
+    await change('unbind', asked, orNotFound(found))
   })
+}
+
+function addPolicies(add: Add, broker: Broker): void {
+  const path = '/policies/:vhost/:name'
+  const find = async ({ params: { vhost, name }, objects }: Asked) =>
+    (await objects.policies(objects.scope(vhost).namespace)).find((each) => each.name === name)
+  add('GET', path, async (asked) => orNotFound(await find(asked)))
+  add('PUT', path, async (asked) => {
+    const { vhost, name } = asked.params
+    const { policy, lost } = policyOf({ ...policyBody.parse(asked.body), vhost, name })
+    if (lost.length > 0) throw new AmqpError('PRECONDITION_FAILED', `${lost.join(', ')}: no such policy settings here`)
+    if ((await find(asked)) === undefined) asked.reply.code(201)
+    await broker.setPolicy(vhost, name, policy)
+  })
+  add('DELETE', path, async (asked) => {
+    const { vhost, name } = orNotFound(await find(asked))
+    await broker.setPolicy(vhost, name, undefined)
+  })
+}
+
+async function queueOf({ params: { vhost, name }, objects }: Asked): Promise<BrokerQueue> {
+  return orNotFound(await objects.scope(vhost).queues.find(name))
 }
 
 function orNotFound<T>(found: T | undefined): T {
   if (found === undefined) throw new AmqpError('NOT_FOUND', 'Not Found')
   return found
-}
-
-/** One client for each connection of AMQP. Those of one program look alike. */
-async function connectionsOf({ broker }: Core) {
-  const { serves = [] } = await broker.peer.status()
-  return serves
-    .filter(({ protocol }) => protocol === 'amqp')
-    .flatMap(({ clients }) => clients)
-    .flatMap(({ address, name, user = '', connections, since }) =>
-      Array.from({ length: connections }, (_, at) => ({
-        name: `${address} ${name} ${at + 1}`,
-        user,
-        peer_host: address,
-        protocol: 'AMQP 0-9-1',
-        state: 'running',
-        connected_at: since,
-      })),
-    )
 }
 
 /** `?columns=name,queue_totals.messages` leaves out all other fields. */

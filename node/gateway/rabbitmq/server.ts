@@ -15,8 +15,9 @@ import { limits } from '../../limits.ts'
 import { Access } from '../access.ts'
 import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
 import { loginRefusal } from '../amqp091/login.ts'
-import { type AmqpOptions, type AmqpServer, coreOf } from '../amqp091/server.ts'
-import { brokerOf } from '../contract.ts'
+import { adoptQueues } from '../amqp091/queues.ts'
+import type { AmqpOptions, AmqpServer } from '../amqp091/server.ts'
+import { brokerOf, localBrokerOf } from '../contract.ts'
 import { isLoopback, refusalOf } from '../http/guard.ts'
 import { withoutSchemas } from '../http/route.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
@@ -46,7 +47,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
     access.close()
     throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
   }
-  const { core, deadLetters } = coreOf(broker)
+  adoptQueues(localBrokerOf(peer, 'amqp'))
   const served = new Served(broker, 'rabbitmq-api')
   const app = fastify({
     ...withoutSchemas,
@@ -78,10 +79,9 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   app.setNotFoundHandler(async (_request, reply) => {
     await reply.code(404).send({ error: 'Object Not Found', reason: 'Not Found' })
   })
-  addRoutes(app, core)
+  addRoutes(app, peer)
   addConnectionRoutes(app, broker)
   const close = async () => {
-    deadLetters.close()
     served.close()
     access.close()
     const closed = app.close()
@@ -138,7 +138,7 @@ function failureOf(error: unknown): { status: number; error: string; reason: str
   const { statusCode } = error as { statusCode?: number }
   const { code, message: reason } = amqpErrorOf(error)
   if (code === 'NOT_FOUND') return { status: 404, error: 'Object Not Found', reason }
-  if (code === 'ACCESS_REFUSED') return { status: 401, error: 'not_authorised', reason }
+  if (code === 'ACCESS_REFUSED' || code === 'NOT_ALLOWED') return { status: 401, error: 'not_authorised', reason }
   if (code === 'INTERNAL_ERROR') return { status: statusCode ?? 500, error: 'internal_error', reason }
   return { status: 400, error: 'bad_request', reason }
 }

@@ -20,10 +20,6 @@ const kinds: Readonly<Record<string, Kind>> = {
     what: 'topic permission',
     reason: () => 'rights do not depend on routing keys here, so the user may use all of them',
   },
-  policies: {
-    what: 'policy',
-    reason: ({ definition }) => `there are no policies; this one sets ${JSON.stringify(definition)}`,
-  },
   parameters: { what: 'parameter', reason: () => 'it is for a plugin, and there are none' },
   global_parameters: { what: 'global parameter', reason: () => 'it is for the cluster of RabbitMQ' },
   vhosts: {

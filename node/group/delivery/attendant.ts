@@ -1,4 +1,7 @@
-/** Takes part for a queue from which nobody receives, so that its records expire in time. Gets no records itself. */
+/**
+ * Takes part for a queue from which nobody receives, so that its records expire in time. Gets no records itself. Leaves
+ * when another peer takes part, because records keep their order only within the slots of one peer.
+ */
 import type { Member } from '../member.ts'
 import type { LocalConsumer } from './local-consumers.ts'
 
@@ -14,6 +17,14 @@ export class Attendant implements LocalConsumer {
   /** Joins unless somebody takes part. To be called again and again, because others may leave. */
   attend(): void {
     const member = this.#member
+    if (!member.isOpen && !member.isClosed) {
+      // Opening shows who takes part. Whoever uses the queue hears of a failure.
+      member.open().then(
+        () => member.isOpen && this.attend(),
+        () => undefined,
+      )
+      return
+    }
     if (member.isClosed || member.hasMembers) return
     if (this.#isJoined) {
       member.wake(this)
@@ -43,7 +54,11 @@ export class Attendant implements LocalConsumer {
 
   push(): void {}
 
-  onBeat(): void {}
+  /** Two attendants that leave for each other come back at different times. */
+  onBeat(): void {
+    // Leaving writes a heartbeat, and one is being written now.
+    if (this.#member.hasOthers) queueMicrotask(() => this.end())
+  }
 
   onRevoked(): void {}
 }

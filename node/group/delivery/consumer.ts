@@ -14,16 +14,27 @@ import { Prefetch } from './prefetch.ts'
 
 type Result<T> = IteratorResult<DeliveredRecord<T>, undefined>
 
+/** The place of a consumer among the consumers of a queue on all peers. */
+export interface Seat {
+  /** Resolves when the consumer may receive, and rejects if it was refused. Undefined if it may receive at once. */
+  readonly active: Promise<void> | undefined
+  /** Resolves when the rules for a leaving consumer have been applied. May be called again. */
+  leave(): Promise<void>
+  /** Calls `act` if another peer turns out to have the only consumer. */
+  onEvicted(act: (error: unknown) => void): void
+}
+
 export class Consumer<T>
   implements AsyncIterable<DeliveredRecord<T>>, AsyncIterator<DeliveredRecord<T>>, LocalConsumer
 {
-  readonly #concurrency: number
+  #concurrency: number
   readonly #member: Member
   readonly #codec: Codec
   readonly #signal: AbortSignal | undefined
   readonly #waiters: PromiseWithResolvers<Result<T>>[] = []
   readonly #borrower: Borrower
-  readonly #prefetch: Prefetch
+  readonly #seat: Seat | undefined
+  #prefetch: Prefetch
   /** May include records that were revoked meanwhile. */
   #queue: LoadedRecord[] = []
   #ready = 0
@@ -34,7 +45,7 @@ export class Consumer<T>
   #error: unknown
 
   /** Throws `InvalidOption`. */
-  constructor(member: Member, codec: Codec, options: ConsumeOptions) {
+  constructor(member: Member, codec: Codec, options: ConsumeOptions, takeSeat?: () => Seat) {
     checkNames('consume', options)
     const { concurrency = 1, signal } = options
     checkConcurrency(concurrency, 'unlimited')
@@ -49,6 +60,8 @@ export class Consumer<T>
       this.#dispatcher?.serve()
       this.onOffer()
     })
+    this.#seat = takeSeat?.()
+    this.#seat?.onEvicted((error) => this.fail(error))
     signal?.addEventListener('abort', this.#onAbort)
     if (signal?.aborted) this.end()
     else void this.#join()
@@ -67,6 +80,24 @@ export class Consumer<T>
 
   get #room(): number {
     return this.#concurrency - this.#inFlight - this.#borrower.size
+  }
+
+  /** Changes the concurrency, also to 0. Records that were set aside beyond it go to other consumers. */
+  limit(concurrency: number): void {
+    const isLower = concurrency < this.#concurrency
+    this.#concurrency = concurrency
+    this.#prefetch = new Prefetch(concurrency)
+    if (isLower) {
+      for (const { delivery } of this.takeBack()) this.#dispatcher?.returnUnused(delivery)
+      this.#borrower.returnUnread()
+    }
+    this.#dispatcher?.serve()
+    this.onOffer()
+  }
+
+  /** Whether the application has more records than `limit` now allows. */
+  get isOverLimit(): boolean {
+    return this.#room < 0
   }
 
   next(): Promise<Result<T>> {
@@ -153,6 +184,7 @@ export class Consumer<T>
     this.#dispatcher?.leave(this, this.takeBack())
     this.#borrower.end()
     this.#member.leave(this)
+    this.#seat?.leave().catch(() => undefined)
     this.#serve()
   }
 
@@ -160,6 +192,8 @@ export class Consumer<T>
 
   async #join(): Promise<void> {
     try {
+      if (this.#seat?.active !== undefined) await this.#seat.active
+      if (this.#ended) return
       this.#dispatcher = await this.#member.join(this)
       if (this.#dispatcher === undefined) this.end()
     } catch (error) {

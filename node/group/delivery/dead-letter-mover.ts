@@ -38,6 +38,10 @@ export class DeadLetterMover {
     this.#options = options
   }
 
+  get isIdle(): boolean {
+    return this.#moving.size === 0
+  }
+
   isMoving(slot: number): boolean {
     return [...this.#moving].some((delivery) => delivery.slot === slot)
   }

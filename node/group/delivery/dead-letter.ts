@@ -1,5 +1,6 @@
 /** Publishes a dead letter: the record as it was, with headers that say where it came from and why it is there. */
 import { isError } from '../../errors.ts'
+import { deadLetterHeaders, earlierPrefix } from '../../message/headers.ts'
 import type { Opened } from '../../topic/message.ts'
 import type { Topics } from '../../topic/topics.ts'
 import type { DeadReason, GroupSettings, PeerId, TopicName } from '../../types.ts'
@@ -15,8 +16,8 @@ export interface DeadRecord {
 }
 
 export interface DeadLetterCause {
-  topics: Topics
-  to: string
+  /** Stores the dead letter where it goes. */
+  send(letter: RecordInput): Promise<void>
   topic: TopicName
   /** The topic is a log: a topic of the same name may have such a group too. */
   isLog?: boolean
@@ -24,21 +25,6 @@ export interface DeadLetterCause {
   reason: DeadReason
   attempts: number
 }
-
-export const deadLetterHeaders = {
-  reason: 'grapevine-dead-reason',
-  group: 'grapevine-dead-group',
-  topic: 'grapevine-dead-topic',
-  /** Replaces `topic` if the record was in a log. `feed` is the topic of its partition then, and `index` its offset. */
-  log: 'grapevine-dead-log',
-  feed: 'grapevine-dead-feed',
-  index: 'grapevine-dead-index',
-  publisher: 'grapevine-dead-publisher',
-  time: 'grapevine-dead-time',
-  attempts: 'grapevine-dead-attempts',
-  /** Marks a record without a value: earlier versions left out values that did not fit. */
-  isEmpty: 'grapevine-dead-empty',
-} as const
 
 /** Whether a record becomes a dead letter for this reason. Otherwise it is removed. */
 export function isKept(
@@ -48,10 +34,6 @@ export function isKept(
   return !dropDead && (keepDropped === true || (reason !== 'expired' && reason !== 'maxlen'))
 }
 
-/** Prefix for the `grapevine-dead-` headers of a record that becomes a dead letter again. Older ones are dropped. */
-export const earlierPrefix = 'grapevine-earlier-'
-
-/** Resolves when the dead letter is on disk here, and at another peer if there is one. Rejects as `publish` does. */
 export async function moveToDeadLetters(
   { batch: { head, records }, at, delivery }: DeadRecord,
   cause: DeadLetterCause,
@@ -74,14 +56,15 @@ export async function moveToDeadLetters(
   ])
   const headers = { ...records.headers(at), ...Object.fromEntries(earlier), ...about }
   const record = { value, key: records.key(at), headers }
-  await publish(cause, record).catch((error) => {
+  await cause.send(record).catch((error) => {
     // The headers leave no room for ours. Without them, a redrive takes them from the original record.
     if (!isError(error, 'RecordTooLarge')) throw error
-    return publish(cause, { ...record, headers: about })
+    return cause.send({ ...record, headers: about })
   })
 }
 
-async function publish({ topics, to }: DeadLetterCause, record: RecordInput): Promise<void> {
+/** Resolves when the dead letter is on disk here, and at another peer if there is one. Rejects as `publish` does. */
+export async function appendDeadLetter(topics: Topics, to: string, record: RecordInput): Promise<void> {
   try {
     await topics.append(parseTopic(to), record, { confirm: 'auto', timeoutMs: 5_000 })
   } catch (error) {

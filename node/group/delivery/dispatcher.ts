@@ -51,6 +51,8 @@ export interface DispatcherOptions {
   onDelayed(delivery: Delivery, ms: number): Promise<void> | undefined
   /** Whether other members may deliver our records without our hearing of it, so that we have to wait. */
   isCutOff(): boolean
+  /** Whether more urgent records than those in the backlog may be about to be read. Call `serve` when that ends. */
+  awaitsUrgent?(): boolean
   onRoom(): void
   onIdle(): void
   /** The last record of a slot may have landed, so that the slot can be handed over. */
@@ -329,6 +331,10 @@ export class Dispatcher implements AckHandler {
     await this.#deadLetters.move(loaded, 'undecodable', loaded.delivery.attempt)
   }
 
+  get isMovingDead(): boolean {
+    return !this.#deadLetters.isIdle
+  }
+
   isBusy(slot: number): boolean {
     return this.#options.backlog.isBusy(slot) || this.#deadLetters.isMoving(slot)
   }
@@ -343,6 +349,7 @@ export class Dispatcher implements AckHandler {
     backlog.markExpired(this.#options.wallTime())
     if (backlog.nextExpiry !== undefined) this.#timer.wakeAt(clock.of(backlog.nextExpiry))
     void this.#deadLetters.moveDead()
+    if (this.#options.awaitsUrgent?.()) return undefined
     const termOf = (slot: number) => this.#options.termOf(slot, now)
     for (const { recipient, sharers, isLate } of this.#recipients.turns(now)) {
       const share = Math.ceil(backlog.ready / sharers)

@@ -25,6 +25,7 @@ export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions, 
   isOurs(slot: number): boolean
   /** `hasOurs`: whether a record of our slots was among what was read. */
   onRead(hasOurs: boolean): void
+  onCaughtUp?(): void
 }
 
 /** How far behind the low watermark `firstOfKeys` looks, in records. Bounds the cost of an empty receive (guess). */
@@ -55,6 +56,7 @@ export class Reader {
   #offset: number
   #isReading = false
   #isFull = false
+  #isCatchingUp = false
   #again = false
   #closed = false
 
@@ -90,6 +92,11 @@ export class Reader {
     return this.#isReading
   }
 
+  /** Whether the records of new slots are still being read. */
+  get isCatchingUp(): boolean {
+    return this.#isCatchingUp
+  }
+
   /** As of the last `advanceLowWatermark`. */
   get isAllDone(): boolean {
     return this.#low.offset >= this.#options.log.endOffset || this.#options.log.isEmpty
@@ -109,6 +116,7 @@ export class Reader {
     this.#options.duplicates.onTakeover(this.#options.clock.now())
     this.#offset = this.#low.offset
     this.#scans.clear()
+    this.#isCatchingUp = true
     this.read()
   }
 
@@ -225,6 +233,9 @@ export class Reader {
     } finally {
       // Not after another await: a change in between would find us reading, and be missed.
       this.#isReading = false
+      const hasCaughtUp = this.#isCatchingUp
+      this.#isCatchingUp = false
+      if (hasCaughtUp) this.#options.onCaughtUp?.()
     }
   }
 

@@ -37,7 +37,7 @@ interface Crowd extends List {
 }
 
 export class ReadyQueue<Node extends QueueNode> {
-  /** The most urgent first. Idle queues have none. */
+  /** By priority. Idle queues have none. */
   readonly #levels: (Level | undefined)[] = []
   readonly #isStrict: () => boolean
   #size = 0
@@ -92,10 +92,9 @@ export class ReadyQueue<Node extends QueueNode> {
   }
 
   #levelOf(priority: number): Level | undefined {
-    const at = limits.queuePriorityMax - priority
-    if (!Number.isInteger(at) || at < 0 || at > limits.queuePriorityMax) return undefined
-    this.#levels[at] ??= { first: undefined, last: undefined, recent: undefined, crowds: undefined }
-    return this.#levels[at]
+    if (!Number.isInteger(priority) || priority < 0 || priority > limits.queueLevelMax) return undefined
+    this.#levels[priority] ??= { first: undefined, last: undefined, recent: undefined, crowds: undefined }
+    return this.#levels[priority]
   }
 
   #admitNext(level: Level, tenant: string): void {
@@ -120,7 +119,10 @@ export class ReadyQueue<Node extends QueueNode> {
   /** A node may be taken when it is yielded; all others must stay until the iteration ends. */
   *inOrder(): Iterable<Node> {
     const heads: QueueNode[] = []
-    for (const level of this.#levels) if (level?.first !== undefined) heads.push(level.first)
+    for (let priority = this.#levels.length - 1; priority >= 0; priority--) {
+      const first = this.#levels[priority]?.first
+      if (first !== undefined) heads.push(first)
+    }
     for (;;) {
       const isOldestFirst = this.#turn % limits.queueFairEvery === limits.queueFairEvery - 1 && !this.#isStrict()
       let best = 0

@@ -41,9 +41,13 @@ export class Borrower {
     return undefined
   }
 
-  /** Returns unread records. The application may still settle those that it has. */
+  /** The application may still settle the records that it has. */
   end(): void {
     this.#ended = true
+    this.returnUnread()
+  }
+
+  returnUnread(): void {
     const settler = this.#member.borrowed
     for (let loaded = this.next(); loaded !== undefined; loaded = this.next()) settler?.returnUnused(loaded.delivery)
   }

@@ -1,7 +1,8 @@
 /** A group on an ordered log, as programs use it. */
 import { GrapevineError } from '../../errors.ts'
-import { deadLetterHeaders, moveToDeadLetters } from '../../group/delivery/dead-letter.ts'
+import { appendDeadLetter, moveToDeadLetters } from '../../group/delivery/dead-letter.ts'
 import { endable } from '../../inbox.ts'
+import { deadLetterHeaders } from '../../message/headers.ts'
 import { browse } from '../../queue/browse.ts'
 import { browseMax } from '../../queue/queue.ts'
 import { redrive } from '../../queue/redrive.ts'
@@ -21,6 +22,7 @@ import type {
   TopicName,
 } from '../../types.ts'
 import { invalidOption } from '../../validate.ts'
+import type { RecordInput } from '../../wire/body.ts'
 import type { RecordBatch } from '../../wire/record.ts'
 import { type LogEntry, topicsOf } from '../entries.ts'
 import type { Logs } from '../logs.ts'
@@ -209,8 +211,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
       startOf,
       bury: (partition, { batch, at, offset }, reason, attempts) => {
         const delivery = { feed: topics[partition] as string as FeedId, index: offset }
-        const cause = { to: deadLetter, topic: this.log, isLog: true, group: this.name, reason, attempts }
-        return moveToDeadLetters({ delivery, batch, at }, { topics: logs.topics, ...cause })
+        const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts }
+        const send = (letter: RecordInput) => appendDeadLetter(logs.topics, deadLetter, letter)
+        return moveToDeadLetters({ delivery, batch, at }, { send, ...cause })
       },
       onLeaving: () => {
         this.#joining = undefined

@@ -1,7 +1,7 @@
 /** Sends dead letters to a group on a log again: adds their offsets to the registers that its members look at. */
 import { GrapevineError } from '../../errors.ts'
-import { deadLetterHeaders } from '../../group/delivery/dead-letter.ts'
 import { limits } from '../../limits.ts'
+import { deadLetterHeaders } from '../../message/headers.ts'
 import type { Letter } from '../../queue/redrive.ts'
 import type { Headers, TopicName } from '../../types.ts'
 import type { Logs } from '../logs.ts'

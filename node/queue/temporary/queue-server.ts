@@ -2,7 +2,8 @@
 import type { PeerId } from '../../types.ts'
 import { reasonOf } from '../../wire/reason.ts'
 import type { QueueReply, QueueRequest } from './message.ts'
-import type { TemporaryMessage, TemporaryQueue, TemporaryRecord } from './queue.ts'
+import type { TemporaryQueue } from './queue.ts'
+import type { TemporaryMessage, TemporaryRecord } from './shared-queue.ts'
 
 export interface QueueServerOptions {
   queueOf(target: string): TemporaryQueue | undefined
@@ -16,11 +17,13 @@ interface Holder {
   /** By the number that the other peer knows. */
   readonly records: Map<number, TemporaryRecord>
   sent: number
+  credit: number
   /** Undefined once it gets no more records. */
   end: (() => void) | undefined
 }
 
-type AboutQueue = Exclude<QueueRequest, { do: 'settle' | 'end' }>
+type AboutHolder = Extract<QueueRequest, { do: 'settle' | 'end' | 'credit' }>
+type AboutQueue = Exclude<QueueRequest, AboutHolder>
 
 export class QueueServer {
   readonly #options: QueueServerOptions
@@ -32,7 +35,7 @@ export class QueueServer {
 
   onRequest(from: PeerId, request: QueueRequest): void {
     const { id } = request
-    if (request.do === 'settle' || request.do === 'end') {
+    if (request.do === 'settle' || request.do === 'end' || request.do === 'credit') {
       this.#onHeld(from, request)
       return
     }
@@ -41,11 +44,16 @@ export class QueueServer {
     if (reply !== undefined) this.#options.reply(from, reply)
   }
 
-  #onHeld(from: PeerId, request: QueueRequest & { do: 'settle' | 'end' }): void {
+  #onHeld(from: PeerId, request: AboutHolder): void {
     const holder = this.#holders.get(request.id)
     if (holder?.peer !== from) return
-    if (request.do === 'settle') for (const number of request.numbers) settle(holder, number, request.how)
-    else end(holder)
+    if (request.do === 'settle')
+      for (const number of request.numbers) settle(holder, number, request.isUnused ? 'returnUnused' : request.how)
+    else if (request.do === 'end') end(holder)
+    else {
+      holder.credit = request.credit
+      holder.queue.deliver()
+    }
     if (holder.end === undefined && holder.records.size === 0) this.#holders.delete(request.id)
   }
 
@@ -59,7 +67,10 @@ export class QueueServer {
       case 'take':
         return this.#take(from, queue, id) ? undefined : { re: 'done', id }
       case 'count':
-        return { re: 'done', id, counts: queue.counts() }
+        return { re: 'done', id, counts: queue.counts(), about: queue.about }
+      case 'touch':
+        queue.touch()
+        return undefined
       case 'purge':
         return { re: 'done', id, count: queue.purge() }
       case 'delete':
@@ -67,7 +78,7 @@ export class QueueServer {
         return { re: 'done', id }
       case 'bind':
       case 'unbind':
-        queue[request.do](request.exchange, request.options).then(
+        queue[request.do](request.exchange, { ...request.options, types: request.types }).then(
           () => this.#options.reply(from, { re: 'done', id }),
           (error) => this.#options.reply(from, { re: 'failed', id, reason: reasonOf(error) }),
         )
@@ -96,12 +107,21 @@ export class QueueServer {
     }
   }
 
-  #consume(peer: PeerId, queue: TemporaryQueue, { id, credit, priority }: QueueRequest & { do: 'consume' }): void {
+  #consume(peer: PeerId, queue: TemporaryQueue, request: QueueRequest & { do: 'consume' }): void {
+    const { id, priority, isExclusive } = request
     const holder = this.#hold(peer, queue, id)
+    holder.credit = request.credit
     holder.end = queue.consume({
       priority,
-      hasRoom: () => holder.records.size < credit,
+      isExclusive,
+      hasRoom: () => holder.records.size < holder.credit,
       onRecord: (record) => this.#send(id, holder, record),
+      onAdmitted: (isAdmitted) => {
+        if (!isAdmitted) {
+          this.#holders.delete(id)
+          this.#options.reply(peer, { re: 'failed', id, reason: 'the queue is in exclusive use' })
+        } else if (isExclusive !== undefined) this.#options.reply(peer, { re: 'done', id })
+      },
     })
   }
 
@@ -112,7 +132,7 @@ export class QueueServer {
   }
 
   #hold(peer: PeerId, queue: TemporaryQueue, id: string): Holder {
-    const holder: Holder = { peer, queue, records: new Map(), sent: 0, end: undefined }
+    const holder: Holder = { peer, queue, records: new Map(), sent: 0, credit: 0, end: undefined }
     this.#holders.set(id, holder)
     return holder
   }
@@ -129,7 +149,7 @@ function end(holder: Holder): void {
   holder.end = undefined
 }
 
-function settle({ records }: Holder, number: number, how: 'ack' | 'nack' | 'reject'): void {
+function settle({ records }: Holder, number: number, how: 'ack' | 'nack' | 'reject' | 'returnUnused'): void {
   const record = records.get(number)
   // Before it is settled, which may deliver it again.
   records.delete(number)

@@ -1,126 +1,59 @@
 /**
- * A queue in the memory of this peer, for one connection of a program. It touches neither disk nor network, makes no
+ * A queue in the memory of this peer, which applies all of its rules. It touches neither disk nor network, makes no
  * promises (`Promise`), and calls its consumers during `send`, so that a delivery costs microseconds.
  */
+import { isCycle } from '../../message/deaths.ts'
+import { deathsHeader, sendHeaders } from '../../message/headers.ts'
+import type { TypedBindOptions } from '../../message/properties.ts'
 import type { Clock, Timer } from '../../ports.ts'
-import type { BindOptions, Headers } from '../../types.ts'
+import type { DeadReason, Headers } from '../../types.ts'
+import { nameOf } from '../../wire/namespace.ts'
+import { isRefusing, type Rules } from '../rules.ts'
 import type { SharedMemory } from './memory.ts'
 import type { TemporaryBindings } from './queues.ts'
-
-export interface TemporaryMessage {
-  readonly value: Uint8Array
-  readonly headers: Headers
-}
-
-/** `length`: the queue was full. */
-export type TemporaryDeadReason = 'rejected' | 'expired' | 'length'
-
-export interface TemporaryOptions {
-  /** The most messages, and bytes of their values, that wait; those with consumers do not count. */
-  maxRecords?: number | undefined
-  maxBytes?: number | undefined
-  /** Which message a full queue gives up: the oldest one (default), or the new one, which `send` then refuses. */
-  overflow?: 'drop-oldest' | 'refuse' | undefined
-  /** The longest life of each message, ms. As in RabbitMQ, one expires when it is the oldest. */
-  expiresMs?: number | undefined
-  /** Settings that only a protocol knows, of a queue with a chosen name. Other peers can read them. */
-  about?: string | undefined
-  /** Gets messages that were rejected, have expired, or did not fit. Default: they are dropped. */
-  onDead?: ((message: TemporaryMessage, reason: TemporaryDeadReason) => void) | undefined
-}
-
-export interface TemporarySendOptions {
-  headers?: Headers | undefined
-  expiresMs?: number | undefined
-}
-
-export interface TemporaryConsumer {
-  /** Gets each record, also in the middle of `send`. It must not throw. */
-  onRecord(record: TemporaryRecord): void
-  /** Whether it takes a record now. Call `queue.deliver()` when that changes, unless a record was settled. */
-  hasRoom(): boolean
-  /** Others get records only while those with a higher priority have no room. Default 0. */
-  priority?: number | undefined
-  /** The most unsettled records that it can have, for queues of other peers, which send so many in advance. */
-  credit?: number | undefined
-  /** The queue was deleted, or its peer is gone. Not called once the consumer has ended. */
-  onQueueGone?(): void
-}
-
-/** A message in the hands of a consumer. Each is settled once; later calls do nothing. */
-export interface TemporaryRecord extends TemporaryMessage {
-  /** How often it was delivered, from 1. */
-  readonly attempt: number
-  readonly redelivered: boolean
-  ack(): void
-  /** Puts it back in its old place. */
-  nack(): void
-  /** Makes it a dead letter. */
-  reject(): void
-}
-
-export interface QueueCounts {
-  /** Messages that wait, and messages that consumers have. */
-  ready: number
-  inFlight: number
-  consumers: number
-}
-
-/** A temporary queue of this peer, which answers at once, or of another one. */
-export interface SharedQueue {
-  readonly name: string
-  /** As in `TemporaryOptions`. */
-  readonly about: string
-  /** Also when its peer is gone. Another queue may have the name by then. */
-  readonly isDeleted: boolean
-  /** Returns what ends the consumer. The records that it has stay with it. */
-  consume(consumer: TemporaryConsumer): () => void
-  /** Call this when a consumer has room again for another reason than a settled record. */
-  deliver(): void
-  /** The oldest message that waits, without a consumer. */
-  take(): TemporaryRecord | undefined | Promise<TemporaryRecord | undefined>
-  counts(): QueueCounts | Promise<QueueCounts>
-  /** Removes the messages that wait, and returns their number. */
-  purge(): number | Promise<number>
-  /** Others can send to it through the exchange once this resolves. Rejects with `NoExchange`, `InvalidOption`. */
-  bind(exchange: string, options?: BindOptions): Promise<void>
-  unbind(exchange: string, options?: BindOptions): Promise<void>
-  /** Drops all messages; those that consumers have can no longer be settled. */
-  delete(): void | Promise<void>
-}
+import type {
+  QueueCounts,
+  SharedQueue,
+  TemporaryConsumer,
+  TemporaryMessage,
+  TemporaryRecord,
+  TemporarySendOptions,
+} from './shared-queue.ts'
+import { BaseRecord } from './shared-queue.ts'
+import { WaitingMessages } from './waiting.ts'
 
 /** Connects a queue to the others of its peer. */
 export interface TemporaryQueueParts {
   name: string
-  options: TemporaryOptions
+  /** As in RabbitMQ, a message expires when it is the next one. */
+  rules(): Omit<Rules, 'delayMs'>
+  about: string
   clock: Clock
   memory: SharedMemory
   bindings: Pick<TemporaryBindings, 'bind' | 'unbind'>
+  onDead(message: TemporaryMessage, reason: DeadReason): void
   onDeleted(): void
 }
 
 type Place = 'waiting' | 'out' | 'settled'
 
-export class QueuedRecord implements TemporaryRecord {
+export class QueuedRecord extends BaseRecord implements TemporaryRecord {
   readonly value: Uint8Array
   readonly headers: Headers
   readonly #queue: TemporaryQueue
-  /** Its number in the queue, in the order of arrival. */
   readonly number: number
   readonly expires: number
+  priority = 0
   attempt = 0
   place: Place = 'waiting'
 
   constructor(queue: TemporaryQueue, { value, headers }: TemporaryMessage, number: number, expires: number) {
+    super()
     this.#queue = queue
     this.value = value
     this.headers = headers
     this.number = number
     this.expires = expires
-  }
-
-  get redelivered(): boolean {
-    return this.attempt > 1
   }
 
   ack(): void {
@@ -131,49 +64,68 @@ export class QueuedRecord implements TemporaryRecord {
     this.#queue.putBack(this)
   }
 
+  returnUnused(): void {
+    if (this.place === 'out') this.attempt--
+    this.#queue.putBack(this)
+  }
+
   reject(): void {
     this.#queue.settle(this, 'rejected')
   }
 }
 
-/** What a message takes in memory beside its value, measured with three short headers. */
+/** What a message takes in memory beside its value and its headers. */
 const recordBytes = 400
 const never = Number.POSITIVE_INFINITY
 const noHeaders: Headers = {}
+/** Longer timers end at once. */
+const timerMsMax = 2 ** 31 - 1
 
 export class TemporaryQueue implements SharedQueue {
   readonly name: string
   readonly about: string
   readonly #parts: TemporaryQueueParts
-  /** New messages from `#first` on, in the order of arrival. */
-  #fresh: (QueuedRecord | undefined)[] = []
-  #first = 0
-  /** Messages that came back. All of them are older than `#fresh`; the oldest is the last once sorted. */
-  readonly #returned: QueuedRecord[] = []
-  #isSorted = true
+  #rules: Rules
+  #waiting = new WaitingMessages<QueuedRecord>()
   /** By priority, and then in the order in which their turn comes. */
   readonly #consumers: TemporaryConsumer[] = []
   #sent = 0
   #out = 0
-  /** Bytes of the values that wait, and of all messages with their overhead. */
-  #waitingBytes = 0
+  /** Of all messages, with their overhead. */
   #bytes = 0
+  /** The message that `send` is delivering. A consumer that is ready gets it even if it may not wait at all. */
+  #newest: QueuedRecord | undefined
   #isDelivering = false
   #willDeliver = false
   #isDeleted = false
+  #successor: ((message: TemporaryMessage) => void) | undefined
   #expiry: { at: number; timer: Timer } | undefined
+  #unused: Timer | undefined
 
   constructor(parts: TemporaryQueueParts) {
     this.name = parts.name
-    this.about = parts.options.about ?? ''
+    this.about = parts.about
     this.#parts = parts
+    this.#rules = parts.rules()
+    this.touch()
+  }
+
+  /** Call this when the policies have changed. */
+  onRules(): void {
+    const rules = this.#parts.rules()
+    if (rules === this.#rules) return
+    this.#rules = rules
+    this.#unused?.cancel()
+    this.touch()
+    if (!isRefusing(rules)) this.#shorten()
   }
 
   get ready(): number {
-    return this.#returned.length + this.#fresh.length - this.#first
+    return this.#waiting.length
   }
 
   counts(): QueueCounts {
+    this.#dropExpired()
     return { ready: this.ready, inFlight: this.#out, consumers: this.#consumers.length }
   }
 
@@ -183,33 +135,68 @@ export class TemporaryQueue implements SharedQueue {
 
   /** False if the queue refuses the message, because it is full or was deleted. Keeps `value` without copying it. */
   send(value: Uint8Array, { headers = noHeaders, expiresMs = never }: TemporarySendOptions = {}): boolean {
-    const { memory, clock, options } = this.#parts
-    const size = value.length + recordBytes
+    const { memory, clock } = this.#parts
+    const rules = this.#rules
+    if (headers[deathsHeader] !== undefined && isCycle(headers, rules.name ?? nameOf(this.name))) return true
+    const lifeMs = Math.min(expiresMs, rules.expiresMs ?? never)
+    const record = new QueuedRecord(
+      this,
+      { value, headers },
+      this.#sent++,
+      lifeMs === never ? never : clock.now() + lifeMs,
+    )
+    const size = sizeOf(record)
     if (this.#isDeleted || !memory.take(size)) return false
     this.#bytes += size
-    const lifeMs = Math.min(expiresMs, options.expiresMs ?? never)
-    const expires = lifeMs === never ? never : clock.now() + lifeMs
-    const record = new QueuedRecord(this, { value, headers }, this.#sent++, expires)
-    this.#waitingBytes += value.length
-    this.#fresh.push(record)
+    if (rules.maxPriority !== undefined) record.priority = Math.min(rankIn(headers), rules.maxPriority)
+    this.#waiting.add(record)
+    this.#newest = record
     this.deliver()
-    return this.#isTooLong() ? this.#shorten(record) : true
+    if (!this.#isTooLong()) return true
+    if (!isRefusing(rules)) this.#shorten()
+    // A consumer may have sent more meanwhile, and those messages were judged by themselves.
+    else if (record.place === 'waiting' && record.number === this.#sent - 1) {
+      this.#remove(record, rules.overflow === 'reject-publish-dlx' ? 'maxlen' : undefined)
+      return false
+    }
+    return true
   }
 
   consume(consumer: TemporaryConsumer): () => void {
+    const [other] = this.#consumers
+    const isRefused = consumer.isExclusive ? other !== undefined || this.#rules.singleActive : other?.isExclusive
+    consumer.onAdmitted?.(!isRefused)
+    if (isRefused) return () => undefined
     this.#enlist(consumer)
+    this.touch()
     this.deliver()
     return () => {
       const at = this.#consumers.indexOf(consumer)
-      if (at >= 0) this.#consumers.splice(at, 1)
+      if (at < 0) return
+      this.#consumers.splice(at, 1)
+      if (this.#consumers.length === 0 && this.#rules.autoDelete) return this.delete()
+      this.touch()
+      // The records that the consumer gives back in this turn come first.
+      if (this.#rules.singleActive) this.#deliverSoon()
     }
   }
 
   take(): QueuedRecord | undefined {
-    this.#dropExpired()
-    const record = this.#oldest()
-    if (record !== undefined) this.#handOut(record)
+    this.touch()
+    const record = this.#takeNext()
+    this.#watchExpiry()
     return record
+  }
+
+  touch(): void {
+    const [{ clock }, rules] = [this.#parts, this.#rules]
+    if (rules.unusedMs === undefined) return
+    this.#unused?.cancel()
+    if (this.#consumers.length > 0 || this.#isDeleted || rules.unusedMs > timerMsMax) return
+    this.#unused = clock.after(rules.unusedMs, () => {
+      this.#dropExpired()
+      this.delete()
+    })
   }
 
   deliver(): void {
@@ -218,30 +205,30 @@ export class TemporaryQueue implements SharedQueue {
     this.#isDelivering = true
     try {
       while (this.ready > 0) {
-        const consumer = this.#consumers.find((each) => each.hasRoom())
-        if (consumer === undefined) break
-        const record = this.take()
-        if (record === undefined) break
-        if (this.#consumers.length > 1) this.#passTurn(consumer)
+        const consumer = this.#readyConsumer()
+        const record = consumer && this.#takeNext()
+        if (consumer === undefined || record === undefined) break
+        if (this.#consumers.length > 1 && !this.#rules.singleActive) this.#passTurn(consumer)
         consumer.onRecord(record)
       }
     } finally {
       this.#isDelivering = false
+      this.#newest = undefined
     }
     this.#watchExpiry()
   }
 
   purge(): number {
     const count = this.ready
-    for (let record = this.#oldest(); record !== undefined; record = this.#oldest()) this.#remove(record)
+    for (let record = this.#waiting.next; record !== undefined; record = this.#waiting.next) this.#remove(record)
     return count
   }
 
-  bind(exchange: string, options?: BindOptions): Promise<void> {
+  bind(exchange: string, options?: TypedBindOptions): Promise<void> {
     return this.#parts.bindings.bind(this, exchange, options)
   }
 
-  unbind(exchange: string, options?: BindOptions): Promise<void> {
+  unbind(exchange: string, options?: TypedBindOptions): Promise<void> {
     return this.#parts.bindings.unbind(this, exchange, options)
   }
 
@@ -249,113 +236,109 @@ export class TemporaryQueue implements SharedQueue {
     if (this.#isDeleted) return
     this.#isDeleted = true
     this.#expiry?.timer.cancel()
+    this.#unused?.cancel()
     this.#giveBack(this.#bytes)
-    this.#fresh = []
-    this.#first = 0
-    this.#returned.length = 0
+    this.#waiting = new WaitingMessages()
     this.#out = 0
     this.#parts.onDeleted()
     for (const consumer of this.#consumers.splice(0)) consumer.onQueueGone?.()
   }
 
+  /** Deletes the queue, and passes on the messages that wait, and those that its consumers give back later. */
+  mergeInto(successor: (message: TemporaryMessage) => void): void {
+    this.#dropExpired()
+    const waiting = this.#waiting
+    this.#successor = successor
+    this.delete()
+    for (let record = waiting.next; record !== undefined; record = waiting.next) {
+      waiting.remove(record)
+      successor(record)
+    }
+  }
+
   /** For records: acknowledges one, or makes it a dead letter. */
-  settle(record: QueuedRecord, reason?: TemporaryDeadReason): void {
-    if (this.#isDeleted || record.place !== 'out') return
+  settle(record: QueuedRecord, reason?: DeadReason): void {
+    if (record.place !== 'out') return
     record.place = 'settled'
+    if (this.#isDeleted) return
     this.#out--
     this.#giveBack(sizeOf(record))
-    if (reason !== undefined) this.#parts.options.onDead?.(record, reason)
+    if (reason !== undefined) this.#parts.onDead(record, reason)
     this.deliver()
   }
 
   /** For records: puts one back. */
   putBack(record: QueuedRecord): void {
-    if (this.#isDeleted || record.place !== 'out') return
-    record.place = 'waiting'
-    this.#out--
-    this.#waitingBytes += record.value.length
-    this.#returned.push(record)
-    this.#isSorted = false
+    if (record.place !== 'out') return
+    if (this.#isDeleted) {
+      record.place = 'settled'
+      this.#successor?.(record)
+    } else if (record.attempt >= (this.#rules.maxReceives || never)) this.settle(record, 'max-receives')
+    else {
+      record.place = 'waiting'
+      this.#out--
+      this.#waiting.putBack(record)
+      this.#deliverSoon()
+    }
+  }
+
+  /** All records that come back in this turn take their places before the first is delivered again. */
+  #deliverSoon(): void {
     if (this.#willDeliver) return
     this.#willDeliver = true
-    // All records that come back in this turn take their places before the first is delivered again.
     queueMicrotask(() => {
       this.#willDeliver = false
       this.deliver()
+      if (!isRefusing(this.#rules)) this.#shorten()
     })
   }
 
-  #oldest(): QueuedRecord | undefined {
-    if (!this.#isSorted) this.#returned.sort((a, b) => b.number - a.number)
-    this.#isSorted = true
-    return this.#returned.at(-1) ?? this.#fresh[this.#first]
+  #readyConsumer(): TemporaryConsumer | undefined {
+    if (!this.#rules.singleActive) return this.#consumers.find((each) => each.hasRoom())
+    const [active] = this.#consumers
+    return active?.hasRoom() ? active : undefined
   }
 
-  #handOut(record: QueuedRecord): void {
-    this.#takeOut(record)
+  #takeNext(): QueuedRecord | undefined {
+    this.#dropExpired()
+    const record = this.#waiting.next
+    if (record === undefined) return undefined
+    this.#waiting.remove(record)
     record.place = 'out'
     record.attempt++
     this.#out++
+    return record
   }
 
-  #remove(record: QueuedRecord, reason?: TemporaryDeadReason): void {
-    this.#takeOut(record)
+  #remove(record: QueuedRecord, reason?: DeadReason): void {
+    this.#waiting.remove(record)
     record.place = 'settled'
     this.#giveBack(sizeOf(record))
-    if (reason !== undefined) this.#parts.options.onDead?.(record, reason)
-  }
-
-  /** `record`: the oldest one. */
-  #takeOut(record: QueuedRecord): void {
-    this.#waitingBytes -= record.value.length
-    if (this.#returned.at(-1) === record) {
-      this.#returned.pop()
-      return
-    }
-    this.#fresh[this.#first++] = undefined
-    if (this.#first === this.#fresh.length) {
-      this.#fresh = []
-      this.#first = 0
-    } else if (this.#first >= compactAt && this.#first * 2 > this.#fresh.length) {
-      this.#fresh = this.#fresh.slice(this.#first)
-      this.#first = 0
-    }
+    if (reason !== undefined) this.#parts.onDead(record, reason)
   }
 
   #isTooLong(): boolean {
-    const { maxRecords = never, maxBytes = never } = this.#parts.options
-    return this.ready > maxRecords || this.#waitingBytes > maxBytes
+    const { maxLength = never, maxBytes = never } = this.#rules
+    return this.#waiting.length > maxLength || this.#waiting.bytes > maxBytes
   }
 
-  /** Returns whether the latest message stays, or was given up in another way than by refusing it. */
-  #shorten(latest: QueuedRecord): boolean {
-    if (this.#parts.options.overflow === 'refuse' && this.#fresh.at(-1) === latest) {
-      this.#fresh.pop()
-      if (this.#first === this.#fresh.length) {
-        this.#fresh = []
-        this.#first = 0
-      }
-      latest.place = 'settled'
-      this.#waitingBytes -= latest.value.length
-      this.#giveBack(sizeOf(latest))
-      return false
-    }
-    while (this.#isTooLong()) this.#remove(this.#oldest() as QueuedRecord, 'length')
-    return true
+  #shorten(): void {
+    while (this.#isTooLong()) this.#remove(this.#waiting.next as QueuedRecord, 'maxlen')
   }
 
   #dropExpired(): void {
-    const now = this.#parts.clock.now()
-    for (let record = this.#oldest(); record !== undefined && record.expires <= now; record = this.#oldest())
+    for (let record = this.#waiting.next; record !== undefined; record = this.#waiting.next) {
+      if (record.expires === never || record === this.#newest || record.expires > this.#parts.clock.now()) return
       this.#remove(record, 'expired')
+    }
   }
 
   #watchExpiry(): void {
-    const at = this.#oldest()?.expires ?? never
+    const at = this.#waiting.next?.expires ?? never
     if (at === never || (this.#expiry !== undefined && this.#expiry.at <= at)) return
     this.#expiry?.timer.cancel()
     const { clock } = this.#parts
-    const timer = clock.after(Math.max(0, at - clock.now()), () => {
+    const timer = clock.after(Math.min(Math.max(0, at - clock.now()), timerMsMax), () => {
       this.#expiry = undefined
       this.#dropExpired()
       this.#watchExpiry()
@@ -363,9 +346,10 @@ export class TemporaryQueue implements SharedQueue {
     this.#expiry = { at, timer }
   }
 
+  /** The single active consumer is the one that came first, whatever its priority. */
   #enlist(consumer: TemporaryConsumer): void {
     const { priority = 0 } = consumer
-    const at = this.#consumers.findIndex((other) => (other.priority ?? 0) < priority)
+    const at = this.#rules.singleActive ? -1 : this.#consumers.findIndex((other) => (other.priority ?? 0) < priority)
     this.#consumers.splice(at < 0 ? this.#consumers.length : at, 0, consumer)
   }
 
@@ -380,9 +364,12 @@ export class TemporaryQueue implements SharedQueue {
   }
 }
 
-/** Places of delivered messages that may stay at the front of `#fresh`. */
-const compactAt = 1_024
+function rankIn(headers: Headers): number {
+  return Math.max(0, Math.floor(Number(headers[sendHeaders.rank] ?? headers[sendHeaders.priority])) || 0)
+}
 
-function sizeOf({ value }: QueuedRecord): number {
-  return value.length + recordBytes
+function sizeOf({ value, headers }: TemporaryMessage): number {
+  let size = value.length + recordBytes
+  for (const name in headers) size += name.length + (headers[name]?.length ?? 0)
+  return size
 }

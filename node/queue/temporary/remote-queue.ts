@@ -1,12 +1,14 @@
 /** A temporary queue of another peer. Its consumers here have their records sent in advance, as many as they take. */
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
+import type { TypedBindOptions } from '../../message/properties.ts'
 import type { Clock, Random } from '../../ports.ts'
-import type { BindOptions, PeerId } from '../../types.ts'
+import type { PeerId } from '../../types.ts'
 import type { QueueReply, QueueRequest } from './message.ts'
-import type { QueueCounts, SharedQueue, TemporaryConsumer, TemporaryMessage, TemporaryRecord } from './queue.ts'
+import type { QueueCounts, SharedQueue, TemporaryConsumer, TemporaryMessage, TemporaryRecord } from './shared-queue.ts'
+import { BaseRecord } from './shared-queue.ts'
 
-type How = 'ack' | 'nack' | 'reject'
+type How = 'ack' | 'nack' | 'reject' | 'unused'
 
 export interface RemoteQueueParts {
   name: string
@@ -14,6 +16,8 @@ export interface RemoteQueueParts {
   peer: PeerId
   /** The name that the other peer has for it. */
   target: string
+  /** False for a peer of version 0.1.0, which admits every consumer without saying so. */
+  admitsConsumers: boolean
   clock: Clock
   random: Random
   isDeleted(): boolean
@@ -26,7 +30,7 @@ export type OnReply = (reply: QueueReply, message: TemporaryMessage) => void
 
 export class RemoteQueue implements SharedQueue {
   readonly name: string
-  readonly about: string
+  about: string
   readonly #parts: RemoteQueueParts
   readonly #consumers = new Set<RemoteConsumer>()
 
@@ -41,24 +45,36 @@ export class RemoteQueue implements SharedQueue {
   }
 
   consume(consumer: TemporaryConsumer): () => void {
-    const { request, listen, target } = this.#parts
+    const { request, listen, target, admitsConsumers } = this.#parts
+    const { priority = 0, isExclusive = false } = consumer
     const id = this.#newId()
-    const remote = new RemoteConsumer(consumer, new Settlements(id, request))
+    const remote = new RemoteConsumer(consumer, id, this.#parts)
     this.#consumers.add(remote)
     const forget = listen(id, (reply, message) => {
       if (reply.re === 'record') return remote.onRecord(reply, message)
+      if (reply.re === 'done') return consumer.onAdmitted?.(true)
       forget()
       this.#consumers.delete(remote)
-      consumer.onQueueGone?.()
+      remote.end()
+      if (reply.re === 'failed') consumer.onAdmitted?.(false)
+      else consumer.onQueueGone?.()
     })
-    const credit = Math.min(consumer.credit ?? limits.temporaryCreditMax, limits.temporaryCreditMax)
-    request({ do: 'consume', id, queue: target, credit, priority: consumer.priority ?? 0 })
+    request({ do: 'consume', id, queue: target, credit: remote.credit, priority, isExclusive })
+    if (!admitsConsumers) consumer.onAdmitted?.(true)
     return () => {
       if (!this.#consumers.delete(remote)) return
       forget()
-      request({ do: 'end', id })
-      remote.giveBack()
+      remote.pause()
+      // The end may delete the queue, so the records that were settled in this turn go first.
+      queueMicrotask(() => {
+        request({ do: 'end', id })
+        remote.end()
+      })
     }
+  }
+
+  touch(): void {
+    this.#parts.request({ do: 'touch', id: '', queue: this.#parts.target })
   }
 
   deliver(): void {
@@ -73,6 +89,7 @@ export class RemoteQueue implements SharedQueue {
 
   async counts(): Promise<QueueCounts> {
     const { reply } = await this.#ask({ do: 'count' })
+    if (reply.re === 'done') this.about = reply.about ?? this.about
     return (reply.re === 'done' && reply.counts) || { ready: 0, inFlight: 0, consumers: 0 }
   }
 
@@ -85,12 +102,12 @@ export class RemoteQueue implements SharedQueue {
     await this.#ask({ do: 'delete' })
   }
 
-  async bind(exchange: string, options: BindOptions = {}): Promise<void> {
-    await this.#ask({ do: 'bind', exchange, options })
+  async bind(exchange: string, { types, ...options }: TypedBindOptions = {}): Promise<void> {
+    await this.#ask({ do: 'bind', exchange, options, types })
   }
 
-  async unbind(exchange: string, options: BindOptions = {}): Promise<void> {
-    await this.#ask({ do: 'unbind', exchange, options })
+  async unbind(exchange: string, { types, ...options }: TypedBindOptions = {}): Promise<void> {
+    await this.#ask({ do: 'unbind', exchange, options, types })
   }
 
   #newId(): string {
@@ -108,6 +125,8 @@ export class RemoteQueue implements SharedQueue {
       reject(new GrapevineError('RequestTimeout', sentence, { topic: name, timeoutMs }))
     })
     try {
+      // The records that were settled in this turn go first.
+      await Promise.resolve()
       request({ ...about, id, queue: target })
       const [reply, message] = await promise
       if (reply.re === 'gone') throw new GrapevineError('TopicDeleted', `queue ${name} was deleted`, { topic: name })
@@ -123,7 +142,7 @@ export class RemoteQueue implements SharedQueue {
 
 type Question =
   | { do: 'take' | 'count' | 'purge' | 'delete' }
-  | { do: 'bind' | 'unbind'; exchange: string; options: BindOptions }
+  | { do: 'bind' | 'unbind'; exchange: string; options: TypedBindOptions; types: TypedBindOptions['types'] }
 
 /** Tells the other peer what became of records, those of one turn together. */
 class Settlements {
@@ -145,12 +164,13 @@ class Settlements {
 
   #flush(): void {
     if (this.#numbers.length === 0) return
-    this.#request({ do: 'settle', id: this.#id, how: this.#how, numbers: this.#numbers })
+    const how = this.#how === 'unused' ? ({ how: 'nack', isUnused: true } as const) : { how: this.#how }
+    this.#request({ do: 'settle', id: this.#id, numbers: this.#numbers, ...how })
     this.#numbers = []
   }
 }
 
-class RemoteRecord implements TemporaryRecord {
+class RemoteRecord extends BaseRecord implements TemporaryRecord {
   readonly value: Uint8Array
   readonly headers: TemporaryMessage['headers']
   readonly attempt: number
@@ -165,6 +185,7 @@ class RemoteRecord implements TemporaryRecord {
     settlements: Settlements,
     onSettled?: () => void,
   ) {
+    super()
     this.value = value
     this.headers = headers
     this.attempt = attempt
@@ -173,16 +194,16 @@ class RemoteRecord implements TemporaryRecord {
     this.#onSettled = onSettled
   }
 
-  get redelivered(): boolean {
-    return this.attempt > 1
-  }
-
   ack(): void {
     this.#settle('ack')
   }
 
   nack(): void {
     this.#settle('nack')
+  }
+
+  returnUnused(): void {
+    this.#settle('unused')
   }
 
   reject(): void {
@@ -199,14 +220,27 @@ class RemoteRecord implements TemporaryRecord {
 
 class RemoteConsumer {
   readonly #consumer: TemporaryConsumer
+  readonly #id: string
+  readonly #parts: RemoteQueueParts
   readonly #settlements: Settlements
   /** Records that came while the consumer had no room. */
   readonly #waiting: RemoteRecord[] = []
+  #toldCredit: number
+  #isPaused = false
   #isDelivering = false
 
-  constructor(consumer: TemporaryConsumer, settlements: Settlements) {
+  constructor(consumer: TemporaryConsumer, id: string, parts: RemoteQueueParts) {
     this.#consumer = consumer
-    this.#settlements = settlements
+    this.#id = id
+    this.#parts = parts
+    this.#settlements = new Settlements(id, parts.request)
+    this.#toldCredit = this.credit
+  }
+
+  /** A peer of version 0.1.0 keeps to the first credit, so that must not be 0. */
+  get credit(): number {
+    const least = this.#parts.admitsConsumers ? 0 : 1
+    return Math.max(least, Math.min(this.#consumer.credit ?? limits.temporaryCreditMax, limits.temporaryCreditMax))
   }
 
   onRecord(delivery: { number: number; attempt: number }, message: TemporaryMessage): void {
@@ -215,15 +249,32 @@ class RemoteConsumer {
   }
 
   deliver(): void {
-    if (this.#isDelivering) return
+    if (this.#isDelivering || this.#isPaused) return
     this.#isDelivering = true
-    while (this.#waiting.length > 0 && this.#consumer.hasRoom())
+    while (this.#waiting.length > 0 && !this.#isPaused && this.#consumer.hasRoom())
       this.#consumer.onRecord(this.#waiting.shift() as RemoteRecord)
+    if (this.#parts.admitsConsumers) this.#tellCredit()
     this.#isDelivering = false
   }
 
+  pause(): void {
+    this.#isPaused = true
+  }
+
   /** Gives back what the consumer has not seen. */
-  giveBack(): void {
-    for (const record of this.#waiting.splice(0)) record.nack()
+  end(): void {
+    this.pause()
+    this.#returnWaiting()
+  }
+
+  #tellCredit(): void {
+    const { credit } = this
+    if (credit !== this.#toldCredit) this.#parts.request({ do: 'credit', id: this.#id, credit })
+    if (credit < this.#toldCredit || credit === 0) this.#returnWaiting()
+    this.#toldCredit = credit
+  }
+
+  #returnWaiting(): void {
+    for (const record of this.#waiting.splice(0)) record.returnUnused()
   }
 }

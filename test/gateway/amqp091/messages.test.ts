@@ -148,7 +148,7 @@ test('programs of other protocols see body, headers and some properties, and can
   const queue = endpoint.peer.queue<string>('jobs', { codec: 'text' })
   const [record] = await queue.receive({ waitMs: 5_000 })
   assert.is(record?.value, 'hello')
-  const { 'grapevine-amqp': _, ...headers } = record?.headers ?? {}
+  const { 'grapevine-amqp': _, 'grapevine-types': __, ...headers } = record?.headers ?? {}
   assert.equal(headers, { 'content-type': 'text/plain', 'correlation-id': 'c', 'reply-to': 'r', a: 'b', count: '7' })
   await record?.ack()
   await queue.send('back', { headers: { 'content-type': 'text/html', a: 'b' } })

@@ -105,4 +105,40 @@ test('web pages are refused, and so is everybody who is no user where there are 
   assert.is(await statusOf(closed, { authorization }), 201)
 })
 
+test('a queue or exchange that is in use stays with if-empty and if-unused', async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  const [ask, channel] = [await apiOf(use, { peer: endpoint.peer }), await channelTo(use, endpoint)]
+  await channel.assertExchange('all', 'fanout')
+  for (const queue of ['full', 'used']) await channel.assertQueue(queue)
+  await channel.bindQueue('full', 'all', '')
+  channel.sendToQueue('full', Buffer.from('x'))
+  await channel.waitForConfirms()
+  await channel.consume('used', () => undefined)
+  const statusOf = async (path: string) => (await ask('DELETE', path))[0]
+  assert.is(await statusOf('/queues/%2F/full?if-empty=true'), 400)
+  assert.is(await statusOf('/queues/%2F/used?if-unused=true'), 400)
+  assert.is(await statusOf('/exchanges/%2F/all?if-unused=true'), 400)
+  assert.is(await statusOf('/queues/%2F/used?if-empty=true'), 204)
+})
+
+test('a policy limits the queues that match, until it is deleted', async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  const [ask, channel] = [await apiOf(use, { peer: endpoint.peer }), await channelTo(use, endpoint)]
+  await channel.assertQueue('short.kept')
+  await channel.checkQueue('short.kept')
+  await channel.assertQueue('short.brief', { durable: false })
+  const policy = { pattern: '^short\\.', definition: { 'max-length': 1, overflow: 'reject-publish' } }
+  assert.is((await ask('PUT', '/policies/%2F/short', { ...policy, definition: { 'ha-mode': 'all' } }))[0], 400)
+  assert.is((await ask('PUT', '/policies/%2F/short', policy))[0], 201)
+  await channel.assertQueue('short.later')
+  await channel.assertQueue('long')
+  const isTaken = (queue: string) =>
+    new Promise((resolve) => channel.sendToQueue(queue, Buffer.from('x'), {}, (error) => resolve(!error)))
+  for (const queue of ['short.kept', 'short.brief', 'short.later', 'long'])
+    assert.equal([await isTaken(queue), await isTaken(queue)], [true, queue === 'long'], queue)
+  assert.equal((await ask('GET', '/policies'))[1][0].definition, policy.definition)
+  assert.is((await ask('DELETE', '/policies/%2F/short'))[0], 204)
+  for (const queue of ['short.kept', 'short.brief', 'short.later']) assert.ok(await isTaken(queue), queue)
+})
+
 test.run()

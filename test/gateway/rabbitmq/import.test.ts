@@ -1,6 +1,6 @@
 /** Definitions of a RabbitMQ, imported into a peer, as its former clients find them. */
 import * as assert from 'uvu/assert'
-import { importDefinitions } from '../../../node/amqp.ts'
+import { exportDefinitions, importDefinitions } from '../../../node/amqp.ts'
 import { isError } from '../../../node/index.ts'
 import { suite } from '../../helper/suite.ts'
 import { channelTo, endpointOf, received, textsOf } from '../amqp091/endpoint.ts'
@@ -15,7 +15,7 @@ test('clients of a RabbitMQ find their exchanges, queues and bindings after an i
   assert.equal(counts, { exchanges: 4, queues: 3, bindings: 5 })
   assert.equal(
     skipped.map(({ what, name }) => `${what} ${name}`),
-    ['exchange later', 'queue log', 'queue passing', 'binding orders to log', 'policy short'],
+    ['exchange later', 'queue log', 'queue passing', 'binding orders to log', 'user guest', 'permission guest'],
   )
 
   const channel = await channelTo(use, endpoint)
@@ -76,6 +76,22 @@ test('definitions that are wrong or contradict what exists are refused before an
   assert.match(await refusal([]), 'neither exchanges nor queues')
   assert.match(await refusal({ ...exported, queues: [{ durable: true }] }), 'queues[0].name')
   assert.equal(await peer.exchanges(), [])
+})
+
+test('an export has everything that was imported, and makes the same mesh again', async ({ use }) => {
+  const [first, second] = [await endpointOf(use), await endpointOf(use)]
+  await importDefinitions({ peer: first.peer, definitions: exported })
+  const passing = await channelTo(use, first)
+  await passing.bindQueue((await passing.assertQueue('', { exclusive: true })).queue, 'orders', '#')
+  await first.peer.users.add('shop', { password: 'secret' })
+  await first.peer.users.setRights('shop', 'shop', { read: '.*' })
+  const definitions = await exportDefinitions({ peer: first.peer })
+  assert.equal(
+    ['exchanges', 'queues', 'bindings', 'policies', 'users', 'permissions'].map((list) => definitions[list].length),
+    [4, 3, 5, 1, 1, 1],
+  )
+  assert.equal((await importDefinitions({ peer: second.peer, definitions })).skipped, [])
+  assert.equal(await exportDefinitions({ peer: second.peer }), definitions)
 })
 
 test.run()

@@ -1,5 +1,6 @@
 /**
- * The patterns of rights: regular expressions as in RabbitMQ, which match anywhere in a name unless they are anchored.
+ * The patterns of rights and policies: regular expressions as in RabbitMQ, which match anywhere in a name unless they
+ * are anchored.
  *
  * A backtracking engine can take years for `(a+)+b`. This one follows all alternatives at once (Thompson's method), so
  * its time is at most the size of the pattern times the length of the name. It reads names from right to left: one pass

@@ -1,0 +1,107 @@
+/** The exchanges of one namespace, for one client. Calls reject with `BrokerError`. */
+import type { TypedBindOptions } from '../message/properties.ts'
+import type { ExchangeFlags } from '../routing/entries.ts'
+import type { ExchangeBinding, ExchangeSettings, ExchangeType, TopicName } from '../types.ts'
+import { nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
+import type { BrokerParts, Guard } from './parts.ts'
+
+export type { ExchangeFlags, TypedBindOptions }
+
+/** Its names are those inside the namespace. */
+export interface ExchangeDescription extends ExchangeSettings {
+  readonly name: string
+  /** Undefined if no protocol has declared the exchange. */
+  readonly flags: ExchangeFlags | undefined
+}
+
+export type BindingDescription = Omit<ExchangeBinding, 'name'> & TypedBindOptions & { name: string; source: string }
+
+export class Exchanges {
+  readonly #parts: BrokerParts
+  readonly #guard: Guard
+
+  constructor(parts: BrokerParts, guard: Guard) {
+    this.#parts = parts
+    this.#guard = guard
+  }
+
+  /** The name that the client knows for the exchange in the headers of a message. */
+  nameOf(stored: string): string {
+    return this.#parts.routing.nameOf(stored)
+  }
+
+  /** Without asking other peers. */
+  known(name: string): ExchangeDescription | undefined {
+    const { routing } = this.#parts
+    const stored = storedNameOf(this.#guard.namespace, name)
+    const settings = stored && routing.settings(stored)
+    if (stored === undefined || settings === undefined) return undefined
+    const { type, alternate } = settings
+    return { name, type, alternate: alternate && this.nameOf(alternate), flags: routing.flags(stored) }
+  }
+
+  async find(name: string): Promise<ExchangeDescription | undefined> {
+    if (this.known(name) === undefined) await this.#parts.queues.rules.catalog.refresh()
+    return this.known(name)
+  }
+
+  async list(): Promise<{ exchanges: ExchangeDescription[]; bindings: BindingDescription[] }> {
+    const all = (await this.#parts.routing.exchanges()).filter(
+      ({ name }) => namespaceOf(name) === this.#guard.namespace,
+    )
+    return {
+      exchanges: all.flatMap(({ name }) => this.known(this.nameOf(name)) ?? []),
+      bindings: all.flatMap(({ name, bindings }) =>
+        bindings.map((binding) => ({ ...binding, name: binding.to === 'queue' ? this.#parts.queues.rules.catalog.nameOf(binding.name) : this.nameOf(binding.name), source: this.nameOf(name) })),
+      ),
+    }
+  }
+
+  /** Creates an exchange that the protocol has in every namespace. Needs no right. */
+  provide(name: string, type: ExchangeType): Promise<void> {
+    return this.#parts.routing.declare(this.#guard.storedName('exchange', name), { type })
+  }
+
+  /** Resolves with the flags that the exchange has. Also rejects with `ExchangeConflict`. */
+  async declare(name: string, { type, alternate }: ExchangeSettings, flags: ExchangeFlags): Promise<ExchangeFlags> {
+    const guard = this.#guard
+    const stored = guard.storedName('exchange', name)
+    guard.require('configure', 'exchange', name)
+    if (alternate !== undefined) {
+      guard.require('read', 'exchange', name)
+      guard.require('write', 'exchange', alternate)
+    }
+    const settings = { type, ...(alternate !== undefined && { alternate: guard.storedName('exchange', alternate) }) }
+    await this.#parts.routing.declare(stored, settings, { ...flags, ...(nameOf(stored) !== name && { name }) })
+    return this.#parts.routing.flags(stored) ?? flags
+  }
+
+  /** An exchange that does not exist counts as deleted. */
+  async delete(name: string, { ifUnused }: { ifUnused: boolean }): Promise<void> {
+    const { routing } = this.#parts
+    const stored = this.#guard.storedName('exchange', name)
+    this.#guard.require('configure', 'exchange', name)
+    if ((await this.find(name)) === undefined) return
+    if (ifUnused && routing.isBound(stored)) throw this.#guard.refusal('in-use', 'exchange', name)
+    await routing.delete(stored)
+    await routing.autoDeletion.done()
+  }
+
+  /** Binds one exchange to another, or removes that binding. */
+  async link(change: 'bind' | 'unbind', destination: string, source: string, options: TypedBindOptions): Promise<void> {
+    this.#guard.require('write', 'exchange', destination)
+    const [to, from] = [await this.#existing(destination), await this.source(source)]
+    await this.#parts.routing.links[change](to, from, options)
+  }
+
+  /** The stored name of an exchange that exists, and from which the client may bind. */
+  source(name: string): Promise<TopicName> {
+    this.#guard.require('read', 'exchange', name)
+    return this.#existing(name)
+  }
+
+  async #existing(name: string): Promise<TopicName> {
+    if ((await this.find(name)) === undefined) throw this.#guard.refusal('not-found', 'exchange', name)
+    return this.#guard.storedName('exchange', name)
+  }
+}

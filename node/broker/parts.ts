@@ -1,0 +1,51 @@
+/** What the broker uses of a peer, and what all parts of one scope share. */
+import type { Groups } from '../group/groups.ts'
+import type { Clock } from '../ports.ts'
+import type { Policies } from '../queue/policies.ts'
+import type { Queues } from '../queue/queues.ts'
+import type { TemporaryQueues } from '../queue/temporary/queues.ts'
+import type { Routing } from '../routing/routing.ts'
+import type { Topics } from '../topic/topics.ts'
+import type { TopicName } from '../types.ts'
+import { storedNameOf } from '../wire/namespace.ts'
+import { BrokerError, type Refusal, type Subject } from './errors.ts'
+import type { Right, User } from './permissions.ts'
+
+export interface BrokerParts {
+  readonly clock: Clock
+  readonly topics: Topics
+  readonly groups: Groups
+  readonly queues: Queues
+  readonly policies: Policies
+  readonly temporary: TemporaryQueues
+  readonly routing: Routing
+}
+
+/** Checks the names that one user gives in one namespace. Each method throws `BrokerError`. */
+export class Guard {
+  readonly user: User
+  readonly namespace: string
+
+  constructor(user: User, namespace: string) {
+    this.user = user
+    this.namespace = namespace
+  }
+
+  storedName(kind: Subject['kind'], name: string): TopicName {
+    const stored = storedNameOf(this.namespace, name)
+    if (stored === undefined) throw this.refusal('invalid-name', kind, name)
+    return stored
+  }
+
+  may(right: Right, name: string): boolean {
+    return this.user.may(right, this.namespace, name)
+  }
+
+  require(right: Right, kind: Subject['kind'], name: string): void {
+    if (!this.may(right, name)) throw this.refusal('forbidden', kind, name)
+  }
+
+  refusal(refusal: Refusal, kind: Subject['kind'], name: string): BrokerError {
+    return new BrokerError(refusal, { kind, namespace: this.namespace, name })
+  }
+}

@@ -1,0 +1,308 @@
+/**
+ * Sends the messages of one client in order. Routes messages with the same envelope once a turn, and collects the
+ * messages for each durable queue until `flush`.
+ */
+import { limits } from '../limits.ts'
+import { sendHeaders } from '../message/headers.ts'
+import { routingHeadersOf } from '../routing/dead-letters.ts'
+import type { Route } from '../routing/routing.ts'
+import { codecOf } from '../topic/codec.ts'
+import type { Outcomes, PublicTopic } from '../topic/topic.ts'
+import type { Headers, Outgoing, PublishOptions, TopicName } from '../types.ts'
+import type { BrokerParts, Guard } from './parts.ts'
+
+/** Everything about a message but its body. It must not change: use the same object for messages that are alike. */
+export interface Envelope {
+  /** Without an exchange, each route names a queue. */
+  readonly exchange: string | undefined
+  readonly routes: readonly string[]
+  readonly headers: Headers
+  readonly expiresMs: number | undefined
+  /** The priority in queues that have priorities, from 0 to 255. */
+  readonly rank: number
+}
+
+/** What becomes of the messages. Each is routed to some queues, and each of these stores it or fails to. */
+export interface SendOutcomes {
+  /** Whether other peers must have a message before it counts as stored. */
+  readonly isConfirmed: boolean
+  /** Returns the tag for the other calls: the first of `count`, for messages that go to the same queue. */
+  onRouted(queues: number, count?: number): number
+  onStored(tag: number, count?: number): void
+  onFailed(tag: number): void
+}
+
+export interface ProducerOptions {
+  outcomes: SendOutcomes
+  /** Counts bytes that are on their way, so that the client can be slowed down. */
+  hold(bytes: number): void
+}
+
+/** The right to write to this name allows sending to any queue of the namespace by its name. */
+export const defaultExchangeName = 'amq.default'
+
+/** The least that a record takes on its way to the disk. */
+const recordBytes = 16
+
+interface Target {
+  readonly name: TopicName
+  /** Undefined if there are none. */
+  readonly headers: Headers | undefined
+  /** What a message takes in memory beside its body. */
+  readonly overhead: number
+  readonly mustAdmit: boolean
+}
+
+interface Destination {
+  readonly envelope: Envelope
+  readonly headers: Headers
+  readonly targets: readonly Target[]
+  readonly sendToOthers: Route['sendToOthers']
+  /** False if the registry here may lack the exchange or queue only because it is behind. */
+  readonly isFound: boolean
+}
+
+interface Batch {
+  readonly records: Outgoing<Uint8Array>[]
+  readonly tags: number[]
+  bytes: number
+}
+
+export class Producer {
+  outcomes: SendOutcomes
+  readonly #parts: BrokerParts
+  readonly #guard: Guard
+  readonly #hold: ProducerOptions['hold']
+  readonly #batches = new Map<TopicName, Batch>()
+  /** Valid until the end of the turn, since queues come and go. */
+  #last: Destination | undefined
+  /** Queues that have yet to store a message, counted for each message. */
+  #storing = 0
+  readonly #waiting: (() => void)[] = []
+
+  constructor(parts: BrokerParts, guard: Guard, { outcomes, hold }: ProducerOptions) {
+    this.outcomes = outcomes
+    this.#parts = parts
+    this.#guard = guard
+    this.#hold = hold
+  }
+
+  /**
+   * Returns a promise if the next message has to wait. The body must stay as it is until `flush`, and until the promise
+   * has resolved. Throws `BrokerError`, or rejects with it.
+   */
+  send(envelope: Envelope, body: Uint8Array, onUnroutable?: () => void): void | Promise<void> {
+    const destination = this.#destinationOf(envelope)
+    const { targets, isFound } = destination
+    const isLarge = body.length * targets.length > limits.fanOutBytesMax
+    if (!isFound || isLarge || targets.some(({ mustAdmit }) => mustAdmit))
+      return this.#sendInSteps(destination, body, onUnroutable)
+    const tag = this.#begin(destination, body, targets.length, onUnroutable)
+    for (const target of targets) this.#collect(target, body, tag)
+  }
+
+  /** Whether `sendAlike` takes messages with this envelope in this turn. Throws `BrokerError`. */
+  takesAlike(envelope: Envelope): boolean {
+    const { targets, sendToOthers } = this.#destinationOf(envelope)
+    return targets.length === 1 && sendToOthers === undefined && targets[0]?.mustAdmit === false
+  }
+
+  /** As `send` for each body, at a fraction of the cost. Each body is smaller than a batch. */
+  sendAlike(envelope: Envelope, bodies: readonly Uint8Array[], bodyBytes: number): void {
+    // Earlier messages come first.
+    this.#flushBatches()
+    const [{ name, headers = {}, overhead }] = this.#destinationOf(envelope).targets as [Target]
+    const { outcomes } = this
+    const tag = outcomes.onRouted(1, bodies.length)
+    const bytes = bodyBytes + overhead * bodies.length
+    const each = bytes / bodies.length
+    this.#storing += bodies.length
+    this.#hold(bytes)
+    this.#topic(name).publishAlike(bodies, headers, this.#confirming, {
+      onDone: (first, count) => {
+        this.#hold(-each * count)
+        outcomes.onStored(tag + first, count)
+        this.#onSettled(count)
+      },
+      onFailed: (first, count) => {
+        this.#hold(-each * count)
+        for (let at = first; at < first + count; at++) this.#settle(outcomes, tag + at, false)
+      },
+    })
+  }
+
+  /** Call this at the end of a turn. */
+  flush(): void {
+    this.#last = undefined
+    this.#flushBatches()
+  }
+
+  /** Resolves when all messages are stored or have failed. Undefined if they are. */
+  stored(): Promise<void> | undefined {
+    this.flush()
+    return this.#storing === 0 ? undefined : new Promise((resolve) => this.#waiting.push(resolve))
+  }
+
+  get #confirming(): PublishOptions {
+    return this.outcomes.isConfirmed ? {} : { confirm: 0 }
+  }
+
+  #destinationOf(envelope: Envelope): Destination {
+    if (this.#last?.envelope === envelope) return this.#last
+    const { routing, queues } = this.#parts
+    const { routes, expiresMs, rank } = envelope
+    const exchange = this.#exchangeOf(envelope)
+    const isPlain = exchange === undefined && rank === 0
+    const headers = isPlain
+      ? envelope.headers
+      : {
+          ...envelope.headers,
+          ...routingHeadersOf(exchange, routes),
+          ...(rank > 0 && { [sendHeaders.rank]: String(rank) }),
+        }
+    const { queues: names, sendToOthers } = routing.route(
+      { exchange, namespace: this.#guard.namespace, routes },
+      headers,
+    )
+    const { intake } = queues.rules
+    const overhead = overheadOf(headers)
+    const targets = Array.from(names, (name) => {
+      const ruled = intake.headersFor(name, { expiresMs, rank })
+      const all = isEmpty(ruled) ? headers : { ...headers, ...ruled }
+      return { name, headers: isEmpty(all) ? undefined : all, overhead, mustAdmit: intake.mustAdmit(name, expiresMs) }
+    })
+    const isFound =
+      exchange === undefined
+        ? targets.length > 0 || sendToOthers !== undefined
+        : routing.settings(exchange) !== undefined
+    this.#last = { envelope, headers, targets, sendToOthers, isFound }
+    return this.#last
+  }
+
+  #exchangeOf({ exchange: name, routes }: Envelope): TopicName | undefined {
+    const guard = this.#guard
+    if (name === undefined) {
+      if (!guard.may('write', defaultExchangeName) && !routes.every((route) => guard.may('write', route)))
+        throw guard.refusal('forbidden', 'exchange', defaultExchangeName)
+      return undefined
+    }
+    guard.require('write', 'exchange', name)
+    const exchange = guard.storedName('exchange', name)
+    if (this.#parts.routing.flags(exchange)?.isInternal) throw guard.refusal('internal-exchange', 'exchange', name)
+    return exchange
+  }
+
+  /** For a message that has to wait for friends, for the count of a queue, or for memory. */
+  async #sendInSteps(first: Destination, body: Uint8Array, onUnroutable?: () => void): Promise<void> {
+    const { catalog, intake } = this.#parts.queues.rules
+    const { envelope } = first
+    if (!first.isFound) await catalog.refresh()
+    // Queues count what was sent before.
+    else await this.stored()
+    this.#last = undefined
+    const destination = this.#destinationOf(envelope)
+    if (!destination.isFound && envelope.exchange !== undefined)
+      throw this.#guard.refusal('not-found', 'exchange', envelope.exchange)
+    const { outcomes } = this
+    const tag = this.#begin(destination, body, destination.targets.length, onUnroutable)
+    let bytes = 0
+    for (const target of destination.targets) {
+      const letter = { value: body, headers: destination.headers }
+      const admission = target.mustAdmit
+        ? await intake.admit(target.name, letter, envelope.expiresMs).catch(() => 'refused')
+        : 'admitted'
+      if (admission === 'refused') outcomes.onFailed(tag)
+      else if (admission === 'dropped') outcomes.onStored(tag)
+      else this.#collect(target, body, tag)
+      bytes += body.length
+      if (bytes < limits.fanOutBytesMax) continue
+      bytes = 0
+      await this.stored()
+    }
+  }
+
+  /** Sends the message to the temporary queues, and returns its tag. */
+  #begin(destination: Destination, body: Uint8Array, targets: number, onUnroutable?: () => void): number {
+    const { envelope, headers, sendToOthers } = destination
+    const { outcomes } = this
+    // Temporary queues keep the value, and the body is a view of all that came with it.
+    const others =
+      sendToOthers?.(new Uint8Array(body), { ...this.#confirming, headers, expiresMs: envelope.expiresMs }) ?? []
+    if (targets + others.length === 0) onUnroutable?.()
+    const tag = outcomes.onRouted(targets + others.length)
+    const length = others.length === 0 ? 0 : body.length + overheadOf(headers)
+    for (const sent of others) {
+      const settle = (isStored: boolean) => {
+        this.#hold(-length)
+        this.#settle(outcomes, tag, isStored)
+      }
+      this.#storing++
+      this.#hold(length)
+      sent.then(
+        () => settle(true),
+        () => settle(false),
+      )
+    }
+    return tag
+  }
+
+  #collect({ name, headers, overhead }: Target, value: Uint8Array, tag: number): void {
+    let batch = this.#batches.get(name)
+    if (batch === undefined) {
+      batch = { records: [], tags: [], bytes: 0 }
+      this.#batches.set(name, batch)
+    }
+    batch.records.push(headers === undefined ? { value } : { value, headers })
+    batch.tags.push(tag)
+    batch.bytes += value.length + overhead
+    this.#storing++
+  }
+
+  #flushBatches(): void {
+    if (this.#batches.size === 0) return
+    const batches = [...this.#batches]
+    this.#batches.clear()
+    for (const [queue, batch] of batches) {
+      this.#hold(batch.bytes)
+      this.#topic(queue).publishEach(batch.records, this.#confirming, this.#outcomesOf(batch))
+    }
+  }
+
+  #outcomesOf({ tags, bytes }: Batch): Outcomes {
+    const { outcomes } = this
+    const settle = (first: number, count: number, isStored: boolean) => {
+      this.#hold((-bytes / tags.length) * count)
+      for (let at = first; at < first + count; at++) this.#settle(outcomes, tags[at] as number, isStored)
+    }
+    return {
+      onDone: (first, count) => settle(first, count, true),
+      onFailed: (first, count) => settle(first, count, false),
+    }
+  }
+
+  #topic(queue: TopicName): PublicTopic<Uint8Array> {
+    return this.#parts.topics.own<Uint8Array>(queue, codecOf('bytes'))
+  }
+
+  #settle(outcomes: SendOutcomes, tag: number, isStored: boolean): void {
+    if (isStored) outcomes.onStored(tag)
+    else outcomes.onFailed(tag)
+    this.#onSettled(1)
+  }
+
+  #onSettled(count: number): void {
+    this.#storing -= count
+    if (this.#storing === 0) for (const resolve of this.#waiting.splice(0)) resolve()
+  }
+}
+
+function isEmpty(headers: Headers): boolean {
+  for (const _ in headers) return false
+  return true
+}
+
+function overheadOf(headers: Headers): number {
+  let bytes = recordBytes
+  for (const name in headers) bytes += name.length + (headers[name]?.length ?? 0)
+  return bytes
+}

@@ -1,0 +1,213 @@
+/** Finds and declares the durable and temporary queues of one client. Calls reject with `BrokerError`. */
+import assert from 'node:assert/strict'
+import { z } from 'zod'
+import { isError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import { deadLetterRouteOf, type Rules } from '../queue/rules.ts'
+import type { TemporaryQueue } from '../queue/temporary/queue.ts'
+import type { SharedQueue } from '../queue/temporary/shared-queue.ts'
+import { parseValue } from '../registry/kind.ts'
+import type { TopicName } from '../types.ts'
+import { nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
+import { DurableQueue } from './durable-queue.ts'
+import { type BrokerParts, Guard } from './parts.ts'
+import { anybody } from './permissions.ts'
+import { defaultExchangeName } from './producer.ts'
+import { BrokerQueue } from './queue.ts'
+import { TemporaryQueueEngine } from './temporary-queue.ts'
+
+export type { Rules }
+
+export interface Declaration {
+  /** `exclusive`: a temporary queue that only this client uses, and that ends with the client. */
+  readonly kind: 'durable' | 'temporary' | 'exclusive'
+  readonly rules: Rules
+  readonly protocol: string
+  /** What the protocol wants to read back later. Must be an object in JSON. */
+  readonly settings: object
+}
+
+/** Shared by all scopes of a peer. */
+export interface SharedCatalogState {
+  /** The latest declaration of each name that is under way. The next one waits for it. */
+  readonly declaring: Map<TopicName, Promise<unknown>>
+  readonly owners: WeakMap<SharedQueue, QueueCatalog>
+}
+
+export interface Declared {
+  readonly queue: BrokerQueue
+  /** False: the queue keeps the rules and settings that it has. */
+  readonly isNew: boolean
+}
+
+/** The part of the settings of a temporary queue that the core reads. */
+const exclusiveMark = z.object({ exclusive: z.literal(true) })
+/** How often this peer looks whether the entry of a deleted temporary queue is gone. */
+const lookMs = 20
+
+export class QueueCatalog {
+  readonly #parts: BrokerParts
+  readonly #guard: Guard
+  readonly #shared: SharedCatalogState
+  readonly #own = new Set<TemporaryQueue>()
+  /** Above this count, deleted queues are taken out of `#own`. */
+  #ownMax = 100
+  #hasEnded = false
+
+  constructor(parts: BrokerParts, guard: Guard, shared: SharedCatalogState) {
+    this.#parts = parts
+    this.#guard = guard
+    this.#shared = shared
+  }
+
+  /** The names of the durable queues, sorted. */
+  async names(): Promise<string[]> {
+    const { catalog } = this.#parts.queues.rules
+    await catalog.refresh()
+    return catalog
+      .names()
+      .filter((stored) => namespaceOf(stored) === this.#guard.namespace)
+      .map((stored) => catalog.nameOf(stored))
+      .sort()
+  }
+
+  /** Undefined if there is no such queue. Waits while a peer decides whether to delete it. */
+  async find(name: string): Promise<BrokerQueue | undefined> {
+    const stored = storedNameOf(this.#guard.namespace, name)
+    if (stored === undefined) return undefined
+    const found = await this.#find(name, stored)
+    if (found !== undefined) return found
+    await this.#parts.queues.rules.catalog.refresh()
+    return this.#find(name, stored)
+  }
+
+  /** Creates the queue unless it exists, and counts as a use of it. Also rejects with `RegistryFull`, `QueueFull`. */
+  async declare(name: string, declaration: Declaration): Promise<Declared> {
+    const { declaring } = this.#shared
+    const stored = this.#guard.storedName('queue', name)
+    this.#requireRights(name, declaration.rules)
+    const named = nameOf(stored) === name ? declaration : { ...declaration, rules: { ...declaration.rules, name } }
+    const declare = () => this.#declare(name, stored, named)
+    const declared = declaring.get(stored)?.then(declare, declare) ?? declare()
+    declaring.set(stored, declared)
+    try {
+      return await declared
+    } finally {
+      if (declaring.get(stored) === declared) declaring.delete(stored)
+    }
+  }
+
+  /** Creates a temporary queue whose name begins with `prefix`. Any peer finds it by that name without asking. */
+  async generate(prefix: string, declaration: Declaration, options = { needsRight: true }): Promise<BrokerQueue> {
+    if (options.needsRight) this.#requireRights(prefix, declaration.rules)
+    const queue = await this.#createTemporary(undefined, declaration, this.#guard.storedName('queue', prefix))
+    assert(queue !== undefined)
+    return this.#temporaryQueue(
+      nameOf(queue.name),
+      queue,
+      options.needsRight ? this.#guard : new Guard(anybody, this.#guard.namespace),
+    )
+  }
+
+  /** Deletes the exclusive queues of the client, also those that are still being declared. */
+  deleteOwn(): void {
+    this.#hasEnded = true
+    for (const queue of this.#own) queue.delete()
+    this.#own.clear()
+  }
+
+  #requireRights(name: string, rules: Rules): void {
+    this.#guard.require('configure', 'queue', name)
+    const route = deadLetterRouteOf(rules)
+    if (route === undefined) return
+    this.#guard.require('read', 'queue', name)
+    this.#guard.require(
+      'write',
+      'exchange',
+      route.exchange === undefined ? defaultExchangeName : this.#parts.routing.nameOf(route.exchange),
+    )
+  }
+
+  async #find(name: string, stored: TopicName): Promise<BrokerQueue | undefined> {
+    const { catalog, usage } = this.#parts.queues.rules
+    const shared = catalog.isDeclared(stored) ? undefined : await this.#findTemporary(stored)
+    if (shared !== undefined) return this.#temporaryQueue(name, shared)
+    await catalog.addRules(stored)
+    await usage.decided(stored)
+    return catalog.has(stored) ? this.#durableQueue(stored) : undefined
+  }
+
+  /** The peer that has the queue knows of its deletion before the registry here does. */
+  async #findTemporary(stored: TopicName): Promise<SharedQueue | undefined> {
+    const shared = this.#parts.temporary.open(stored)
+    try {
+      await shared?.counts()
+      return shared
+    } catch (error) {
+      if (isError(error, 'TopicDeleted')) return undefined
+      throw error
+    }
+  }
+
+  async #declare(name: string, stored: TopicName, declaration: Declaration): Promise<Declared> {
+    const { clock, queues } = this.#parts
+    for (const end = clock.now() + limits.requestMs; clock.now() < end; ) {
+      const found = await this.find(name)
+      // A decision to delete the queue may have begun since it was found.
+      if (queues.rules.usage.decided(stored) !== undefined) continue
+      found?.touch()
+      if (found !== undefined) return { queue: found, isNew: false }
+      if (declaration.kind === 'durable') return { queue: await this.#createDurable(stored, declaration), isNew: true }
+      const queue = await this.#createTemporary(stored, declaration)
+      if (queue !== undefined) return { queue: this.#temporaryQueue(name, queue), isNew: true }
+      await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+    }
+    throw this.#guard.refusal('locked', 'queue', name)
+  }
+
+  async #createDurable(stored: TopicName, { rules, protocol, settings }: Declaration): Promise<BrokerQueue> {
+    const { catalog, usage } = this.#parts.queues.rules
+    await catalog.declare(stored, rules, protocol, JSON.stringify(settings))
+    usage.touch(stored)
+    // The first messages then expire on time, before any keeper has noticed them.
+    if (deadLetterRouteOf(rules) !== undefined) await new DurableQueue(this.#parts, stored).open()
+    return this.#durableQueue(stored)
+  }
+
+  /** Undefined if another peer has taken the name meanwhile. */
+  async #createTemporary(
+    stored: TopicName | undefined,
+    { kind, rules, settings }: Declaration,
+    prefix = '',
+  ): Promise<TemporaryQueue | undefined> {
+    const isExclusive = kind === 'exclusive'
+    const about = JSON.stringify({ ...settings, exclusive: isExclusive })
+    const queue = await this.#parts.temporary.declare(stored, { rules, about, prefix, isExclusive })
+    if (queue !== undefined && isExclusive) this.#takeOwnership(queue)
+    return queue
+  }
+
+  #takeOwnership(queue: TemporaryQueue): void {
+    this.#shared.owners.set(queue, this)
+    this.#own.add(queue)
+    if (this.#hasEnded) this.deleteOwn()
+    if (this.#own.size <= this.#ownMax) return
+    for (const each of this.#own) if (each.isDeleted) this.#own.delete(each)
+    this.#ownMax = Math.max(this.#ownMax, 2 * this.#own.size)
+  }
+
+  #durableQueue(stored: TopicName): BrokerQueue {
+    const engine = new DurableQueue(this.#parts, stored)
+    return new BrokerQueue(this.#parts, this.#guard, {
+      name: this.#parts.queues.rules.catalog.nameOf(stored),
+      engine,
+      isLocked: false,
+    })
+  }
+
+  #temporaryQueue(name: string, queue: SharedQueue, guard = this.#guard): BrokerQueue {
+    const engine = new TemporaryQueueEngine(queue, this.#parts.clock)
+    const isLocked = this.#shared.owners.get(queue) !== this && parseValue(exclusiveMark, queue.about) !== undefined
+    return new BrokerQueue(this.#parts, guard, { name, engine, isLocked })
+  }
+}

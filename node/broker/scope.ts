@@ -1,0 +1,34 @@
+/** One client's view of one namespace. Everything that it hands out checks names and rights. */
+import type { Clock } from '../ports.ts'
+import { Exchanges } from './exchanges.ts'
+import type { BrokerParts, Guard } from './parts.ts'
+import { Producer, type ProducerOptions } from './producer.ts'
+import { QueueCatalog, type SharedCatalogState } from './queue-catalog.ts'
+
+export class Scope implements AsyncDisposable {
+  readonly namespace: string
+  readonly clock: Clock
+  readonly queues: QueueCatalog
+  readonly exchanges: Exchanges
+  readonly #parts: BrokerParts
+  readonly #guard: Guard
+
+  constructor(parts: BrokerParts, guard: Guard, shared: SharedCatalogState) {
+    this.namespace = guard.namespace
+    this.clock = parts.clock
+    this.queues = new QueueCatalog(parts, guard, shared)
+    this.exchanges = new Exchanges(parts, guard)
+    this.#parts = parts
+    this.#guard = guard
+  }
+
+  producer(options: ProducerOptions): Producer {
+    return new Producer(this.#parts, this.#guard, options)
+  }
+
+  /** Deletes the exclusive queues of the client. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.queues.deleteOwn()
+    await this.#parts.routing.autoDeletion.done()
+  }
+}

@@ -1,0 +1,95 @@
+/** A temporary queue of any peer behind `QueueEngine`. */
+import { GrapevineError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import type { TypedBindOptions } from '../message/properties.ts'
+import type { Clock } from '../ports.ts'
+import type { SharedQueue } from '../queue/temporary/shared-queue.ts'
+import type { TopicName } from '../types.ts'
+import { type ConsumeOptions, type Consumer, Credit, type Delivery, type Sink } from './consumer.ts'
+import type { QueueCounts, QueueEngine } from './queue.ts'
+
+export class TemporaryQueueEngine implements QueueEngine {
+  readonly #queue: SharedQueue
+  readonly #clock: Clock
+
+  constructor(queue: SharedQueue, clock: Clock) {
+    this.#queue = queue
+    this.#clock = clock
+  }
+
+  /** A temporary queue has the settings of one protocol only. */
+  settings(): string | undefined {
+    return this.#queue.about || undefined
+  }
+
+  touch(): void {
+    this.#queue.touch()
+  }
+
+  async counts(): Promise<QueueCounts> {
+    return this.#queue.counts()
+  }
+
+  async ready(): Promise<number> {
+    return (await this.#queue.counts()).ready
+  }
+
+  async consumers(): Promise<number> {
+    return (await this.#queue.counts()).consumers
+  }
+
+  async take(): Promise<Delivery | undefined> {
+    return this.#queue.take()
+  }
+
+  async consume(options: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
+    const queue = this.#queue
+    const { name: topic } = queue
+    const gone = () => new GrapevineError('TopicDeleted', `queue ${topic} was deleted`, { topic })
+    if (queue.isDeleted) throw gone()
+    const credit = new Credit(options.credit, this.#clock, () => queue.deliver())
+    const admission = Promise.withResolvers<boolean>()
+    let isAdmitted = false
+    const end = queue.consume({
+      priority: options.priority,
+      isExclusive: options.isExclusive,
+      get credit() {
+        return credit.value
+      },
+      hasRoom: () => sink.hasRoom(),
+      onRecord: (record) => sink.onDelivery(record),
+      onAdmitted: (is) => {
+        isAdmitted = is
+        admission.resolve(is)
+      },
+      onQueueGone: () => (isAdmitted ? sink.onCancelled() : admission.reject(gone())),
+    })
+    const close = async () => {
+      credit.close()
+      end()
+    }
+    const timeoutMs = limits.requestMs
+    const timer = this.#clock.after(timeoutMs, () => {
+      end()
+      const message = `the peer that has queue ${topic} did not answer within ${timeoutMs} ms: try again`
+      admission.reject(new GrapevineError('RequestTimeout', message, { topic, timeoutMs }))
+    })
+    if (!(await admission.promise.finally(() => timer.cancel()))) return undefined
+    return { grant: (value) => credit.grant(value), resume: () => queue.deliver(), close }
+  }
+
+  async purge(): Promise<number> {
+    return this.#queue.purge()
+  }
+
+  bind(change: 'bind' | 'unbind', exchange: TopicName, options: TypedBindOptions): Promise<void> {
+    return this.#queue[change](exchange, options)
+  }
+
+  async delete(check: (counts: QueueCounts) => void): Promise<QueueCounts> {
+    const counts = await this.#queue.counts()
+    check(counts)
+    await this.#queue.delete()
+    return counts
+  }
+}

@@ -1,0 +1,31 @@
+/** Writes the definitions of a mesh as RabbitMQ exports them. `import.ts` reads them again. */
+import { anybody } from '../../broker/permissions.ts'
+import type { Peer } from '../../types.ts'
+import { brokerOf, localBrokerOf } from '../contract.ts'
+import { Objects } from './objects.ts'
+
+/** A peer of another process, which exports them there. */
+export interface RemoteExporter {
+  exportDefinitions(): Promise<object>
+}
+
+/** The exchanges, durable queues, bindings, policies, users and permissions of all vhosts. Has password hashes. */
+export async function exportDefinitions({ peer }: { peer: Peer }): Promise<object> {
+  const remote = peer as Peer & Partial<RemoteExporter>
+  if (remote.exportDefinitions !== undefined) return remote.exportDefinitions()
+  const objects = new Objects({ peer, broker: localBrokerOf(peer, 'amqp'), user: anybody })
+  const definitions = await objects.definitions()
+  const users = await peer.users.list()
+  const accounts = brokerOf(peer).users?.accounts
+  return {
+    ...definitions,
+    users: users.map(({ name, administrator }) => {
+      const { algorithm = 'sha256', salted = '' } = accounts?.find(name)?.password?.hash ?? {}
+      const tags = administrator ? ['administrator'] : []
+      return { name, password_hash: salted, hashing_algorithm: `rabbit_password_hashing_${algorithm}`, tags }
+    }),
+    permissions: users.flatMap(({ name, rights }) =>
+      rights.map(({ namespace, configure, write, read }) => ({ user: name, vhost: namespace, configure, write, read })),
+    ),
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * What peers do for durable queues whether or not a client is connected. The keepers of a queue open it, so that its
+ * messages expire and its length is kept. One member deletes a queue that no peer uses any more.
+ * See docs/architecture/queue-rules.md, "Duties".
+ */
+import { limits } from '../limits.ts'
+import type { Members } from '../members/members.ts'
+import type { Clock, Timer } from '../ports.ts'
+import type { PeerId, TopicName } from '../types.ts'
+import type { Catalog } from './catalog.ts'
+import { deadLetterRouteOf, type Rules } from './rules.ts'
+import type { Usage } from './usage.ts'
+
+export interface DutiesOptions {
+  me: PeerId
+  catalog: Catalog
+  usage: Usage
+  members: Members
+  /** Never goes back. */
+  clock: Clock
+  /** Opens those of the queues of which this peer keeps messages. */
+  attend(queues: Iterable<TopicName>): void
+  /** Whether messages have expired that have yet to become dead letters. */
+  hasExpired(queue: TopicName): Promise<boolean>
+  delete(queue: TopicName): Promise<void>
+}
+
+/** Longer timers end at once. */
+const timerMsMax = 2 ** 31 - 1
+
+export class Duties {
+  readonly #options: DutiesOptions
+  readonly #attended = new Set<TopicName>()
+  readonly #checks = new Map<TopicName, Timer>()
+  /** Queues with `autoDelete` whose last consumer may have left. */
+  readonly #abandoned = new Set<TopicName>()
+  #sweeping: Timer | undefined
+  #isClosed = false
+
+  constructor(options: DutiesOptions) {
+    this.#options = options
+  }
+
+  /** Call this for each queue with rules at the start, when its rules change, and when it was deleted. */
+  onRules(queue: TopicName): void {
+    if (this.#isClosed) return
+    const { catalog, usage, clock } = this.#options
+    const rules = catalog.rulesOf(queue)
+    this.#abandoned.delete(queue)
+    if (rules !== undefined && needsAttendance(rules)) {
+      this.#attended.add(queue)
+      this.#sweeping ??= clock.every(limits.queueDutiesMs, () => this.#sweep())
+    } else this.#attended.delete(queue)
+    if (rules?.unusedMs !== undefined) usage.restartTime(queue)
+    this.#checkAfter(queue, rules?.unusedMs)
+  }
+
+  /** Resolves when the queue is deleted, or it is known to stay for now. */
+  async onAbandoned(queue: TopicName): Promise<void> {
+    if (this.#options.catalog.rulesOf(queue)?.autoDelete !== true) return
+    this.#abandoned.add(queue)
+    await this.#check(queue)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#sweeping?.cancel()
+    for (const timer of this.#checks.values()) timer.cancel()
+  }
+
+  #sweep(): void {
+    this.#options.attend(this.#attended)
+    if (this.#attended.size > 0) return
+    this.#sweeping?.cancel()
+    this.#sweeping = undefined
+  }
+
+  #checkAfter(queue: TopicName, ms: number | undefined): void {
+    this.#checks.get(queue)?.cancel()
+    this.#checks.delete(queue)
+    if (ms === undefined || this.#isClosed) return
+    const check = () => void this.#check(queue).catch(() => undefined)
+    this.#checks.set(queue, this.#options.clock.after(Math.min(ms, timerMsMax), check))
+  }
+
+  async #check(queue: TopicName): Promise<void> {
+    const { catalog } = this.#options
+    const rules = catalog.rulesOf(queue)
+    if (rules === undefined || this.#isClosed) return
+    const nextMs = await this.#deleteIfUnused(queue, rules).catch(() => limits.queueRecheckMs)
+    if (catalog.rulesOf(queue) === rules) this.#checkAfter(queue, nextMs)
+  }
+
+  /** Resolves with the time until the next check, if one is needed. */
+  async #deleteIfUnused(queue: TopicName, rules: Rules): Promise<number | undefined> {
+    const { me, catalog, usage, members, hasExpired } = this.#options
+    const { unusedMs } = rules
+    const afterUse = (idleMs: number) => (unusedMs === undefined ? undefined : Math.max(1, unusedMs - idleMs))
+    const isAbandoned = this.#abandoned.has(queue)
+    if (!isAbandoned) {
+      if (unusedMs === undefined || usage.idleMs(queue) < unusedMs) return afterUse(usage.idleMs(queue))
+      await members.met()
+      if ((members.ranked(queue)[0] ?? me) !== me) return limits.queueRecheckMs
+      // A queue that is in use elsewhere is not held back.
+      const { idleMs, consumers } = await usage.survey(queue)
+      if (consumers > 0) return Math.max(unusedMs, limits.queueDutiesMs)
+      if (idleMs < unusedMs) return afterUse(idleMs)
+      if (deadLetterRouteOf(rules) !== undefined && (await hasExpired(queue))) return limits.queueDutiesMs
+    }
+    return usage.whileHeld(queue, async ({ consumers, idleMs, isComplete }) => {
+      if (consumers > 0) this.#abandoned.delete(queue)
+      if (consumers > 0 || (!isAbandoned && idleMs < (unusedMs ?? 0))) return afterUse(idleMs)
+      if (!isComplete) return limits.queueRecheckMs
+      if (catalog.rulesOf(queue) === rules && !this.#isClosed) await this.#options.delete(queue)
+      return undefined
+    })
+  }
+}
+
+function needsAttendance(rules: Rules): boolean {
+  return deadLetterRouteOf(rules) !== undefined || Boolean(rules.maxLength || rules.maxBytes)
+}

@@ -1,0 +1,92 @@
+/**
+ * Applies the rules of a durable queue to what is sent to it: by `queue.send`, an exchange, a gateway, or as a dead
+ * letter. A temporary queue applies its rules on its own peer. See docs/architecture/queue-rules.md.
+ */
+import { sendHeaders } from '../message/headers.ts'
+import type { Clock } from '../ports.ts'
+import type { DeadReason, Headers, TopicName } from '../types.ts'
+import type { Catalog } from './catalog.ts'
+import { headersOf, noDelay } from './headers.ts'
+import { applyRules, hasNoRoom, isImmediate, isRefusing, noRules, type Rules, type Wishes } from './rules.ts'
+
+export interface Letter {
+  readonly value: Uint8Array
+  readonly headers: Headers
+  readonly key?: string | undefined
+}
+
+export interface IntakeOptions {
+  catalog: Catalog
+  clock: Clock
+  /** False if the queue is too long and refuses messages. */
+  hasRoom(queue: TopicName): Promise<boolean>
+  hasConsumers(queue: TopicName): Promise<boolean>
+  onDead(queue: TopicName, rules: Rules, letter: Letter, reason: DeadReason): Promise<void>
+}
+
+/** `dropped`: the message died by a rule, which the sender is not told. */
+export type Admission = 'admitted' | 'refused' | 'dropped'
+
+export class Intake {
+  readonly #options: IntakeOptions
+
+  constructor(options: IntakeOptions) {
+    this.#options = options
+  }
+
+  /** The headers that give a message its delay, priority and expiry in this queue. */
+  headersFor(queue: TopicName, wishes: Wishes): Headers {
+    const { catalog, clock } = this.#options
+    return headersOf(applyRules(catalog.rulesOf(queue) ?? noRules, wishes), clock.now())
+  }
+
+  /** For a program in another process, which has written its own wishes into the headers already. */
+  withRules<R extends { headers?: Headers | undefined }>(queue: TopicName, records: R[]): R[] {
+    const { catalog, clock } = this.#options
+    const rules = catalog.rulesOf(queue) ?? noRules
+    const { notBefore, expires } = sendHeaders
+    const hasTimes = rules.delayMs || rules.expiresMs !== undefined || hasNoRoom(rules)
+    if (!hasTimes && !records.some(({ headers }) => headers?.[notBefore] === noDelay)) return records
+    const ruled = headersOf(applyRules(rules, {}), clock.now())
+    return records.map((record) => {
+      const headers: Record<string, string> = { ...ruled, ...record.headers }
+      if (Number(ruled[expires]) < Number(headers[expires])) headers[expires] = ruled[expires] as string
+      if (headers[notBefore] === noDelay) delete headers[notBefore]
+      return { ...record, headers }
+    })
+  }
+
+  /** The headers of a dead letter in the queue that it goes to. An expiry that its sender chose for that stays. */
+  headersOfDead(queue: TopicName, headers: Headers): Headers {
+    const { catalog, clock } = this.#options
+    const rules = catalog.rulesOf(queue)
+    if (rules === undefined) return headers
+    const { expiresMs, priority, level } = applyRules(rules, { rank: Number(headers[sendHeaders.rank]) || 0 })
+    const expiresDead = headers[sendHeaders.expiresDead] === undefined ? expiresMs : undefined
+    return { ...headers, ...headersOf({ priority, level, expiresDead }, clock.now()) }
+  }
+
+  /** Whether `admit` has to be asked before each message is stored. */
+  mustAdmit(queue: TopicName, expiresMs: number | undefined): boolean {
+    const rules = this.#options.catalog.rulesOf(queue) ?? noRules
+    return isRefusing(rules) || isImmediate(rules, expiresMs)
+  }
+
+  /** Applies the length limit, and the rules for messages that must not wait. Rejects as opening the queue does. */
+  async admit(queue: TopicName, letter: Letter, expiresMs: number | undefined): Promise<Admission> {
+    const { catalog, hasRoom, hasConsumers, onDead } = this.#options
+    const rules = catalog.rulesOf(queue) ?? noRules
+    const wouldWait = isImmediate(rules, expiresMs) && !(await hasConsumers(queue))
+    const isFull = (wouldWait && hasNoRoom(rules)) || !(await hasRoom(queue))
+    if (!isFull && !wouldWait) return 'admitted'
+    const isRefused = isFull && (isRefusing(rules) || !wouldWait)
+    await (isRefused ? this.onRefused(queue, letter) : onDead(queue, rules, letter, isFull ? 'maxlen' : 'expired'))
+    return isRefused ? 'refused' : 'dropped'
+  }
+
+  /** Call this for a message that the queue had no room for. */
+  async onRefused(queue: TopicName, letter: Letter): Promise<void> {
+    const rules = this.#options.catalog.rulesOf(queue)
+    if (rules?.overflow === 'reject-publish-dlx') await this.#options.onDead(queue, rules, letter, 'maxlen')
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Policies: default rules for the queues of a namespace whose names match a pattern. Of several policies that match,
+ * only the one with the highest priority counts. They are facts in the registry.
+ */
+import { z } from 'zod'
+import type { Entry } from '../registry/entry.ts'
+import { type EntryKind, invalidValue, parseValue } from '../registry/kind.ts'
+import type { Registry } from '../registry/registry.ts'
+import { sha256 } from '../wire/bytes.ts'
+import { NamePattern } from '../wire/name-pattern.ts'
+import { nameOf, namespaceOf } from '../wire/namespace.ts'
+import { deadLetterRouteOf, type Rules, storedRules } from './rules.ts'
+
+const storedPolicy = z.object({
+  namespace: z.string(),
+  name: z.string(),
+  /** A regular expression. */
+  pattern: z.string().refine((text) => new NamePattern(text) !== undefined),
+  priority: z.int(),
+  rules: storedRules.pick({
+    expiresMs: true,
+    maxLength: true,
+    maxBytes: true,
+    overflow: true,
+    maxReceives: true,
+    deadLetter: true,
+    unusedMs: true,
+  }),
+  /** The policy as its protocol wrote it. */
+  source: z.record(z.string(), z.json()),
+})
+export type Policy = z.infer<typeof storedPolicy>
+
+const prefix = 'policy/'
+
+export const policyKind: EntryKind = {
+  prefix,
+  isRemoval: (value) => value === '',
+  problemOf: (_, value) => (value === '' || parseValue(storedPolicy, value) !== undefined ? undefined : invalidValue),
+}
+
+interface Compiled {
+  readonly policy: Policy
+  readonly pattern: NamePattern
+}
+
+export class Policies {
+  readonly #registry: Registry
+  readonly #tell: (entry: Entry) => Promise<void>
+  /** The highest priority first. Undefined after a change. */
+  #all: Compiled[] | undefined
+  #merged = new WeakMap<Rules, { queue: string; rules: Rules }>()
+
+  /** `tell` resolves when friends have the entry. */
+  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
+    this.#registry = registry
+    this.#tell = tell
+  }
+
+  list(): Policy[] {
+    return this.#compiled().map(({ policy }) => policy)
+  }
+
+  /** Undefined removes the policy. Rejects with `RegistryFull`. */
+  async write(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
+    const id = Buffer.from(sha256(Buffer.from(JSON.stringify([namespace, name])))).toString('hex', 0, 16)
+    const value = policy === undefined ? '' : JSON.stringify(policy)
+    if ((this.#registry.get(`${prefix}${id}`)?.value ?? '') === value) return
+    await this.#tell(await this.#registry.put(`${prefix}${id}`, value))
+  }
+
+  /** Returns whether the entry is a policy. */
+  onEntry({ name }: Entry): boolean {
+    if (!name.startsWith(prefix)) return false
+    this.#all = undefined
+    this.#merged = new WeakMap()
+    return true
+  }
+
+  /** The same object until the policies change, and `own` itself if no policy matches. */
+  applyTo(queue: string, own: Rules): Rules {
+    const all = this.#compiled()
+    if (all.length === 0) return own
+    const known = this.#merged.get(own)
+    if (known?.queue === queue) return known.rules
+    const found = all.find((each) => matches(each, queue, own))
+    const rules = found === undefined ? own : merged(own, found.policy.rules)
+    this.#merged.set(own, { queue, rules })
+    return rules
+  }
+
+  #compiled(): Compiled[] {
+    this.#all ??= [...this.#registry.names(prefix)]
+      .flatMap((name) => parseValue(storedPolicy, this.#registry.get(name)?.value ?? '') ?? [])
+      .sort((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1))
+      .map((policy) => ({ policy, pattern: new NamePattern(policy.pattern) }))
+    return this.#all
+  }
+}
+
+/** As in RabbitMQ, the empty pattern of a policy matches every name. */
+function matches({ policy, pattern }: Compiled, queue: string, own: Rules): boolean {
+  return policy.namespace === namespaceOf(queue) && (pattern.text === '' || pattern.matches(own.name ?? nameOf(queue)))
+}
+
+/** As in RabbitMQ, the lower of two limits counts, and otherwise what the queue was declared with. */
+function merged(own: Rules, policy: Policy['rules']): Rules {
+  const lower = (a: number | undefined, b: number | undefined) => (a === undefined ? b : Math.min(a, b ?? a))
+  return {
+    ...own,
+    expiresMs: lower(own.expiresMs, policy.expiresMs),
+    maxLength: lower(own.maxLength, policy.maxLength),
+    maxBytes: lower(own.maxBytes, policy.maxBytes),
+    unusedMs: lower(own.unusedMs, policy.unusedMs),
+    // 0 is no limit.
+    maxReceives: lower(own.maxReceives || undefined, policy.maxReceives) ?? own.maxReceives,
+    overflow: own.overflow ?? policy.overflow,
+    deadLetter: deadLetterRouteOf(own) ?? policy.deadLetter ?? own.deadLetter,
+  }
+}

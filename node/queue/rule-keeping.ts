@@ -1,0 +1,196 @@
+/**
+ * Connects the parts that make the rules of durable queues hold in the whole mesh. It decides nothing itself.
+ * See docs/architecture/queue-rules.md.
+ *
+ *     rules     what a queue may ask for            catalog   which queues exist, and their rules
+ *     intake    applies them to each message        usage     who uses a queue, on all peers
+ *     seats     exclusive and standby consumers     duties    expiry and deletion without a client
+ */
+import { controlOf } from '../group/control-topic.ts'
+import type { Groups } from '../group/groups.ts'
+import type { Member } from '../group/member.ts'
+import { queueGroup } from '../group/settings.ts'
+import type { Calls } from '../members/calls.ts'
+import type { Members } from '../members/members.ts'
+import type { Clock, Random } from '../ports.ts'
+import type { Entry } from '../registry/entry.ts'
+import { type QueueRegistry, queueSettingOf } from '../registry/queues.ts'
+import type { Registry } from '../registry/registry.ts'
+import { deletionOf } from '../registry/topics.ts'
+import { recordsOf } from '../topic/message.ts'
+import type { ReplicaPlacement } from '../topic/placement.ts'
+import type { PeerId, TopicName } from '../types.ts'
+import { forwardingQueue } from '../wire/namespace.ts'
+import { Catalog } from './catalog.ts'
+import { Duties } from './duties.ts'
+import { attributesOf } from './headers.ts'
+import { Intake, type IntakeOptions } from './intake.ts'
+import type { NameRace } from './name-race.ts'
+import type { Policies, Policy } from './policies.ts'
+import type { Queues } from './queues.ts'
+import { Seats } from './seats.ts'
+import { Usage } from './usage.ts'
+
+export interface RuleKeepingOptions {
+  me: PeerId
+  queues: Queues
+  groups: Groups
+  placement: ReplicaPlacement
+  registry: Registry
+  queueRegistry: QueueRegistry
+  members: Members
+  calls: Calls
+  race: NameRace
+  policies: Policies
+  clock: Clock
+  /** Never goes back. */
+  steady: Clock
+  random: Random
+  isHere(peer: PeerId): boolean
+  tell(entry: Entry): Promise<void>
+  met(): Promise<void>
+  onDead: IntakeOptions['onDead']
+  /** Peers of version 0.1.0 have left dead letters for exchanges. */
+  onForwarding(): void
+}
+
+export class RuleKeeping {
+  readonly catalog: Catalog
+  readonly intake: Intake
+  readonly usage: Usage
+  readonly seats: Seats
+  readonly #duties: Duties
+  readonly #options: RuleKeepingOptions
+
+  constructor(options: RuleKeepingOptions) {
+    this.#options = options
+    const { queues, groups, placement, steady } = options
+    const rulesOf = (queue: TopicName) => catalog.rulesOf(queue)
+    const catalog: Catalog = new Catalog({
+      registry: options.queueRegistry,
+      policies: options.policies,
+      clock: steady,
+      isOpened: (queue) => this.isOpened(queue),
+      known: () => ({ topics: placement.known(), open: queues.openNames() }),
+      met: options.met,
+      onRules: (queue) => this.#onRules(queue),
+    })
+    const usage = new Usage({
+      ...options,
+      clock: steady,
+      rulesOf,
+      carriersOf: (queue) => placement.carriers(controlOf(queue, queueGroup)),
+      receiversOf: async (queue) => (await (await this.#memberOf(queue)).status()).members.map(({ peer }) => peer),
+      deadLettersSent: async (queue) => queues.memberOf(queue)?.deadLettersSent(),
+      onAbandoned: (queue) => this.#duties.onAbandoned(queue),
+    })
+    this.catalog = catalog
+    this.usage = usage
+    this.seats = new Seats({ ...options, usage, rulesOf })
+    this.intake = new Intake({
+      ...options,
+      catalog,
+      hasRoom: async (queue) => (await queues.openWithCurrentSettings(queue)).queue.hasRoom(),
+      hasConsumers: async (queue) => usage.consumersHere(queue) > 0 || (await usage.survey(queue)).consumers > 0,
+    })
+    this.#duties = new Duties({
+      ...options,
+      catalog,
+      usage,
+      clock: steady,
+      attend: (queues) => this.#attend(queues),
+      hasExpired: (queue) => this.#hasExpired(queue),
+      delete: (queue) => groups.deleteQueue(queue),
+    })
+  }
+
+  /** Finds the duties of this peer in the registry. */
+  start(): void {
+    this.seats.sole.withdrawLeftovers()
+    for (const queue of this.catalog.declared()) this.#duties.onRules(queue)
+  }
+
+  /** Whether this peer or another one has opened the queue. */
+  isOpened(queue: TopicName): boolean {
+    const { queues, placement } = this.#options
+    if (queues.memberOf(queue) !== undefined) return true
+    const control = controlOf(queue, queueGroup)
+    return (
+      (placement.openedLog(control) !== undefined || placement.carriers(control).length > 0) &&
+      !placement.isDeleted(control)
+    )
+  }
+
+  /** Undefined removes the policy. Rejects with `RegistryFull`. */
+  async setPolicy(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
+    const { policies, queues } = this.#options
+    await this.catalog.refresh()
+    const before = new Map(this.catalog.declared().map((queue) => [queue, this.catalog.rulesOf(queue)]))
+    await policies.write(namespace, name, policy)
+    // A group keeps its settings until a member tells it of others, and no peer may have the queue open.
+    for (const [queue, rules] of before) {
+      const isChanged = JSON.stringify(rules) !== JSON.stringify(this.catalog.rulesOf(queue))
+      if (!isChanged || queues.memberOf(queue) !== undefined || !this.isOpened(queue)) continue
+      await this.#memberOf(queue)
+      queues.onRules(queue, rules)
+    }
+  }
+
+  /** Call this when the policies have changed. */
+  onPolicies(): void {
+    for (const queue of this.catalog.declared()) this.#onRules(queue)
+  }
+
+  #onRules(queue: TopicName): void {
+    this.#options.queues.onRules(queue)
+    this.#duties.onRules(queue)
+  }
+
+  onEntry(entry: Entry): void {
+    this.seats.sole.onEntry(entry)
+    const setting = queueSettingOf(entry)
+    if (setting !== undefined) this.catalog.onSetting(setting.queue, setting.about)
+    const deletion = deletionOf(entry)
+    if (deletion === undefined || deletion.subscription !== undefined) return
+    if (this.catalog.rulesOf(deletion.topic) !== undefined) return
+    this.usage.onDeleted(deletion.topic)
+    this.#duties.onRules(deletion.topic)
+  }
+
+  /** Call this when a peer came or went. */
+  onPeer(peer: PeerId): void {
+    this.usage.onPeer(peer)
+    this.seats.onPeer()
+  }
+
+  close(): void {
+    this.#duties.close()
+    this.usage.close()
+  }
+
+  #attend(attended: Iterable<TopicName>): void {
+    const { queues, placement, onForwarding } = this.#options
+    const isKeptHere = (queue: TopicName) =>
+      (placement.openedLog(queue)?.records ?? 0) > 0 &&
+      (placement.isCarried(queue) || placement.carriers(queue).length === 0)
+    // The next sweep tries again.
+    for (const queue of attended)
+      if (queues.memberOf(queue) === undefined && isKeptHere(queue)) this.#memberOf(queue).catch(() => undefined)
+    if (isKeptHere(forwardingQueue)) onForwarding()
+  }
+
+  async #hasExpired(queue: TopicName): Promise<boolean> {
+    const member = await this.#memberOf(queue)
+    await member.caughtUp()
+    const now = this.#options.clock.now()
+    for await (const { at, open } of member.openRecords()) {
+      const records = recordsOf(at.batch)
+      if (records !== undefined && open.some((i) => (attributesOf(records, i).expires ?? now) < now)) return true
+    }
+    return false
+  }
+
+  async #memberOf(queue: TopicName): Promise<Member> {
+    return (await this.#options.queues.openWithCurrentSettings(queue)).member
+  }
+}

@@ -1,0 +1,48 @@
+/** The rules of a queue as programs see and change them. */
+import { z } from 'zod'
+import { limits } from '../limits.ts'
+import type { QueueRules, QueueRulesChange } from '../types.ts'
+import { checkObject, checkOptions, invalidOption } from '../validate.ts'
+import { parseTopic } from '../wire/topic.ts'
+import { deadLetterRouteOf, type Rules } from './rules.ts'
+
+const yearMs = 31_536_000_000
+const flag = z.boolean().nullish().describe('takes true, false or null')
+const shape = z.strictObject({
+  expiresMs: z.int().min(0).nullish().describe('takes whole milliseconds from 0, or null'),
+  delayMs: z.int().min(0).max(yearMs).nullish().describe('takes whole milliseconds from 0 to a year, or null'),
+  deadLetterExchange: z.string().nullish().describe('takes the name of an exchange, or null'),
+  deadLetterRoute: z
+    .string()
+    .refine((route) => route.isWellFormed() && Buffer.byteLength(route) <= limits.routeBytesMax)
+    .nullish()
+    .describe(`takes a text of up to ${limits.routeBytesMax} bytes, or null`),
+  unusedMs: z.int().positive().nullish().describe('takes whole milliseconds above 0, or null'),
+  autoDelete: flag,
+  singleActive: flag,
+})
+
+/** Undefined if the change names no rule. Throws `InvalidOption`, `InvalidTopic`. */
+export function changedRules(rules: Rules, change: QueueRulesChange): Rules | undefined {
+  checkObject('options', change)
+  const checked = Object.entries(checkOptions(shape, change)).filter(([, value]) => value !== undefined)
+  if (checked.length === 0) return undefined
+  const { deadLetterExchange, deadLetterRoute, ...others }: QueueRules = Object.fromEntries(
+    checked.map(([name, value]) => [name, value ?? undefined]),
+  )
+  if (change.deadLetterExchange === undefined && change.deadLetterRoute === undefined) return { ...rules, ...others }
+  const before = deadLetterRouteOf(rules)
+  const exchange = change.deadLetterExchange === undefined ? before?.exchange : deadLetterExchange
+  if (exchange === undefined && deadLetterRoute !== undefined)
+    throw invalidOption('deadLetterRoute', 'is given, but the queue has no `deadLetterExchange`')
+  const route = change.deadLetterRoute === undefined ? before?.route : deadLetterRoute
+  return { ...rules, ...others, deadLetter: exchange === undefined ? undefined : { exchange: parseTopic(exchange), route } }
+}
+
+/** Leaves out the rules that the queue does not have. */
+export function publicRulesOf(rules: Rules): QueueRules {
+  const { expiresMs, delayMs, unusedMs, autoDelete, singleActive } = rules
+  const { exchange: deadLetterExchange, route: deadLetterRoute } = deadLetterRouteOf(rules) ?? {}
+  const all = { expiresMs, delayMs, deadLetterExchange, deadLetterRoute, unusedMs, autoDelete, singleActive }
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined && value !== false))
+}

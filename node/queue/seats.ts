@@ -1,0 +1,147 @@
+/** Admits the consumers of durable queues, of programs and of protocols alike, and says when each may receive. */
+import { GrapevineError } from '../errors.ts'
+import type { Seat } from '../group/delivery/consumer.ts'
+import { queueGroup } from '../group/settings.ts'
+import type { PeerId, TopicName } from '../types.ts'
+import type { Rules } from './rules.ts'
+import { SoleConsumers, type SoleConsumersOptions } from './sole-consumers.ts'
+import type { Usage } from './usage.ts'
+
+export interface SeatsOptions extends Omit<SoleConsumersOptions, 'onLost' | 'onFree'> {
+  usage: Usage
+  rulesOf(queue: TopicName): Rules | undefined
+}
+
+export interface QueueSeat extends Seat {
+  /** Rejects with `GroupInUse` if the consumer conflicts with an exclusive one. Undefined if admitted at once. */
+  readonly admitted: Promise<void> | undefined
+}
+
+/** A consumer that wants the queue for itself. */
+interface Candidate {
+  readonly isExclusive: boolean
+  isActive: boolean
+  activate(): void
+  evict(error: unknown): void
+}
+
+export class Seats {
+  readonly sole: SoleConsumers
+  readonly #options: SeatsOptions
+  /** In the order of arrival. Only the first of a queue can be active. */
+  readonly #candidates = new Map<TopicName, Candidate[]>()
+  readonly #acquiring = new Set<TopicName>()
+
+  constructor(options: SeatsOptions) {
+    this.#options = options
+    this.sole = new SoleConsumers({
+      ...options,
+      onLost: (queue) => this.#candidates.get(queue)?.[0]?.evict(this.#inUse(queue)),
+      onFree: (queue) => this.#advance(queue),
+    })
+  }
+
+  enter(queue: TopicName, isExclusive: boolean): QueueSeat {
+    const { usage, rulesOf } = this.#options
+    const isSingleActive = rulesOf(queue)?.singleActive === true
+    let endCount: (() => Promise<void>) | undefined
+    let [hasLeft, onEvicted] = [false, (_error: unknown) => {}]
+    const turn = Promise.withResolvers<void>()
+    const candidate: Candidate = { isExclusive, isActive: false, activate: turn.resolve, evict: (e) => onEvicted(e) }
+    const leave = async () => {
+      hasLeft = true
+      const counted = endCount
+      endCount = undefined
+      await Promise.all([this.#withdraw(queue, candidate), counted?.()])
+    }
+    const count = () => {
+      if (!hasLeft) endCount = usage.addConsumer(queue)
+    }
+    const admit = async () => {
+      await usage.decided(queue)
+      if (isSingleActive ? isExclusive : this.#isTaken(queue)) throw this.#inUse(queue)
+      if (isExclusive) return this.#admitExclusive(queue, candidate, count)
+      // A decision may have begun in the same turn.
+      for (let deciding = usage.decided(queue); deciding; deciding = usage.decided(queue)) await deciding
+      count()
+      if (!isSingleActive || hasLeft) return
+      this.#candidates.set(queue, [...(this.#candidates.get(queue) ?? []), candidate])
+      this.#advance(queue)
+    }
+    const isPlain = !isExclusive && !isSingleActive && !this.#isTaken(queue) && usage.decided(queue) === undefined
+    if (isPlain) count()
+    const admitted = isPlain ? undefined : admit()
+    const active = isSingleActive ? admitted?.then(() => turn.promise) : admitted
+    // The caller may learn of a refusal from `admitted` alone.
+    active?.catch(() => undefined)
+    return {
+      admitted,
+      active,
+      leave,
+      onEvicted: (act) => {
+        onEvicted = act
+      },
+    }
+  }
+
+  /** Call this when a peer came or went. */
+  onPeer(): void {
+    for (const queue of this.#candidates.keys()) this.#advance(queue)
+  }
+
+  async #admitExclusive(queue: TopicName, candidate: Candidate, count: () => void): Promise<void> {
+    const { usage } = this.#options
+    if (usage.consumersHere(queue) > 0) throw this.#inUse(queue)
+    this.#candidates.set(queue, [candidate])
+    try {
+      if (!(await this.sole.acquire(queue))) throw this.#inUse(queue)
+      await usage.decided(queue)
+      // Other peers refuse new consumers by now, so the survey finds all that there are.
+      if ((await usage.survey(queue)).consumers > 0) throw this.#inUse(queue)
+      count()
+    } catch (error) {
+      await this.#withdraw(queue, candidate)
+      throw error
+    }
+  }
+
+  #isTaken(queue: TopicName): boolean {
+    return this.#candidates.has(queue) || this.sole.otherOwnerOf(queue) !== undefined
+  }
+
+  /** Activates the first standby consumer, if this peer can get the queue. */
+  #advance(queue: TopicName): void {
+    const [first] = this.#candidates.get(queue) ?? []
+    if (first === undefined || first.isActive || first.isExclusive) return
+    if (this.#acquiring.has(queue) || this.sole.otherOwnerOf(queue) !== undefined) return
+    this.#acquiring.add(queue)
+    this.sole
+      .acquire(queue)
+      .finally(() => this.#acquiring.delete(queue))
+      .then((isOurs) => (isOurs ? this.#activateFirst(queue) : this.#advance(queue)))
+      .catch(() => undefined)
+  }
+
+  async #activateFirst(queue: TopicName): Promise<void> {
+    const [first] = this.#candidates.get(queue) ?? []
+    if (first === undefined) return this.sole.release(queue)
+    first.isActive = true
+    first.activate()
+  }
+
+  async #withdraw(queue: TopicName, candidate: Candidate): Promise<void> {
+    const all = this.#candidates.get(queue) ?? []
+    if (!all.includes(candidate)) return
+    const others = all.filter((each) => each !== candidate)
+    if (others.length > 0) this.#candidates.set(queue, others)
+    else this.#candidates.delete(queue)
+    if (!candidate.isActive && !candidate.isExclusive) return
+    if (this.sole.otherOwnerOf(queue) === undefined) await this.#activateFirst(queue)
+  }
+
+  #inUse(queue: TopicName): GrapevineError<'GroupInUse'> {
+    const holder: PeerId = this.sole.otherOwnerOf(queue) ?? this.#options.me
+    const message = `queue ${queue} is in exclusive use: wait until its consumers have left`
+    return new GrapevineError('GroupInUse', message, { topic: queue, group: queueGroup, holder })
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Tells senders on other peers whether the queues here took their messages. Without that, a sender would confirm a
+ * message that a full queue has refused.
+ */
+import { GrapevineError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
+import type { Clock, Random, Timer } from '../../ports.ts'
+import type { PeerId } from '../../types.ts'
+import type { QueueReply, ReceiptRequest } from './message.ts'
+
+type Receipt = QueueReply & { re: 'taken' }
+
+export interface ReceiptsOptions {
+  clock: Clock
+  random: Random
+  reply(to: PeerId, reply: Receipt): void
+}
+
+interface Awaited extends PromiseWithResolvers<boolean> {
+  readonly peer: PeerId
+  readonly since: number
+}
+
+export class Receipts {
+  readonly #options: ReceiptsOptions
+  /** By number, the oldest first. */
+  readonly #awaited = new Map<number, Awaited>()
+  readonly #unsent = new Map<PeerId, Receipt>()
+  /** Tells the receipts for this run of the peer from those for earlier runs. */
+  #run: string | undefined
+  #next = 1
+  #watching: Timer | undefined
+
+  constructor(options: ReceiptsOptions) {
+    this.#options = options
+  }
+
+  /** `isTaken` rejects with `RequestTimeout`. */
+  expect(peer: PeerId): { request: ReceiptRequest; isTaken: Promise<boolean> } {
+    const { clock, random } = this.#options
+    this.#run ??= Buffer.from(random.bytes(8)).toString('hex')
+    this.#watching ??= clock.every(limits.groupRetryMs, () => this.#failLate())
+    const awaited = { ...Promise.withResolvers<boolean>(), peer, since: clock.now() }
+    this.#awaited.set(this.#next, awaited)
+    return { request: { run: this.#run, number: this.#next++ }, isTaken: awaited.promise }
+  }
+
+  onReceipt(from: PeerId, { id, taken, refused }: Receipt): void {
+    if (id !== this.#run) return
+    for (const [numbers, isTaken] of [[taken, true] as const, [refused, false] as const])
+      for (const number of numbers) if (this.#awaited.get(number)?.peer === from) this.#settle(number, isTaken)
+  }
+
+  /** The peer is out of sight. Its messages wait for it in the mesh, which has to do as their confirmation. */
+  giveUpOn(isMeant: (peer: PeerId) => boolean): void {
+    for (const [number, { peer }] of this.#awaited) if (isMeant(peer)) this.#settle(number, true)
+  }
+
+  /** Answers the messages of one turn together. */
+  answer(to: PeerId, { run, number }: ReceiptRequest, isTaken: boolean): void {
+    if (this.#unsent.get(to)?.id !== run) {
+      this.#send(to)
+      this.#unsent.set(to, { re: 'taken', id: run, taken: [], refused: [] })
+      this.#options.clock.after(0, () => this.#send(to))
+    }
+    this.#unsent.get(to)?.[isTaken ? 'taken' : 'refused'].push(number)
+  }
+
+  close(): void {
+    this.giveUpOn(() => true)
+    this.#watching?.cancel()
+  }
+
+  #send(to: PeerId): void {
+    const receipt = this.#unsent.get(to)
+    this.#unsent.delete(to)
+    if (receipt !== undefined) this.#options.reply(to, receipt)
+  }
+
+  #settle(number: number, isTaken: boolean): void {
+    this.#awaited.get(number)?.resolve(isTaken)
+    this.#awaited.delete(number)
+  }
+
+  #failLate(): void {
+    const timeoutMs = limits.confirmTimeoutMs
+    for (const [number, { peer, since, reject }] of this.#awaited) {
+      if (this.#options.clock.now() - since < timeoutMs) return
+      this.#awaited.delete(number)
+      const message = `peer ${peer} did not say within ${timeoutMs} ms whether its temporary queues took the message`
+      reject(new GrapevineError('RequestTimeout', message, { topic: peer, timeoutMs }))
+    }
+    this.#watching?.cancel()
+    this.#watching = undefined
+  }
+}
