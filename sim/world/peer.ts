@@ -289,12 +289,26 @@ export class SimPeer {
         const isFull = !this.options.ephemeral && this.disk.used >= this.disk.capacity
         if (name === 'put')
           return (key: string, entry: Uint8Array) => {
-            if (key.startsWith(registryPrefix)) this.onEntry?.(this.#know(entry))
+            this.#onPut(key, entry)
             return isFull ? refuse() : target.put(key, entry)
+          }
+        if (name === 'batch')
+          return (
+            changes: ({ type: 'put'; key: string; value: Uint8Array } | { type: 'del' })[],
+            ...options: unknown[]
+          ) => {
+            for (const change of changes) if (change.type === 'put') this.#onPut(change.key, change.value)
+            return isFull ? refuse() : value.call(target, changes, ...options)
           }
         return isFull ? refuse : value.bind(target)
       },
     })
+  }
+
+  #onPut(key: string, bytes: Uint8Array): void {
+    if (!key.startsWith(registryPrefix)) return
+    const entry = this.#know(bytes)
+    this.onEntry?.(entry)
   }
 
   #know(bytes: Uint8Array): Entry {
