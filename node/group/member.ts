@@ -272,10 +272,10 @@ export class Member {
     return isUsed ? 0 : this.#clock.now() - this.#usedAt
   }
 
-  /** Rejects with `GroupConflict`, and as carrying a topic does. */
-  open(): Promise<void> {
+  /** Rejects with `GroupConflict`, and as carrying a topic does. A deletion after `asOf` (ms) ends the group. */
+  open(asOf?: number): Promise<void> {
     this.#usedAt = this.#clock.now()
-    this.#askedAt ??= this.#parts.clock.now()
+    this.#askedAt ??= asOf ?? this.#parts.clock.now()
     this.#opening ??= this.#open().catch((error) => {
       if (!this.#closed) this.#giveUp(error)
       throw error
@@ -352,7 +352,7 @@ export class Member {
   async observed(): Promise<Observed | undefined> {
     if (!this.isOpen || this.#closed) return undefined
     await this.#controlLog.caughtUp()
-    return this.#closed ? undefined : { state: this.#state, beats: this.#beats }
+    return this.#closed ? undefined : { state: this.#state, beats: this.#beats, duplicates: this.#watched?.duplicates }
   }
 
   standing({ feed, index, records, at }: RecordPlace): RecordStanding {

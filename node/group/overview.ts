@@ -6,6 +6,7 @@ import { limits } from '../limits.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { GroupSettings, GroupSummary, GroupType, PeerId, TopicName } from '../types.ts'
 import type { GroupPlace } from './control-topic.ts'
+import type { Duplicates } from './delivery/duplicates.ts'
 import { Lag } from './delivery/lag.ts'
 import { OpenRecords } from './delivery/open-records.ts'
 import type { AttributesOf } from './delivery/send-attributes.ts'
@@ -92,7 +93,7 @@ export class Overviews {
 
 async function summaryOf(
   { topic, group, attributesOf }: OverviewPlace,
-  { state, beats }: Observed,
+  { state, beats, duplicates }: Observed,
   parts: MemberParts,
 ): Promise<GroupSummary | undefined> {
   const { placement, clock, topics } = parts
@@ -104,6 +105,7 @@ async function summaryOf(
         group,
         type: settings.type,
         attributesOf,
+        duplicates,
       })
     : {}
   return {
@@ -122,6 +124,8 @@ async function summaryOf(
 
 /** A group as its control topic describes it. */
 export interface Observed {
+  /** Only a member has them. */
+  readonly duplicates?: Duplicates | undefined
   readonly state: GroupState
   readonly beats: LastBeats
 }
@@ -230,6 +234,7 @@ interface LogReading {
   group: string
   type: GroupType
   attributesOf: AttributesOf | undefined
+  duplicates?: Duplicates | undefined
 }
 
 /** The open records of a group in a log, for a peer that need not be a member. */
@@ -237,7 +242,7 @@ export function openRecordsOf(
   log: TopicLog,
   { clock, topics }: Pick<MemberParts, 'clock' | 'topics'>,
   state: GroupState,
-  { group, type, attributesOf }: LogReading,
+  { group, type, attributesOf, duplicates }: LogReading,
 ): OpenRecords {
   return new OpenRecords({
     group,
@@ -247,6 +252,7 @@ export function openRecordsOf(
     progress: state.progress,
     byKey: type === 'key-shared',
     attributesOf,
+    duplicates,
     wallTime: () => clock.now(),
     start: () => state.start,
     latestBy: (author, since) => topics.latestBy(author, since),

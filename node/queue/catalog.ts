@@ -69,6 +69,11 @@ export class Catalog {
     return declaringEntries.some((about) => this.#options.registry.entry(queue, about) !== undefined)
   }
 
+  /** When the queue was last declared or changed, ms. */
+  declaredAt(queue: TopicName): number | undefined {
+    return this.#options.registry.entry(queue, rulesEntry)?.time
+  }
+
   /** The name of a queue inside its namespace. */
   nameOf(queue: TopicName): string {
     return this.rulesOf(queue)?.name ?? nameOf(queue)

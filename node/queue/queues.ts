@@ -215,12 +215,14 @@ export class Queues {
     return { value: records.value(at), key: records.key(at), headers: records.headers(at) }
   }
 
-  #openQueue(name: TopicName, checked: CheckedGroupOptions): OpenQueue {
+  #openQueue(name: TopicName, checked: CheckedGroupOptions, asOf?: number): OpenQueue {
     const { groups, clock } = this.#options
     const rules = this.rules.catalog.rulesOf(name)
     const settings = rules && { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
     const member = groups.member(name, queueGroup, settings ? { ...checked, settings } : checked, attributesOf)
     if (rules !== undefined) this.#rules.set(member, rules)
+    // The caller waits for the result.
+    if (asOf !== undefined) member.open(asOf).catch(() => undefined)
     member.attend()
     const known = this.#open.get(name)
     // While draining, keep the receiver that knows the receipts.
@@ -238,7 +240,8 @@ export class Queues {
     for (;;) {
       const checked: CheckedGroupOptions = { settings, asked: {}, from: 'earliest' }
       try {
-        const { member } = this.#openQueue(name, checked)
+        // A declared queue that another peer has just deleted must not come back because it is opened here.
+        const { member } = this.#openQueue(name, checked, this.rules.catalog.declaredAt(name))
         await member.open()
         return { member, queue: this.#queue<Uint8Array>(name, checked, codecOf('bytes')) }
       } catch (error) {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import * as assert from 'uvu/assert'
-import { AmqpQueue } from '../../node/gateway/amqp091/queue.ts'
+import { Consumer } from '../../node/group/delivery/consumer.ts'
 import { GroupState } from '../../node/group/journal/group-state.ts'
 import { SegmentLog } from '../../node/store/log.ts'
 import { Publisher } from '../../node/topic/publisher.ts'
@@ -37,7 +37,7 @@ const tracked: Record<string, Set<WeakRef<object>>> = {
   log: track(SegmentLog.prototype, 'hideUpTo', ({ topic }) => !topic.startsWith('$replies.')),
   publisher: track(Publisher.prototype, 'enqueue'),
   group: track(GroupState.prototype, 'onOpening'),
-  'AMQP queue': track(AmqpQueue.prototype, 'onUsed'),
+  consumer: track(Consumer.prototype, 'nextReady'),
 }
 
 /** The kinds of the tracked objects that a garbage collection leaves. */
