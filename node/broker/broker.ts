@@ -8,6 +8,7 @@
  */
 import type { z } from 'zod'
 import type { Clock } from '../ports.ts'
+import type { Catalog } from '../queue/catalog.ts'
 import type { Intake } from '../queue/intake.ts'
 import type { Policy } from '../queue/policies.ts'
 import type { Rules } from '../queue/rules.ts'
@@ -24,12 +25,15 @@ export class Broker {
   readonly clock: Clock
   /** For the local API, whose clients send to a queue by publishing to its topic. */
   readonly intake: Pick<Intake, 'withRules'>
+  /** For SQS, which names queues as they are stored. */
+  readonly catalog: Catalog
   readonly #parts: BrokerParts
   readonly #shared: SharedCatalogState = { declaring: new Map(), owners: new WeakMap() }
 
   constructor(parts: BrokerParts) {
     this.clock = parts.clock
     this.intake = parts.queues.rules.intake
+    this.catalog = parts.queues.rules.catalog
     this.#parts = parts
   }
 

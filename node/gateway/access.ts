@@ -37,7 +37,7 @@ interface Parts {
   where: ListenAddress
   passwords: Awaited<ReturnType<typeof passwordsOf>> | undefined
   certificate: WatchedFiles<Certificate> | undefined
-  broker: Broker | undefined
+  broker: Broker
 }
 
 export class Access {
@@ -50,7 +50,7 @@ export class Access {
   }
 
   /** `protocol`: its name, for errors. `broker`: has the users of the mesh. Throws `InvalidOption`. */
-  static async open(protocol: string, { listen, users, tls }: AccessOptions, broker?: Broker): Promise<Access> {
+  static async open(protocol: string, { listen, users, tls }: AccessOptions, broker: Broker): Promise<Access> {
     const where = parseHostPort(listen, 'listen')
     if (users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
       const sentence = `${protocol} cannot listen on ${listen} without users, since everybody there could use it: give users (--users FILE, or \`grapevine users add\`), or listen on 127.0.0.1`
@@ -121,8 +121,8 @@ export class Access {
   }
 }
 
-async function hasUsers(broker: Broker | undefined): Promise<boolean> {
-  const accounts = broker?.users?.accounts
+async function hasUsers(broker: Broker): Promise<boolean> {
+  const accounts = broker.users?.accounts
   // A new peer learns of the users from the peers that it joins.
   if (accounts?.areUsed === false) await accounts.ready()
   return accounts?.areUsed === true

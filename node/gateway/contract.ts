@@ -1,9 +1,10 @@
 /**
  * Everything that protocols may use of the core. See docs/architecture/protocols.md, "Protocols and their contract".
  */
+
+import type { Broker as LocalBroker } from '../broker/broker.ts'
 import type { Connections } from '../broker/connections.ts'
 import type { MeshUsers } from '../broker/users.ts'
-import type { Broker as LocalBroker } from '../broker/broker.ts'
 import { GrapevineError } from '../errors.ts'
 import type { InternalReadOptions } from '../log/log.ts'
 import type { LogChange, LogKeeping } from '../log/settings.ts'
@@ -93,6 +94,8 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
   counts?: PublicQueue<T>['counts']
   /** Finds the record of which this one is a duplicate. Undefined when the peer runs in another process. */
   duplicateOf?: PublicQueue<T>['duplicateOf']
+  /** Finds the latest delivery of a receipt's record. Undefined when the peer runs in another process. */
+  latestDelivery?: PublicQueue<T>['latestDelivery']
   /** Moves records out of a queue of dead letters. Undefined when the peer runs in another process. */
   moveLetters?(options: MoveOptions): Promise<number>
   /** Records that receivers of all peers have, as last told. Undefined when the peer runs in another process. */

@@ -2,9 +2,10 @@
 import type { Input } from './input.ts'
 import { nameInUrl, type Place } from './name.ts'
 import type { Queues, SqsQueue } from './queues.ts'
+import { type Caller, requireRight } from './rights.ts'
 import type { MoveTasks } from './tasks.ts'
 
-export interface Call {
+export interface Call extends Caller {
   input: Input
   place: Place
   /** The header `X-Amzn-Trace-Id`. */
@@ -19,6 +20,10 @@ export interface Call {
 
 export type Action = (call: Call) => Promise<object>
 
-export function queueOf({ input, queues }: Call): Promise<SqsQueue> {
-  return queues.get(nameInUrl(typeof input.QueueUrl === 'string' ? input.QueueUrl : undefined))
+/** The queue that the request names, if the user has the right that the action needs. */
+export function queueOf(call: Call): Promise<SqsQueue> {
+  const { QueueUrl } = call.input
+  const name = nameInUrl(typeof QueueUrl === 'string' ? QueueUrl : undefined)
+  requireRight(call, name)
+  return call.queues.get(name)
 }

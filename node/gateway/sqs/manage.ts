@@ -1,33 +1,48 @@
 /** Actions on queues themselves. */
-import { attributesIn, checkAsked } from './attributes.ts'
+import { type Attributes, attributesIn, checkAsked } from './attributes.ts'
 import { type Call, queueOf } from './call.ts'
 import { SqsError } from './error.ts'
 import { integerIn, neededText, textIn, textMapIn, textsIn } from './input.ts'
 import { arnOf, checkNewName, urlOf } from './name.ts'
+import { redrivePolicyOf } from './policy.ts'
 import { attributesOf, type SqsQueue } from './queues.ts'
+import { maySee, requireRight } from './rights.ts'
 import { checkTags } from './tags.ts'
 
 const results = { min: 1, max: 1_000, reason: 'Must be between 1 and 1000.' }
 
-export async function createQueue({ input, queues, place }: Call): Promise<object> {
+export async function createQueue(call: Call): Promise<object> {
+  const { input, queues, place } = call
   const name = neededText(input, 'QueueName')
   const attributes = attributesIn(input)
   checkNewName(name, attributes.FifoQueue === 'true')
   // The two protocols spell it differently.
   const tags = textMapIn(input, input.tags === undefined ? 'Tags' : 'tags')
   checkTags(tags)
+  requireRight(call, name)
+  requireRedriveRights(call, name, attributes)
   await queues.create(name, attributes, tags)
   return { QueueUrl: urlOf(name, place) }
 }
 
-export async function getQueueUrl({ input, queues, place }: Call): Promise<object> {
-  const { name } = await queues.get(neededText(input, 'QueueName'))
-  return { QueueUrl: urlOf(name, place) }
+/** A redrive policy takes messages from one queue and adds them to another. */
+function requireRedriveRights(call: Call, name: string, { RedrivePolicy }: Attributes): void {
+  const target = redrivePolicyOf(RedrivePolicy)?.deadLetter
+  if (target === undefined) return
+  requireRight(call, name, 'read')
+  requireRight(call, target, 'write')
+}
+
+export async function getQueueUrl(call: Call): Promise<object> {
+  const name = neededText(call.input, 'QueueName')
+  requireRight(call, name)
+  await call.queues.get(name)
+  return { QueueUrl: urlOf(name, call.place) }
 }
 
 export async function listQueues(call: Call): Promise<object> {
   const prefix = textIn(call.input, 'QueueNamePrefix') ?? ''
-  const names = (await call.queues.names()).filter((name) => name.startsWith(prefix))
+  const names = (await call.queues.names()).filter((name) => name.startsWith(prefix) && maySee(call.user, name))
   const { urls, more } = page(call, names)
   return { ...(urls.length > 0 && { QueueUrls: urls }), ...more }
 }
@@ -96,6 +111,7 @@ export async function setQueueAttributes(call: Call): Promise<object> {
       'InvalidAttributeValue',
       'Invalid value for the parameter FifoQueue. Reason: Modifying queue type is not supported.',
     )
+  requireRedriveRights(call, queue.name, changes)
   await call.queues.change(queue, changes)
   return {}
 }

@@ -4,6 +4,7 @@ import { SqsError } from './error.ts'
 import { type Input, integerIn, neededText, textIn } from './input.ts'
 import { arnOf, nameInArn } from './name.ts'
 import type { SqsQueue } from './queues.ts'
+import { requireRight } from './rights.ts'
 import type { MoveTask } from './tasks.ts'
 
 const rate = { min: 1, max: 500, reason: 'Must be between 1 and 500, if provided.' }
@@ -17,6 +18,8 @@ export async function startMessageMoveTask(call: Call): Promise<object> {
     throw new SqsError('InvalidParameterValueException', 'Source queue must be configured as a Dead Letter Queue.')
   const perSecond = integerIn(input, 'MaxNumberOfMessagesPerSecond', rate)
   const destination = textIn(input, 'DestinationArn') ? (await queueAt(call, 'DestinationArn')).name : undefined
+  for (const target of destination === undefined ? queues.sourcesOf(source.name) : [destination])
+    requireRight(call, target, 'write')
   return { TaskHandle: handleOf(await tasks.start(source, { destination, perSecond })) }
 }
 
@@ -32,8 +35,10 @@ export async function listMessageMoveTasks(call: Call): Promise<object> {
   }
 }
 
-export async function cancelMessageMoveTask({ input, queues, tasks }: Call): Promise<object> {
+export async function cancelMessageMoveTask(call: Call): Promise<object> {
+  const { input, queues, tasks } = call
   const { source, id } = openHandle(input)
+  requireRight(call, source)
   await queues.get(source).catch(() => {
     throw noResource('SourceArn')
   })
@@ -44,8 +49,10 @@ export async function cancelMessageMoveTask({ input, queues, tasks }: Call): Pro
   return { ApproximateNumberOfMessagesMoved: task.moved }
 }
 
-async function queueAt({ input, queues }: Call, parameter: 'SourceArn' | 'DestinationArn'): Promise<SqsQueue> {
-  const queue = await queues.get(nameInArn(input[parameter]) ?? '').catch(() => undefined)
+async function queueAt(call: Call, parameter: 'SourceArn' | 'DestinationArn'): Promise<SqsQueue> {
+  const name = nameInArn(call.input[parameter]) ?? ''
+  requireRight(call, name, parameter === 'DestinationArn' ? 'write' : undefined)
+  const queue = await call.queues.get(name).catch(() => undefined)
   if (queue !== undefined) return queue
   throw noResource(parameter)
 }

@@ -1,9 +1,13 @@
 /**
- * The queues of the peer as SQS has them. The core knows the visibility timeout and where dead letters go. All other
- * attributes and the tags are in the registry, for all peers. A queue that a program made without SQS has the defaults.
+ * The queues of the peer as SQS has them. The core knows the visibility timeout, the delay, the retention and where
+ * dead letters go. All other attributes and the tags are in the registry, for all peers. A queue that a program made
+ * without SQS has their defaults.
  */
+import assert from 'node:assert/strict'
 import { z } from 'zod'
-import { GrapevineError, isError } from '../../errors.ts'
+import type { Broker as LocalBroker } from '../../broker/broker.ts'
+import type { Rules } from '../../broker/queue-catalog.ts'
+import { isError } from '../../errors.ts'
 import type { QueueOptions, TopicName } from '../../types.ts'
 import type { Broker, BrokerQueue, Clock, QueueRegistry } from '../contract.ts'
 import type { Attempt } from './attempt.ts'
@@ -14,6 +18,7 @@ import { MoveEntries } from './move-entries.ts'
 import { isFifoName } from './name.ts'
 import { allows, checkAllowPolicy, type RedrivePolicy, redrivePolicyOf } from './policy.ts'
 import { RecentAnswers } from './recent.ts'
+import { rulesOf, withRules } from './rules.ts'
 import { checkTogether, firstDifference, withChanges } from './stored-attributes.ts'
 
 export interface SqsQueue {
@@ -21,6 +26,8 @@ export interface SqsQueue {
   readonly isFifo: boolean
   readonly core: BrokerQueue
   readonly settings: Settings
+  /** Whichever protocol has set them. */
+  readonly rules: Rules
   /** How long a message may stay altogether once it is a dead letter. Undefined without a redrive policy. */
   readonly deadRetentionMs: number | undefined
 }
@@ -56,6 +63,7 @@ const knownMs = 5_000
 export class Queues {
   readonly #broker: Broker
   readonly #registry: QueueRegistry
+  readonly #catalog: LocalBroker['catalog']
   readonly #handles = new Map<string, Handle>()
   /** By the text of the entry, since each request asks. */
   readonly #parsed = new Map<string, { text: string; settings: Settings }>()
@@ -66,18 +74,16 @@ export class Queues {
   readonly attempts: RecentAnswers<Attempt>
   readonly moves: MoveEntries
 
-  constructor(broker: Broker) {
-    if (broker.queueRegistry === undefined || broker.clock === undefined) {
-      const sentence = 'SQS is served by the process that runs the peer: use `grapevine up --serve sqs` there'
-      throw new GrapevineError('InvalidOption', sentence, { option: 'peer' })
-    }
+  constructor(broker: Broker, local: LocalBroker) {
+    assert(broker.queueRegistry !== undefined)
     this.#broker = broker
     this.#registry = broker.queueRegistry
-    this.#registry.expect(settingsEntry, storedSettings)
+    this.#catalog = local.catalog
+    local.adopt(settingsEntry, storedSettings, (_, { attributes = {} }) => rulesOf(attributes))
     this.#registry.expect(tagsEntry, texts)
-    this.clock = broker.clock
-    this.sends = new RecentAnswers(broker.clock)
-    this.attempts = new RecentAnswers(broker.clock)
+    this.clock = local.clock
+    this.sends = new RecentAnswers(local.clock)
+    this.attempts = new RecentAnswers(local.clock)
     this.moves = new MoveEntries(broker.queueRegistry)
   }
 
@@ -97,7 +103,9 @@ export class Queues {
     this.#handles.set(name, handle)
     try {
       const core = await handle.core
-      return { name, isFifo: isFifoName(name), core, settings: settings ?? unset, deadRetentionMs: this.#deadMs(name) }
+      await this.#catalog.addRules(name as TopicName)
+      const [isFifo, rules, deadRetentionMs] = [isFifoName(name), this.#rulesOf(name), this.#deadMs(name)]
+      return { name, isFifo, core, settings: settings ?? unset, rules, deadRetentionMs }
     } catch (error) {
       this.#handles.delete(name)
       throw error
@@ -109,14 +117,14 @@ export class Queues {
     const known = await this.#broker.peer.queues()
     // The core opens the usual dead-letter queue of each queue, whether or not there is a dead letter.
     const used = known.filter(({ name, records }) => !name.endsWith('.dead') || records).map(({ name }) => name)
-    return [...new Set<string>([...this.#registry.names(settingsEntry), ...used])].sort()
+    return [...new Set<string>([...this.#catalog.declared(), ...used])].sort()
   }
 
   async create(name: string, asked: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
     checkAttributes(name, asked)
     const known = await this.get(name).catch(() => undefined)
     if (known !== undefined) {
-      const other = firstDifference(name, known.settings.attributes, asked)
+      const other = firstDifference(name, withRules(known.settings.attributes, known.rules), asked)
       if (other === undefined) return
       const sentence = `A queue already exists with the same name and a different value for attribute ${other}`
       throw new SqsError('QueueNameExists', sentence)
@@ -125,7 +133,7 @@ export class Queues {
     await this.#checkPolicies(name, asked)
     const attributes = withChanges({}, asked)
     const now = this.clock.now()
-    await this.#save(name, { attributes, createdMs: now, changedMs: now })
+    await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked)
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
     await this.#open(name, coreOptionsOf(name, attributes))
   }
@@ -135,9 +143,10 @@ export class Queues {
     checkAttributes(name, changes)
     checkTogether(settings.attributes, changes)
     await this.#checkPolicies(name, changes)
-    const attributes = withChanges(settings.attributes, changes)
+    const own = this.#catalog.ownRulesOf(name as TopicName) ?? {}
+    const attributes = withChanges(withRules(settings.attributes, own), changes)
     const now = this.clock.now()
-    await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now })
+    await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now }, changes)
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
     const { visibilityMs, maxReceives, deadLetter } = (await core.stats()).settings
     // The peer ignores settings that it was asked for before; asking for the current ones first makes them new again.
@@ -189,8 +198,11 @@ export class Queues {
   }
 
   #retentionMs(name: string): number {
-    const { MessageRetentionPeriod } = { ...usualOf(name), ...this.#settingsOf(name)?.attributes }
-    return 1_000 * Number(MessageRetentionPeriod)
+    return this.#rulesOf(name).expiresMs ?? 1_000 * Number(usualOf(name).MessageRetentionPeriod)
+  }
+
+  #rulesOf(name: string): Rules {
+    return this.#catalog.rulesOf(name as TopicName) ?? {}
   }
 
   #deadMs(name: string): number | undefined {
@@ -216,11 +228,15 @@ export class Queues {
     return settings
   }
 
-  #save(name: string, settings: Settings): Promise<void> {
-    return this.#registry.set(name as TopicName, settingsEntry, JSON.stringify(settings))
+  #save(name: string, settings: Settings, changes: Attributes): Promise<void> {
+    const rules = { ...this.#catalog.ownRulesOf(name as TopicName), ...rulesOf(changes) }
+    return this.#catalog.declare(name as TopicName, rules, settingsEntry, JSON.stringify(settings))
   }
 
   async #isUsed(name: string): Promise<boolean> {
+    if (this.#catalog.isDeclared(name as TopicName)) return true
+    await this.#catalog.refresh()
+    if (this.#catalog.isDeclared(name as TopicName)) return true
     return (await this.#broker.peer.queues()).some((queue) => queue.name === name)
   }
 
@@ -255,8 +271,8 @@ export class Queues {
 }
 
 /** The attributes that a client may set, with defaults. */
-export function attributesOf({ name, settings }: SqsQueue): Attributes {
-  return { ...usualOf(name), ...settings.attributes }
+export function attributesOf({ name, settings, rules }: SqsQueue): Attributes {
+  return { ...usualOf(name), ...withRules(settings.attributes, rules) }
 }
 
 function coreOptionsOf(name: string, stored: Attributes): Omit<QueueOptions, 'codec'> {

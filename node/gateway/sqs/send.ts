@@ -110,8 +110,9 @@ async function send({ queues, trace: requestTrace }: Call, queue: SqsQueue, mess
   })
   const receipt = await queue.core.send(value, {
     // Only a standard queue lets a message have less than the queue's delay.
-    delayMs: ((queue.isFifo ? undefined : message.delaySeconds) ?? Number(settings.DelaySeconds)) * 1_000,
-    expiresMs: Number(settings.MessageRetentionPeriod) * 1_000,
+    delayMs: queue.isFifo || message.delaySeconds === undefined ? undefined : message.delaySeconds * 1_000,
+    // The core applies the rule, if there is one.
+    expiresMs: queue.rules.expiresMs === undefined ? Number(settings.MessageRetentionPeriod) * 1_000 : undefined,
     expiresDead: queue.deadRetentionMs,
     ...options,
     headers: { ...headers, ...options.headers },

@@ -7,9 +7,10 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { anybody, type User } from '../../broker/permissions.ts'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
-import { brokerOf } from '../contract.ts'
+import { brokerOf, localBrokerOf } from '../contract.ts'
 import { Served } from '../served.ts'
 import { actions } from './actions.ts'
 import { BodyReader, discard } from './body.ts'
@@ -45,9 +46,9 @@ export interface SqsServer extends AsyncDisposable {
  * `ListenFailed` for an address in use.
  */
 export async function serveSqs({ peer, listen = '127.0.0.1:9324', users, tls }: SqsOptions): Promise<SqsServer> {
-  const access = await Access.open('SQS', { listen, users, tls })
   const broker = brokerOf(peer)
-  const queues = new Queues(broker)
+  const queues = new Queues(broker, localBrokerOf(peer, 'sqs'))
+  const access = await Access.open('SQS', { listen, users, tls }, broker)
   const served = new Served(broker, 'sqs')
   const core = {
     access,
@@ -128,7 +129,7 @@ async function answer(
   // A proxy in front may have ended TLS.
   const scheme = headers['x-forwarded-proto'] === 'https' ? 'https' : schemeOf(core.access)
   const place = { endpoint: `${scheme}://${headers.host}`, region: regionOf(request) }
-  const connection = core.served.connectionOf(request, user)
+  const connection = core.served.connectionOf(request, user === anybody ? undefined : user.name)
   connection.did(action)
   const waits = action === 'ReceiveMessage'
   if (waits) connection.wait(1)
@@ -136,6 +137,8 @@ async function answer(
   try {
     const result = await act({
       input,
+      action,
+      user,
       place,
       trace: headers['x-amzn-trace-id']?.toString(),
       // Made for the few actions that wait, since it costs as much as reading the request.
@@ -164,18 +167,28 @@ function goneSignalOf(response: ServerResponse): AbortSignal {
   return gone.signal
 }
 
-/** Reads the body of a request that may be answered, and says who sent it if there are users. */
+/** Reads the body of a request that may be answered, and says who sent it. */
 async function checked(
   { access, signatures, bodies }: Core,
   request: IncomingMessage,
-): Promise<{ body: Buffer; user?: string }> {
+): Promise<{ body: Buffer; user: User }> {
   if (access.isOpen) {
     checkOrigin(request)
-    return { body: await bodies.read(request) }
+    return { body: await bodies.read(request), user: anybody }
   }
-  // Any host and origin will do: a page that makes a browser send a request cannot sign it.
-  const { user, check } = signatures.read(request, Date.now())
-  const body = await bodies.read(request)
-  check(body)
-  return { body, user }
+  try {
+    // Any host and origin will do: a page that makes a browser send a request cannot sign it.
+    const { user: accessKey, check } = signatures.read(request, Date.now())
+    const body = await bodies.read(request)
+    check(body)
+    const user = access.userOf(accessKey)
+    // The user was removed while the body was read.
+    if (user === undefined) throw new SqsError('UnrecognizedClientException', 'The security token is invalid.')
+    return { body, user }
+  } catch (error) {
+    const accessKey = /Credential=([^/%]*)/.exec(request.headers.authorization ?? request.url ?? '')?.[1]
+    if (accessKey !== undefined && error instanceof SqsError && error.status === 403)
+      access.logins.reportRefusal(accessKey, request.socket.remoteAddress ?? '', error.code)
+    throw error
+  }
 }

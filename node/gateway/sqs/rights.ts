@@ -1,0 +1,43 @@
+/** The rights that each action needs. An action that is not listed only describes queues. See docs/users.md. */
+import type { Right, User } from '../../broker/permissions.ts'
+import { nameOf, namespaceOf } from '../../wire/namespace.ts'
+import { SqsError } from './error.ts'
+
+const rightsByAction: ReadonlyMap<string, Right> = new Map(
+  Object.entries<Right>({
+    AddPermission: 'configure',
+    CancelMessageMoveTask: 'read',
+    ChangeMessageVisibility: 'read',
+    ChangeMessageVisibilityBatch: 'read',
+    CreateQueue: 'configure',
+    DeleteMessage: 'read',
+    DeleteMessageBatch: 'read',
+    DeleteQueue: 'configure',
+    PurgeQueue: 'read',
+    ReceiveMessage: 'read',
+    RemovePermission: 'configure',
+    SendMessage: 'write',
+    SendMessageBatch: 'write',
+    SetQueueAttributes: 'configure',
+    StartMessageMoveTask: 'read',
+    TagQueue: 'configure',
+    UntagQueue: 'configure',
+  }),
+)
+
+export interface Caller {
+  user: User
+  action: string
+}
+
+/** SQS reaches a queue of another namespace by its stored name. */
+export function maySee(user: User, queue: string): boolean {
+  return user.mayEnter(namespaceOf(queue))
+}
+
+/** Throws `AccessDeniedException`. Without `right`, the user needs the right of the action. */
+export function requireRight({ user, action }: Caller, queue: string, right = rightsByAction.get(action)): void {
+  if (right === undefined ? maySee(user, queue) : user.may(right, namespaceOf(queue), nameOf(queue))) return
+  const sentence = `User: ${user.name} is not authorized to perform: sqs:${action.toLowerCase()} on resource: ${queue.slice(0, 300)}`
+  throw new SqsError('AccessDeniedException', sentence)
+}
