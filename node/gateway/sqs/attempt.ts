@@ -20,14 +20,21 @@ export async function repeated(
   const known = queues.attempts.get(key)
   const now = queues.clock.now()
   if (known === undefined || known.until <= now) return undefined
-  try {
-    for (const receipt of known.receipts) await queue.core.byReceipt(receipt).extend(visibilityMs)
-  } catch {
+  if (!(await extendAll(queue, known.receipts, visibilityMs).catch(() => false))) {
     queues.attempts.delete(key)
     return undefined
   }
   known.until = now + visibilityMs
   return known.messages
+}
+
+/** False if one of the messages is gone. Extending alone would not tell of a purge. */
+async function extendAll({ core }: SqsQueue, receipts: readonly string[], ms: number): Promise<boolean> {
+  for (const receipt of receipts) {
+    if ((await core.latestDelivery?.(receipt)) === undefined) return false
+    await core.byReceipt(receipt).extend(ms)
+  }
+  return true
 }
 
 export function attemptKey({ name, settings }: SqsQueue, id: string): string {

@@ -1,5 +1,6 @@
 /** DeleteMessage and ChangeMessageVisibility, each with its batch. */
 import { isError } from '../../errors.ts'
+import type { Settling } from '../../types.ts'
 import { each, entriesIn } from './batch.ts'
 import { type Call, queueOf } from './call.ts'
 import { invalid, missing, SqsError } from './error.ts'
@@ -29,14 +30,14 @@ export async function changeMessageVisibilityBatch(call: Call): Promise<object> 
 async function remove(queue: SqsQueue, input: Input): Promise<object> {
   const handle = neededText(input, 'ReceiptHandle')
   const { receipt } = openHandle(queue.name, handle)
-  try {
-    await queue.core.byReceipt(receipt).ack()
-  } catch (error) {
-    if (!isError(error, 'LeaseLost')) throw error
-    // Programs delete twice, and too late: a standard queue lets them, and delivers the message again.
-    if (queue.isFifo && error.data.reason !== 'settled')
-      throw invalid('ReceiptHandle', handle, 'The receipt handle has expired.')
-  }
+  if (queue.isFifo) await checkInTime(queue, receipt, handle)
+  const lost = await lossOf(queue.core.byReceipt(receipt).ack())
+  if (lost === undefined) return {}
+  // Programs delete twice. A standard queue also lets them delete too late, and delivers the message again.
+  if (queue.isFifo && lost !== 'settled') throw expired(handle)
+  // The message may have been given back with this handle, and not deleted.
+  const latest = lost === 'settled' ? await queue.core.latestDelivery?.(receipt) : undefined
+  if (latest?.isSame) await lossOf(latest.settling.ack())
   return {}
 }
 
@@ -50,17 +51,35 @@ async function extend(queue: SqsQueue, input: Input, now: number): Promise<objec
     const reason = `Total VisibilityTimeout for the message is beyond the limit [${visibility.max} seconds].`
     throw invalid('VisibilityTimeout', seconds, reason)
   }
+  if (queue.isFifo) await checkInTime(queue, receipt, handle)
+  const change = (record: Settling) => lossOf(seconds === 0 ? record.release() : record.extend(seconds * 1_000))
+  if ((await change(queue.core.byReceipt(receipt))) === undefined) return {}
+  const latest = await queue.core.latestDelivery?.(receipt)
+  if (latest === undefined)
+    throw invalid('ReceiptHandle', handle, 'Message does not exist or is not available for visibility timeout change.')
+  if (queue.isFifo) throw expired(handle)
+  // In a standard queue, an old handle changes the timeout of the message's latest receiver.
+  if ((await change(latest.settling)) === undefined) return {}
+  throw new SqsError('MessageNotInflight', 'The specified message is not in flight.')
+}
+
+/** A handle of a FIFO queue ends with its visibility timeout, even if nobody has received the message since. */
+async function checkInTime({ core }: SqsQueue, receipt: string, handle: string): Promise<void> {
+  const latest = await core.latestDelivery?.(receipt)
+  if (latest !== undefined && (latest.isOver || !latest.isSame)) throw expired(handle)
+}
+
+function expired(handle: string): SqsError {
+  return invalid('ReceiptHandle', handle, 'The receipt handle has expired.')
+}
+
+/** Why the delivery could not be settled. Undefined if it was. */
+async function lossOf(settling: Promise<void>): Promise<string | undefined> {
   try {
-    const record = queue.core.byReceipt(receipt)
-    await (seconds === 0 ? record.release() : record.extend(seconds * 1_000))
+    await settling
+    return undefined
   } catch (error) {
     if (!isError(error, 'LeaseLost')) throw error
-    if (error.data.reason !== 'settled')
-      throw new SqsError(
-        'MessageNotInflight',
-        'The specified message is not in flight: its visibility timeout is over.',
-      )
-    throw invalid('ReceiptHandle', handle, 'Message does not exist or is not available for visibility timeout change.')
+    return error.data.reason
   }
-  return {}
 }
