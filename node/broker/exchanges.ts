@@ -52,7 +52,12 @@ export class Exchanges {
     return {
       exchanges: all.flatMap(({ name }) => this.known(this.nameOf(name)) ?? []),
       bindings: all.flatMap(({ name, bindings }) =>
-        bindings.map((binding) => ({ ...binding, name: binding.to === 'queue' ? this.#parts.queues.rules.catalog.nameOf(binding.name) : this.nameOf(binding.name), source: this.nameOf(name) })),
+        bindings.map((binding) => ({
+          ...binding,
+          name:
+            binding.to === 'queue' ? this.#parts.queues.rules.catalog.nameOf(binding.name) : this.nameOf(binding.name),
+          source: this.nameOf(name),
+        })),
       ),
     }
   }

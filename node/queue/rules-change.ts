@@ -36,7 +36,11 @@ export function changedRules(rules: Rules, change: QueueRulesChange): Rules | un
   if (exchange === undefined && deadLetterRoute !== undefined)
     throw invalidOption('deadLetterRoute', 'is given, but the queue has no `deadLetterExchange`')
   const route = change.deadLetterRoute === undefined ? before?.route : deadLetterRoute
-  return { ...rules, ...others, deadLetter: exchange === undefined ? undefined : { exchange: parseTopic(exchange), route } }
+  return {
+    ...rules,
+    ...others,
+    deadLetter: exchange === undefined ? undefined : { exchange: parseTopic(exchange), route },
+  }
 }
 
 /** Leaves out the rules that the queue does not have. */

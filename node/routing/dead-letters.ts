@@ -48,7 +48,9 @@ export class DeadLetters {
       [forwardingQueue, deadLetterQueueOf(topic, rules)].includes(settings.deadLetter as TopicName)
     if (isRouted) return this.send(topic, rules, { value, key, headers }, reason)
     const hasHistory = headers[deathsHeader] !== undefined
-    const history = hasHistory && { [deathsHeader]: this.#historyOf(rules?.name ?? nameOf(topic), headers, reason, false) }
+    const history = hasHistory && {
+      [deathsHeader]: this.#historyOf(rules?.name ?? nameOf(topic), headers, reason, false),
+    }
     return this.#append(settings.deadLetter as TopicName, { value, key, headers: { ...headers, ...history } })
   }
 
