@@ -20,7 +20,6 @@ import type {
   Group,
   GroupOptions,
   GroupSummary,
-  Headers,
   Log,
   LogGroup,
   LogGroupOptions,
@@ -64,11 +63,6 @@ export interface BrokerTopic extends Topic<Uint8Array> {
   subscribe(options?: InternalSubscribeOptions): Subscription<Uint8Array>
   /** As `publish` for each record, at less cost. Undefined when the peer runs in another process. */
   publishEach?(records: readonly Outgoing<Uint8Array>[], options: PublishOptions, outcomes: Outcomes): void
-  /**
-   * As `publishEach`, for values that are smaller than a batch and have the same headers, which must not change later:
-   * at a fraction of the cost.
-   */
-  publishAlike?(values: readonly Uint8Array[], headers: Headers, options: PublishOptions, outcomes: Outcomes): void
   /** `codec`: that of the topic's records. */
   configure(change?: TopicChange, codec?: CodecName): Promise<TopicSettings>
 }
