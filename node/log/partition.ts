@@ -158,7 +158,7 @@ export class Partition {
   async #create(): Promise<void> {
     const { me } = this.#options
     this.#election.stand()
-    await this.#promise()
+    await this.#saveClaim()
     this.#begin({ after: beginning, continues: undefined, offset: 0, voters: [me], before: [me], votes: [] })
   }
 
@@ -173,7 +173,7 @@ export class Partition {
     this.#election.stand()
     this.#isUnsure = false
     this.#triesAt = this.#options.clock.now() + limits.confirmTimeoutMs
-    await this.#promise()
+    await this.#saveClaim()
     if (this.#isClosed || this.#election.ballot.term !== term) return
     const { chain } = this.#stored
     const place = { after: chain.held, continues: chain.feed(chain.held.term), offset: chain.endOf(chain.held) }
@@ -483,6 +483,17 @@ export class Partition {
     return this.#saving
   }
 
+  /** Gives up the own claim if the disk refuses it, so that the replica can try again later. */
+  async #saveClaim(): Promise<void> {
+    try {
+      await this.#promise()
+    } catch (error) {
+      this.#election.giveUp()
+      this.#triesAt = Math.max(this.#triesAt, this.#options.clock.now() + limits.logVoteMs)
+      throw error
+    }
+  }
+
   async #onClaim(from: ReplicaId, claim: LogMessage & { type: 'claim' }): Promise<void> {
     const { term, isProbe } = claim
     const { topic, me, key, send, ranked, clock } = this.#options
@@ -558,7 +569,7 @@ export class Partition {
     const now = clock.now()
     const { newest } = this.#stored.chain
     const isNew = newest === undefined && this.#saved.held.term === 0
-    if (isNew && me === creator && !this.#election.isCandidate)
+    if (isNew && me === creator && !this.#election.isCandidate && now >= this.#triesAt)
       void this.#create().catch((error) => this.#options.onFailed(error))
     const electors = this.#electors()
     if (newest === undefined || !electors.includes(me)) return
@@ -611,9 +622,8 @@ export class Partition {
     const { term } = this.#election.stand()
     this.#asked = new Set([me])
     try {
-      await this.#promise()
+      await this.#saveClaim()
     } catch (error) {
-      this.#election.giveUp()
       this.#options.onFailed(error)
       return
     }

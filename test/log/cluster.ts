@@ -24,6 +24,8 @@ import { Client } from './client.ts'
 
 const topic = '$logs.test.0' as TopicName
 
+const fullDisk = new Error('the disk is full')
+
 interface Run {
   name: string
   paused: boolean
@@ -203,6 +205,7 @@ export class Machine {
   /** The end of its log was damaged, which looks like a write that was never finished. */
   #isCut = false
   readUpTo = 0
+  refusesPromises = false
 
   constructor(cluster: Cluster, name: string) {
     this.cluster = cluster
@@ -249,8 +252,9 @@ export class Machine {
       promised: this.promised,
       isCut: this.#isCut,
       save: (promised) =>
-        new Promise((resolve) => {
+        new Promise((resolve, reject) => {
           after(random.int(1, cluster.diskMsMax), () => {
+            if (this.refusesPromises) return reject(fullDisk)
             this.promised = promised
             resolve()
           })
@@ -289,7 +293,7 @@ export class Machine {
       fetch: () => cluster.fetch(this),
       onChange: () => this.client?.onChange(),
       onFailed: (error) => {
-        throw error
+        if (error !== fullDisk) throw error
       },
     })
     for (const other of cluster.machines) if (other !== this) cluster.connect(this, other)
