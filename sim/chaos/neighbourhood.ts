@@ -134,7 +134,13 @@ export class Neighbourhood {
     const place = data ? ['--data', data] : ['--api', ready.api]
     const run = (command: string[], stdin?: string | Buffer) => this.run([...command, ...place], stdin)
     const token = data ? readFileSync(join(data, 'token'), 'utf8') : tokenInMemory
-    const client = await connectPeer({ api: ready.api, token })
+    // On a busy machine, a peer may need longer for its first answer than a client waits.
+    const connect = () =>
+      connectPeer({ api: ready.api, token }).catch((error: Error) => {
+        if (gone !== undefined || !error.message.includes('has said nothing')) throw error
+        return undefined
+      })
+    const client = await until(connect, readyMs, `peer ${name} answers`)
     void running.ended.then(() => client.close())
     return {
       name,
