@@ -31,7 +31,8 @@ export interface Disk {
 /** Code runs several times slower before it is compiled. */
 const warmUpMs = 1_000
 const lookMs = 50
-const firstJobMs = 10_000
+/** On a busy machine, a short measurement goes on for up to this long until it has counted a record. */
+const firstRecordMs = 10_000
 /** `statfs` of a tmpfs. */
 const tmpfs = 0x01021994
 
@@ -60,7 +61,8 @@ async function fanOut(publisher: BenchProcess, subscribers: BenchProcess[], amou
   const { count } = await publisher.ask('publish', { ...amount, name })
   let done = await doneBy(subscribers)
   // A slow subscriber counts with what it has by then.
-  while (done < count * subscribers.length && performance.now() - began < 2 * amount.ms) {
+  const hasTime = () => performance.now() - began < 2 * amount.ms + (done === 0 ? firstRecordMs : 0)
+  while (done < count * subscribers.length && hasTime()) {
     await sleep(lookMs)
     done = await doneBy(subscribers)
   }
@@ -82,10 +84,10 @@ async function share(sender: BenchProcess, workers: BenchProcess[], { size, ms, 
   }
   let first = await look()
   // New members first agree on their shares.
-  for (const end = first.at + firstJobMs; first.done === 0 && first.at < end; ) first = await look()
+  for (const end = first.at + firstRecordMs; first.done === 0 && first.at < end; ) first = await look()
   for (const end = first.at + ms / 3; first.at < end; ) first = await look()
   let last = first
-  while (last.at < first.at + ms) last = await look()
+  while (last.at < first.at + ms + (last.done === first.done ? firstRecordMs : 0)) last = await look()
   await sender.ask('halt')
   await sending
   return rateOf(last.done - first.done, last.at - first.at)

@@ -48,7 +48,7 @@ export class BenchPeer {
       const value = Buffer.alloc(size, 'x')
       for (let i = 0; i < recordsMax; i++) {
         // Looks at the clock once for many records.
-        if (i % 100 === 0 && performance.now() - began > ms) return
+        if (i % 100 === 99 && performance.now() - began > ms) return
         yield { value }
       }
     }
