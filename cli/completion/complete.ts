@@ -4,8 +4,9 @@ import { connectedPeer, type PlaceOptions } from '../open.ts'
 import { write } from '../output.ts'
 import { type Candidate, type Wanted, wantedAt } from './candidate.ts'
 
-/** Short, because the user waits for the shell. */
+/** Short, because the user waits for the shell. The time in which this process loads its code does not count. */
 const answerMs = 700
+const lookMs = 50
 
 /** Writes what may stand at the end of a command line. Never starts a peer, and leaves names out if none answers. */
 export async function complete(program: Command, given: readonly string[]): Promise<void> {
@@ -27,7 +28,11 @@ function lineOf({ value, about }: Candidate): string {
 
 async function namesIn(program: Command, wanted: Wanted, words: readonly string[]): Promise<Candidate[]> {
   const late = new Promise<never>((_, reject) => {
-    setTimeout(reject, answerMs, new Error('no answer in time')).unref()
+    const began = performance.eventLoopUtilization()
+    const look = () => {
+      if (performance.eventLoopUtilization(began).idle > answerMs) reject(new Error('no answer in time'))
+    }
+    setInterval(look, lookMs).unref()
   })
   const asking = placeIn(program, words).then(async (place) => {
     const peer = await connectedPeer(place)

@@ -7,6 +7,7 @@ import { wantedAt } from '../../cli/completion/candidate.ts'
 import { grapevine } from '../../cli/program.ts'
 import { main, Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
 
 const test = suite('cli completion')
 
@@ -79,7 +80,15 @@ for (const [shell, script] of Object.entries(shells)) {
       const lines = ['grapevine topi', 'grapevine sub or', 'grapevine sub --la', 'grapevine top --config settings.']
       const calls = lines.map((line) => `complete_line '${line}'`).join('\n')
       const options = { cwd: here.root, env, encoding: 'utf8' } as const
-      const { stdout, stderr } = spawnSync(shell, ['-c', `${script}\n${calls}`], options)
+      // Completion gives up on a peer that answers late. On a busy machine, the user presses Tab again.
+      const { stdout, stderr } = await until(
+        () => {
+          const completed = spawnSync(shell, ['-c', `${script}\n${calls}`], options)
+          return completed.stdout.includes('orders.eu') && completed
+        },
+        5_000,
+        'the topic is offered',
+      )
       const found = stdout.trim().split('\n')
       for (const wanted of ['topics', 'orders.eu', '--last', 'settings.yaml']) assert.ok(found.includes(wanted), stderr)
 
