@@ -1391,6 +1391,7 @@ function redriven(values: string[], publish: (value: string) => Promise<void>) {
     name: 'jobs',
     open: () => ({ member: {} }),
     topics: { catchUp: async () => {}, topic: () => ({ publish }) },
+    rules: { intake: { headersFor: () => ({}) } },
     dead: async () => ({ member: { openRecords, options: {} }, queue: { receive } }),
   } as unknown as QueueParts)
   return { queue, dead }
