@@ -455,7 +455,7 @@ export interface QueueRules {
   expiresMs?: number | undefined
   /** The delay of records that are sent without `delayMs`. */
   delayMs?: number | undefined
-  /** Dead letters, expired records and records without room are routed through this exchange. */
+  /** The exchange that routes dead letters, including records that expired or exceeded the length limit. */
   deadLetterExchange?: string | undefined
   /** Their route there. Default: each keeps its own. */
   deadLetterRoute?: string | undefined

@@ -27,8 +27,8 @@ export class NameRace {
   }
 
   /**
-   * Resolves with undefined once `isTaken`. Otherwise the caller writes its entry, and calls the result if it gives
-   * the name up. Rejects with `PeerClosed`.
+   * Competes for a name. Resolves with undefined if `isTaken` becomes true. Otherwise the caller has won and writes its
+   * entry; the resulting function releases the name. Rejects with `PeerClosed`.
    */
   async enter(entry: string, isTaken: () => boolean): Promise<(() => void) | undefined> {
     const { claims, members, clock } = this.#options

@@ -23,7 +23,7 @@ export class Outbox {
   /** Call `schedule` after writing here. */
   readonly writer = new ByteWriter()
   #chunks: Uint8Array[] = []
-  /** The bytes of the write that has not completed. */
+  /** The size of the write that is in progress, in bytes. */
   #writing = 0
   #willSend = false
   #isEnded = false

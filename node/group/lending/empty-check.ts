@@ -21,7 +21,7 @@ export interface EmptyCheckOptions {
   clock: SteadyClock
   open(from: number): AsyncIterable<UnofferedRecord>
   returned(since: number): Iterable<UnofferedRecord>
-  /** The next record of each key. Undefined if keys are not kept in order, or all slots are ours. */
+  /** The next record of each key. Undefined if keys are not kept in order, or this peer holds all slots. */
   firstOfKeys(): AsyncIterable<UnofferedRecord> | undefined
   /** Whether it is known that no receiver has the record. */
   isBack(record: UnofferedRecord): boolean
