@@ -954,7 +954,7 @@ class RunningPeer implements Peer {
     if (deletion.subscription !== undefined) return topics.onDeleted(deletion)
     const log = placement.openedLog(topic)
     const event = { topic, by, records: log?.records ?? 0, own: log?.recordsOf(host.id) ?? 0 }
-    await Promise.all([placement.onDeleted(), topics.onDeleted(deletion), groups.onDeleted(deletion)])
+    await Promise.all([placement.onDeleted(topic), topics.onDeleted(deletion), groups.onDeleted(deletion)])
     if (log !== undefined && !isOwn(topic))
       this.#emit({ type: 'topic-deleted', ...event, time: this.#parts.ports.clock.now() })
   }

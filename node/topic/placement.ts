@@ -129,6 +129,8 @@ export class ReplicaPlacement {
   async carry(topic: TopicName, because: CarryReason, mark = plainMark): Promise<TopicLog> {
     if (because === 'subscribed') await this.#options.registry.use(topic)
     const held = await this.#open(topic)
+    // Several requests to keep the topic may have come while it was opened.
+    if (because === 'keeper' && held.because.includes(because)) return held.log
     const isFirst = held.because.length === 0
     // A spread array would have room for 16 more entries, in each of thousands of topics.
     held.because = held.because.concat(because)
@@ -199,10 +201,14 @@ export class ReplicaPlacement {
     await this.carry(topic, 'keeper').catch(() => undefined)
   }
 
-  /** Removes the records of deleted topics, and then the topics that nobody here has begun to use anew. */
-  async onDeleted(): Promise<void> {
+  /**
+   * Removes the records of a deleted topic, and then the topic unless somebody here has begun to use it anew. Without
+   * `deleted`, it looks at every topic.
+   */
+  async onDeleted(deleted?: TopicName): Promise<void> {
     const { registry, store } = this.#options
     for (const [topic, held] of this.#held) {
+      if (deleted !== undefined && !belongsTo(topic, deleted)) continue
       held.log.hideUpTo(registry.deletedAt(topic))
       if (!registry.isDeleted(topic)) continue
       held.copies = 0
@@ -430,4 +436,9 @@ export class ReplicaPlacement {
 
 function isOnlyKept({ because }: HeldTopic): boolean {
   return because.length > 0 && because.every((reason) => reason === 'keeper')
+}
+
+/** Whether `topic` is `owner`, or holds the state of its groups or subscriptions. */
+function belongsTo(topic: TopicName | undefined, owner: TopicName): boolean {
+  return topic !== undefined && (topic === owner || belongsTo(parentOf(topic), owner))
 }

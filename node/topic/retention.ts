@@ -33,6 +33,9 @@ export class Retention {
   /** The time by which records are too old, as of the last `apply`. */
   #ageNow: number
   #hasWarned = false
+  #lastPass: Promise<void> = Promise.resolve()
+  /** The pass that has not begun yet. */
+  #nextPass: Promise<void> | undefined
 
   constructor(options: RetentionOptions) {
     this.#options = options
@@ -60,12 +63,25 @@ export class Retention {
     return { maxBytes: Math.min(limits.passingBytesMax, share), maxAgeMs: passingMaxAgeMs }
   }
 
-  /** Removes what is too old or too much, in every topic. Call it every few seconds. */
-  async apply(): Promise<void> {
+  /**
+   * Removes what is too old or too much, in every topic. Call it every few seconds. Calls during a pass share the next
+   * pass: every deletion calls this method, and passes that overlap would slow each other down without bound.
+   */
+  apply(): Promise<void> {
+    this.#nextPass ??= this.#lastPass.then(() => {
+      this.#nextPass = undefined
+      return this.#pass()
+    })
+    this.#lastPass = this.#nextPass.catch(() => undefined)
+    return this.#nextPass
+  }
+
+  async #pass(): Promise<void> {
     const { clock, state, rule, logs } = this.#options
     this.#ageNow = this.#ageClock.look(clock.now())
     if (rule.maxAgeMs !== undefined) void this.#ageClock.save(state)
-    for (const log of logs()) {
+    // A copy, so that the pass ends also while topics are opened faster than it visits them.
+    for (const log of [...logs()]) {
       const { maxAgeMs, maxBytes, maxRecords, segmentBytesMax } = this.#ruleOf(log)
       if ((maxAgeMs ?? maxBytes ?? maxRecords ?? segmentBytesMax) !== undefined || log.hasHidden)
         await this.#applyTo(log)
