@@ -27,6 +27,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { StoredSettings, TopicRegistry } from '../registry/topics.ts'
 import { synced } from '../store/feed-state.ts'
 import type { Store } from '../store/store.ts'
+import type { TopicLog } from '../store/topic-log.ts'
 import type { Sync } from '../sync/sync.ts'
 import { AgeClock } from '../topic/age-clock.ts'
 import { codecOf } from '../topic/codec.ts'
@@ -536,6 +537,7 @@ export class Logs {
       sendBatch: (...sending) => sync.sendToCarriers(...sending),
       announce: (batch, sent) => sync.announce(batch, sent),
       fetch: () => this.#fetch(topic),
+      copiesFetched: () => this.#copiesFetched(log),
       onChange: () => this.#changed(topic),
       onFailed: (error) => onStorageError(topic, error),
     })
@@ -573,6 +575,14 @@ export class Logs {
     this.#registerRequests.tick()
     this.#coordinator.tick()
     if (this.#partitions.size > 0) void this.#ageClock.save(this.#options.store.state)
+  }
+
+  async #copiesFetched(log: TopicLog): Promise<void> {
+    const { members, sync } = this.#options
+    await members.met().catch(() => undefined)
+    // Friends repair damaged batches in the background.
+    if (members.known().length > 1) await sync.until(() => log.holes().length === 0, limits.repairWaitMs)
+    await sync.settled(log.topic, limits.logLeaseMs, 'level')
   }
 
   #fetch(topic: TopicName): void {

@@ -70,6 +70,8 @@ export interface PartitionOptions {
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void
   /** Something is missing that others have. */
   fetch(): void
+  /** Resolves when the copies of the peers that can be reached have been fetched. Never rejects. */
+  copiesFetched(): Promise<void>
   /** Records were committed, or the lead has changed. */
   onChange(): void
   onFailed(error: unknown): void
@@ -91,6 +93,7 @@ export class Partition {
   #saved: Promised
   #saving = Promise.resolve()
   #isUnsure: boolean
+  #awaitsCopies = false
   #reading: Promise<void> | undefined
   #isStale = true
   /** The leader of this term has said that its lead is over. */
@@ -147,6 +150,16 @@ export class Partition {
     // The next start will not see the damage.
     if (this.#isUnsure && !this.#saved.isUnsure) await this.#promise()
     this.#report()
+    if (this.#isUnsure) this.#awaitCopies().catch(this.#onBackgroundError)
+  }
+
+  /** An only voter needs no vote but its own, and would replace records that a copy elsewhere still has (10). */
+  async #awaitCopies(): Promise<void> {
+    this.#awaitsCopies = true
+    await this.#options.copiesFetched()
+    await this.#read().finally(() => {
+      this.#awaitsCopies = false
+    })
   }
 
   /** Resolves when everything that is on disk by now counts. */
@@ -572,7 +585,7 @@ export class Partition {
     if (isNew && me === creator && !this.#election.isCandidate && now >= this.#triesAt)
       void this.#create().catch((error) => this.#options.onFailed(error))
     const electors = this.#electors()
-    if (newest === undefined || !electors.includes(me)) return
+    if (newest === undefined || !electors.includes(me) || (this.#awaitsCopies && electors.length === 1)) return
     if (this.#isFollowing(newest)) {
       this.#tries = 0
       this.#silentSince = undefined

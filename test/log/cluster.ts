@@ -290,6 +290,7 @@ export class Machine {
         return new Set()
       },
       announce: () => undefined,
+      copiesFetched: async () => undefined,
       fetch: () => cluster.fetch(this),
       onChange: () => this.client?.onChange(),
       onFailed: (error) => {
