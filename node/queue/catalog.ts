@@ -42,22 +42,23 @@ export class Catalog {
   readonly #parsed = new WeakMap<Entry, Rules | undefined>()
   readonly #readers = new Map<string, RulesReader>()
   #refreshing: Promise<void> | undefined
-  #refreshedAt = Number.NEGATIVE_INFINITY
+  #askedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: CatalogOptions) {
     this.#options = options
     options.registry.expect(rulesEntry, storedRules)
   }
 
-  /** Call this before saying that a name is unknown. Undefined if friends were asked a moment ago. */
+  /** Call this before saying that a name is unknown. Undefined if friends have answered a moment ago. */
   refresh(): Promise<void> | undefined {
     const { clock, met } = this.#options
-    if (clock.now() - this.#refreshedAt < refreshMs) return undefined
-    this.#refreshing ??= met().finally(() => {
-      this.#refreshedAt = clock.now()
-      this.#refreshing = undefined
+    if (clock.now() - this.#askedAt < refreshMs) return this.#refreshing
+    this.#askedAt = clock.now()
+    const refreshing: Promise<void> = met().finally(() => {
+      if (this.#refreshing === refreshing) this.#refreshing = undefined
     })
-    return this.#refreshing
+    this.#refreshing = refreshing
+    return refreshing
   }
 
   has(queue: TopicName): boolean {

@@ -3,7 +3,8 @@
  *
  *   message Exchange { bytes print = 1; bool ask = 2; bytes buckets = 3; repeated bytes entries = 4;
  *                      uint64 contact = 5;   // 1 + the sender's time of contact; version 0.1.0 sends none
- *                      bool ended = 6; }     // the entries have ended
+ *                      bool ended = 6;       // the entries have ended
+ *                      uint64 ping = 7; uint64 pong = 8; }   // answered when all earlier messages are handled
  *
  * A print that differs is answered with the prints of all buckets, and these with the entries of buckets that differ.
  */
@@ -38,6 +39,10 @@ interface Friend {
   /** Once both had the same entries, new ones arrive as they are written. */
   wasLevel?: boolean
   isGettingEntries?: boolean
+  /** The last ping that the friend has answered. */
+  pong: number
+  /** Resolves when its messages so far are handled. */
+  handled: Promise<void> | undefined
   readonly difference: Difference
 }
 
@@ -46,6 +51,7 @@ export class RegistryExchange {
   readonly #friends = new WeakMap<Link, Friend>()
   readonly #timer: Timer
   readonly #waiters = new Set<{ isDone(): boolean; resolve(): void }>()
+  #pings = 0
   #wasEverLevel = false
   #isClosed = false
 
@@ -68,7 +74,18 @@ export class RegistryExchange {
     this.#spread([entry])
     // Earlier versions have no registry and never answer.
     const asked = this.#options.links().filter((link) => this.#friendAt(link).print !== undefined)
-    await this.#until(() => asked.every((link) => !link.open || this.#isLevel(link)))
+    // While other entries are written, the prints may never be equal.
+    const hasAnswered = this.#ping()
+    await this.#until(() => asked.every((link) => !link.open || hasAnswered(link) || this.#isLevel(link)))
+  }
+
+  /** Resolves when this peer has all entries that its friends have now, or after `limits.registryTellMs`. */
+  async current(): Promise<void> {
+    const links = this.#options.links()
+    if (!links.some((link) => this.#friendAt(link).wasLevel)) await this.level()
+    // A friend passes on each entry at once, so its answer comes behind them.
+    const hasAnswered = this.#ping()
+    await this.#until(() => links.every((link) => !link.open || !this.#answersPings(link) || hasAnswered(link)))
   }
 
   /** Resolves when this peer has the entries of a friend, if there is one, or after `limits.registryTellMs`. */
@@ -86,10 +103,13 @@ export class RegistryExchange {
   }
 
   onMessage(link: Link, bytes: Uint8Array): void {
-    void this.#onMessage(link, bytes).catch((error) => {
+    const friend = this.#friendAt(link)
+    const earlier = friend.handled
+    const handling = this.#onMessage(link, bytes, earlier).catch((error) => {
       if (!(error instanceof WireError)) throw error
       this.#options.onMisbehaved(link.peer, error.message)
     })
+    friend.handled = handling.then(() => earlier)
   }
 
   async close(): Promise<void> {
@@ -99,9 +119,12 @@ export class RegistryExchange {
     await this.#options.registry.contact.save().catch(() => undefined)
   }
 
-  async #onMessage(link: Link, bytes: Uint8Array): Promise<void> {
+  async #onMessage(link: Link, bytes: Uint8Array, earlier: Friend['handled']): Promise<void> {
     const message = new MessageReader(bytes)
     const friend = this.#friendAt(link)
+    if (message.has(7) || message.has(8)) await earlier
+    if (message.has(7)) this.#send(link, new MessageWriter().int(8, message.int(7)))
+    if (message.has(8)) friend.pong = Math.max(friend.pong, message.int(8))
     const [entries, asks] = [message.all(4), message.bool(2)]
     if (message.has(1)) friend.print = message.bytes(1, printBytes).slice()
     if (message.has(5)) friend.contactTime = message.int(5) - 1
@@ -163,9 +186,21 @@ export class RegistryExchange {
   }
 
   #friendAt(link: Link): Friend {
-    const friend = this.#friends.get(link) ?? { difference: new Difference() }
+    const friend = this.#friends.get(link) ?? { difference: new Difference(), pong: 0, handled: undefined }
     this.#friends.set(link, friend)
     return friend
+  }
+
+  /** The result says whether a friend has answered. */
+  #ping(): (link: Link) => boolean {
+    const ping = ++this.#pings
+    for (const link of this.#options.links())
+      if (this.#answersPings(link)) this.#send(link, new MessageWriter().int(7, ping))
+    return (link) => this.#friendAt(link).pong >= ping
+  }
+
+  #answersPings(link: Link): boolean {
+    return this.#friendAt(link).contactTime !== undefined
   }
 
   #isLevel(link: Link): boolean {
