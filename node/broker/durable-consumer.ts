@@ -14,6 +14,9 @@ export interface DurableConsumerParts {
   clock: Clock
 }
 
+/** A client takes messages up to its credit. Borrowing them one by one would cost a round trip each. */
+const loanSize = 100
+
 export class DurableConsumer implements Consumer {
   readonly #records: RecordConsumer<Uint8Array>
   readonly #sink: Sink
@@ -31,6 +34,7 @@ export class DurableConsumer implements Consumer {
       { concurrency: Math.max(1, concurrencyOf(credit)) },
       { ...seat, leave: () => this.#leave() },
     )
+    this.#records.loanSize = loanSize
     if (credit === 0) this.#records.limit(0)
     this.#credit = new Credit(credit, clock, () => {
       this.#records.limit(concurrencyOf(this.#credit.value))

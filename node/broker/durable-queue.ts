@@ -1,5 +1,6 @@
 /** A durable queue behind `QueueEngine`. It is opened on this peer when a client first needs its messages. */
 import { GrapevineError, isError } from '../errors.ts'
+import { limits } from '../limits.ts'
 import type { TypedBindOptions } from '../message/properties.ts'
 import type { PublicQueue } from '../queue/queue.ts'
 import type { TopicName } from '../types.ts'
@@ -27,7 +28,8 @@ export class DurableQueue implements QueueEngine {
 
   async counts(): Promise<QueueCounts> {
     const queue = await this.open()
-    const [{ ready, inFlight }, consumers] = await Promise.all([queue.counts(), this.consumers()])
+    const { consumers, unsettled } = await this.#parts.queues.rules.usage.survey(this.#name, 'messages')
+    const { ready, inFlight } = await queue.currentCounts(unsettled)
     return { ready, inFlight, consumers }
   }
 
@@ -40,8 +42,18 @@ export class DurableQueue implements QueueEngine {
   }
 
   async take(): Promise<Delivery | undefined> {
-    const [record] = await (await this.open()).receive()
-    return record
+    const { clock } = this.#parts
+    const queue = await this.open()
+    for (const end = clock.now() + limits.queueTakeMs; ; ) {
+      const [record] = await queue.receive()
+      if (record !== undefined || clock.now() >= end || !(await this.#hasReady(queue))) return record
+    }
+  }
+
+  /** A busy peer may not have offered its messages yet. In a FIFO queue, messages may wait for others instead. */
+  async #hasReady(queue: PublicQueue<Uint8Array>): Promise<boolean> {
+    const { records, settings } = await queue.counts()
+    return records > 0 && settings.type === 'shared' && (await this.counts()).ready > 0
   }
 
   async consume({ credit, isExclusive }: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
@@ -68,9 +80,9 @@ export class DurableQueue implements QueueEngine {
 
   async delete(check: (counts: QueueCounts) => void): Promise<QueueCounts> {
     const queue = await this.open()
-    return this.#parts.queues.rules.usage.whileHeld(this.#name, async ({ consumers }) => {
+    return this.#parts.queues.rules.usage.whileHeld(this.#name, async ({ consumers, unsettled }) => {
       this.#refuseGone()
-      const { ready, inFlight } = await queue.counts()
+      const { ready, inFlight } = await queue.currentCounts(unsettled)
       check({ ready, inFlight, consumers })
       await this.#parts.groups.deleteQueue(this.#name)
       return { ready, inFlight, consumers }

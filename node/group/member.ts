@@ -391,6 +391,12 @@ export class Member {
     return this.#sharing.inFlight
   }
 
+  /** How many records applications on this peer have. Resolves when other members can know what they have settled. */
+  async unsettledHere(): Promise<number> {
+    await this.#deliveryLog?.written()
+    return (this.#dispatcher?.inFlightHere ?? 0) + (this.#sharing.borrowed?.inFlight.length ?? 0)
+  }
+
   /** Resolves when the records that friends have are here. Rejects with `ReadTimeout`. */
   fetchRecords(): Promise<void> {
     return this.#parts.topics.catchUp(this.options.topic)
@@ -404,7 +410,7 @@ export class Member {
   }
 
   /** As `caughtUp`, but for what friends have now, and for what is done of it. */
-  async #level(): Promise<void> {
+  async level(): Promise<void> {
     await this.caughtUp()
     this.#nextLevelling ??= this.#levelling.then(() => {
       this.#nextLevelling = undefined
@@ -416,7 +422,7 @@ export class Member {
 
   /** Resolves when others had time to offer what they have, or when `isOver`. Rejects as `open`. */
   async othersOffered(isOver: () => boolean): Promise<void> {
-    await this.#level()
+    await this.level()
     if (!isOver()) await this.#emptyCheck?.settled(isOver)
     // Records may have come back to our own slots meanwhile.
     await this.#deliveryLog?.contributed()
@@ -428,7 +434,7 @@ export class Member {
    */
   async purge(keepInFlight = false): Promise<{ removed: number; left: number; end: number }> {
     // Records that arrive later would be open again.
-    await this.#level()
+    await this.level()
     const { lag } = await this.status()
     const elsewhere = keepInFlight ? await this.#deliveredElsewhere() : []
     const own = keepInFlight ? this.#backlog.deliveries().filter((each) => this.#backlog.isInFlight(each)) : []
@@ -535,9 +541,9 @@ export class Member {
   }
 
   /** Whether one more record may be sent. Rejects as `open`. */
-  async hasRoom(): Promise<boolean> {
+  async hasRoom(bytes: number): Promise<boolean> {
     await this.open()
-    return this.#lengthLimit?.hasRoom() ?? true
+    return this.#lengthLimit?.hasRoom(bytes) ?? true
   }
 
   /** Looks for limits that hold the group up, and moves on what counts as done. Also needed while the group rests. */
@@ -803,7 +809,7 @@ export class Member {
       // With a quorum, the usual log would ask for a lease, which we may have lost.
       logOf: (isOurs) => (isOurs && !this.options.settings.quorum && this.#deliveryLog) || this.#receiptLog,
       open: () => this.open(),
-      catchUp: () => this.#level(),
+      catchUp: () => this.level(),
       isInvisible: this.#isInvisible,
       holderOf: (slot) => this.#roster.holderOf(slot),
       openSlotOf: async (feed, index) => {

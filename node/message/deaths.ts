@@ -12,8 +12,6 @@ const death = z.object({
   reason: z.string(),
   count: z.int().positive(),
   time: z.number(),
-  /** The queue gave the message another routing key. */
-  isRerouted: z.boolean(),
   isFirst: z.boolean(),
 })
 export type Death = z.infer<typeof death>

@@ -19,7 +19,7 @@ export interface IntakeOptions {
   catalog: Catalog
   clock: Clock
   /** False if the queue is too long and refuses messages. */
-  hasRoom(queue: TopicName): Promise<boolean>
+  hasRoom(queue: TopicName, bytes: number): Promise<boolean>
   hasConsumers(queue: TopicName): Promise<boolean>
   onDead(queue: TopicName, rules: Rules, letter: Letter, reason: DeadReason): Promise<void>
 }
@@ -77,7 +77,7 @@ export class Intake {
     const { catalog, hasRoom, hasConsumers, onDead } = this.#options
     const rules = catalog.rulesOf(queue) ?? noRules
     const wouldWait = isImmediate(rules, expiresMs) && !(await hasConsumers(queue))
-    const isFull = (wouldWait && hasNoRoom(rules)) || !(await hasRoom(queue))
+    const isFull = (wouldWait && hasNoRoom(rules)) || !(await hasRoom(queue, letter.value.length))
     if (!isFull && !wouldWait) return 'admitted'
     const isRefused = isFull && (isRefusing(rules) || !wouldWait)
     await (isRefused ? this.onRefused(queue, letter) : onDead(queue, rules, letter, isFull ? 'maxlen' : 'expired'))

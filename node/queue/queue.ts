@@ -32,7 +32,7 @@ import { checkNames, invalidOption } from '../validate.ts'
 import { parseTopic } from '../wire/topic.ts'
 import { browse } from './browse.ts'
 import { headersOf, headersToResend } from './headers.ts'
-import type { Receiver } from './receiver.ts'
+import { Receiver } from './receiver.ts'
 import { isFrom, placeOf, type RedriveParts, redrive, type Target } from './redrive.ts'
 import type { RuleKeeping } from './rule-keeping.ts'
 import { noRules } from './rules.ts'
@@ -129,10 +129,10 @@ export class PublicQueue<T> implements Queue<T> {
     throw tooLong(this.name)
   }
 
-  /** False if the queue is too long and refuses records. */
-  async hasRoom(): Promise<boolean> {
+  /** False if the queue is too long and refuses records. `bytes`: of the next value, if it is known. */
+  async hasRoom(bytes = 0): Promise<boolean> {
     const { member } = this.#parts
-    return member.options.settings.overflow !== 'reject-publish' || member.hasRoom()
+    return member.options.settings.overflow !== 'reject-publish' || member.hasRoom(bytes)
   }
 
   /** `holder`: as in `Receiver.remember`. */
@@ -203,8 +203,13 @@ export class PublicQueue<T> implements Queue<T> {
 
   async purge(options: { keepInFlight?: boolean } = {}): Promise<number> {
     checkNames('purge', options)
-    const { removed, left, end } = await this.#parts.member.purge(options.keepInFlight)
-    return removed + (await this.#removeReturned(left, end))
+    const { member, clock } = this.#parts
+    const { removed, left, end } = await member.purge(options.keepInFlight)
+    if (left === 0) return removed
+    // The usual receiver would stay in the group, and split the order of the records with the consumers.
+    const receiver = new Receiver(member, clock)
+    const queue = new PublicQueue<T>({ ...this.#parts, open: () => ({ member, receiver }) })
+    return removed + (await queue.#removeReturned(left, end).finally(() => receiver.end()))
   }
 
   /** Only their holder knows whether records that were delivered wait again: what we receive does. */
@@ -271,6 +276,15 @@ export class PublicQueue<T> implements Queue<T> {
     await member.caughtUp()
     const status = await member.status()
     return { ...(await countsOf(this.name, member, status)), receivers: status.members.map(({ peer }) => peer) }
+  }
+
+  /** As `counts`, but includes what other peers did a moment ago. `unsettled`: from a survey that has just ended. */
+  async currentCounts(unsettled: number | undefined): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
+    await this.#parts.member.level()
+    const counts = await this.counts()
+    // With `keepInFlight`, the time of a record decides whether it is in flight, and not who has the record.
+    if (unsettled === undefined || counts.settings.keepInFlight) return counts
+    return sharesOf(counts.records, unsettled, counts.delayed)
   }
 
   async stats(): Promise<QueueStats> {

@@ -82,6 +82,7 @@ export class RuleKeeping {
       carriersOf: (queue) => placement.carriers(controlOf(queue, queueGroup)),
       receiversOf: async (queue) => (await (await this.#memberOf(queue)).status()).members.map(({ peer }) => peer),
       deadLettersSent: async (queue) => queues.memberOf(queue)?.deadLettersSent(),
+      unsettledHere: async (queue) => (await queues.memberOf(queue)?.unsettledHere()) ?? 0,
       onAbandoned: (queue) => this.#duties.onAbandoned(queue),
     })
     this.catalog = catalog
@@ -90,7 +91,7 @@ export class RuleKeeping {
     this.intake = new Intake({
       ...options,
       catalog,
-      hasRoom: async (queue) => (await queues.openWithCurrentSettings(queue)).queue.hasRoom(),
+      hasRoom: async (queue, bytes) => (await queues.openWithCurrentSettings(queue)).queue.hasRoom(bytes),
       hasConsumers: async (queue) => usage.consumersHere(queue) > 0 || (await usage.survey(queue)).consumers > 0,
     })
     this.#duties = new Duties({

@@ -29,12 +29,16 @@ export interface UsageOptions {
   receiversOf(queue: TopicName): Promise<readonly PeerId[]>
   /** Resolves when the messages that were rejected here have become dead letters. */
   deadLettersSent(queue: TopicName): Promise<void>
+  /** The messages that applications on this peer have. Resolves when its acknowledgements are written. */
+  unsettledHere(queue: TopicName): Promise<number>
   /** The last consumer of a peer has left, or a peer that had consumers is gone. */
   onAbandoned(queue: TopicName): Promise<void>
 }
 
 export interface Survey {
   consumers: number
+  /** The messages that applications have. Undefined unless it was asked for, and every peer has answered. */
+  unsettled: number | undefined
   /** The time since the last use on any peer that answered. */
   idleMs: number
   /** Whether a majority of the members has answered, and every peer that is not gone. */
@@ -53,12 +57,12 @@ interface Use {
 const request = z.object({
   queue: z.string().refine(isTopicName),
   /** `use` and `consumer` tell of the sender. `hold` and `release` frame a deletion. */
-  about: z.enum(['count', 'use', 'consumer', 'hold', 'release']),
+  about: z.enum(['count', 'messages', 'use', 'consumer', 'hold', 'release']),
   /** The sender, or the id of a hold. */
   id: z.string().max(64),
 })
 type Request = z.infer<typeof request>
-const answer = z.object({ consumers: z.int().min(0), idleMs: z.number().min(0) })
+const answer = z.object({ consumers: z.int().min(0), idleMs: z.number().min(0), unsettled: z.int().min(0).optional() })
 const usageCalls: Subject<Request, z.infer<typeof answer>> = { name: 'queue-use', request, answer }
 
 export class Usage {
@@ -114,8 +118,9 @@ export class Usage {
     }
   }
 
-  survey(queue: TopicName): Promise<Survey> {
-    return this.#survey(this.#peersFor(queue), { queue, about: 'count', id: '' }, limits.queueCountMs)
+  /** `messages` also counts the unsettled messages. */
+  survey(queue: TopicName, about: 'count' | 'messages' = 'count'): Promise<Survey> {
+    return this.#survey(this.#peersFor(queue), { queue, about, id: '' }, limits.queueCountMs)
   }
 
   /** Calls `decide` while no peer begins to use the queue, and after its rejected messages have become dead letters. */
@@ -166,7 +171,9 @@ export class Usage {
     const isAnyMissed = [...absent.map(({ peer }) => peer), ...(this.#uses.get(queue)?.users.keys() ?? [])].some(
       (peer) => isHere(peer) && !peers.includes(peer),
     )
+    const isCounted = older.length === 0 && answers.every((each) => each?.unsettled !== undefined)
     return {
+      unsettled: isCounted ? given.reduce((sum, { unsettled = 0 }) => sum + unsettled, 0) : undefined,
       consumers: given.reduce(
         (sum, each) => sum + each.consumers,
         older.filter((peer) => receivers.includes(peer)).length,
@@ -186,7 +193,8 @@ export class Usage {
       this.restartTime(queue)
     }
     if (about === 'hold') await this.#options.deadLettersSent(queue)
-    return { consumers: this.consumersHere(queue), idleMs: this.idleMs(queue) }
+    const unsettled = about === 'hold' || about === 'messages' ? await this.#options.unsettledHere(queue) : undefined
+    return { consumers: this.consumersHere(queue), idleMs: this.idleMs(queue), unsettled }
   }
 
   #hold(queue: TopicName, id: string): void {

@@ -11,7 +11,7 @@ import type { Clock } from '../ports.ts'
 import { headersWithoutTimes } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
 import type { Queues } from '../queue/queues.ts'
-import { deadLetterQueueOf, deadLetterRouteOf, type Rules } from '../queue/rules.ts'
+import { deadLetterQueueOf, deadLetterRouteOf, hasNoRoom, type Rules } from '../queue/rules.ts'
 import type { Topics } from '../topic/topics.ts'
 import type { DeadReason, Headers, TopicName } from '../types.ts'
 import type { RecordInput } from '../wire/body.ts'
@@ -46,10 +46,17 @@ export class DeadLetters {
       rules !== undefined &&
       deadLetterRouteOf(rules) !== undefined &&
       [forwardingQueue, deadLetterQueueOf(topic, rules)].includes(settings.deadLetter as TopicName)
-    if (isRouted) return this.send(topic, rules, { value, key, headers }, reason)
+    // In a queue without room, the time that a message gets to reach a consumer stands for the length limit.
+    if (isRouted)
+      return this.send(
+        topic,
+        rules,
+        { value, key, headers },
+        reason === 'expired' && hasNoRoom(rules) ? 'maxlen' : reason,
+      )
     const hasHistory = headers[deathsHeader] !== undefined
     const history = hasHistory && {
-      [deathsHeader]: this.#historyOf(rules?.name ?? nameOf(topic), headers, reason, false),
+      [deathsHeader]: this.#historyOf(rules?.name ?? nameOf(topic), headers, reason),
     }
     return this.#append(settings.deadLetter as TopicName, { value, key, headers: { ...headers, ...history } })
   }
@@ -70,7 +77,7 @@ export class DeadLetters {
       ...routingHeadersOf(exchange, routes),
       [deadLetterHeaders.reason]: reason,
       [deadLetterHeaders.topic]: queue,
-      [deathsHeader]: this.#historyOf(name, letter.headers, reason, route.route !== undefined),
+      [deathsHeader]: this.#historyOf(name, letter.headers, reason),
     }
     const found = routing.route({ exchange, namespace: namespaceOf(queue), routes }, headers)
     // A full temporary queue drops the dead letter by its own rule.
@@ -118,7 +125,7 @@ export class DeadLetters {
     return appendDeadLetter(topics, queue, { value: letter.value, key: letter.key, headers })
   }
 
-  #historyOf(queue: string, headers: Headers, reason: DeadReason, isRerouted: boolean): string {
+  #historyOf(queue: string, headers: Headers, reason: DeadReason): string {
     const [route = ''] = routesOf(queue, headers)
     const exchange = this.#options.routing.nameOf(headers[routingHeaders.exchange] ?? '')
     return withDeath(headers, {
@@ -126,7 +133,6 @@ export class DeadLetters {
       exchange,
       route,
       reason,
-      isRerouted,
       time: Math.floor(this.#options.clock.now()),
     })
   }

@@ -32,7 +32,6 @@ function onlyDeathOf(headers: Headers): Death {
     reason: headers[deadLetterHeaders.reason] ?? '',
     time: Number(headers[deadLetterHeaders.time]) || 0,
     count: 1,
-    isRerouted: true,
     isFirst: true,
   }
 }
@@ -52,7 +51,6 @@ function withDeath(exact: Buffer, death: Death, first: Death): Buffer {
     // The message does not expire once more.
     expiration: undefined,
     headers: {
-      ...(death.isRerouted && { CC: undefined }),
       'x-death': [latest, ...others],
       ...(headers['x-first-death-reason'] === undefined && summaryOf('first', first)),
       ...summaryOf('last', death),

@@ -34,9 +34,9 @@ export class Attendant implements LocalConsumer {
     member.join(this).catch(() => this.end())
   }
 
-  /** Leaves the records to others if they have time for them. */
-  isStalled(since: number): boolean {
-    return this.#member.holdsUpRecords(since)
+  /** Gives up all slots with one heartbeat, so that the next holder gets their records in order. */
+  isStalled(): boolean {
+    return this.#member.hasOthers
   }
 
   end(): void {

@@ -27,6 +27,8 @@ export interface Seat {
 export class Consumer<T>
   implements AsyncIterable<DeliveredRecord<T>>, AsyncIterator<DeliveredRecord<T>>, LocalConsumer
 {
+  /** How many records it borrows at once. More than one only if the application takes all that it has room for. */
+  loanSize = 1
   #concurrency: number
   readonly #member: Member
   readonly #codec: Codec
@@ -126,7 +128,7 @@ export class Consumer<T>
     queueMicrotask(() => {
       const free = this.concurrency - (this.#dispatcher?.assignedCount(this) ?? this.#concurrency)
       // No more than the application waits for: others can use the rest.
-      this.#borrower.ask(Math.min(free, this.#room, this.#waiters.length))
+      this.#borrower.ask(Math.min(free, this.#room, this.#waiters.length * this.loanSize))
     })
   }
 

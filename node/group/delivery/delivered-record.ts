@@ -67,12 +67,30 @@ export class Settlement<D extends DeliveryId> implements Settling {
   }
 }
 
+/** The settlement of a record that was delivered on this peer. */
+export class LocalSettlement extends Settlement<Delivery> {
+  readonly #handler: AckHandler
+
+  constructor(handler: AckHandler, delivery: Delivery) {
+    super(handler, delivery)
+    this.#handler = handler
+  }
+
+  get visibilityMs(): number {
+    return this.#handler.visibilityMs
+  }
+
+  ackPatiently(): Promise<void> {
+    return this.ack(true)
+  }
+}
+
 export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
   readonly value: T
   readonly firstReceivedAt: number | undefined
   readonly #handler: AckHandler
   readonly #delivery: Delivery
-  readonly #settlement: Settlement<Delivery>
+  readonly #settlement: LocalSettlement
 
   constructor(handler: AckHandler, { delivery, batch, at }: LoadedRecord, value: T) {
     super(asOriginal(batch, at), at)
@@ -81,7 +99,12 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     // Now, because it is forgotten when the record is done.
     this.firstReceivedAt = handler.firstAttemptAt(delivery)
     this.#delivery = delivery
-    this.#settlement = new Settlement(handler, delivery)
+    this.#settlement = new LocalSettlement(handler, delivery)
+  }
+
+  /** Settles the record without keeping its batch in memory. */
+  get settlement(): LocalSettlement {
+    return this.#settlement
   }
 
   get attempt(): number {

@@ -77,6 +77,12 @@ export class DeliveryLog {
     if (this.#timer !== undefined && this.#writesInFlight === 0) this.#finishIn(limits.groupCollectSoonMs)
   }
 
+  /** Resolves when all that is collected was written, or has failed. */
+  async written(): Promise<void> {
+    this.hurry()
+    await this.#next?.confirmed.catch(() => undefined)
+  }
+
   contributed(): Promise<void> {
     return new Promise((resolve) => {
       this.beforeNextWrite(() => {

@@ -331,6 +331,12 @@ export class Dispatcher implements AckHandler {
     await this.#deadLetters.move(loaded, 'undecodable', loaded.delivery.attempt)
   }
 
+  /** Without the records that are lent to other members. */
+  get inFlightHere(): number {
+    const { backlog } = this.#options
+    return backlog.deliveries().filter((delivery) => backlog.isInFlight(delivery) && isHere(delivery)).length
+  }
+
   get isMovingDead(): boolean {
     return !this.#deadLetters.isIdle
   }

@@ -54,15 +54,16 @@ export class LengthLimit {
       })
   }
 
-  /** Whether one more record fits. Rejects as the log does. */
-  async hasRoom(): Promise<boolean> {
+  /** Whether one more record of this size fits. Rejects as the log does. */
+  async hasRoom(bytes: number): Promise<boolean> {
     const { clock, log, settings } = this.#options
     const { end, againAt } = this.#measured
     const { maxBytes = 0 } = settings
     // Acknowledgements only make it shorter.
     if (maxBytes === 0 && end >= 0 && !this.#isFull(this.#length + log.endOffset - end)) return true
-    if (clock.now() >= againAt || !this.#isFull()) await this.#measure()
-    return !this.#isFull()
+    const fits = () => !this.#isFull() && (maxBytes === 0 || this.#bytes + bytes <= maxBytes)
+    if (clock.now() >= againAt || fits()) await this.#measure()
+    return fits()
   }
 
   close(): void {

@@ -153,6 +153,14 @@ export class TemporaryQueues {
     return new RemoteQueue({ ...place, name, admitsConsumers, clock, random, isDeleted, listen, request })
   }
 
+  /** The queues of this peer, and those of other peers whose names were chosen. */
+  names(): string[] {
+    const chosen = [...this.#options.registry.names(temporaryEntries)].map((entry) =>
+      entry.slice(temporaryEntries.length),
+    )
+    return [...this.#byName.keys(), ...chosen.filter((name) => this.has(name))]
+  }
+
   /** Whether a peer has a temporary queue of this name. */
   has(name: string): boolean {
     return this.#byName.has(name) || this.#placeOf(name) !== undefined

@@ -37,6 +37,8 @@ export interface TemporaryRecord extends TemporaryMessage {
   /** How often it was delivered, from 1. */
   readonly attempt: number
   readonly redelivered: boolean
+  /** The record itself, whose bytes count for the memory of temporary queues until it is settled. */
+  readonly settlement: this
   /** A record stays with its consumer for any time, so `extend` does nothing. */
   readonly visibilityMs: undefined
   extend(): void
@@ -57,6 +59,10 @@ export abstract class BaseRecord {
 
   get redelivered(): boolean {
     return this.attempt > 1
+  }
+
+  get settlement(): this {
+    return this
   }
 
   get visibilityMs(): undefined {
