@@ -537,6 +537,8 @@ export const limits = {
   queueCountMs: 2 * second,
   /** The same before a queue is deleted. A rule deletes nothing without all answers, and tries again. */
   queueSurveyMs: 4 * second,
+  /** How long a request for one message waits for messages that a busy peer has not offered yet. */
+  queueTakeMs: 3 * second,
   queueRecheckMs: 5 * second,
   /** Members that are asked who uses a queue, beside the peers that have it open. */
   queueSurveyedMax: 16,
@@ -823,6 +825,13 @@ export const limits = {
   /** Memory of all connections of a peer. More: clients wait, and those that stall for this long are closed. */
   allClientsBytesMax: 256 * MiB,
   clientStalledMs: 15 * second,
+  /**
+   * Messages that one connection, and all connections, have received and not settled; each takes about 700 bytes. More:
+   * the connection gets no messages. While all have too many, each connection may still have `clientUnsettledMin`.
+   */
+  clientUnsettledMax: 200_000,
+  allClientsUnsettledMax: 400_000,
+  clientUnsettledMin: 100,
   /** A connection may always use this much, which is the size of one read. */
   clientSmallBytes: 64 * KiB,
   /** Memory of a waiting command or a message in a transaction, beside its bytes. An estimate. */
@@ -866,6 +875,8 @@ export const limits = {
   amqpPropertiesBytesMax: 46 * KiB,
   /** Properties of a message up to which other protocols see its headers, since a record has them twice. */
   amqpReadableBytesMax: 16 * KiB,
+  /** Properties that a channel or consumer remembers for its next message. Larger ones are read or written anew. */
+  amqpCachedBytesMax: 2 * KiB,
   /** Exchanges, queues and bindings that an import of definitions creates at a time. The others wait. */
   importedAtOnce: 32,
   /** Messages that one request to the management API of RabbitMQ gets. More: they stay in their queue. */

@@ -3,12 +3,18 @@ import { limits } from '../limits.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { Headers } from '../types.ts'
 
-/** A message in the hands of a client. A promise resolves when the peer would remember the outcome after a crash. */
-export interface Delivery {
+/** A message on its way to a client. */
+export interface Delivery extends Settleable {
   readonly value: Uint8Array
   readonly headers: Headers
   /** How often the message was delivered, from 1. */
   readonly attempt: number
+  /** Keep this until the client settles the message. It does not keep the bytes of a durable message in memory. */
+  readonly settlement: Settleable
+}
+
+/** A message in the hands of a client. A promise resolves when the peer would remember the outcome after a crash. */
+export interface Settleable {
   /** Others get the message after this time unless it is extended. Undefined: it stays with the client. */
   readonly visibilityMs: number | undefined
   extend(ms: number): Promise<void> | void

@@ -30,6 +30,8 @@ export const basicRequests: Requests<'basic'> = {
 
   async 'basic.get'(channel, { queue: name, noAck }) {
     const queue = await channel.queue(name)
+    if (!noAck && !channel.session.budget.takesUnsettled())
+      throw new AmqpError('PRECONDITION_FAILED', 'this connection has too many unacknowledged messages')
     await channel.publisher.stored()
     queue.touch()
     const record = await queue.take()

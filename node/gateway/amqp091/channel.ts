@@ -69,7 +69,7 @@ export class Channel {
     this.number = number
     this.session = session
     const { scope, user, outbox } = session
-    this.deliveries = new Deliveries(number, outbox, scope)
+    this.deliveries = new Deliveries(number, session)
     this.#contents = new Contents(session.budget)
     const onUnroutable = ({ exchange, routingKey }: Publish, content: Content) => {
       this.send('basic.return', { replyCode: 312, replyText: 'NO_ROUTE', exchange, routingKey })
@@ -112,6 +112,7 @@ export class Channel {
     if (repeated === undefined || this.#publishAt === undefined || this.#isBusy) return
     if (this.#alike?.envelope === repeated.envelope) return
     const pattern = PublishPattern.of(bytes, this.#publishAt, body)
+    if (pattern !== undefined && pattern.length > limits.amqpCachedBytesMax) return
     this.#alike = pattern && { ...repeated, pattern }
   }
 
@@ -183,12 +184,13 @@ export class Channel {
 
   async consume(options: ConsumerOptions, nowait: boolean): Promise<void> {
     const { tag } = options
-    const { outbox, takesCancels } = this.session
+    const { outbox, budget, takesCancels } = this.session
     const consumer = new Consumer({
       ...options,
       prefetch: this.prefetch,
       sharedRoom: () => this.#sharedRoom,
-      isWritable: () => !outbox.isFull && !(this.#isSettling && this.sharedPrefetch > 0),
+      isWritable: () =>
+        !outbox.isFull && (options.noAck || budget.takesUnsettled()) && !(this.#isSettling && this.sharedPrefetch > 0),
       deliver: (consumer, record) => {
         this.deliveries.deliver(record, consumer)
         if (this.sharedPrefetch > 0) this.#passTurn(consumer)

@@ -1,24 +1,27 @@
 /** The messages that a channel delivers: numbers each, and remembers it until its client acknowledges it. */
-import type { Delivery } from '../../broker/consumer.ts'
+import type { Delivery, Settleable } from '../../broker/consumer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
+import { limits } from '../../limits.ts'
 import { routingHeaders } from '../../message/headers.ts'
 import type { Headers } from '../../types.ts'
+import type { Budget } from '../kit/budget.ts'
 import { type Renewal, type Tagged, Unsettled } from '../kit/unsettled.ts'
 import { changeProperties } from './change.ts'
 import type { Consumer } from './consumer.ts'
+import type { Session } from './core.ts'
 import { AmqpError } from './errors.ts'
 import { PropertiesWriter } from './message.ts'
 import { deliveryTemplateOf, type Outbox } from './outbox.ts'
 import { settingsOf } from './queues.ts'
 
 export interface Held extends Tagged {
-  readonly record: Delivery
+  readonly record: Settleable
   /** Undefined for a message that the client asked for. */
   readonly consumer: Consumer | undefined
 }
 
-export type Settle = (record: Delivery) => Promise<void> | void
+export type Settle = (record: Settleable) => Promise<void> | void
 
 /** The queue that a message comes from. */
 export interface Source {
@@ -55,10 +58,12 @@ export class Deliveries {
   readonly #outbox: Outbox
   readonly #properties = new PropertiesWriter()
   readonly #scope: Scope
+  readonly #budget: Budget
   readonly unsettled = new Unsettled<Held>()
   #prefetched = 0
 
-  constructor(channel: number, outbox: Outbox, scope: Scope) {
+  constructor(channel: number, { outbox, scope, budget }: Pick<Session, 'outbox' | 'scope' | 'budget'>) {
+    this.#budget = budget
     this.#channel = channel
     this.#outbox = outbox
     this.#scope = scope
@@ -89,7 +94,7 @@ export class Deliveries {
       const fields = { consumerTag: consumer.tag, exchange: this.#scope.exchanges.nameOf(exchange ?? ''), routingKey }
       const template = deliveryTemplateOf(this.#channel, fields, properties)
       last = { properties, from: exchange, routingKey, template }
-      consumer.lastDelivery = last
+      consumer.lastDelivery = properties.length <= limits.amqpCachedBytesMax ? last : undefined
     }
     this.#outbox.delivery(last.template, this.#hold(record, consumer, consumer.noAck), attempt > 1, value)
   }
@@ -126,7 +131,8 @@ export class Deliveries {
       consumer.held++
       this.#prefetched++
     }
-    this.unsettled.add({ tag: deliveryTag, record, consumer, since: this.#scope.clock.now() })
+    this.#budget.addUnsettled(1)
+    this.unsettled.add({ tag: deliveryTag, record: record.settlement, consumer, since: this.#scope.clock.now() })
     return deliveryTag
   }
 
@@ -138,6 +144,7 @@ export class Deliveries {
   }
 
   settle(taken: readonly Held[], act: Settle): void {
+    this.#budget.addUnsettled(-taken.length)
     for (const { record, consumer } of taken) {
       // First, because a queue in memory delivers the next one at once.
       if (consumer !== undefined) {

@@ -38,6 +38,11 @@ export class PropertiesReader {
     this.#last = { exact: Buffer.from(exact), properties, headers: headersFor(exact, properties) }
     return this.#last
   }
+
+  /** Call this at the end of a turn. Large properties would add up over many channels. */
+  forgetLarge(): void {
+    if (this.#last !== undefined && this.#last.exact.length > limits.amqpCachedBytesMax) this.#last = undefined
+  }
 }
 
 function headersFor(exact: Buffer, properties: Properties): Headers {
@@ -90,6 +95,7 @@ export class PropertiesWriter {
   exactOf(headers: Headers): Buffer {
     const text = headers[exactHeader]
     if (text === undefined) return Object.keys(headers).length === 0 ? usual : propertiesOf(headers)
+    if (text.length > limits.amqpCachedBytesMax) return Buffer.from(text, 'base64')
     if (text !== this.#text) {
       this.#exact = Buffer.from(text, 'base64')
       this.#text = text

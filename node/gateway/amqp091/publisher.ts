@@ -70,6 +70,9 @@ export class Publisher {
   /** Call this at the end of a turn. */
   flush(): void {
     this.#isRepeated = false
+    this.#properties.forgetLarge()
+    this.#changed.forgetLarge()
+    if (this.#last !== undefined && this.#last.read.exact.length > limits.amqpCachedBytesMax) this.#last = undefined
     this.producer.flush()
   }
 

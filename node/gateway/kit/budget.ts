@@ -4,6 +4,7 @@
  *   passing   published messages and waiting commands, which the peer frees by itself    the client is not read
  *   unsent    output that the client has not read                                        the client gets no messages
  *   kept      transactions and unfinished messages, which only the client can finish     refused, or the client waits
+ *   unsettled entries of messages that the client has not acknowledged                  the client gets no messages
  *
  * While clients wait for the budget of the peer, stalled connections that hold it are closed, the largest first.
  */
@@ -22,6 +23,8 @@ export interface BudgetOwner {
   onChange(): void
   /** The budget of the peer has room again. */
   onRoom(): void
+  /** The client has settled messages after `takesUnsettled` was false. */
+  onSettled(): void
   /** The connection has to end at once, because other clients need its memory. */
   onEvicted(): void
 }
@@ -36,6 +39,8 @@ export class PeerBudget {
   passing = 0
   unsent = 0
   kept = 0
+  /** Messages, and no part of `bytes`: waiting for an acknowledgement is no stall. */
+  unsettled = 0
   #willWake = false
   #watching: Timer | undefined
 
@@ -113,6 +118,9 @@ export class Budget {
   #passing = 0
   #unsent = 0
   #kept = 0
+  #unsettled = 0
+  /** A consumer has found too many unsettled messages, and waits. */
+  #isSettlingAwaited = false
   /** Bytes to keep for which the peer has no room yet. The client is not read meanwhile. */
   #wanted = 0
   /** When the client last read output, and when it last worked on what it keeps. */
@@ -182,6 +190,24 @@ export class Budget {
     return this.#unsent + pending <= most && !this.#waitsForPeer()
   }
 
+  /** Counts messages that the client has to settle. A negative number says that it has. */
+  addUnsettled(count: number): void {
+    if (this.#isClosed) return
+    this.#unsettled += count
+    this.#peer.unsettled += count
+    if (count >= 0 || !this.#isSettlingAwaited) return
+    this.#isSettlingAwaited = false
+    this.#peer.clock.after(0, () => this.#isClosed || this.#owner.onSettled())
+  }
+
+  /** Whether the client may get another message that it has to settle. If not, `onSettled` follows. */
+  takesUnsettled(): boolean {
+    const isShort = this.#peer.unsettled >= limits.allClientsUnsettledMax
+    const hasRoom = this.#unsettled < (isShort ? limits.clientUnsettledMin : limits.clientUnsettledMax)
+    this.#isSettlingAwaited ||= !hasRoom
+    return hasRoom
+  }
+
   /** Whether the client must not be read now. A paused client goes on when half of its passing bytes are gone. */
   mustPause(isPaused: boolean): boolean {
     const passing = this.#passing
@@ -220,6 +246,7 @@ export class Budget {
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
+    this.#peer.unsettled -= this.#unsettled
     this.#peer.kept -= this.#kept
     this.#peer.unsent -= this.#unsent
     this.#kept = this.#wanted = this.#unsent = 0

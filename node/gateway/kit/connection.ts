@@ -66,6 +66,7 @@ export class ClientConnection implements OpenConnection {
     this.budget = new Budget(memory, {
       onChange: () => this.#pace(),
       onRoom: () => this.outbox.announceRoom(),
+      onSettled: () => this.conversation.onRoom(),
       onEvicted: () => this.#onEvicted(),
     })
     this.outbox = new Outbox({ stream, clock, budget: this.budget, onRoom: () => this.conversation.onRoom() })

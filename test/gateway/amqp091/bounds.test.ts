@@ -1,5 +1,8 @@
 /** Clients that would make the peer's memory grow, and clients that say nothing. */
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import * as assert from 'uvu/assert'
 import { serveAmqp, serveRabbitmqApi } from '../../../node/amqp.ts'
 import { openAmqp } from '../../../node/gateway/amqp091/server.ts'
@@ -11,6 +14,7 @@ import { limits } from '../../../node/limits.ts'
 import { peerOf } from '../../helper/mesh.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
+import { lower } from '../../registry/registries.ts'
 import { certificates } from '../certificates.ts'
 import { FakeStream } from '../kit/fake-stream.ts'
 import { channelTo, endpointOf } from './endpoint.ts'
@@ -47,6 +51,52 @@ test(
     publishMany(client, 100, { routingKey: 'jobs' })
     assert.match((await client.next('channel.close')).replyText, /^PRECONDITION_FAILED - open transactions/)
     assert.is(memory.kept, 0)
+  },
+  slow,
+)
+
+test(
+  'a consumer without a prefetch gets a limited number of messages, and more when it acknowledges',
+  async ({ use }) => {
+    lower(use, { clientUnsettledMax: 10 })
+    const endpoint = await endpointOf(use)
+    const channel = await channelTo(use, endpoint)
+    for (const durable of [true, false]) {
+      const { queue } = await channel.assertQueue(`jobs-${durable}`, { durable })
+      for (let i = 0; i < 25; i++) channel.sendToQueue(queue, Buffer.from('job'))
+      await channel.waitForConfirms()
+      const got = []
+      await channel.consume(queue, (message) => got.push(message))
+      for (const count of [10, 20, 25]) {
+        await until(() => got.length >= count)
+        await channel.checkQueue(queue)
+        assert.is(got.length, count)
+        channel.ackAll()
+      }
+    }
+    await until(() => PeerBudget.of(endpoint.peer, systemClock).unsettled === 0)
+  },
+  slow,
+)
+
+test(
+  'the bodies of unacknowledged messages do not stay in memory',
+  async ({ use, dir }) => {
+    lower(use, { cacheBytesMax: MiB })
+    const channel = await channelTo(use, await endpointOf(use, await peerOf(use, { data: dir() })))
+    await channel.assertQueue('jobs')
+    for (let i = 0; i < 200; i++) {
+      channel.sendToQueue('jobs', randomBytes(MiB))
+      await channel.waitForConfirms()
+    }
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc')
+    const used = () => collect() ?? process.memoryUsage().arrayBuffers
+    const before = used()
+    let count = 0
+    await channel.consume('jobs', () => count++)
+    await until(() => count === 200, 60_000)
+    await until(() => used() < before + 60 * MiB)
   },
   slow,
 )
