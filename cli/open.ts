@@ -7,6 +7,7 @@ import {
   createPeer,
   GrapevineError,
   isError,
+  type Namespace,
   type Peer,
   type PeerOptions,
 } from '../node/index.ts'
@@ -19,6 +20,7 @@ import { stopSignal } from './stop.ts'
 export interface PlaceOptions {
   data?: string
   api?: string
+  namespace?: string
   mesh?: string
   join?: string[]
   listen?: string[]
@@ -46,7 +48,26 @@ const folderRetryMs = 10_000
 
 const endlessCommands = new Set(['sub', 'consume', 'respond', 'read'])
 
+/** These commands, and those below them, name topics, queues, exchanges or logs. */
+const namingCommands = new Set([
+  'pub',
+  'sub',
+  'consume',
+  'request',
+  'respond',
+  'topics',
+  'groups',
+  'queue',
+  'exchange',
+  'log',
+])
+/** Definitions name their vhosts themselves. */
+const definitionCommands = new Set(['import', 'export'])
+
 export function addPlaceOptions(command: Command, dir = folder): Command {
+  const isNaming = [command, command.parent].some((each) => namingCommands.has(each?.name() ?? ''))
+  if (isNaming && !definitionCommands.has(command.name()))
+    command.option('--namespace <name>', 'work inside this namespace: a vhost of AMQP, or an account of SQS')
   if (endlessCommands.has(command.name()))
     command.option(
       '--patience <duration>',
@@ -83,8 +104,26 @@ export function peerOptionsOf({
 }
 
 /** Throws `InvalidOption` if a peer runs but the options describe another one. */
-export function openPeer(options: PlaceOptions, stop: AbortSignal): Promise<Opened> {
-  return retryWhileInUse(() => openOnce(options), stop)
+export async function openPeer(options: PlaceOptions, stop: AbortSignal): Promise<Opened> {
+  const opened = await retryWhileInUse(() => openOnce(options), stop)
+  if (options.namespace === undefined) return opened
+  try {
+    return { ...opened, peer: inside(opened.peer, opened.peer.namespace(options.namespace)) }
+  } catch (error) {
+    await opened.end()
+    throw error
+  }
+}
+
+/** The peer, with the methods of the namespace in place of its own. */
+function inside(peer: Peer, namespace: Namespace): Peer {
+  return new Proxy(peer, {
+    get(_, key) {
+      const owner = key in namespace ? namespace : peer
+      const value: unknown = Reflect.get(owner, key)
+      return typeof value === 'function' ? value.bind(owner) : value
+    },
+  })
 }
 
 /** Retries `open` while the folder is in use: a starting peer locks it before its API answers. */

@@ -5,10 +5,12 @@
  *   store -> host -> presence -> friends -> sync -> members, claims -> placement, topics -> groups
  *   -> routing, queues, logs -> mesh -> discovery
  */
+
 import type { Readable } from 'node:stream'
 import { type PinningDisk, pinningDisk } from './backup/pins.ts'
 import { Broker } from './broker/broker.ts'
 import { Connections } from './broker/connections.ts'
+import { quotaKind, quotaOf } from './broker/quotas.ts'
 import { userKinds } from './broker/user-entries.ts'
 import { MeshUsers } from './broker/users.ts'
 import { Claims } from './claim/claims.ts'
@@ -31,6 +33,7 @@ import { Members } from './members/members.ts'
 import { Membership } from './mesh/membership.ts'
 import { Mesh } from './mesh/mesh.ts'
 import { describeRecord } from './mesh/record-info.ts'
+import { NamespaceView } from './namespace.ts'
 import type { CheckedOptions } from './options.ts'
 import type { Clock, Ports } from './ports.ts'
 import { advertiseRetention } from './presence/advertised-retention.ts'
@@ -71,6 +74,7 @@ import type {
   LogSummary,
   Member,
   MeshPeer,
+  Namespace,
   Peer,
   PeerEvent,
   PeerId,
@@ -252,6 +256,7 @@ class RunningPeer implements Peer {
         queueKind,
         soleConsumerKind,
         policyKind,
+        quotaKind,
         ...routingKinds,
         logKind,
         ...memberKinds,
@@ -500,7 +505,7 @@ class RunningPeer implements Peer {
       bindings: routing.queues,
       isHere,
       tell,
-      met,
+      met: () => topics.joined().then(() => exchange.current()),
       onDead: (...dead) => deadLetters.send(...dead),
       onForwarding: () => deadLetters.forward(),
     })
@@ -566,10 +571,12 @@ class RunningPeer implements Peer {
     const users = new MeshUsers({ registry: entries, random, clock, tell, met })
     this.#undo.push(() => users.close())
     const others = () => known().filter((peer) => peer !== host.id && presence.card(peer)?.role !== 'guest')
+    const connections = new Connections({ me: host.id, calls, clock, others })
+    const quota = (namespace: string) => quotaOf(entries, namespace)
     this.#rooms = {
       users,
-      connections: new Connections({ me: host.id, calls, clock, others }),
-      broker: new Broker({ clock, topics, groups, queues, temporary, routing, policies }),
+      connections,
+      broker: new Broker({ clock, topics, groups, queues, temporary, routing, policies, connections, quota }),
       policies,
       membership,
       store,
@@ -627,6 +634,10 @@ class RunningPeer implements Peer {
 
   exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {
     return this.#running.routing.exchange<T>(name, options)
+  }
+
+  namespace(name: string): Namespace {
+    return new NamespaceView(this, name)
   }
 
   exchanges(): Promise<ExchangeSummary[]> {

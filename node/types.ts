@@ -1149,6 +1149,29 @@ export interface Users {
   setRights(name: string, namespace: string, rights: Partial<Rights>): Promise<void>
   /** Also closes the user's connections to that namespace. */
   clearRights(name: string, namespace: string): Promise<void>
+  /** By namespace. Namespaces without limits are left out. */
+  quotas(): Promise<Record<string, Quota>>
+  /** Replaces the limits of a namespace; `{}` removes them. Queues and connections that exist stay. */
+  setQuota(namespace: string, quota: Quota): Promise<void>
+}
+
+/** The most that the clients of protocols may have in one namespace. */
+export interface Quota {
+  maxQueues?: number | undefined
+  /** Of AMQP, on all peers together. */
+  maxConnections?: number | undefined
+}
+
+/**
+ * The topics, queues, exchanges and logs of one namespace, by their names inside it. Lists, patterns and dead letters
+ * stay inside the namespace. Records, events and errors have the stored name, such as `vhost-shop.orders`.
+ */
+export interface Namespace
+  extends Pick<
+    Peer,
+    'topic' | 'topics' | 'groups' | 'request' | 'queue' | 'queues' | 'exchange' | 'exchanges' | 'log' | 'logs'
+  > {
+  readonly name: string
 }
 
 /** A long-lived peer of the mesh. Guests are no members, and a peer in memory is a member only while it runs. */
@@ -1263,6 +1286,8 @@ export interface Peer extends AsyncDisposable {
    * `InvalidOption`.
    */
   removePeer(name: string, options?: RemovePeerOptions): Promise<Member>
+  /** A vhost of AMQP or an account of SQS. It need not be created. Throws `InvalidOption`. */
+  namespace(name: string): Namespace
   /** The users of protocols such as AMQP and SQS, and their rights. */
   readonly users: Users
   /** Everything that has fewer copies or voters than it should. */

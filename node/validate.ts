@@ -148,3 +148,13 @@ export function checkTexts({ key, headers }: Pick<PublishOptions, 'headers'> & {
 function malformed(option: string, what: string): GrapevineError<'InvalidOption'> {
   return new GrapevineError('InvalidOption', `${what} has half of a surrogate pair: was it cut in two?`, { option })
 }
+
+/** Throws `InvalidOption`. */
+export function checkNamespace(namespace: string): void {
+  if (
+    typeof namespace !== 'string' ||
+    !/^\P{C}+$/u.test(namespace) ||
+    Buffer.byteLength(namespace) > limits.routeBytesMax
+  )
+    throw invalidArgument('namespace', namespace, `a printable text of 1 to ${limits.routeBytesMax} bytes, such as "/"`)
+}

@@ -1,7 +1,7 @@
 /** `grapevine users`: the users of the protocols, for the whole mesh. */
 import type { Command } from 'commander'
-import { GrapevineError, type Rights, type UserSummary, type Users } from '../../node/index.ts'
-import { knownFolder } from '../argument.ts'
+import { GrapevineError, type Quota, type Rights, type UserSummary, type Users } from '../../node/index.ts'
+import { count, knownFolder } from '../argument.ts'
 import { addPlaceOptions, type PlaceOptions, withPeer } from '../open.ts'
 import { note, table, write, writeJson } from '../output.ts'
 import { readPassword } from '../password.ts'
@@ -18,7 +18,7 @@ const sqs = 'keep the password itself on all peers, so that it also works as a s
 export function addUsers(program: Command): void {
   const users = program
     .command('users')
-    .description('List, add and remove the users of AMQP and SQS, and set their rights.')
+    .description('List, add and remove the users of AMQP and SQS, and set rights and quotas.')
   const verb = (name: string, description: string, isDefault = false) =>
     addPlaceOptions(users.command(name, { isDefault }).description(description), knownFolder)
   const forUser = (name: string, description: string) => verb(name, description).argument('<name>', 'of the user')
@@ -48,6 +48,29 @@ export function addUsers(program: Command): void {
         all.clearRights(name, options.namespace),
       ),
   )
+  verb('quotas', 'List the limits of the namespaces.').action(listQuotas)
+  verb('set-quota', 'Replace the limits of a namespace. A limit that is left out is removed.')
+    .option('--namespace <name>', 'the namespace, which AMQP calls vhost', '/')
+    .option('--max-queues <n>', 'the most queues that clients of protocols may have there', count)
+    .option('--max-connections <n>', 'the most connections of AMQP, on all peers together', count)
+    .action(setQuota)
+}
+
+async function listQuotas(options: Options): Promise<void> {
+  const quotas = await withPeer(options, ({ peer }) => peer.users.quotas())
+  if (options.json) return writeJson(quotas)
+  const rows = Object.entries(quotas).map(([namespace, { maxQueues = '-', maxConnections = '-' }]) =>
+    [namespace, maxQueues, maxConnections].map(String),
+  )
+  if (rows.length === 0) return note('no namespace has limits: set some with `grapevine users set-quota`')
+  await write(table(['NAMESPACE', 'QUEUES', 'CONNECTIONS'], rows))
+}
+
+async function setQuota(options: Options & Quota): Promise<void> {
+  const { namespace, maxQueues, maxConnections } = options
+  await withPeer(options, ({ peer }) => peer.users.setQuota(namespace, { maxQueues, maxConnections }))
+  if (options.json) await writeJson({ namespace, maxQueues, maxConnections })
+  else note(`set the limits of ${namespace}`)
 }
 
 async function list(options: Options): Promise<void> {

@@ -53,6 +53,10 @@ export class Account implements User {
     return password !== undefined && password.time > this.since ? password.record : undefined
   }
 
+  get namespaces(): string[] {
+    return [...this.#known.rights.keys()].filter((namespace) => this.mayEnter(namespace)).sort()
+  }
+
   mayEnter(namespace: string): boolean {
     return this.#patternsIn(namespace) !== undefined
   }

@@ -13,9 +13,9 @@ import type { Intake } from '../queue/intake.ts'
 import type { Policy } from '../queue/policies.ts'
 import type { Rules } from '../queue/rules.ts'
 import type { TopicName } from '../types.ts'
-import { defaultNamespace, namespaceOf } from '../wire/namespace.ts'
-import { type BrokerParts, Guard } from './parts.ts'
-import type { User } from './permissions.ts'
+import { defaultNamespace, nameOf, namespaceOf } from '../wire/namespace.ts'
+import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
+import { anybody, type User } from './permissions.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
 import { Scope } from './scope.ts'
 
@@ -28,7 +28,7 @@ export class Broker {
   /** For SQS, which names queues as they are stored. */
   readonly catalog: Catalog
   readonly #parts: BrokerParts
-  readonly #shared: SharedCatalogState = { declaring: new Map(), owners: new WeakMap() }
+  readonly #shared: SharedCatalogState = { declaring: new Map(), making: new Set(), owners: new WeakMap() }
 
   constructor(parts: BrokerParts) {
     this.clock = parts.clock
@@ -42,6 +42,23 @@ export class Broker {
     const guard = new Guard(user, namespace)
     if (!user.mayEnter(namespace)) throw guard.refusal('forbidden', 'namespace', namespace)
     return new Scope(this.#parts, guard, this.#shared)
+  }
+
+  /**
+   * Call this when a new connection is listed in `connections`. Rejects with `BrokerError` if the namespace now has
+   * more connections than its quota allows. Undefined if it has no such quota.
+   */
+  checkConnectionQuota(namespace: string): Promise<void> | undefined {
+    const { maxConnections } = this.#parts.quota(namespace)
+    if (maxConnections === undefined) return undefined
+    return this.#parts.connections.count(namespace).then((count) => {
+      if (count > maxConnections) throw new Guard(anybody, namespace).refusal('quota', 'namespace', namespace)
+    })
+  }
+
+  /** For SQS, before it creates a queue. Throws `BrokerError`. */
+  checkQueueQuota(queue: TopicName): void {
+    requireQueueQuota(this.#parts, new Guard(anybody, namespaceOf(queue)), nameOf(queue), this.#shared.making)
   }
 
   /** The namespaces that have a queue or an exchange, and that the user may enter. */

@@ -46,6 +46,8 @@ const closeCalls: Subject<{ name: string; reason: string }, boolean> = {
   answer: z.boolean(),
 }
 
+const countCalls: Subject<string, number> = { name: 'count-connections', request: z.string(), answer: z.int().min(0) }
+
 export interface ConnectionsOptions {
   me: PeerId
   calls: Calls
@@ -68,6 +70,7 @@ export class Connections {
         .slice(0, limits.connectionsPageMax)
         .map((connection) => this.#infoOf(connection)),
     )
+    options.calls.serve(countCalls, (namespace) => this.#countHere(namespace))
     options.calls.serve(closeCalls, ({ name, reason }) => {
       for (const connection of this.open) if (connection.name === name) connection.force(reason)
       return true
@@ -80,6 +83,18 @@ export class Connections {
     const asked = this.#options.others().slice(0, limits.connectionsPeersMax)
     const others = await Promise.all(asked.map((peer) => this.#listOf(peer)))
     return [...own, ...others.flat()]
+  }
+
+  /** Counts the connections of this peer as they are now, and those of the peers that answer in time. */
+  async count(namespace: string): Promise<number> {
+    const here = this.#countHere(namespace)
+    const asked = this.#options.others().slice(0, limits.connectionsPeersMax)
+    const counts = await Promise.all(asked.map((peer) => this.#call(peer, countCalls, namespace)))
+    return counts.reduce((sum: number, count = 0) => sum + count, here)
+  }
+
+  #countHere(namespace: string): number {
+    return [...this.open].filter((connection) => connection.describe().namespace === namespace).length
   }
 
   /** False if the peer of the connection has not answered. */

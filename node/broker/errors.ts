@@ -11,6 +11,8 @@ export type Refusal =
   | 'not-empty'
   | 'exclusive-consumer'
   | 'internal-exchange'
+  /** The namespace has as many queues or connections as it may have. */
+  | 'quota'
 
 export interface Subject {
   readonly kind: 'queue' | 'exchange' | 'namespace'

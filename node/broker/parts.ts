@@ -6,8 +6,9 @@ import type { Queues } from '../queue/queues.ts'
 import type { TemporaryQueues } from '../queue/temporary/queues.ts'
 import type { Routing } from '../routing/routing.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { TopicName } from '../types.ts'
-import { storedNameOf } from '../wire/namespace.ts'
+import type { Quota, TopicName } from '../types.ts'
+import { namespaceOf, storedNameOf } from '../wire/namespace.ts'
+import type { Connections } from './connections.ts'
 import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Right, User } from './permissions.ts'
 
@@ -19,6 +20,8 @@ export interface BrokerParts {
   readonly policies: Policies
   readonly temporary: TemporaryQueues
   readonly routing: Routing
+  readonly connections: Connections
+  quota(namespace: string): Quota
 }
 
 /** Checks the names that one user gives in one namespace. Each method throws `BrokerError`. */
@@ -48,4 +51,13 @@ export class Guard {
   refusal(refusal: Refusal, kind: Subject['kind'], name: string): BrokerError {
     return new BrokerError(refusal, { kind, namespace: this.namespace, name })
   }
+}
+
+/** Throws `BrokerError` if the namespace has as many queues as its quota allows. `making`: not yet in the catalog. */
+export function requireQueueQuota(parts: BrokerParts, guard: Guard, name: string, making: Iterable<string> = []): void {
+  const { maxQueues } = parts.quota(guard.namespace)
+  if (maxQueues === undefined) return
+  const names = new Set([...parts.queues.rules.catalog.declared(), ...parts.temporary.names(), ...making])
+  const count = [...names].filter((stored) => namespaceOf(stored) === guard.namespace).length
+  if (count >= maxQueues) throw guard.refusal('quota', 'queue', name)
 }

@@ -10,7 +10,7 @@ import { parseValue } from '../registry/kind.ts'
 import type { TopicName } from '../types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
 import { DurableQueue } from './durable-queue.ts'
-import { type BrokerParts, Guard } from './parts.ts'
+import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
 import { anybody } from './permissions.ts'
 import { defaultExchangeName } from './producer.ts'
 import { BrokerQueue } from './queue.ts'
@@ -31,6 +31,8 @@ export interface Declaration {
 export interface SharedCatalogState {
   /** The latest declaration of each name that is under way. The next one waits for it. */
   readonly declaring: Map<TopicName, Promise<unknown>>
+  /** Queues that are being created, which count for the quota already. */
+  readonly making: Set<TopicName>
   readonly owners: WeakMap<SharedQueue, QueueCatalog>
 }
 
@@ -99,7 +101,10 @@ export class QueueCatalog {
 
   /** Creates a temporary queue whose name begins with `prefix`. Any peer finds it by that name without asking. */
   async generate(prefix: string, declaration: Declaration, options = { needsRight: true }): Promise<BrokerQueue> {
-    if (options.needsRight) this.#requireRights(prefix, declaration.rules)
+    if (options.needsRight) {
+      this.#requireRights(prefix, declaration.rules)
+      requireQueueQuota(this.#parts, this.#guard, prefix, this.#shared.making)
+    }
     const queue = await this.#createTemporary(undefined, declaration, this.#guard.storedName('queue', prefix))
     assert(queue !== undefined)
     return this.#temporaryQueue(
@@ -157,12 +162,25 @@ export class QueueCatalog {
       if (queues.rules.usage.decided(stored) !== undefined) continue
       found?.touch()
       if (found !== undefined) return { queue: found, isNew: false }
-      if (declaration.kind === 'durable') return { queue: await this.#createDurable(stored, declaration), isNew: true }
-      const queue = await this.#createTemporary(stored, declaration)
-      if (queue !== undefined) return { queue: this.#temporaryQueue(name, queue), isNew: true }
+      const queue = await this.#create(name, stored, declaration)
+      if (queue !== undefined) return { queue, isNew: true }
       await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
     }
     throw this.#guard.refusal('locked', 'queue', name)
+  }
+
+  /** Undefined if another peer has taken the name meanwhile. */
+  async #create(name: string, stored: TopicName, declaration: Declaration): Promise<BrokerQueue | undefined> {
+    const { making } = this.#shared
+    requireQueueQuota(this.#parts, this.#guard, name, making)
+    making.add(stored)
+    try {
+      if (declaration.kind === 'durable') return await this.#createDurable(stored, declaration)
+      const queue = await this.#createTemporary(stored, declaration)
+      return queue && this.#temporaryQueue(name, queue)
+    } finally {
+      making.delete(stored)
+    }
   }
 
   async #createDurable(stored: TopicName, { rules, protocol, settings }: Declaration): Promise<BrokerQueue> {

@@ -5,11 +5,12 @@ import { limits } from '../limits.ts'
 import type { Clock, Random } from '../ports.ts'
 import type { Entry } from '../registry/entry.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { PasswordOptions, Rights, UserOptions, UserSummary, Users } from '../types.ts'
-import { checkObject, checkOptions, invalidArgument, invalidOption } from '../validate.ts'
+import type { PasswordOptions, Quota, Rights, UserOptions, UserSummary, Users } from '../types.ts'
+import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../validate.ts'
 import { NamePattern } from '../wire/name-pattern.ts'
 import { type Account, Accounts } from './accounts.ts'
 import { type PasswordHash, PasswordHasher } from './passwords.ts'
+import { quotaEntries, quotaOptions, quotasIn } from './quotas.ts'
 import { entryNameOf, type PasswordRecord, passwordEntries, rightsEntries, userEntries } from './user-entries.ts'
 
 export interface MeshUsersOptions {
@@ -94,6 +95,20 @@ export class MeshUsers implements Users {
     await this.#put(entryNameOf(rightsEntries, name, namespace), undefined, (await this.#find(name)).since)
   }
 
+  async quotas(): Promise<Record<string, Quota>> {
+    await this.#ready()
+    return quotasIn(this.#options.registry)
+  }
+
+  async setQuota(namespace: string, quota: Quota): Promise<void> {
+    checkNamespace(namespace)
+    checkObject('quota', quota)
+    const checked = checkOptions(quotaOptions, quota)
+    await this.#ready()
+    const hasLimits = Object.values(checked).some((limit) => limit !== undefined)
+    await this.#put(entryNameOf(quotaEntries, namespace), hasLimits ? checked : undefined, 0)
+  }
+
   close(): void {
     this.#isClosed = true
   }
@@ -145,15 +160,6 @@ function noUser(name: string): GrapevineError<'InvalidOption'> {
 export function checkUserName(name: string): void {
   if (typeof name !== 'string' || !/^\P{C}+$/u.test(name) || name.length > limits.userNameCharsMax)
     throw invalidArgument('name', name, `a text of 1 to ${limits.userNameCharsMax} printable characters`)
-}
-
-function checkNamespace(namespace: string): void {
-  if (
-    typeof namespace !== 'string' ||
-    !/^\P{C}+$/u.test(namespace) ||
-    Buffer.byteLength(namespace) > limits.routeBytesMax
-  )
-    throw invalidArgument('namespace', namespace, `a printable text of 1 to ${limits.routeBytesMax} bytes, such as "/"`)
 }
 
 /** Returns all three patterns. Throws `InvalidOption`. */

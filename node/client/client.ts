@@ -1,10 +1,12 @@
 /** `Peer` for a peer in another process. See docs/architecture/protocols.md, "Local API and client". */
+
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Archiver } from '../backup/backup.ts'
 import { base64Of } from '../gateway/http/respond.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { limits } from '../limits.ts'
+import { NamespaceView } from '../namespace.ts'
 import { checkRequestOptions } from '../queue/requests.ts'
 import { checkQueueOptions } from '../queue/settings.ts'
 import { codecOf } from '../topic/codec.ts'
@@ -22,6 +24,7 @@ import type {
   LogSummary,
   Member,
   MeshPeer,
+  Namespace,
   Peer,
   PeerEvent,
   PeerId,
@@ -120,6 +123,10 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
 
   exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {
     return remoteExchange<T>(this, name, options)
+  }
+
+  namespace(name: string): Namespace {
+    return new NamespaceView(this, name)
   }
 
   exchanges(): Promise<ExchangeSummary[]> {

@@ -19,5 +19,10 @@ export function remoteUsers(owner: RemoteOwner): Users {
     setPassword: (name, password, options) => change('password', { name, password }, options),
     setRights: (name, namespace, rights) => change('set-rights', { name, namespace }, rights),
     clearRights: (name, namespace) => change('clear-rights', { name, namespace }),
+    async quotas() {
+      owner.assertConnected()
+      return owner.link.ask('/v1/users/quotas')
+    },
+    setQuota: (namespace, quota) => change('set-quota', { namespace }, quota),
   }
 }

@@ -3,6 +3,7 @@ import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { StartPosition, TopicName } from '../types.ts'
 import { shown } from '../wire/given.ts'
+import { namespaceOf } from '../wire/namespace.ts'
 import { hasWildcard, isOwn } from '../wire/topic.ts'
 
 const level = /^(?:[A-Za-z0-9_-]+|\*|#)$/
@@ -11,6 +12,7 @@ export class TopicPattern {
   /** As the name of its topic, which only reads. */
   readonly name: TopicName
   readonly #levels: readonly string[]
+  readonly #namespace: string
 
   /** Throws `InvalidTopic` for patterns that no name matches. */
   constructor(text: string) {
@@ -19,11 +21,12 @@ export class TopicPattern {
       throw new GrapevineError('InvalidTopic', `pattern ${shown(text)} ${wrong}`, { topic: text })
     this.name = text as TopicName
     this.#levels = text.split('.')
+    this.#namespace = namespaceOf(text)
   }
 
-  /** Never matches Grapevine's own topics. */
+  /** Never matches Grapevine's own topics, or those of another namespace. */
   matches(topic: TopicName): boolean {
-    if (isOwn(topic)) return false
+    if (isOwn(topic) || namespaceOf(topic) !== this.#namespace) return false
     const levels = this.#levels
     const names = topic.split('.')
     let [at, name] = [0, 0]
@@ -46,6 +49,7 @@ export class TopicPattern {
 
   /** Whether some name matches both. */
   overlaps(other: TopicPattern): boolean {
+    if (other.#namespace !== this.#namespace) return false
     const [ours, theirs] = [this.#levels, other.#levels]
     // Whether the rest of ours from `at` on overlaps each rest of theirs: the last row first.
     let below: boolean[] = []

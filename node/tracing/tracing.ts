@@ -3,6 +3,7 @@
  * `hop` runs from sealing a record until another peer has it on disk. Hops are children of `send`, because
  * batches are signed.
  */
+
 import {
   type Attributes,
   type Context,
@@ -16,6 +17,8 @@ import {
 } from '@opentelemetry/api'
 import { isError } from '../errors.ts'
 import { limits } from '../limits.ts'
+import { NamespaceView } from '../namespace.ts'
+import { withOverrides } from '../overrides.ts'
 import type { Tracer } from '../ports.ts'
 import { OpenedRecord, recordsOf } from '../topic/message.ts'
 import type {
@@ -60,12 +63,14 @@ export const hops: Tracer = {
 
 /** Wraps a peer, so that peers without tracing pay nothing. */
 export function traced(peer: Peer): Peer {
-  return withOverrides(peer, {
+  const wrapped: Peer = withOverrides(peer, {
+    namespace: (name: string) => new NamespaceView(wrapped, name),
     topic: <T>(name: string, options?: TopicOptions<CodecName>) => tracedTopic(peer.topic(name, options) as Topic<T>),
     queue: <T>(name: string, options?: QueueOptions<CodecName>) => tracedQueue(peer.queue(name, options) as Queue<T>),
     request: <T>(topic: string, value: unknown, options = {}) =>
       sending(topic, SpanKind.CLIENT, options, (sent) => peer.request<T>(topic, value, sent)),
   })
+  return wrapped
 }
 
 function tracedTopic<T>(topic: Topic<T>): Topic<T> {
@@ -241,15 +246,4 @@ function typeOf(error: unknown): string {
 
 function idOf({ feed, index, copies }: { feed: string; index: number; copies: number }): Attributes {
   return { 'messaging.message.id': `${feed}/${index}`, 'grapevine.copies': copies }
-}
-
-/** Overrides members by ordinary functions, because `await using` rejects bound ones (V8 in Node 24). */
-function withOverrides<T extends object>(thing: T, changes: Partial<T>): T {
-  return new Proxy(thing, {
-    get(inner, name) {
-      if (name in changes) return changes[name as keyof T]
-      const value = inner[name as keyof T]
-      return typeof value === 'function' ? (...given: unknown[]) => value.apply(inner, given) : value
-    },
-  })
 }

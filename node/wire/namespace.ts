@@ -22,7 +22,7 @@ export function storedNameOf(namespace: string, name: string): TopicName | undef
   const isReserved = name.startsWith(prefix) || name.startsWith('$') || name === forwardingQueue
   if (namespace === defaultNamespace && !isReserved && isTopicName(name)) return name
   if (name === '' || Buffer.byteLength(name) > limits.routeBytesMax) return undefined
-  const inNamespace = `${prefix}${escaped(namespace, /[^A-Za-z0-9-]/gu)}.`
+  const inNamespace = prefixOf(namespace)
   // Dots stay where a topic may have them.
   const readable = `${inNamespace}${escaped(name, /[^A-Za-z0-9.-]|\.(?=\.)|^\.|\.$/gu)}`
   if (isTopicName(readable)) return readable
@@ -30,13 +30,26 @@ export function storedNameOf(namespace: string, name: string): TopicName | undef
   return isTopicName(hashed) ? hashed : undefined
 }
 
+/** A pattern of topics that matches only inside the namespace. */
+export function storedPatternOf(namespace: string, pattern: string): string {
+  return namespace === defaultNamespace ? pattern : `${prefixOf(namespace)}${escaped(pattern, /[^A-Za-z0-9.*#-]/gu)}`
+}
+
 /** The name inside its namespace. Of a name that is stored as a hash, the hash. */
 export function nameOf(stored: string): string {
-  return stored.startsWith(prefix) ? unescaped(stored.slice(stored.indexOf('.') + 1)) : stored
+  return hasPrefix(stored) ? unescaped(stored.slice(stored.indexOf('.') + 1)) : stored
 }
 
 export function namespaceOf(stored: string): string {
-  return stored.startsWith(prefix) ? unescaped(stored.slice(prefix.length, stored.indexOf('.'))) : defaultNamespace
+  return hasPrefix(stored) ? unescaped(stored.slice(prefix.length, stored.indexOf('.'))) : defaultNamespace
+}
+
+function hasPrefix(stored: string): boolean {
+  return stored.startsWith(prefix) && stored.includes('.')
+}
+
+function prefixOf(namespace: string): string {
+  return `${prefix}${escaped(namespace, /[^A-Za-z0-9-]/gu)}.`
 }
 
 function escaped(text: string, characters: RegExp): string {

@@ -1,4 +1,5 @@
 /** A `Peer` for tests. The handle, its topics, groups and queues outlive the process; subscriptions end with it. */
+
 import type {
   CodecName,
   DrainOptions,
@@ -31,6 +32,7 @@ import type {
   TopicOptions,
   TopicStatus,
 } from '../../node/index.ts'
+import { NamespaceView } from '../../node/namespace.ts'
 import type { CrashKind, SimPeer } from '../world/peer.ts'
 import {
   type CallInside,
@@ -278,6 +280,12 @@ export class SimulatedPeer implements Peer {
     setPassword: (...given) => this.#ask((peer) => peer.users.setPassword(...given)),
     setRights: (...given) => this.#ask((peer) => peer.users.setRights(...given)),
     clearRights: (...given) => this.#ask((peer) => peer.users.clearRights(...given)),
+    quotas: () => this.#ask((peer) => peer.users.quotas()),
+    setQuota: (...given) => this.#ask((peer) => peer.users.setQuota(...given)),
+  }
+
+  namespace(name: string): ReturnType<Peer['namespace']> {
+    return new NamespaceView(this, name)
   }
 
   shortfalls(): Promise<Shortfall[]> {

@@ -1,4 +1,5 @@
 /** The users of a mesh: through the API, through AMQP and the management API on other peers, and from a RabbitMQ. */
+
 import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,6 +9,7 @@ import { type AmqpServer, serveAmqp, serveRabbitmqApi } from '../../node/amqp.ts
 import { Access } from '../../node/gateway/access.ts'
 import { brokerOf } from '../../node/gateway/contract.ts'
 import { readDefinitions } from '../../node/gateway/rabbitmq/definitions.ts'
+import { Undo } from '../../node/gateway/rabbitmq/undo.ts'
 import { planUsers } from '../../node/gateway/rabbitmq/users.ts'
 import { connectPeer, type Peer, startGateway } from '../../node/index.ts'
 import { refusalOf } from '../gateway/amqp091/endpoint.ts'
@@ -192,7 +194,7 @@ test('users of a RabbitMQ keep their passwords and permissions, and a second imp
   for (const before of [1, 4]) {
     const plan = await planUsers(brokerOf(peer), definitions)
     assert.is((await peer.users.list()).length, before)
-    await plan.apply()
+    await plan.apply(new Undo())
     assert.equal(plan.counts, { users: 3, permissions: 1 })
     assert.equal(
       plan.skipped.map(({ what, name }) => `${what} ${name}`),

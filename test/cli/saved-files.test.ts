@@ -72,13 +72,13 @@ test(
   { deadlineMs: 240_000 },
 )
 
-test('an import that fails midway says how much it has created', async ({ use }) => {
+test('an import that fails midway says that it has changed nothing', async ({ use }) => {
   const peer = await peerOf(use)
   const definitions = { exchanges: [{ name: 'e', type: 'fanout' }], queues: [{ name: 'a' }, { name: 'b' }] }
   lower(use, { registryEntriesMax: 0 })
   const error = await refusal(importDefinitions({ peer, definitions }))
   assert.is(error.code, 'RegistryFull')
-  assert.match(error.message, 'stopped after 0 exchanges, 0 queues and 0 bindings')
+  assert.match(error.message, 'Nothing was changed')
 })
 
 test('users are read however the file was saved, and a line that may mean two things is refused', async ({ dir }) => {

@@ -24,6 +24,7 @@ const argumentsOf = {
   'Peer.exchange': ['other', { type: 'fanout' }],
   'Peer.log': ['other'],
   'Peer.request': ['service', 1, { timeoutMs: 2_000 }],
+  'Peer.namespace': ['other'],
   'Peer.removePeer': ['nobody'],
   'Peer.why': [`${'0'.repeat(32)}/0`],
   'Topic.publish': [1],

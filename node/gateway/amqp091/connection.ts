@@ -58,7 +58,7 @@ export class Connection implements Session, Conversation {
   takesCancels = false
   consumerCount = 0
   #takesBlocked = false
-  /** `checking`: the password is being checked. */
+  /** `checking`: the password or the quota is being checked. */
   #state: 'greeting' | 'login' | 'checking' | 'tuning' | 'opening' | 'open' | 'closing' | 'closed' = 'greeting'
   /** Bytes of the greeting that have come. */
   #greeted = 0
@@ -239,10 +239,17 @@ export class Connection implements Session, Conversation {
     if (!login.user.mayEnter(virtualHost))
       throw new AmqpError('NOT_ALLOWED', `access to vhost '${virtualHost}' refused for user '${this.user}'`)
     this.#scope = this.#broker.enter(login.user, virtualHost)
-    this.#state = 'open'
-    this.outbox.method(0, 'connection.open-ok')
+    this.#state = 'checking'
     const ms = this.#heartbeatMs
     this.#client.open(login, ms === 0 ? undefined : { ms, send: () => this.outbox.heartbeat() })
+    const admit = () => {
+      if (this.#state !== 'checking') return
+      this.#state = 'open'
+      this.outbox.method(0, 'connection.open-ok')
+    }
+    const counting = this.#broker.checkConnectionQuota(virtualHost)
+    if (counting === undefined) admit()
+    else counting.then(admit, (error) => this.fail(error, 'connection.open'))
   }
 
   /** Finishes the commands that came before, and answers once the unacknowledged messages are back. */

@@ -69,6 +69,10 @@ function refusalOf({ refusal, subject: { kind, name, namespace } }: BrokerError)
       return new AmqpError('ACCESS_REFUSED', `${what} in exclusive use`)
     case 'internal-exchange':
       return new AmqpError('ACCESS_REFUSED', `cannot publish to internal ${what}`)
+    case 'quota':
+      return kind === 'namespace'
+        ? new AmqpError('NOT_ALLOWED', `access to vhost '${namespace}' refused: connection limit is reached`)
+        : new AmqpError('PRECONDITION_FAILED', `cannot declare ${what}: queue limit is reached`)
     default:
       return refusal satisfies never
   }

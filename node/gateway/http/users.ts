@@ -52,5 +52,22 @@ export function userRoutes(peer: Peer): Route[] {
       named.extend({ namespace: z.string() }),
       ({ name, namespace }) => peer.users.clearRights(name, namespace),
     ),
+    route({
+      method: 'GET',
+      path: '/v1/users/quotas',
+      summary: 'The limits of each namespace that has some.',
+      answers: 'Record<string, Quota>',
+      handle: () => peer.users.quotas(),
+    }),
+    change(
+      'set-quota',
+      'Replaces the limits of a namespace.',
+      z.strictObject({
+        namespace: z.string(),
+        maxQueues: z.number().optional(),
+        maxConnections: z.number().optional(),
+      }),
+      ({ namespace, ...quota }) => peer.users.setQuota(namespace, quota),
+    ),
   ]
 }

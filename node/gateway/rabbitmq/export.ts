@@ -3,13 +3,16 @@ import { anybody } from '../../broker/permissions.ts'
 import type { Peer } from '../../types.ts'
 import { brokerOf, localBrokerOf } from '../contract.ts'
 import { Objects } from './objects.ts'
+import { parametersOf } from './quotas.ts'
 
 /** A peer of another process, which exports them there. */
 export interface RemoteExporter {
   exportDefinitions(): Promise<object>
 }
 
-/** The exchanges, durable queues, bindings, policies, users and permissions of all vhosts. Has password hashes. */
+/**
+ * The exchanges, durable queues, bindings, policies, limits, users and permissions of all vhosts. Has password hashes.
+ */
 export async function exportDefinitions({ peer }: { peer: Peer }): Promise<object> {
   const remote = peer as Peer & Partial<RemoteExporter>
   if (remote.exportDefinitions !== undefined) return remote.exportDefinitions()
@@ -19,6 +22,7 @@ export async function exportDefinitions({ peer }: { peer: Peer }): Promise<objec
   const accounts = brokerOf(peer).users?.accounts
   return {
     ...definitions,
+    parameters: parametersOf(await peer.users.quotas()),
     users: users.map(({ name, administrator }) => {
       const { algorithm = 'sha256', salted = '' } = accounts?.find(name)?.password?.hash ?? {}
       const tags = administrator ? ['administrator'] : []

@@ -13,7 +13,9 @@ import { adoptQueues, declareQueue, existingQueue } from '../amqp091/queues.ts'
 import { brokerOf, localBrokerOf } from '../contract.ts'
 import { type DefinedBinding, invalid, readDefinitions } from './definitions.ts'
 import { Planner } from './plan.ts'
+import { planQuotas } from './quotas.ts'
 import type { Skipped } from './skipped.ts'
+import { Undo } from './undo.ts'
 import { planUsers } from './users.ts'
 
 export interface ImportOptions {
@@ -38,7 +40,7 @@ export interface RemoteImporter {
 
 /**
  * Resolves when all peers that are connected know everything. Rejects with `InvalidOption`, before anything is changed,
- * if the definitions cannot be read, or something exists with other settings.
+ * if the definitions cannot be read, or something exists with other settings. A later failure takes all changes back.
  */
 export async function importDefinitions({ peer, definitions }: ImportOptions): Promise<Imported> {
   const remote = peer as Peer & Partial<RemoteImporter>
@@ -76,42 +78,56 @@ async function importHere(user: User, { peer, definitions }: ImportOptions): Pro
     if (to === 'exchange') await scope.exchanges.link('bind', destination, source, options)
     else await (await existingQueue(scope, destination)).bind('bind', source, options)
   }
-  const done = { exchanges: 0, queues: 0, bindings: 0 }
-  await each('exchanges', plan.exchanges, done, ({ vhost, name, declaration }) =>
-    declareExchange(scopeOf(vhost), name, declaration),
-  )
-  await each('queues', plan.queues, done, ({ vhost, name, settings }) => declareQueue(scopeOf(vhost), name, settings))
-  await each('bindings', plan.bindings, done, bind)
-  for (const policy of plan.policies) await broker.setPolicy(policy.namespace, policy.name, policy)
-  // Last, because the first user ends anonymous logins.
-  await users.apply()
-  return { ...done, skipped: [...plan.skipped, ...users.skipped] }
+  const quotas = await planQuotas(peer.users, read)
+  const undo = new Undo()
+  try {
+    await each(plan.exchanges, async ({ vhost, name, declaration }) => {
+      const { exchanges } = scopeOf(vhost)
+      if (exchanges.known(name) === undefined) undo.add(() => exchanges.delete(name, { ifUnused: false }))
+      await declareExchange(scopeOf(vhost), name, declaration)
+    })
+    await each(plan.queues, async ({ vhost, name, settings }) => {
+      const { queue, isNew } = await declareQueue(scopeOf(vhost), name, settings)
+      // A client may have begun to use the queue.
+      if (isNew) undo.add(() => queue.delete({ ifEmpty: true, ifUnused: true }))
+    })
+    for (const [vhost, own] of Map.groupBy(plan.bindings, ({ vhost }) => vhost))
+      await undo.addBindings(scopeOf(vhost), own)
+    await each(plan.bindings, bind)
+    const policies = await broker.policies()
+    for (const policy of plan.policies) {
+      const { namespace, name } = policy
+      const before = policies.find((each) => each.namespace === namespace && each.name === name)
+      undo.add(() => broker.setPolicy(namespace, name, before))
+      await broker.setPolicy(namespace, name, policy)
+    }
+    await quotas.apply(undo)
+    // Last, because the first user ends anonymous logins.
+    await users.apply(undo)
+  } catch (error) {
+    throw failureOf(error, await undo.run())
+  }
+  const done = { exchanges: plan.exchanges.length, queues: plan.queues.length, bindings: plan.bindings.length }
+  return { ...done, skipped: [...plan.skipped, ...quotas.skipped, ...users.skipped] }
 }
 
-type Counts = Omit<Imported, 'skipped'>
+function failureOf(error: unknown, left: number): unknown {
+  const state =
+    left === 0 ? 'Nothing was changed' : `${left} changes could not be taken back, and the import can be repeated`
+  if (isError(error)) return new GrapevineError(error.code, `${state}: ${error.message}`, error.data, error)
+  return isRefusal(error) ? invalid(`cannot be imported. ${state}: ${amqpErrorOf(error).message}`, error) : error
+}
 
-/** Counts what is done. After a failure it begins nothing more, and rejects with the counts in the message. */
-async function each<T>(
-  kind: keyof Counts,
-  items: readonly T[],
-  done: Counts,
-  act: (item: T) => Promise<unknown>,
-): Promise<void> {
+/** After a failure it begins nothing more, and rejects when all that has begun is over. */
+async function each<T>(items: readonly T[], act: (item: T) => Promise<unknown>): Promise<void> {
   const waiting = items.values()
   const failures: unknown[] = []
   const work = async () => {
     for (const item of waiting) {
       if (failures.length > 0) return
-      await act(item).then(
-        () => done[kind]++,
-        (error) => failures.push(error),
-      )
+      await act(item).catch((error) => failures.push(error))
     }
   }
   await Promise.all(Array.from({ length: limits.importedAtOnce }, work))
-  if (failures.length === 0) return
-  const [error] = failures
-  const counts = `The import stopped after ${done.exchanges} exchanges, ${done.queues} queues and ${done.bindings} bindings, and can be repeated`
-  if (isError(error)) throw new GrapevineError(error.code, `${counts}: ${error.message}`, error.data, error)
-  throw isRefusal(error) ? invalid(`cannot be imported. ${counts}: ${amqpErrorOf(error).message}`, error) : error
+  if (failures.length > 0) throw failures[0]
 }

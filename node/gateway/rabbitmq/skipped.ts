@@ -1,5 +1,6 @@
 /** Names the parts of definitions that have no counterpart here, and why. */
 import type { Definitions } from './definitions.ts'
+import { limitsComponent } from './quotas.ts'
 
 export interface Skipped {
   /** Such as `user`, `policy` or `queue`. */
@@ -20,15 +21,13 @@ const kinds: Readonly<Record<string, Kind>> = {
     what: 'topic permission',
     reason: () => 'rights do not depend on routing keys here, so the user may use all of them',
   },
-  parameters: { what: 'parameter', reason: () => 'it is for a plugin, and there are none' },
-  global_parameters: { what: 'global parameter', reason: () => 'it is for the cluster of RabbitMQ' },
-  vhosts: {
-    what: 'vhost',
-    reason: ({ limits }) => (isEmpty(limits) ? undefined : `it has no limits here: ${JSON.stringify(limits)}`),
+  parameters: {
+    what: 'parameter',
+    reason: ({ component }) => (component === limitsComponent ? undefined : 'it is for a plugin, and there are none'),
   },
+  global_parameters: { what: 'global parameter', reason: () => 'it is for the cluster of RabbitMQ' },
+  vhosts: { what: 'vhost', reason: () => undefined },
 }
-
-const isEmpty = (value: unknown) => Object.keys(Object(value)).length === 0
 
 export function skippedIn({ others }: Definitions): Skipped[] {
   return others.flatMap(({ list, entry }) => {

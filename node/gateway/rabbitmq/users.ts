@@ -10,13 +10,13 @@ import { limits } from '../../limits.ts'
 import type { Broker } from '../contract.ts'
 import { type DefinedPermission, type DefinedUser, type Definitions, invalid } from './definitions.ts'
 import type { Skipped } from './skipped.ts'
+import type { Undo } from './undo.ts'
 
 export interface UsersPlan {
   /** The users and permissions of the definitions that exist after `apply`. */
   readonly counts: { users: number; permissions: number }
   readonly skipped: readonly Skipped[]
-  /** Can be repeated after a failure. */
-  apply(): Promise<void>
+  apply(undo: Undo): Promise<void>
 }
 
 /** Checks the users and permissions against those of the mesh, and changes nothing. Rejects with `InvalidOption`. */
@@ -29,7 +29,10 @@ export async function planUsers({ users }: Broker, definitions: Definitions): Pr
   return plan
 }
 
-type Step = () => Promise<void>
+interface Step {
+  apply(): Promise<void>
+  undo(): Promise<void>
+}
 
 class Plan implements UsersPlan {
   readonly #users: MeshUsers
@@ -60,11 +63,13 @@ class Plan implements UsersPlan {
         reason: `only administrator has an effect here, not ${tags.join(', ')}`,
       })
     if (account !== undefined) return
-    this.#userSteps.push(() =>
-      password === ''
-        ? this.#users.addHashed(name, administrator, hashOf(user))
-        : this.#users.add(name, { password, administrator }),
-    )
+    this.#userSteps.push({
+      apply: () =>
+        password === ''
+          ? this.#users.addHashed(name, administrator, hashOf(user))
+          : this.#users.add(name, { password, administrator }),
+      undo: () => this.#users.remove(name),
+    })
   }
 
   addPermission(permission: DefinedPermission): void {
@@ -73,9 +78,13 @@ class Plan implements UsersPlan {
     else this.skipped.push({ what: 'permission', name: permission.user, vhost: permission.vhost, reason })
   }
 
-  async apply(): Promise<void> {
+  async apply(undo: Undo): Promise<void> {
     for (const steps of [this.#userSteps, this.#rightsSteps])
-      while (steps.length > 0) await Promise.all(steps.splice(0, limits.importedAtOnce).map((step) => step()))
+      while (steps.length > 0) {
+        const begun = steps.splice(0, limits.importedAtOnce).map((step) => step.apply().then(() => undo.add(step.undo)))
+        await Promise.allSettled(begun)
+        await Promise.all(begun)
+      }
   }
 
   /** Returns the reason if the permission is not taken over. */
@@ -85,7 +94,11 @@ class Plan implements UsersPlan {
     const refusal = refusalOf(() => checkRights(vhost, rights))
     if (refusal !== undefined) return refusal
     const known = account?.summary().rights.find(({ namespace }) => namespace === vhost)
-    if (known === undefined) this.#rightsSteps.push(() => this.#users.setRights(name, vhost, rights))
+    if (known === undefined)
+      this.#rightsSteps.push({
+        apply: () => this.#users.setRights(name, vhost, rights),
+        undo: () => this.#users.clearRights(name, vhost),
+      })
     else if (known.configure !== rights.configure || known.write !== rights.write || known.read !== rights.read)
       return 'the user has other rights there, which stay'
     return undefined

@@ -1,6 +1,6 @@
 /** A request, whichever protocol it came in. */
 import type { Input } from './input.ts'
-import { nameInUrl, type Place } from './name.ts'
+import { type Place, queueInUrl } from './name.ts'
 import type { Queues, SqsQueue } from './queues.ts'
 import { type Caller, requireRight } from './rights.ts'
 import type { MoveTasks } from './tasks.ts'
@@ -23,7 +23,7 @@ export type Action = (call: Call) => Promise<object>
 /** The queue that the request names, if the user has the right that the action needs. */
 export function queueOf(call: Call): Promise<SqsQueue> {
   const { QueueUrl } = call.input
-  const name = nameInUrl(typeof QueueUrl === 'string' ? QueueUrl : undefined)
+  const name = queueInUrl(call.user, typeof QueueUrl === 'string' ? QueueUrl : undefined)
   requireRight(call, name)
   return call.queues.get(name)
 }

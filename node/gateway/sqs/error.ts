@@ -1,4 +1,5 @@
 /** The errors of SQS: the name that the JSON protocol has for each, the code of the Query protocol, the HTTP status. */
+import { BrokerError } from '../../broker/errors.ts'
 import { isError } from '../../errors.ts'
 
 const service = 'AWS.SimpleQueueService.'
@@ -79,6 +80,8 @@ export function noQueue(): SqsError {
 /** Translates an error of the core. SDKs repeat requests that are answered with a status from 500. */
 export function sqsErrorOf(error: unknown): SqsError {
   if (error instanceof SqsError) return error
+  if (error instanceof BrokerError && error.refusal === 'quota')
+    return new SqsError('OverLimit', 'The account has as many queues as its quota allows.', error)
   if (!isError(error)) return new SqsError('InternalFailure', `The peer failed to do this: ${error}`, error)
   if (error.code === 'TopicDeleted' || error.code === 'GroupDeleted') return noQueue()
   if (error.code === 'RecordTooLarge' || error.code === 'InvalidOption' || error.code === 'InvalidTopic')

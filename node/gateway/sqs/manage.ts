@@ -1,9 +1,10 @@
 /** Actions on queues themselves. */
+import { namespaceOf } from '../../wire/namespace.ts'
 import { type Attributes, attributesIn, checkAsked } from './attributes.ts'
 import { type Call, queueOf } from './call.ts'
 import { SqsError } from './error.ts'
 import { integerIn, neededText, textIn, textMapIn, textsIn } from './input.ts'
-import { arnOf, checkNewName, urlOf } from './name.ts'
+import { addressOf, arnOf, checkNewName, namespaceFor, storedIn, urlOf } from './name.ts'
 import { redrivePolicyOf } from './policy.ts'
 import { attributesOf, type SqsQueue } from './queues.ts'
 import { maySee, requireRight } from './rights.ts'
@@ -13,9 +14,10 @@ const results = { min: 1, max: 1_000, reason: 'Must be between 1 and 1000.' }
 
 export async function createQueue(call: Call): Promise<object> {
   const { input, queues, place } = call
-  const name = neededText(input, 'QueueName')
+  const given = neededText(input, 'QueueName')
   const attributes = attributesIn(input)
-  checkNewName(name, attributes.FifoQueue === 'true')
+  checkNewName(given, attributes.FifoQueue === 'true')
+  const name = storedIn(namespaceFor(call.user), given)
   // The two protocols spell it differently.
   const tags = textMapIn(input, input.tags === undefined ? 'Tags' : 'tags')
   checkTags(tags)
@@ -27,14 +29,15 @@ export async function createQueue(call: Call): Promise<object> {
 
 /** A redrive policy takes messages from one queue and adds them to another. */
 function requireRedriveRights(call: Call, name: string, { RedrivePolicy }: Attributes): void {
-  const target = redrivePolicyOf(RedrivePolicy)?.deadLetter
+  const target = redrivePolicyOf(name, RedrivePolicy)?.deadLetter
   if (target === undefined) return
   requireRight(call, name, 'read')
   requireRight(call, target, 'write')
 }
 
 export async function getQueueUrl(call: Call): Promise<object> {
-  const name = neededText(call.input, 'QueueName')
+  const namespace = namespaceFor(call.user, textIn(call.input, 'QueueOwnerAWSAccountId'))
+  const name = storedIn(namespace, neededText(call.input, 'QueueName'))
   requireRight(call, name)
   await call.queues.get(name)
   return { QueueUrl: urlOf(name, call.place) }
@@ -42,14 +45,19 @@ export async function getQueueUrl(call: Call): Promise<object> {
 
 export async function listQueues(call: Call): Promise<object> {
   const prefix = textIn(call.input, 'QueueNamePrefix') ?? ''
-  const names = (await call.queues.names()).filter((name) => name.startsWith(prefix) && maySee(call.user, name))
+  const namespace = namespaceFor(call.user)
+  const isListed = (name: string) => namespaceOf(name) === namespace && addressOf(name).name.startsWith(prefix)
+  const names = call.user.mayEnter(namespace) ? (await call.queues.names()).filter(isListed) : []
   const { urls, more } = page(call, names)
   return { ...(urls.length > 0 && { QueueUrls: urls }), ...more }
 }
 
 export async function listDeadLetterSourceQueues(call: Call): Promise<object> {
   const { name } = await queueOf(call)
-  const { urls, more } = page(call, call.queues.sourcesOf(name))
+  const { urls, more } = page(
+    call,
+    call.queues.sourcesOf(name).filter((source) => maySee(call.user, source)),
+  )
   return { queueUrls: urls, ...more }
 }
 

@@ -1,8 +1,8 @@
 /** StartMessageMoveTask, ListMessageMoveTasks and CancelMessageMoveTask. */
 import type { Call } from './call.ts'
 import { SqsError } from './error.ts'
-import { type Input, integerIn, neededText, textIn } from './input.ts'
-import { arnOf, nameInArn } from './name.ts'
+import { integerIn, neededText, textIn } from './input.ts'
+import { arnOf, queueInArn } from './name.ts'
 import type { SqsQueue } from './queues.ts'
 import { requireRight } from './rights.ts'
 import type { MoveTask } from './tasks.ts'
@@ -36,8 +36,8 @@ export async function listMessageMoveTasks(call: Call): Promise<object> {
 }
 
 export async function cancelMessageMoveTask(call: Call): Promise<object> {
-  const { input, queues, tasks } = call
-  const { source, id } = openHandle(input)
+  const { queues, tasks } = call
+  const { source, id } = openHandle(call)
   requireRight(call, source)
   await queues.get(source).catch(() => {
     throw noResource('SourceArn')
@@ -50,7 +50,7 @@ export async function cancelMessageMoveTask(call: Call): Promise<object> {
 }
 
 async function queueAt(call: Call, parameter: 'SourceArn' | 'DestinationArn'): Promise<SqsQueue> {
-  const name = nameInArn(call.input[parameter]) ?? ''
+  const name = queueInArn(call.user, call.input[parameter])
   requireRight(call, name, parameter === 'DestinationArn' ? 'write' : undefined)
   const queue = await call.queues.get(name).catch(() => undefined)
   if (queue !== undefined) return queue
@@ -82,10 +82,10 @@ function handleOf({ source, id }: MoveTask): string {
 }
 
 /** Also reads the form that Amazon's handles have, a JSON object. */
-function openHandle(input: Input): { source: string; id: string } {
+function openHandle({ input, user }: Call): { source: string; id: string } {
   const text = Buffer.from(neededText(input, 'TaskHandle'), 'base64url').toString()
   const [, taskId, arn] = /^\{"taskId":"([^"]*)","sourceArn":"([^"]*)"\}$/.exec(text) ?? []
-  const [source = '', id] = taskId === undefined ? text.split('/') : [nameInArn(arn), taskId]
+  const [source = '', id] = taskId === undefined ? text.split('/') : [queueInArn(user, arn), taskId]
   if (id === undefined)
     throw new SqsError('InvalidParameterValueException', 'Value for parameter TaskHandle is invalid.')
   return { source, id }

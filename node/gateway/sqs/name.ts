@@ -1,7 +1,42 @@
-/** Names of queues, as URLs and ARNs have them. There are no accounts, so all queues are in account 000000000000. */
+/**
+ * Names of queues, as URLs and ARNs have them. An account is a namespace whose name has twelve digits, and the default
+ * namespace is account 000000000000. Everything else in this folder names queues as they are stored.
+ */
+import type { User } from '../../broker/permissions.ts'
+import { defaultNamespace, forwardingQueue, nameOf, namespaceOf, storedNameOf } from '../../wire/namespace.ts'
 import { invalid, missing, noQueue } from './error.ts'
 
-const account = '000000000000'
+const defaultAccount = '000000000000'
+const isAccount = (name: string) => /^\d{12}$/.test(name) && name !== defaultAccount
+
+/**
+ * The namespace in which a user means a queue. A user without an account is in the default namespace whatever account
+ * the request names, so that programs keep the URLs that they had with Amazon.
+ */
+export function namespaceFor(user: User, named = ''): string {
+  const own = user.namespaces.find(isAccount)
+  if (own === undefined || named === defaultAccount) return defaultNamespace
+  return isAccount(named) ? named : own
+}
+
+/** In the default namespace, SQS takes the stored name itself, and so reaches queues whose names it could not have. */
+export function storedIn(namespace: string, name: string): string {
+  if (namespace === defaultNamespace && name !== forwardingQueue) return name
+  return storedNameOf(namespace, name) ?? ''
+}
+
+/** The stored name of the queue `name` in the account of the queue `stored`. */
+export function besides(stored: string, name: string): string {
+  const namespace = namespaceOf(stored)
+  return storedIn(isAccount(namespace) ? namespace : defaultNamespace, name)
+}
+
+/** Undoes `storedIn`. */
+export function addressOf(stored: string): { account: string; name: string } {
+  const [namespace, name] = [namespaceOf(stored), nameOf(stored)]
+  if (isAccount(namespace)) return { account: namespace, name }
+  return { account: defaultAccount, name: stored === storedIn(defaultNamespace, name) ? name : stored }
+}
 
 /** Where a client believes itself to be. Answers repeat it. */
 export interface Place {
@@ -13,20 +48,28 @@ export interface Place {
 export const isFifoName = (name: string): boolean => name.endsWith('.fifo')
 
 export function urlOf(queue: string, { endpoint }: Place): string {
-  return `${endpoint}/${account}/${queue}`
+  const { account, name } = addressOf(queue)
+  return `${endpoint}/${account}/${name}`
 }
 
 export function arnOf(queue: string, { region }: Pick<Place, 'region'>): string {
-  return `arn:aws:sqs:${region}:${account}:${queue}`
+  const { account, name } = addressOf(queue)
+  return `arn:aws:sqs:${region}:${account}:${name}`
 }
 
 /** Takes a plain name too, as AWS does. */
-export function nameInUrl(url: string | undefined): string {
+export function queueInUrl(user: User, url: string | undefined): string {
   if (url === undefined || url === '') throw missing('QueueUrl')
-  const path = url.endsWith('/') ? url.slice(0, -1) : url
-  const name = path.slice(path.lastIndexOf('/') + 1)
+  const levels = (url.endsWith('/') ? url.slice(0, -1) : url).split('/')
+  const name = levels.at(-1) ?? ''
   if (name === '') throw noQueue()
-  return name
+  return storedIn(namespaceFor(user, levels.at(-2)), name)
+}
+
+/** The empty text if it is no ARN of a queue. */
+export function queueInArn(user: User, arn: unknown): string {
+  const name = nameInArn(arn)
+  return name === undefined ? '' : storedIn(namespaceFor(user, String(arn).split(':')[4]), name)
 }
 
 export function splitUrl(url: string): [path: string, search: string] {

@@ -1,7 +1,7 @@
 /** Where messages go that nobody could handle, and which queues may send theirs. */
 import { invalid, SqsError } from './error.ts'
 import { isObject } from './input.ts'
-import { nameInArn } from './name.ts'
+import { addressOf, besides, nameInArn } from './name.ts'
 
 export interface RedrivePolicy {
   deadLetter: string
@@ -10,8 +10,8 @@ export interface RedrivePolicy {
 
 const receivesMax = 1_000
 
-/** Undefined without a policy. */
-export function redrivePolicyOf(text: string | undefined): RedrivePolicy | undefined {
+/** Undefined without a policy. As in SQS, dead letters stay in the account of their queue, the `source`. */
+export function redrivePolicyOf(source: string, text: string | undefined): RedrivePolicy | undefined {
   if (text === undefined || text === '') return undefined
   const policy = objectOf('RedrivePolicy', text)
   for (const name of ['deadLetterTargetArn', 'maxReceiveCount'])
@@ -26,7 +26,7 @@ export function redrivePolicyOf(text: string | undefined): RedrivePolicy | undef
     )
   const deadLetter = nameInArn(policy.deadLetterTargetArn)
   if (deadLetter === undefined) throw invalid('RedrivePolicy', text, 'Invalid value for deadLetterTargetArn.')
-  return { deadLetter, maxReceives }
+  return { deadLetter: besides(source, deadLetter), maxReceives }
 }
 
 /** Whether a queue with this `RedriveAllowPolicy` takes the dead letters of `source`. */
@@ -34,7 +34,7 @@ export function allows(text: string | undefined, source: string): boolean {
   if (text === undefined || text === '') return true
   const { redrivePermission, sourceQueueArns } = objectOf('RedriveAllowPolicy', text)
   if (redrivePermission === 'byQueue')
-    return Array.isArray(sourceQueueArns) && sourceQueueArns.some((arn) => nameInArn(arn) === source)
+    return Array.isArray(sourceQueueArns) && sourceQueueArns.some((arn) => nameInArn(arn) === addressOf(source).name)
   return redrivePermission !== 'denyAll'
 }
 

@@ -9,6 +9,7 @@ import type { Broker as LocalBroker } from '../../broker/broker.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
 import { isError } from '../../errors.ts'
 import type { QueueOptions, TopicName } from '../../types.ts'
+import { isOwn, isTopicName } from '../../wire/topic.ts'
 import type { Broker, BrokerQueue, Clock, QueueRegistry } from '../contract.ts'
 import type { Attempt } from './attempt.ts'
 import { type Attributes, checkAttributes, usualOf } from './attributes.ts'
@@ -52,7 +53,7 @@ const tagsEntry = 'sqs-tags'
 const texts = z.record(z.string(), z.string())
 const storedSettings = z.looseObject({
   // Throws for an invalid policy, which counts as another shape.
-  attributes: texts.refine(({ RedrivePolicy }) => redrivePolicyOf(RedrivePolicy) !== null).optional(),
+  attributes: texts.refine(({ RedrivePolicy }) => redrivePolicyOf('', RedrivePolicy) !== null).optional(),
   createdMs: z.number().optional(),
   changedMs: z.number().optional(),
 })
@@ -62,6 +63,7 @@ const knownMs = 5_000
 
 export class Queues {
   readonly #broker: Broker
+  readonly #local: LocalBroker
   readonly #registry: QueueRegistry
   readonly #catalog: LocalBroker['catalog']
   readonly #handles = new Map<string, Handle>()
@@ -78,6 +80,7 @@ export class Queues {
     assert(broker.queueRegistry !== undefined)
     this.#broker = broker
     this.#registry = broker.queueRegistry
+    this.#local = local
     this.#catalog = local.catalog
     local.adopt(settingsEntry, storedSettings, (_, { attributes = {} }) => rulesOf(attributes))
     this.#registry.expect(tagsEntry, texts)
@@ -131,6 +134,7 @@ export class Queues {
     }
     checkTogether({}, asked)
     await this.#checkPolicies(name, asked)
+    this.#local.checkQueueQuota(name as TopicName)
     const attributes = withChanges({}, asked)
     const now = this.clock.now()
     await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked)
@@ -223,7 +227,7 @@ export class Queues {
     const saved: Settings = { ...unset, ...JSON.parse(text) }
     // Earlier versions kept attributes as clients wrote them.
     const attributes = withChanges(saved.attributes, {})
-    const settings = { ...saved, attributes, redrive: redrivePolicyOf(attributes.RedrivePolicy) }
+    const settings = { ...saved, attributes, redrive: redrivePolicyOf(name, attributes.RedrivePolicy) }
     this.#parsed.set(name, { text, settings })
     return settings
   }
@@ -234,16 +238,15 @@ export class Queues {
   }
 
   async #isUsed(name: string): Promise<boolean> {
-    if (this.#catalog.isDeclared(name as TopicName)) return true
-    await this.#catalog.refresh()
-    if (this.#catalog.isDeclared(name as TopicName)) return true
-    return (await this.#broker.peer.queues()).some((queue) => queue.name === name)
+    if (!isTopicName(name) || isOwn(name)) return false
+    if (!this.#catalog.has(name)) await this.#catalog.refresh()
+    return this.#catalog.has(name)
   }
 
   async #checkPolicies(name: string, attributes: Attributes): Promise<void> {
     checkAllowPolicy(attributes.RedriveAllowPolicy)
     const text = attributes.RedrivePolicy
-    const policy = redrivePolicyOf(text)
+    const policy = redrivePolicyOf(name, text)
     if (policy === undefined) return
     const target = await this.get(policy.deadLetter).catch(() => undefined)
     if (target === undefined) throw invalid('RedrivePolicy', text, 'Dead letter target does not exist.')
@@ -277,7 +280,7 @@ export function attributesOf({ name, settings, rules }: SqsQueue): Attributes {
 
 function coreOptionsOf(name: string, stored: Attributes): Omit<QueueOptions, 'codec'> {
   const attributes = { ...usualOf(name), ...stored }
-  const policy = redrivePolicyOf(attributes.RedrivePolicy)
+  const policy = redrivePolicyOf(name, attributes.RedrivePolicy)
   // Without a policy, and in a queue that is its own dead-letter queue, messages stay until they expire.
   const { deadLetter, maxReceives = 0 } = (policy?.deadLetter === name ? undefined : policy) ?? {}
   return {

@@ -1,0 +1,144 @@
+/**
+ * `peer.namespace(name)`: a view of a peer that translates the names of one namespace to the names under which the mesh
+ * stores them. It works alike on an embedded peer and on a peer of another process.
+ */
+import { withOverrides } from './overrides.ts'
+import type {
+  CodecName,
+  Exchange,
+  ExchangeOptions,
+  Group,
+  GroupSettings,
+  Log,
+  LogOptions,
+  Namespace,
+  Peer,
+  Queue,
+  QueueOptions,
+  QueueRules,
+  RequestOptions,
+  Topic,
+  TopicName,
+  TopicOptions,
+} from './types.ts'
+import { checkNamespace, invalidArgument } from './validate.ts'
+import { nameOf, namespaceOf, storedNameOf, storedPatternOf } from './wire/namespace.ts'
+import { hasWildcard } from './wire/topic.ts'
+
+export class NamespaceView implements Namespace {
+  readonly name: string
+  readonly #peer: Peer
+
+  /** Throws `InvalidOption`. */
+  constructor(peer: Peer, name: string) {
+    checkNamespace(name)
+    this.#peer = peer
+    this.name = name
+  }
+
+  topic<T = unknown>(name: string, options?: TopicOptions<CodecName>): Topic<T> {
+    const stored = hasWildcard(name) ? storedPatternOf(this.name, name) : this.#stored(name)
+    const topic = this.#peer.topic(stored, options) as Topic<T>
+    const group = (group: string, asked = {}): Group<T> =>
+      withOverrides(topic.group(group, this.#withStored(asked, 'deadLetter')), { topic: name as TopicName })
+    return withOverrides(topic, { name: name as TopicName, group })
+  }
+
+  queue<T = unknown>(name: string, options: QueueOptions<CodecName> = {}): Queue<T> {
+    const queue = this.#peer.queue(this.#stored(name), this.#withStored(options, 'deadLetter')) as Queue<T>
+    return withOverrides(queue, {
+      ...this.#bindable(queue, name),
+      redrive: async (asked = {}) => queue.redrive(this.#withStored(asked, 'to')),
+      stats: async () => shown(await queue.stats()),
+      configure: async (change = {}) =>
+        shownRules(await queue.configure(this.#withStored(change, 'deadLetterExchange'))),
+    })
+  }
+
+  async exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {
+    const exchange = await this.#peer.exchange<T>(this.#stored(name), options && this.#withStored(options, 'alternate'))
+    return withOverrides(exchange, this.#bindable(exchange, name))
+  }
+
+  log<T = unknown>(name: string, options?: LogOptions<CodecName>): Log<T> {
+    const log = this.#peer.log(this.#stored(name), options) as Log<T>
+    return withOverrides(log, {
+      name,
+      group: (group, asked = {}) => log.group(group, this.#withStored(asked, 'deadLetter')),
+    })
+  }
+
+  async request<T = unknown>(topic: string, value: unknown, options?: RequestOptions): Promise<T> {
+    return this.#peer.request<T>(this.#stored(topic), value, options)
+  }
+
+  async topics(): ReturnType<Peer['topics']> {
+    return this.#own(await this.#peer.topics()).map((topic) => ({ ...topic, name: plain(topic.name) }))
+  }
+
+  async queues(): ReturnType<Peer['queues']> {
+    return this.#own(await this.#peer.queues()).map(shown)
+  }
+
+  async logs(): ReturnType<Peer['logs']> {
+    return this.#own(await this.#peer.logs()).map((log) => ({ ...log, name: plain(log.name) }))
+  }
+
+  async groups(topic?: string): ReturnType<Peer['groups']> {
+    const groups = await this.#peer.groups(topic === undefined ? undefined : this.#stored(topic))
+    return groups
+      .filter((group) => namespaceOf(group.topic) === this.name)
+      .map((group) => ({ ...group, topic: plain(group.topic), settings: shownSettings(group.settings) }))
+  }
+
+  async exchanges(): ReturnType<Peer['exchanges']> {
+    return this.#own(await this.#peer.exchanges()).map(({ name, alternate, bindings, ...others }) => ({
+      ...others,
+      name: plain(name),
+      ...(alternate !== undefined && { alternate: plain(alternate) }),
+      bindings: bindings.map((binding) => ({ ...binding, name: plain(binding.name) })),
+    }))
+  }
+
+  #bindable(
+    target: Pick<Queue<unknown>, 'bind' | 'unbind'>,
+    name: string,
+  ): Omit<Exchange<unknown>, 'publish' | 'delete'> {
+    return {
+      name: name as TopicName,
+      bind: async (exchange, options) => target.bind(this.#stored(exchange), options),
+      unbind: async (exchange, options) => target.unbind(this.#stored(exchange), options),
+    }
+  }
+
+  #own<T extends { name: string }>(all: T[]): T[] {
+    return all.filter(({ name }) => namespaceOf(name) === this.name)
+  }
+
+  /** Leaves a value that is no text to the checks of the peer. */
+  #withStored<T extends object>(options: T, option: string): T {
+    const name: unknown = Object(options)[option]
+    return typeof name === 'string' ? { ...options, [option]: this.#stored(name) } : options
+  }
+
+  #stored(name: string): TopicName {
+    const stored = typeof name === 'string' ? storedNameOf(this.name, name) : undefined
+    if (stored === undefined) throw invalidArgument('name', name, 'a text of 1 to 255 bytes')
+    return stored
+  }
+}
+
+const plain = (stored: string) => nameOf(stored) as TopicName
+
+function shown<T extends { name: TopicName; settings: GroupSettings }>(queue: T): T {
+  return { ...queue, name: plain(queue.name), settings: shownSettings(queue.settings) }
+}
+
+function shownSettings(settings: GroupSettings): GroupSettings {
+  return { ...settings, deadLetter: plain(settings.deadLetter) }
+}
+
+function shownRules(rules: QueueRules): QueueRules {
+  const { deadLetterExchange } = rules
+  return deadLetterExchange === undefined ? rules : { ...rules, deadLetterExchange: plain(deadLetterExchange) }
+}
