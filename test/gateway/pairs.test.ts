@@ -1,5 +1,11 @@
 /** A queue's rules hold whichever protocol has set them, and whichever protocol sends and receives. */
-import { GetQueueAttributesCommand, SendMessageCommand } from '@aws-sdk/client-sqs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  ChangeMessageVisibilityCommand,
+  DeleteMessageCommand,
+  GetQueueAttributesCommand,
+  SendMessageCommand,
+} from '@aws-sdk/client-sqs'
 import * as assert from 'uvu/assert'
 import { meshOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
@@ -32,7 +38,7 @@ async function protocolsOf(use) {
     await until(() => peers.every(isKnown), 10_000, 'the rules')
     for (const [protocol, send] of Object.entries(senders)) await send(name, protocol)
   }
-  return { channel, endpoint, queueOf, receivers, sendThroughAll }
+  return { api, channel, endpoint, queueOf, senders, receivers, sendThroughAll }
 }
 
 async function threeFrom(receive, name) {
@@ -74,6 +80,94 @@ test(
     assert.is((await attributes()).MessageRetentionPeriod, '3600')
   },
   slow,
+)
+
+/** What each protocol does with a queue. A new protocol adds a row. */
+function rowsOf({ channel, endpoint, queueOf, api }) {
+  const arnOf = (name) => `arn:aws:sqs:eu-west-1:000000000000:${name}`
+  return {
+    api: {
+      expiresMs: 300,
+      declare: (name) => queueOf(name).browse({ max: 0 }),
+      declareWithDeadLetters: (name, deadLetter) => api.queue(name, { maxReceives: 1, deadLetter }).browse({ max: 0 }),
+      declareExpiring: (name, expiresMs) => queueOf(name).configure({ expiresMs }),
+      async take(name) {
+        const [record] = await queueOf(name).receive({ waitMs: 500 })
+        return record && { text: record.value, ack: () => record.ack(), giveBack: () => record.nack() }
+      },
+    },
+    amqp: {
+      expiresMs: 300,
+      declare: (name) => channel.assertQueue(name),
+      declareWithDeadLetters: (name, dead) =>
+        channel.assertQueue(name, {
+          deadLetterExchange: '',
+          deadLetterRoutingKey: dead,
+          arguments: { 'x-delivery-limit': 0 },
+        }),
+      declareExpiring: (name, messageTtl) => channel.assertQueue(name, { messageTtl }),
+      async take(name) {
+        const got = await channel.get(name)
+        return got && { text: got.content.toString(), ack: () => channel.ack(got), giveBack: () => channel.nack(got) }
+      },
+    },
+    sqs: {
+      // The shortest retention that SQS has.
+      expiresMs: 60_000,
+      declare: (name) => sqs.queueIn(endpoint, name),
+      declareWithDeadLetters: (name, dead) =>
+        sqs.queueIn(endpoint, name, {
+          RedrivePolicy: JSON.stringify({ deadLetterTargetArn: arnOf(dead), maxReceiveCount: 1 }),
+        }),
+      declareExpiring: (name, ms) => sqs.queueIn(endpoint, name, { MessageRetentionPeriod: String(ms / 1_000) }),
+      async take(QueueUrl) {
+        const [got] = await sqs.receiveFrom(endpoint, QueueUrl, { MaxNumberOfMessages: 1, WaitTimeSeconds: 1 })
+        const handle = { QueueUrl, ReceiptHandle: got?.ReceiptHandle }
+        const ack = () => endpoint.client.send(new DeleteMessageCommand(handle))
+        const giveBack = () =>
+          endpoint.client.send(new ChangeMessageVisibilityCommand({ ...handle, VisibilityTimeout: 0 }))
+        return got && { text: got.Body, ack, giveBack }
+      },
+    },
+  }
+}
+
+test(
+  'for each pair of protocols, one declares and the other sends, receives, dead-letters and expires on another peer',
+  async ({ use }) => {
+    const protocols = await protocolsOf(use)
+    const rows = rowsOf(protocols)
+    const names = Object.keys(rows)
+    const pairs = names.flatMap((declarer) => names.filter((user) => user !== declarer).map((user) => [declarer, user]))
+    let expiredAt = 0
+    for (const [declarer, user] of pairs) {
+      const name = `expiring-${declarer}-${user}`
+      await rows[declarer].declareExpiring(name, rows[declarer].expiresMs)
+      await protocols.senders[user](name, 'expired')
+      expiredAt = Math.max(expiredAt, Date.now() + rows[declarer].expiresMs)
+    }
+    for (const [declarer, user] of pairs) {
+      const [name, dead] = [`work-${declarer}-${user}`, `dead-${declarer}-${user}`]
+      const next = (queue) => until(() => rows[user].take(queue), 20_000, `a message of ${queue}`)
+      await rows[declarer].declare(dead)
+      await rows[declarer].declareWithDeadLetters(name, dead)
+      for (const [text, settle] of [
+        ['good', 'ack'],
+        ['poison', 'giveBack'],
+      ]) {
+        await protocols.senders[user](name, text)
+        const message = await next(name)
+        assert.is(message.text, text, name)
+        await message[settle]()
+      }
+      assert.is((await next(dead)).text, 'poison', dead)
+      assert.not.ok(await rows[user].take(name), name)
+    }
+    await sleep(expiredAt + 100 - Date.now())
+    for (const [declarer, user] of pairs)
+      assert.not.ok(await rows[user].take(`expiring-${declarer}-${user}`), `${declarer} ${user}`)
+  },
+  { deadlineMs: 240_000 },
 )
 
 test.run()
