@@ -1,6 +1,6 @@
 /** RabbitMQ: each consumer has its own channel, and each listener its own queue behind an exchange. */
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Channel, type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from 'amqplib'
 import { AmqpCaller } from './amqp-caller.ts'
@@ -119,7 +119,8 @@ async function startNode({ folder, name, mapperPort, config }: NodeOptions): Pro
 
 /** Reads the version from names of folders: asked for it, the program would start the server. */
 function versionOf(path: string): string {
-  const { stdout } = spawnSync('ls', [join(path, '../../lib'), join(path, '../../plugins')], { encoding: 'utf8' })
+  const folders = ['../../lib', '../../plugins'].map((folder) => join(realpathSync(path), folder))
+  const { stdout } = spawnSync('ls', folders, { encoding: 'utf8' })
   return /^rabbit(?:mq_server)?-(\d+\.\d+\.\d+)/m.exec(stdout)?.[1] ?? 'of unknown version'
 }
 
