@@ -9,7 +9,9 @@ import { Rng } from './world/random.ts'
 const KiB = 1024
 const secondsUsual = 60
 /** Workloads with a control log among members. */
-const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request']
+const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request', 'gateways']
+/** Workloads that have their own number of peers. */
+const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = { names: [2, 9], gateways: [3, 5] }
 /** Twice as long as any back-off, stall or repair wait in limits.ts. */
 const livenessMs = 120_000
 
@@ -17,7 +19,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const random = new Rng(`${seed}/plan`)
   // Small meshes more often: they find as many bugs, and run faster.
   const drawnPeers = 3 + Math.floor(18 * random.float() ** 2)
-  const starting = wish.workload?.includes('names') ? new Rng(`${seed}/starting`).int(2, 9) : undefined
+  const range = wish.workload?.map((kind) => peerRanges[kind]).find((each) => each !== undefined)
+  const starting = range && new Rng(`${seed}/starting`).int(...range)
   const peers = drawPeers(random, wish.peers ?? starting ?? drawnPeers)
   const safetyMs = (wish.seconds ?? secondsUsual) * 1000
   const quality = {

@@ -34,6 +34,7 @@ export class Fleet {
       peer.onEntry = (entry) => {
         history.deletions.learn(name, entry)
         history.logNames.learn(name, entry)
+        history.gateways.learn(entry)
       }
       peer.onBatch = ({ head }) => history.deletions.onBatch(head)
       this.#peers.set(name, peer)

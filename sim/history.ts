@@ -5,6 +5,7 @@
 import type { FeedId, PeerEvent, PeerId } from '../node/index.ts'
 import { DeletionHistory } from './deletion-history.ts'
 import type { FaultEvent } from './fault/kinds.ts'
+import { GatewayHistory } from './gateway/history.ts'
 import { GroupHistory } from './group-history.ts'
 import { LogHistory } from './log-history.ts'
 import { NameHistory } from './name-history.ts'
@@ -123,6 +124,7 @@ export class History {
   readonly deletions: DeletionHistory
   readonly logs: LogHistory
   readonly logNames: NameHistory
+  readonly gateways: GatewayHistory
   readonly names = new Map<PeerId, string>()
   confirmed = 0
   delivered = 0
@@ -136,6 +138,7 @@ export class History {
     this.deletions = new DeletionHistory(now)
     this.logs = new LogHistory(now)
     this.logNames = new NameHistory(now)
+    this.gateways = new GatewayHistory(now)
   }
 
   get now(): number {

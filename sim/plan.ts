@@ -32,6 +32,7 @@ export const workloadKinds = [
   'deletion',
   'log',
   'names',
+  'gateways',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
 
@@ -195,6 +196,47 @@ export interface WorkloadPlan {
   deleters?: DeleterPlan[]
   logs?: LogPlan[]
   names?: NamesPlan
+  gateways?: GatewaysPlan
+}
+
+/** Clients of AMQP and SQS. The dead letters of all queues go to one queue, which the peer `deadReader` empties. */
+export interface GatewaysPlan {
+  queues: GatewayQueuePlan[]
+  deadReader: string
+  /** Whether the dead-letter exchange is internal. */
+  isInternal: boolean
+}
+
+export interface GatewayQueuePlan {
+  name: string
+  /** AMQP declares `durable` and `temporary` queues. An `sqs` queue has a redrive policy. */
+  kind: 'durable' | 'temporary' | 'sqs'
+  ttlMs?: number
+  maxLength?: number
+  isRefusing?: boolean
+  unusedMs?: number
+  autoDelete?: boolean
+  /** Each consumer asks to be the only one. */
+  isExclusive?: boolean
+  senders: GatewaySenderPlan[]
+  consumers: GatewayConsumerPlan[]
+}
+
+export interface GatewaySenderPlan {
+  peer: string
+  protocol: 'amqp' | 'sqs'
+  everyMs: number
+  /** After the faults it sends so many messages of this size at once. */
+  backlog: number
+  bytes: number
+}
+
+export interface GatewayConsumerPlan {
+  peer: string
+  protocol: 'amqp' | 'sqs'
+  /** A `visiting` consumer loses its connection again and again. A `busy` consumer keeps its first message. */
+  habit: 'steady' | 'visiting' | 'busy'
+  prefetch: number
 }
 
 /** Services on all peers create, use and delete logs of the same names. */

@@ -2,7 +2,7 @@
 
 import type { RunFailure } from './batch.ts'
 import type { FaultEvent } from './fault/kinds.ts'
-import type { ConsumerPlan, LogPlan, Plan } from './plan.ts'
+import type { ConsumerPlan, GatewaysPlan, LogPlan, Plan } from './plan.ts'
 import type { RunResult } from './run.ts'
 
 type Outcome = RunResult | RunFailure
@@ -101,6 +101,7 @@ export function withPeers(plan: Plan, names: string[]): Plan {
       amnesic: amnesic.filter((name) => left.has(name)),
       ...(groups === undefined ? {} : { groups }),
       ...(plan.workload.names && { names: plan.workload.names }),
+      ...(plan.workload.gateways && { gateways: withClients(plan.workload.gateways, left) }),
       ...(logs === undefined ? {} : { logs: logs.map((log) => withAppenders(log, left)) }),
       ...(deleters === undefined ? {} : { deleters: deleters.filter(here) }),
     },
@@ -145,4 +146,12 @@ function shorter(plan: Plan): Plan {
 function brokenBy(outcome: Outcome): Set<string> {
   if ('failure' in outcome) return new Set(['failure'])
   return new Set(outcome.violations.map(({ promise }) => promise))
+}
+
+/** Leaves out the queues that have a client on another peer, since the other clients depend on that one. */
+function withClients(gateways: GatewaysPlan, left: ReadonlySet<string>): GatewaysPlan {
+  const queues = gateways.queues.filter(({ senders, consumers }) =>
+    [...senders, ...consumers].every(({ peer }) => left.has(peer)),
+  )
+  return { ...gateways, queues: left.has(gateways.deadReader) ? queues : [] }
 }

@@ -48,12 +48,13 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
         delays.push(at - publication.at)
     }
   }
+  const { messages } = history.gateways
   const first = copies.histogram.reduce((sum, count) => sum + count, 0)
   return {
     peers: plan.peers.length,
-    published: history.publications.length,
-    confirmed: history.publications.filter(isStored).length,
-    delivered,
+    published: history.publications.length + messages.length,
+    confirmed: history.publications.filter(isStored).length + messages.filter(({ isConfirmed }) => isConfirmed).length,
+    delivered: delivered + messages.filter(({ isDone, deaths }) => isDone || deaths.length > 0).length,
     lost,
     duplicated: duplicatedIn(history.readings),
     outOfOrder,

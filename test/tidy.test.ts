@@ -12,8 +12,8 @@ const root = join(import.meta.dirname, '..')
 
 /** Rooms of `node/` from the ground up: a file may import its own room and every lower layer. */
 const layers: string[][] = [
-  ['wire', 'limits', 'errors', 'inbox', 'events', 'types', 'ports', 'version', 'validate'],
-  ['feed', 'store', 'message'],
+  ['wire', 'limits', 'errors', 'inbox', 'events', 'types', 'ports', 'version', 'validate', 'overrides'],
+  ['feed', 'store', 'message', 'namespace'],
   ['host', 'friends', 'presence'],
   ['sync', 'registry'],
   ['members'],
@@ -27,7 +27,7 @@ const layers: string[][] = [
   ['gateway', 'metrics', 'tracing'],
   ['client'],
   ['create'],
-  ['index', 'sqs', 'amqp'],
+  ['index', 'sqs', 'amqp', 'streams'],
 ]
 
 /** Files outside `node/` use the peer through its door, the ports that a simulator replaces and what starts one on these, the simulator's door, the entries that its judges read, and their own folder. */
@@ -35,6 +35,8 @@ const doors = [
   'node/index.ts',
   'node/sqs.ts',
   'node/amqp.ts',
+  'node/streams.ts',
+  'node/namespace.ts',
   'node/ports.ts',
   'node/create.ts',
   'sim/index.ts',

@@ -150,7 +150,9 @@ async function wishOf({ peers, seconds, faults, workload, real }: SimOptions): P
   const wanted =
     named === undefined ? (real ? kinds : undefined) : named === 'none' ? 'none' : listOf('faults', named, kinds)
   // Only in a simulated world can the judge see what each peer knows of deletions.
-  const possible = real ? workloadKinds.filter((kind) => !['deletion', 'log', 'names'].includes(kind)) : workloadKinds
+  const possible = real
+    ? workloadKinds.filter((kind) => !['deletion', 'log', 'names', 'gateways'].includes(kind))
+    : workloadKinds
   const usual = real ? { peers: realPeers, workload: realWorkload } : {}
   return {
     peers: peers ?? usual.peers,

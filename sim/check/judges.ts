@@ -7,6 +7,7 @@ import { Convergence } from './convergence.ts'
 import { Deleted } from './deleted.ts'
 import { DeliveredOnce } from './delivered-once.ts'
 import { FeedOrder } from './feed-order.ts'
+import { Gateways } from './gateways.ts'
 import { GroupWork } from './group-work.ts'
 import {
   type Evidence,
@@ -57,6 +58,7 @@ export class Judges {
       ['G6', new Authentic(evidence)],
       ['G7', new GroupWork(evidence)],
       ['G7', new Answered(evidence)],
+      ['G7', new Gateways(evidence)],
       ['G8', new Repaired(evidence)],
       ['G9', new Ordered(evidence)],
       ['G9', new Named(evidence)],

@@ -1,4 +1,5 @@
 /** Each planted bug breaks a guarantee (G1 to G9), or what deletion promises. */
+import { gatewayMutants } from './gateways.ts'
 import { groupMutants } from './group.ts'
 import type { Mutant } from './mutant.ts'
 import { nameMutants } from './names.ts'
@@ -16,4 +17,5 @@ export const mutants: readonly Mutant[] = [
   ...queueMutants,
   ...registryMutants,
   ...nameMutants,
+  ...gatewayMutants,
 ]

@@ -13,7 +13,17 @@ export interface Mutant {
 }
 
 /** The kind of runs that catch a bug. */
-export type RunKind = 'usual' | 'group' | 'queue' | 'fifo' | 'request' | 'deletion' | 'log' | 'names' | Focus
+export type RunKind =
+  | 'usual'
+  | 'group'
+  | 'queue'
+  | 'fifo'
+  | 'request'
+  | 'deletion'
+  | 'log'
+  | 'names'
+  | 'gateways'
+  | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {
   if (breaks === 'deletion') return breaks

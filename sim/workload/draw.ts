@@ -1,4 +1,5 @@
 /** Draws the applications of a run. */
+import { drawGateways } from '../gateway/draw.ts'
 import type { PeerPlan, PublisherPlan, ReaderPlan, WorkloadKind, WorkloadPlan } from '../plan.ts'
 import { Rng } from '../world/random.ts'
 import { drawDeletions } from './draw-deletion.ts'
@@ -147,6 +148,9 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   },
   log: ({ seed, peers, safetyMs, plan }) => {
     plan.logs = [drawLog(new Rng(`${seed}/log`), peers, safetyMs)]
+  },
+  gateways: ({ seed, names, plan }) => {
+    plan.gateways = drawGateways(new Rng(`${seed}/gateways`), names)
   },
   names: ({ seed, plan }) => {
     const random = new Rng(`${seed}/names`)

@@ -1,4 +1,5 @@
 /** The applications of a run. Each lives and dies with its peer's process, and draws from its own stream. */
+import { runClients } from '../gateway/clients.ts'
 import { PayloadCheck } from '../payload.ts'
 import type { Plan } from '../plan.ts'
 import { SimPeer } from '../world/peer.ts'
@@ -76,6 +77,8 @@ export class Workload {
     if (peer instanceof SimPeer)
       for (const name of this.#plan.workload.names?.logs ?? [])
         void new Namer(this.#stage, this.#plan, peer, name).run()
+    const { gateways } = this.#plan.workload
+    if (peer instanceof SimPeer && gateways !== undefined) void runClients(this.#stage, this.#plan, gateways, peer)
     for (const each of [...this.#responders, ...this.#askers])
       if (each.options.plan.peer === peer.name) void each.run(peer)
   }

@@ -6,7 +6,7 @@
  * signature of a user. Where anybody may ask, refuses web pages of other origins. See docs/sqs.md.
  */
 import { randomUUID } from 'node:crypto'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { anybody, type User } from '../../broker/permissions.ts'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
@@ -45,7 +45,23 @@ export interface SqsServer extends AsyncDisposable {
  * Serves SQS. Throws `InvalidOption` for an address beyond loopback without users, and for files that are of no use;
  * `ListenFailed` for an address in use.
  */
-export async function serveSqs({ peer, listen = '127.0.0.1:9324', users, tls }: SqsOptions): Promise<SqsServer> {
+export async function serveSqs(options: SqsOptions): Promise<SqsServer> {
+  const { listen, close } = await openSqs(options)
+  const where = await listen().catch(async (error) => {
+    await close()
+    throw error
+  })
+  return { ...where, close, [Symbol.asyncDispose]: close }
+}
+
+interface OpenSqs {
+  server: Server
+  listen(): Promise<Pick<SqsServer, 'address' | 'endpoint'>>
+  close(): Promise<void>
+}
+
+/** Serves SQS without a port until `listen`. A simulator emits the event `connection` on `server` instead. */
+export async function openSqs({ peer, listen = '127.0.0.1:9324', users, tls }: SqsOptions): Promise<OpenSqs> {
   const broker = brokerOf(peer)
   const queues = new Queues(broker, localBrokerOf(peer, 'sqs'))
   const access = await Access.open('SQS', { listen, users, tls }, broker)
@@ -59,10 +75,13 @@ export async function serveSqs({ peer, listen = '127.0.0.1:9324', users, tls }: 
     served,
   }
   const { server, close: closeServer } = serverFor(access, (request, response) => void serve(core, request, response))
-  const address = await access.listen(server)
-  access.watch(server, broker)
-  const endpoint = `${schemeOf(access)}://${address}`
-  served.open(endpoint)
+  const openPort = async () => {
+    const address = await access.listen(server)
+    access.watch(server, broker)
+    const endpoint = `${schemeOf(access)}://${address}`
+    served.open(endpoint)
+    return { address, endpoint }
+  }
   core.tasks.open()
   const forgetting = queues.clock.every(forgetMs, () => queues.forgetDeleted())
   const close = async () => {
@@ -72,7 +91,7 @@ export async function serveSqs({ peer, listen = '127.0.0.1:9324', users, tls }: 
     forgetting.cancel()
     await closeServer()
   }
-  return { address, endpoint, close, [Symbol.asyncDispose]: close }
+  return { server, listen: openPort, close }
 }
 
 const schemeOf = ({ certificate }: Access) => (certificate === undefined ? 'http' : 'https')

@@ -1,0 +1,85 @@
+import type { Mutant } from './mutant.ts'
+
+const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
+  {
+    name: 'expire-only-what-a-client-has-opened',
+    file: 'node/queue/rule-keeping.ts',
+    find: 'if (queues.memberOf(queue) === undefined && isKeptHere(queue))',
+    replace: 'if (false)',
+    why: 'after a restart, delayed jobs stay until a client looks at their queue',
+  },
+  {
+    name: 'delete-by-the-own-consumers-alone',
+    file: 'node/queue/usage.ts',
+    find: 'return [...new Set([me, ...asked, ...carriersOf(queue), ...users])]',
+    replace: 'return [me]',
+    why: 'a rule deletes a queue under a consumer of another peer',
+  },
+  {
+    name: 'admit-an-exclusive-consumer-on-each-peer',
+    file: 'node/broker/durable-queue.ts',
+    find: 'seats.enter(this.#name, isExclusive)',
+    replace: 'seats.enter(this.#name, isExclusive && queues.rules.usage.consumersHere(this.#name) > 0)',
+    why: 'a queue has two exclusive consumers',
+  },
+  {
+    name: 'confirm-what-a-full-queue-elsewhere-refuses',
+    file: 'node/queue/temporary/queues.ts',
+    find: 'return { copies, isTaken }\n',
+    replace: 'return { copies, isTaken: true }\n',
+    why: 'a confirmed message is in no queue',
+  },
+  {
+    name: 'stop-in-a-backlog',
+    file: 'node/gateway/kit/outbox.ts',
+    find: 'if (this.#isRoomAwaited) this.#parts.clock',
+    replace: 'if (false) this.#parts.clock',
+    why: 'a consumer gets nothing more after a megabyte',
+  },
+  {
+    name: 'reserve-jobs-for-a-busy-worker',
+    file: 'node/gateway/amqp091/consumer.ts',
+    find: "if (this.#state === 'running') this.#core?.grant(this.#credit)",
+    replace: 'this.#core?.grant(Number.POSITIVE_INFINITY)',
+    why: 'jobs wait behind a worker that has no credit',
+  },
+  {
+    name: 'give-a-time-to-live-to-amqp-senders-only',
+    file: 'node/queue/queue.ts',
+    find: '...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }),',
+    replace: '...headersOf(asked, this.#parts.clock.now()),',
+    why: 'messages that came through SQS never expire',
+  },
+  {
+    name: 'route-no-dead-letters-through-internal-exchanges',
+    file: 'node/routing/dead-letters.ts',
+    find: 'const exchange = route.exchange as TopicName | undefined\n',
+    replace:
+      'const exchange = route.exchange as TopicName | undefined\n    if (exchange && routing.flags(exchange)?.isInternal) return\n',
+    why: 'dead letters for an internal exchange are lost',
+  },
+  {
+    name: 'keep-the-messages-of-a-lost-connection',
+    file: 'node/gateway/amqp091/channel.ts',
+    find: 'void returned.push(record.nack())',
+    replace: 'void record',
+    why: 'unacknowledged messages do not come back',
+  },
+  {
+    name: 'declare-a-queue-in-memory-on-each-peer',
+    file: 'node/queue/temporary/queues.ts',
+    find: 'if (queue === undefined || id === undefined || entry === undefined || entry.author === me) return',
+    replace: 'if (true) return',
+    why: 'two queues of one name stay apart, and confirmed messages never reach the consumer',
+  },
+  {
+    name: 'drop-expired-messages-without-a-dead-letter',
+    file: 'node/queue/rules.ts',
+    find: 'keepDropped: true,',
+    replace: 'keepDropped: false,',
+    why: 'expired and surplus messages do not reach the dead-letter exchange',
+  },
+]
+
+/** Faults that the gateways of release 98695bed had, or that are of the same kinds. */
+export const gatewayMutants: Mutant[] = faults.map((fault) => ({ ...fault, breaks: 'G7', workload: 'gateways' }))
