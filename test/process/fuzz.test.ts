@@ -278,7 +278,7 @@ async function fuzz(chosen: [name: string, target: Target][], forMs: number): Pr
   let most = 0
   let tries = 0
   let taken = 0
-  while (lasted() < forMs) {
+  while (lasted() < forMs || most === 0) {
     for (const [name, target] of chosen) {
       if (name === 'store recovery') await openGarbled()
       else for (let i = 0; i < 100; i++) taken += tryOne(name, target) ? 1 : 0
@@ -287,7 +287,8 @@ async function fuzz(chosen: [name: string, target: Target][], forMs: number): Pr
     // zlib frees its memory, and the collector finds its time, between turns of the event loop.
     await turn()
     const rss = process.memoryUsage.rss()
-    if (lasted() < forMs / 4) warm = Math.max(warm, rss)
+    // On a busy machine the first round may outlast the warm-up.
+    if (warm === 0 || lasted() < forMs / 4) warm = Math.max(warm, rss)
     else most = Math.max(most, rss)
   }
   const grown = Math.round((most - warm) / MiB)
