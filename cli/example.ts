@@ -117,6 +117,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "grapevine users set-rights billing --namespace shop --read '^invoices$'",
   ],
   'users clear-rights': ['grapevine users clear-rights billing --namespace shop'],
+  'users quotas': ['grapevine users quotas'],
+  'users set-quota': ['grapevine users set-quota --namespace shop --max-queues 100 --max-connections 500'],
   topics: ['grapevine topics', 'grapevine topics show orders'],
   'topics set': [
     'grapevine topics set audit --max-age 30d --max-bytes 10GB --keep 5',
