@@ -99,7 +99,7 @@ export class Gateways implements Judge {
   #mayBeLost(message: SentMessage): boolean {
     const { peerNotes, gateways } = this.#evidence.history
     const { kind, ttlMs, maxLength } = this.#queues.get(message.queue) as GatewayQueuePlan
-    // A queue in memory ends with its peer, also for a peer that is only cut off from it.
+    // A temporary queue is lost when its peer stops, and seems lost to peers that are cut off.
     if (kind === 'temporary' && (!this.#isCalm(message.at) || peerNotes.some(({ at }) => at >= message.at))) return true
     // A deletion also takes the messages that were sent before their peer heard of it.
     const isDeleted = [...gateways.deletions.values()].some(

@@ -51,7 +51,7 @@ export class AmqpClient {
     this.#pipe = new Pipe({ onData: (chunk) => frames.read(chunk), onClosed: () => this.drop() }, random)
   }
 
-  /** Resolves when the channel is open and confirms what is published. */
+  /** Resolves when the channel is open and in confirm mode. */
   static async connect(accept: (stream: ByteStream) => void, random: Rng): Promise<AmqpClient> {
     const client = new AmqpClient(random)
     accept(client.#pipe)

@@ -10,7 +10,7 @@ export interface SentMessage {
   /** A consumer has acknowledged or deleted the message. */
   isDone: boolean
   isRejected: boolean
-  /** The reasons with which it came out of the dead-letter queue. */
+  /** One entry for each time that the message was read from the dead-letter queue. */
   readonly deaths: { reason: string; at: number }[]
 }
 

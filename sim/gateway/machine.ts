@@ -50,7 +50,7 @@ export class Machine {
     }
   }
 
-  /** Calls `act` with a new connection, which ends with `act`. */
+  /** Opens a connection, calls `act` with it, and closes the connection afterwards. */
   async connected(act: (client: AmqpClient) => Promise<void>): Promise<void> {
     const client = await AmqpClient.connect(this.#accept, this.random)
     await act(client).finally(() => client.drop())

@@ -39,7 +39,7 @@ export class PeerBudget {
   passing = 0
   unsent = 0
   kept = 0
-  /** Messages, and no part of `bytes`: waiting for an acknowledgement is no stall. */
+  /** The number of unsettled messages. Not counted in `bytes`, because a slow acknowledgement is not a stall. */
   unsettled = 0
   #willWake = false
   #watching: Timer | undefined

@@ -118,7 +118,7 @@ function failureOf(error: unknown, left: number): unknown {
   return isRefusal(error) ? invalid(`cannot be imported. ${state}: ${amqpErrorOf(error).message}`, error) : error
 }
 
-/** After a failure it begins nothing more, and rejects when all that has begun is over. */
+/** After a failure, starts no more items, and rejects when the running items have finished. */
 async function each<T>(items: readonly T[], act: (item: T) => Promise<unknown>): Promise<void> {
   const waiting = items.values()
   const failures: unknown[] = []

@@ -66,7 +66,7 @@ export function queueInUrl(user: User, url: string | undefined): string {
   return storedIn(namespaceFor(user, levels.at(-2)), name)
 }
 
-/** The empty text if it is no ARN of a queue. */
+/** Returns the empty text if `arn` is not the ARN of a queue. */
 export function queueInArn(user: User, arn: unknown): string {
   const name = nameInArn(arn)
   return name === undefined ? '' : storedIn(namespaceFor(user, String(arn).split(':')[4]), name)

@@ -27,7 +27,7 @@ export interface Seat {
 export class Consumer<T>
   implements AsyncIterable<DeliveredRecord<T>>, AsyncIterator<DeliveredRecord<T>>, LocalConsumer
 {
-  /** How many records it borrows at once. More than one only if the application takes all that it has room for. */
+  /** How many records the consumer borrows at once. Gateways raise this, because their clients have credit. */
   loanSize = 1
   #concurrency: number
   readonly #member: Member
