@@ -2,6 +2,7 @@
  * Describes groups without joining them or writing to them. After a query, the group's state is cached for a while, so
  * that the next query reads only new messages. This peer stores the control topic during that time.
  */
+import { isError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { GroupSettings, GroupSummary, GroupType, PeerId, TopicName } from '../types.ts'
@@ -42,6 +43,14 @@ export class Overviews {
    * store it.
    */
   async observe(control: TopicName): Promise<Observed> {
+    // The log closes if this peer stops storing the topic during the read. The second attempt fetches the topic again.
+    return this.#observe(control).catch((error) => {
+      if (!isError(error, 'PeerClosed')) throw error
+      return this.#observe(control)
+    })
+  }
+
+  async #observe(control: TopicName): Promise<Observed> {
     const { placement, clock } = this.#parts
     // Reuse the state of a local member. Reading the messages a second time would slow a busy group by about 5%.
     const observed = await this.#memberOf(control)?.observed()

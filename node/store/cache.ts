@@ -14,6 +14,7 @@ export class BatchCache {
   /** `#recent` holds the batches used in the current `idleMs` period, `#older` those used in the previous period. */
   #recent = new Generation()
   #older = new Generation()
+  #prefixes = 0
 
   constructor(bytesMax: number, clock: Clock) {
     this.#bytesMax = bytesMax
@@ -21,6 +22,14 @@ export class BatchCache {
       this.#older = this.#recent
       this.#recent = new Generation()
     })
+  }
+
+  /**
+   * Returns a key prefix that no other log uses. The topic's name would not do: a topic that is removed and fetched
+   * again has other batches at the same offsets, while a reader may still use the old log.
+   */
+  newPrefix(): string {
+    return `${this.#prefixes++}/`
   }
 
   get(key: string): Batch | undefined {

@@ -16,12 +16,14 @@ export class BatchReader {
   readonly #parts: LogParts
   readonly #logIndex: LogIndex
   readonly #repairs: Pick<LogRepair, 'markDamaged'>
+  readonly #cachePrefix: string
   #closed = false
 
   constructor(parts: LogParts, logIndex: LogIndex, repairs: Pick<LogRepair, 'markDamaged'>) {
     this.#parts = parts
     this.#logIndex = logIndex
     this.#repairs = repairs
+    this.#cachePrefix = parts.cache.newPrefix()
   }
 
   recent(row: number): Batch | undefined {
@@ -99,6 +101,6 @@ export class BatchReader {
   }
 
   #cacheKey(offset: number): string {
-    return `${this.#parts.topic}/${offset}`
+    return this.#cachePrefix + offset
   }
 }

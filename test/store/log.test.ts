@@ -8,7 +8,7 @@ import type { Batch } from '../../node/wire/head.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { faultyDisk } from './faulty.ts'
-import { bytesOf, feed, folder, markSynced, namesOf, readAll, rewrite, segments, startTime } from './fixture.ts'
+import { bytesOf, feed, folder, markSynced, namesOf, readAll, rewrite, segments, startTime, topic } from './fixture.ts'
 
 const test = suite('store')
 
@@ -504,6 +504,14 @@ test('a removed topic is gone from disk, and begins anew', async ({ use }) => {
   const anew = await store.open(log.topic)
   assert.is(anew.endOffset, 0)
   await rejectsWith(async () => log.append(feed(2).many(1)), 'PeerClosed')
+})
+
+test('a removed log never returns the batches of the new log of its topic', async ({ use }) => {
+  const { store, log } = use(await folder().open())
+  await log.append(feed(1).many(2, 2))
+  await store.remove(topic)
+  await (await store.open(topic)).append(feed(2).many(4, 1))
+  assert.is(await log.at(1).catch((error) => error.code), 'PeerClosed')
 })
 
 test.run()
