@@ -77,10 +77,7 @@ export const queue: Noun = {
       define: (command) =>
         onQueue(command)
           .option('--keep-in-flight', 'do not remove messages that were delivered and are still unacknowledged')
-          .option(
-            '--yes',
-            'do not ask for confirmation, and do not check that QUEUE is a queue. A queue that has never had a consumer can look like a topic. If QUEUE really is a topic, its records are deleted',
-          )
+          .option('--yes', 'do not ask for confirmation')
           .action(purge),
     },
     redrive: {

@@ -1,11 +1,12 @@
 /** `grapevine queue browse`, `purge` and `redrive`. */
 import { GrapevineError, type Peer } from '../../node/index.ts'
 import { canAsk, mayLose } from '../confirm.ts'
-import { discover } from '../existing.ts'
+import { discover, notFound } from '../existing.ts'
 import { reportRedriven } from '../group/records.ts'
 import { jsonLine } from '../json-line.ts'
+import { withPeer } from '../open.ts'
 import { countOf, newline, note, write, writeJson } from '../output.ts'
-import { type ByteQueue, isQueue, type QueueCommandOptions, withQueue } from './open.ts'
+import { type ByteQueue, isKnown, isQueue, openQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
 export async function browse(name: string, options: QueueCommandOptions & { max?: number }): Promise<void> {
   await withQueue(name, options, async (queue) => {
@@ -20,27 +21,27 @@ export async function purge(
   options: QueueCommandOptions & { keepInFlight?: boolean; yes?: boolean },
 ): Promise<void> {
   const { keepInFlight, yes } = options
-  const act = async (queue: ByteQueue, _: unknown, stop: AbortSignal) => {
-    // Scripts that were written for released versions purge without `--yes`.
-    if (!yes && canAsk()) {
+  const question = { verb: 'purge', object: 'the queue', declined: 'nothing was removed' }
+  await withPeer(options, async ({ peer }, stop) => {
+    if (!(await isKnown(peer, name, stop))) throw notFound('queue', name)
+    // A script is not asked, because scripts that were written for released versions purge without `--yes`.
+    const asks = !yes && canAsk()
+    const isTopic = !yes && !(await discover(async () => (await isQueue(peer, name)) || undefined, stop))
+    const warning = `${name} is a topic, or a queue that has never had a consumer, and a purge deletes its records`
+    // Ask before opening the queue, because opening turns a topic into a queue.
+    if (isTopic && asks && !(await mayLose({ reasons: [warning], yes, stop }, question))) return
+    if (isTopic && !asks) note(`warning: ${warning}`)
+    const queue = await openQueue(peer, name, {})
+    if (asks && !isTopic) {
       const { records, inFlight } = await queue.stats()
       const count = keepInFlight ? records - inFlight : records
       const reasons = count === 0 ? [] : [`this removes ${countOf(count, 'message')} from queue ${name}`]
-      const question = { verb: 'purge', object: 'the queue', declined: 'nothing was removed' }
       if (!(await mayLose({ reasons, yes, stop }, question))) return
     }
     const removed = await queue.purge({ ...(keepInFlight && { keepInFlight }) })
     if (options.json) await writeJson({ removed })
     else note(`removed ${countOf(removed, 'message')}`)
-  }
-  await withQueue(name, options, act, yes ? {} : { check: refuseTopic })
-}
-
-/** A queue that was only sent to through the JavaScript API looks like a topic, so `--yes` overrides this check. */
-async function refuseTopic(peer: Peer, name: string, stop: AbortSignal): Promise<void> {
-  if (await discover(async () => (await isQueue(peer, name)) || undefined, stop)) return
-  const sentence = `${name} is a topic, not a queue, and a purge would delete its records. If ${name} is a queue that has never had a consumer, give --yes to purge it`
-  throw new GrapevineError('InvalidOption', sentence, { option: 'queue' })
+  })
 }
 
 export async function redrive(

@@ -106,13 +106,13 @@ test(
 )
 
 test(
-  'queue purge leaves the records of a topic alone, and exchange publish respects a length limit',
+  'queue purge in a script empties a queue that was only sent to, and exchange publish respects a length limit',
   async (tools) => {
     const { client, run } = await setUp(tools)
+    await client.queue('unread').send(1)
+    assert.match((await ok(run('queue purge unread'))).stderr, 'removed 1 message')
     await ok(run('pub history 1 2'))
-    const refused = await run('queue purge history')
-    assert.equal([refused.code, await client.queues()], [2, []])
-    assert.match(refused.stderr, 'history is a topic, not a queue')
+    assert.match((await ok(run('queue purge history'))).stderr, 'warning: history is a topic')
 
     await ok(run('queue create short --max-length 1 --overflow reject-publish'))
     await ok(run('exchange create all --type fanout'))
@@ -146,9 +146,9 @@ else
       const { peer, client } = await setUp(tools)
       const queue = client.queue('jobs')
       await queue.stats()
-      const purge = async (typed: string, option = '') => {
+      const purge = async (typed: string, option = '', name = 'jobs') => {
         await queue.send(1)
-        const command = `'${process.execPath}' '${main}' queue purge jobs ${option} --data '${peer.data}'`
+        const command = `'${process.execPath}' '${main}' queue purge ${name} ${option} --data '${peer.data}'`
         const terminal = spawn('script', ['-qec', command, '/dev/null'])
         tools.use(() => void terminal.kill())
         if (typed !== '') terminal.stdout.once('data', () => terminal.stdin.write(typed))
@@ -158,6 +158,12 @@ else
       assert.equal(await purge('n\n'), [true, 1])
       assert.equal(await purge('y\n'), [true, 0])
       assert.equal(await purge('', '--yes'), [false, 0])
+      await client.topic('history').publish(1)
+      assert.equal(await purge('n\n', '', 'history'), [true, 1])
+      assert.equal(
+        (await client.queues()).map(({ name }) => name),
+        ['jobs'],
+      )
     },
     slow,
   )
