@@ -8,6 +8,7 @@
  * The same plan produces the same trace on every machine. A process can execute only one run at a time.
  */
 
+import { hasRemovedRecords } from './check/convergence.ts'
 import { type Evidence, emptyEvidence, type PeerView, type Violation } from './check/judge.ts'
 import { Judges } from './check/judges.ts'
 import { Copies } from './copies.ts'
@@ -198,6 +199,18 @@ class Run {
       }
       files.set(simPeer.name, new Set(simPeer.disk.paths()))
       views.set(simPeer.name, view)
+    }
+    if (this.#plan.workload.gateways !== undefined) await this.#countUnacknowledged()
+  }
+
+  async #countUnacknowledged(): Promise<void> {
+    const { views } = this.#evidence
+    if (![...views.values()].some(({ topics }) => topics.some(hasRemovedRecords))) return
+    for (const simPeer of this.#fleet.peers) {
+      const view = views.get(simPeer.name)
+      if (view === undefined) continue
+      const queues = await simPeer.within(() => simPeer.peer.queues())
+      view.unacknowledged = new Map(queues.map(({ name, records }) => [name, records]))
     }
   }
 

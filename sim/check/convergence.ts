@@ -2,6 +2,7 @@
  * Checks G4: after the faults, every peer is running and connected to other peers, and all peers that store a topic
  * hold the same records.
  */
+import type { TopicStatus } from '../../node/index.ts'
 import {
   type Evidence,
   forkable,
@@ -50,13 +51,31 @@ export class Convergence implements Judge {
         const variants = held.get(name) ?? new Map<string, string[]>()
         held.set(name, variants.set(what, [...(variants.get(what) ?? []), peer]))
       }
-    const apart = [...held].filter(([, variants]) => variants.size > 1)
+    const apart = [...held].filter(([topic, variants]) => variants.size > 1 && !this.#differsByCleanup(topic))
     return some(apart, ([topic, variants]) => {
       const sides = [...variants].map(
         ([what, peers]) => `${peers.slice(0, 6).join(' ')}${peers.length > 6 ? ' …' : ''}: ${what}`,
       )
       return `carriers of ${topic} differ: ${sides.join('; ')}`
     })
+  }
+
+  /**
+   * Each carrier of a queue removes acknowledged messages on its own, one segment at a time, and the segments of two
+   * carriers end at different messages. The carriers may therefore differ, but only if every carrier with fewer records
+   * has removed some, and all carriers store the same number of unacknowledged messages.
+   */
+  #differsByCleanup(topic: string): boolean {
+    const carriers = [...this.#honest().values()].flatMap(({ topics, unacknowledged }) =>
+      topics
+        .filter(({ name, held }) => name === topic && held === 'carry')
+        .map((status) => ({ status, open: unacknowledged?.get(topic) })),
+    )
+    const most = Math.max(...carriers.map(({ status }) => status.records))
+    return carriers.every(
+      ({ status, open }) =>
+        open !== undefined && open === carriers[0]?.open && (status.records === most || hasRemovedRecords(status)),
+    )
   }
 
   #unverifiableAt(peer: string, topic: string, left: ReadonlySet<number>): number {
@@ -69,4 +88,8 @@ export class Convergence implements Judge {
     const last = this.#evidence.history.peerNotes.findLast((note) => note.peer === peer && note.what === 'start-failed')
     return last === undefined ? '' : `: ${last.text}`
   }
+}
+
+export function hasRemovedRecords({ records, endOffset }: TopicStatus): boolean {
+  return records < endOffset
 }

@@ -251,6 +251,21 @@ test('G4 names peers that differ, do not run or have no friends', () => {
   assert.equal(new Convergence(made.evidence).pending(), ['a does not run: the disk is odd'])
 })
 
+test('G4 lets the carriers of a queue differ only by acknowledged messages that they have removed', () => {
+  const isApart = (endOffset: number, open: number) => {
+    const made = new Made()
+    const viewWith = (peer: string, status: object, count: number) => {
+      const view = viewOf(peer, 2)
+      const topics = view.topics.map((topic) => ({ ...topic, ...status }))
+      made.evidence.views.set(peer, { ...view, topics, unacknowledged: new Map([['t', count]]) })
+    }
+    viewWith('a', { records: 2, endOffset: 2 }, 1)
+    viewWith('b', { records: 1, endOffset }, open)
+    return new Convergence(made.evidence).pending().length > 0
+  }
+  assert.equal([isApart(2, 1), isApart(2, 0), isApart(1, 1)], [false, true, true])
+})
+
 test('G5: timers and waiting bytes have bounds', () => {
   const made = new Made()
   made.evidence.views.set('a', { ...viewOf('a'), timers: 100_000 })
