@@ -62,8 +62,8 @@ export async function appendMany<T>(
 }
 
 /**
- * Returns a function that encodes records. `first` is the `expect` condition for the first record, unless that record
- * has its own.
+ * Returns a function that validates and encodes one record. The first record that it encodes gets `first` as its
+ * `expect` option (the condition of a conditional append), unless the record specifies `expect` itself.
  */
 function encoder<T>(codec: Codec, first: AppendOptions['expect']): (record: OutgoingLogRecord<T>) => EncodedRecord {
   let usual = first

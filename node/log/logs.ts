@@ -99,8 +99,8 @@ const basePrefix = 'log/base/'
 const fetchMs = 1_000
 const closeGraceMs = 500
 /**
- * A request id that no real request has, because real ids start at 1. To notify a peer that a group's member list has
- * changed, the leader sends an unsolicited `registered` response with this id.
+ * A reserved request id. When a group's member list changes, the leader notifies peers by sending them a response of
+ * type `registered` with this id, although they sent no request. The ids of real requests start at 1.
  */
 const membersChanged = 0
 
@@ -297,8 +297,8 @@ export class Logs {
   }
 
   /**
-   * Opens the partitions of a log that this peer created. Another peer may have published the log's registry entry
-   * before this peer opened them.
+   * Opens the partitions of a log if this peer is the log's creator. Normally `create` opens them before the log
+   * appears in the registry, but another peer may publish the registry entry first.
    */
   #openIfCreator(entry: LogEntry): void {
     if (entry.creator === this.me) for (const topic of topicsOf(entry)) this.open(topic).catch(() => undefined)
@@ -458,8 +458,8 @@ export class Logs {
       return
     }
     if (this.#remotes !== undefined) this.#openIfCreator(entry)
-    // Wake the readers of logs with this name. If a log has lost the name to another log, its readers end with an
-    // error.
+    // Wake the readers of every log with this name. If two logs were created with the same name, this registry entry
+    // may have decided which log keeps the name. The readers of the other log must then end with an error.
     for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.#changed(topic)
   }
 
@@ -590,7 +590,7 @@ export class Logs {
   async #copiesFetched(log: TopicLog): Promise<void> {
     const { members, sync } = this.#options
     await members.met().catch(() => undefined)
-    // Friends repair damaged batches in the background.
+    // If our log has damaged batches, wait for them to be fetched again from friends, which happens in the background.
     if (members.known().length > 1) await sync.until(() => log.holes().length === 0, limits.repairWaitMs)
     await sync.settled(log.topic, limits.logLeaseMs, 'level')
   }
@@ -608,7 +608,8 @@ export class Logs {
   #changed(topic: TopicName, isLinkNew = false): void {
     const leader = this.#leaders.leaderOf(topic)
     const lead = `${leader} ${this.#partitions.get(topic)?.term}`
-    // Resend requests only if the leader, the term or the link has changed. Usually there is only a new commit.
+    // Pending requests are resent only if the leader, the term or the link to the leader has changed. Most calls of
+    // this method only signal a new commit.
     const isNew = isLinkNew || lead !== this.#leads.get(topic)
     this.#leads.set(topic, lead)
     if (isNew) this.#registerRequests.onLeader(topic)
@@ -660,15 +661,18 @@ export class Logs {
     if (expect !== undefined)
       return partition.setRegister(request, (register) => {
         answer(register)
-        // Force another batch, which carries the new commit position to the other replicas.
+        // `isNews` means that the other replicas must learn of this commit immediately. The commit position travels in
+        // the next batch, so make the leader write a batch by sending the no-op request `look`.
         if (isNews) partition.setRegister(look, () => undefined)
       })
     if (!partition.isLeading) return false
-    // A new leader does not know the commit position until its first batch is committed, so defer the read until then.
+    // A new leader does not know the commit position until its first batch is committed. So send the no-op request
+    // `look`, which waits for a commit, and then try the read again.
     if (!partition.isOpeningCommitted)
       return partition.setRegister(look, () => void this.#onRegister(partition, request, answer))
-    // If we have not heard from a majority recently, another replica may be the leader, so leave the read unanswered. A
-    // group member's heartbeat is such a read, and a member that gets no answer stops delivering records.
+    // If a majority of the voters has not responded recently, another replica may have become the leader, so do not
+    // answer the read request. The heartbeats of group members are also read requests. A member stops delivering
+    // records when its heartbeats get no answer.
     const isHeard = (voter: ReplicaId) =>
       voter === this.me || (this.#remotes?.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY) < limits.logHeardMs
     if (!isMajority(partition.voters, isHeard)) return true

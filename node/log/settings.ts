@@ -31,7 +31,7 @@ const logOptions = z.strictObject({
     .default(3)
     .describe('takes 1, 3 or 5'),
   codec: z.enum(['json', 'text', 'bytes']).default('json').describe('takes json, text or bytes'),
-  // `changedKeeping` validates these two options.
+  // This schema accepts any value for `retention` and `compact`. The function `changedKeeping` validates them later.
   retention: z.custom<LogChange['retention']>().optional(),
   compact: z.custom<LogChange['compact']>().optional(),
 })

@@ -1,6 +1,7 @@
 /**
- * Updates the rules of a queue when an application opens the queue with explicit settings. Without this update, the
- * rules would contradict the new settings, and the next change of the rules would undo those settings.
+ * When an application opens a queue with explicit settings, this file copies those settings into the queue's rules.
+ * That is necessary because the settings are derived from the rules again whenever a rule changes. The old rules would
+ * then overwrite the application's settings.
  */
 import type { GroupChange } from '../group/settings.ts'
 import { parseTopic } from '../wire/topic.ts'

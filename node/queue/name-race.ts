@@ -1,7 +1,10 @@
 /**
- * Picks one winner when several peers want the same name at the same time. The winner holds a claim only until its
- * registry entry has reached the other peers. After that, the entry says who owns the name. If no majority of the
- * members is reachable, every peer proceeds as if it had won. The newest entry then wins when the peers reconnect.
+ * Picks one winner when several peers want the same name at the same time. The peers compete for a cluster-wide claim
+ * on the name. The winner writes a registry entry, and keeps the claim briefly so that the entry can reach the other
+ * peers. From then on, the entry says who owns the name.
+ *
+ * A claim needs a majority of the cluster's members. Without a majority, every peer proceeds as if it had won. When the
+ * peers reconnect, the newest registry entry wins.
  */
 import type { Claims } from '../claim/claims.ts'
 import { limits } from '../limits.ts'
@@ -18,9 +21,11 @@ export interface NameRaceOptions {
 /** The interval at which a peer that lost the claim checks for the winner's registry entry. */
 const lookMs = 25
 /**
- * A peer that lost the claim pauses and then tries again. Each new attempt interrupts the winner if the winner is
- * releasing the claim, and the winner must then back off and retry. These values make the pauses grow faster than that
- * back-off and reach a higher maximum, so that a release eventually fits into one pause.
+ * A peer that failed to get the claim pauses and then retries. These two values set how fast its pauses grow, and their
+ * maximum.
+ *
+ * A retry can interrupt the winner while the winner is releasing the claim. The winner then backs off and tries the
+ * release again. The loser's pauses must outgrow the winner's back-off, so that a release eventually succeeds.
  */
 const pauseFactor = 4
 const pauseMsMax = 2 * limits.claimRetryMsMax
@@ -34,8 +39,9 @@ export class NameRace {
   }
 
   /**
-   * Competes for a name. If this peer wins, the result is a function that releases the claim, and the caller must write
-   * its registry entry. The result is undefined if `isTaken` becomes true first. Rejects with `PeerClosed`.
+   * Competes for the name of a registry entry. If this peer wins, the caller must write the entry. The claim is
+   * released after `limits.nameHeldMs`, or earlier if the caller calls the returned function. The result is undefined
+   * if `isTaken` reports that the name is already in use. Rejects with `PeerClosed` if this peer closes.
    */
   async enter(entry: string, isTaken: () => boolean): Promise<(() => void) | undefined> {
     const { claims, members } = this.#options

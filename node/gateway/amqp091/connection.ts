@@ -22,9 +22,9 @@ import { Outbox } from './outbox.ts'
 const greeting = Buffer.from('AMQP\0\0\x09\x01', 'latin1')
 
 /**
- * The server presents itself as RabbitMQ 3.13, because client libraries check the product and its version. In
- * particular, Celery's library Kombu uses a channel-wide prefetch limit only with versions 3.3 to 3.13. Without that
- * limit, tasks that are scheduled for later would block all other tasks of a Celery worker.
+ * The server presents itself as RabbitMQ 3.13, because client libraries check the product and its version. For example,
+ * Celery uses a channel-wide prefetch limit only with versions 3.3 to 3.13. Celery needs that kind of limit, so that
+ * tasks that are scheduled for later do not block a worker's other tasks.
  */
 const product = { product: 'RabbitMQ', version: '3.13.7', platform: 'Node.js', information: `Grapevine ${version}` }
 
@@ -176,7 +176,7 @@ export class Connection implements Session, Conversation {
     if (type < frameTypes.method || type > frameTypes.body)
       throw new AmqpError('FRAME_ERROR', `unknown frame type ${type}`)
     // Enforce the negotiated frame size only for body frames, because client libraries cannot split other frames. As in
-    // RabbitMQ, only the size of the payload counts.
+    // RabbitMQ, the limit applies to the payload, without the frame's header and end marker.
     if (type === frameTypes.body && end - start > this.outbox.frameMax)
       throw new AmqpError('FRAME_ERROR', `a frame of ${end - start} bytes is larger than ${this.outbox.frameMax}`)
     if (number > 0) return this.#onChannelFrame(type, number, bytes, start, end)

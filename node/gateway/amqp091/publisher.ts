@@ -24,7 +24,10 @@ export interface PublisherParts {
    * accepted.
    */
   user?: string
-  /** Counts bytes that are not stored yet, so that the connection can be throttled. */
+  /**
+   * Adds `bytes`, which may be negative, to the number of published bytes that are waiting to be stored. The connection
+   * uses that total to throttle the client.
+   */
   hold(bytes: number): void
   /** Returns the name of the channel's direct reply-to queue, if it has one. */
   replyQueue?(): string | undefined
@@ -43,7 +46,10 @@ export class Publisher {
   readonly producer: Producer
   readonly #parts: PublisherParts
   readonly #properties = new PropertiesReader()
-  /** A separate reader, with its own cache, for properties that the gateway has rewritten. */
+  /**
+   * Parses the properties of a message again after the gateway has rewritten them, for example to remove the `BCC`
+   * header. Each reader has a cache, so rewritten properties get a reader of their own.
+   */
   readonly #changed = new PropertiesReader()
   #last: Alike | undefined
   #isRepeated = false

@@ -42,7 +42,10 @@ export function requestRoute({ peer }: ApiBroker): Route {
   })
 }
 
-/** Sends the message `ready` only if the query has `ready`, because older clients do not understand that message. */
+/**
+ * Serves a client that answers requests over a WebSocket. When its responder has started, the peer sends the message
+ * `ready`, but only if the URL has the query parameter `ready`. Older clients do not understand that message.
+ */
 export function serveRespond(socket: WebSocket, broker: ApiBroker, query: object): void {
   const waiting = new Map<number, PromiseWithResolvers<Uint8Array>>()
   let responder: Responder | undefined

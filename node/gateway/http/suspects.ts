@@ -1,14 +1,16 @@
 /**
- * Remembers suspects: records that had been sent to a client, but not yet reported as read, when the client was lost.
- * One of these records may have crashed the client. Most of them were never read, so none of these deliveries counts as
- * an attempt. The peer sends each suspect to the next client in a separate message, and that client notifies the peer
- * before it reads the record. This second delivery does count as an attempt.
+ * Remembers suspects, which are records that may have crashed a client.
+ *
+ * When a client disconnects unexpectedly, each record that it received but did not report as taken becomes a suspect.
+ * The application probably never saw most of these records, so the failed delivery does not count towards their
+ * delivery limit. The peer later redelivers each suspect in a message of its own. The client then notifies the peer
+ * before it passes the record to the application, so that a second crash can be blamed on that record.
  */
 import { limits } from '../../limits.ts'
 import type { ApiBroker, BrokerRecord } from './broker.ts'
 
 export class Suspects {
-  /** Oldest first. */
+  /** The ids of the records that may have crashed a client, in the order in which they were added. */
   readonly #ids = new Set<string>()
 
   add({ id }: BrokerRecord): void {

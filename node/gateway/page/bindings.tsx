@@ -19,7 +19,9 @@ interface Bound extends ExchangeBinding {
   key: string
 }
 
-/** The API lists the temporary queues of a peer as one destination, named by the id of that peer. */
+/**
+ * Matches a peer id. If the destination of a binding is a peer id, the binding leads to temporary queues on that peer.
+ */
 const peerId = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/
 
 export function bindingsOf(from: ExchangeSummary): Bound[] {

@@ -21,8 +21,8 @@ interface QueueRef {
 }
 
 /**
- * Returns the fields that identify a queue in an API request. They repeat the queue's type, so that the request does
- * not change the queue's settings.
+ * Returns the fields that identify a queue in an API request. `options` contains the queue's current `quorum` and
+ * `fifo` settings, so that the request leaves those settings unchanged.
  */
 export const refOf = ({ name, settings }: QueueRef) => ({
   queue: name,

@@ -6,7 +6,7 @@ import { Fact, Named } from './parts.tsx'
 import { bytes, exactDuration, many } from './text.ts'
 
 /**
- * The description of each rule, by the rule's label. The value false or undefined means that the rule is not in effect.
+ * Maps the label of each rule to its description. The description is false or undefined if the rule is not in effect.
  */
 type Described = Record<string, ComponentChildren>
 

@@ -13,8 +13,8 @@ export function isSameNamespace(one: string, other: string): boolean {
 }
 
 /**
- * Returns the text in which the search box looks for a topic, queue, exchange or log: the stored name, followed by its
- * namespace and its plain name.
+ * Returns the searchable text for a topic, queue, exchange or log. For example, the name `vhost-shop.orders` gives
+ * `vhost-shop.orders shop orders`.
  */
 export function searchText({ name }: { name: string }): string {
   return `${name} ${Object.values(splitName(name)).join(' ')}`

@@ -59,8 +59,8 @@ export class Objects {
       for (const name of await queues.names()) {
         const queue = await queues.find(name)
         const { ready, inFlight, members = [] } = summaries.get(storedNameOf(namespace, name)) ?? {}
-        // The number of members in the queue's group is not the number of consumers, because a peer may join the group
-        // only to expire messages.
+        // A queue whose group has no members has no consumers. Otherwise ask for the number of consumers, because a
+        // peer may have joined the group without a consumer, only to expire messages.
         const consumers = members.length === 0 ? 0 : await queue?.consumers()
         if (queue !== undefined) described.push(describeQueue(namespace, queue, { ready, inFlight, consumers }))
       }
@@ -182,9 +182,7 @@ function describeBinding(vhost: string, { source, to, name, route, headers, type
   })
 }
 
-/**
- * Parses `text` as JSON. Returns the text unchanged if it is not valid JSON, which happens for numbers such as `NaN`.
- */
+/** Parses `text` as JSON. Text that is not valid JSON, such as `NaN`, is returned unchanged. */
 function jsonOr(text: string): unknown {
   try {
     return JSON.parse(text)

@@ -1,4 +1,7 @@
-/** Plans what an import creates. All checks happen here, so that an invalid file changes nothing. */
+/**
+ * Plans the import of a RabbitMQ definitions file. The whole file is validated before anything is created, so that an
+ * invalid file has no effect.
+ */
 import type { Policy } from '../../broker/broker.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { storedNameOf } from '../../wire/namespace.ts'

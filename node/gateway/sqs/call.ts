@@ -12,7 +12,10 @@ export interface Call extends Caller {
   trace: string | undefined
   /** Aborted if the client disconnects before the response has been written. */
   signal: AbortSignal
-  /** Identifies the client, so that the status can show how many messages it has in flight. */
+  /**
+   * An object that identifies the client. Received messages are attributed to this object, so that the peer can report
+   * how many messages each client has in flight.
+   */
   holder: object | undefined
   queues: Queues
   tasks: MoveTasks

@@ -11,9 +11,10 @@ const defaultAccount = '000000000000'
 const isAccount = (name: string) => /^\d{12}$/.test(name) && name !== defaultAccount
 
 /**
- * Returns the namespace in which a request runs. `named` is the AWS account id in the request, if any. A user who has
- * no account (a namespace with a twelve-digit name) always gets the default namespace, so that applications can keep
- * the queue URLs that they used with Amazon.
+ * Returns the namespace in which a request runs. `named` is the AWS account id in the request, if any.
+ *
+ * An account is a namespace whose name has twelve digits. If the user has no such namespace, `named` is ignored and the
+ * default namespace is used. Applications can therefore keep the queue URLs that they used with Amazon.
  */
 export function namespaceFor(user: User, named = ''): string {
   const own = user.namespaces.find(isAccount)
@@ -22,8 +23,8 @@ export function namespaceFor(user: User, named = ''): string {
 }
 
 /**
- * Returns the name under which a queue is stored. In the default namespace, that is the SQS name itself. SQS clients
- * can therefore also use queues that were created through other protocols, with names that `CreateQueue` rejects.
+ * Returns the name under which Grapevine stores an SQS queue. In the default namespace, the name is used unchanged.
+ * This lets SQS clients use queues that were created through other protocols, even if SQS does not allow their names.
  */
 export function storedIn(namespace: string, name: string): string {
   if (namespace === defaultNamespace && name !== forwardingQueue) return name
@@ -31,8 +32,8 @@ export function storedIn(namespace: string, name: string): string {
 }
 
 /**
- * Returns the stored name for the SQS queue name `name`. The account is taken from `stored`, which is the stored name
- * of another queue.
+ * Returns the stored name of the queue `name` that is in the same AWS account as another queue. `stored` is the stored
+ * name of that other queue.
  */
 export function storedInAccountOf(stored: string, name: string): string {
   const namespace = namespaceOf(stored)

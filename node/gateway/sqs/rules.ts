@@ -1,6 +1,7 @@
 /**
- * Maps SQS attributes to queue rules, which apply to senders of all protocols. The default retention period of four
- * days is not stored as a rule, so it applies only to messages that are sent through SQS.
+ * Converts SQS attributes to queue rules. A rule applies to all messages, whichever protocol they were sent through. If
+ * no retention period is set, the SQS default of four days does not become a rule. That default therefore applies only
+ * to messages that are sent through SQS.
  */
 import type { Rules } from '../../broker/queue-catalog.ts'
 import type { Attributes } from './attributes.ts'
@@ -21,8 +22,8 @@ export function rulesOf(attributes: Attributes): Rules {
 }
 
 /**
- * Returns the stored attributes, with the delay and the retention period replaced by the values from the queue's
- * current rules. The two can differ, because the rules can also be changed through other protocols.
+ * Returns a copy of `stored` in which the delay and the retention period are taken from `rules`. The stored values may
+ * be out of date, because the rules can also be changed through protocols other than SQS.
  */
 export function withRules(stored: Attributes, rules: Rules): Attributes {
   const attributes = { ...stored }

@@ -62,8 +62,8 @@ interface OpenSqs {
 }
 
 /**
- * Creates the server without opening a port. Call `listen` on the result to open the port. A simulator emits
- * `connection` events on `server` instead.
+ * Creates the server without opening a TCP port. Call `listen` on the result to open the port. The simulator does not
+ * call `listen`: it passes simulated sockets to `server` as `connection` events.
  */
 export async function openSqs({ peer, listen = '127.0.0.1:9324', users, tls }: SqsOptions): Promise<OpenSqs> {
   const broker = brokerOf(peer, 'sqs')
@@ -201,7 +201,8 @@ async function authenticate(
     return { body: await bodies.read(request), user: anybody }
   }
   try {
-    // Host and origin need no check here, because a web page that triggers a request cannot sign it.
+    // Signed requests need no check of the `Host` and `Origin` headers. That check keeps out malicious web pages, and
+    // such a page cannot sign a request.
     const { user: accessKey, check } = signatures.read(request, Date.now())
     const body = await bodies.read(request)
     check(body)

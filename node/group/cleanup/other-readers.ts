@@ -59,8 +59,8 @@ export class KnownControls {
 const renewalSweeps = limits.queueReaderMs / 5 / limits.groupSweepMs
 
 /**
- * Announces this peer's unnamed subscriptions to the topics of queues. Each announcement is written to the queue's
- * control topic, because other peers have no other way to learn of such a subscription.
+ * A subscription can read the topic in which a queue stores its messages. If the subscription has no name, other peers
+ * cannot see that it exists. This class therefore announces such subscriptions on the queue's control topic.
  */
 export class OpenSubscriptions {
   readonly #parts: MemberParts
@@ -99,8 +99,9 @@ export class OpenSubscriptions {
     const control = controlOf(topic, queueGroup)
     if (isOpen) this.#sweepsSinceAnnounced.set(topic, 0)
     else this.#sweepsSinceAnnounced.delete(topic)
-    // Do not write to a deleted queue, because that would create the queue again. Also do not write to a large control
-    // topic: compacting it requires a snapshot, and a queue without members gets no snapshots.
+    // Skip the announcement if the queue is deleted, because writing would create the queue again. Also skip it if the
+    // control topic is already large. Only a snapshot lets that topic shrink, and nobody writes snapshots while the
+    // queue's group has no members.
     if (registry.isDeleted(control) || (placement.openedLog(control)?.bytes ?? 0) > limits.groupNoticeBytesMax / 2)
       return
     const value = encodeMessage({ type: 'subscribed', isOpen })

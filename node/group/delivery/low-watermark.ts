@@ -19,8 +19,8 @@ export class LowWatermark {
   readonly #open: OpenRecords
   readonly #onFeedDone: (feed: FeedId, next: number) => void
   /**
-   * For each feed, a range [from, next) of acknowledged indexes that does not begin at index 0. The indexes before the
-   * range are either missing from the log, or precede the group's start position.
+   * For each feed, a range [from, next) of acknowledged record indexes that starts above index 0. The records before
+   * `from` are not known to be acknowledged: they are missing from our log, or they precede the group's start position.
    */
   readonly #doneBehindGap = new Map<FeedId, { from: number; next: number }>()
   #offset: number
@@ -75,8 +75,9 @@ export class LowWatermark {
   }
 
   /**
-   * Returns the first index of the acknowledged range that ends just before this batch. The range never spans a gap in
-   * the feed, because other members may still have the missing records.
+   * Returns the index from which the feed's records are all acknowledged, up to the start of this batch. If our log has
+   * a gap in the feed, the result lies after the gap. The missing records must not count as acknowledged, because other
+   * members may still have them.
    */
   doneFrom({ head: { feed, fields: head } }: Batch): number {
     if (head.firstIndex <= this.#options.progress.doneBeforeOf(feed)) return 0
@@ -85,8 +86,9 @@ export class LowWatermark {
   }
 
   /**
-   * Rescans the log once the group's start position is final. Only then do the records before the start count as
-   * acknowledged. The rescan uses that to advance the progress of their feeds in all slots at once.
+   * Restarts the scan of the log when the group's start position has become final. From then on, the records before the
+   * start position count as acknowledged. The new scan can therefore mark each feed as acknowledged from index 0, for
+   * all slots at once.
    */
   #checkStart(): void {
     if (this.#isStartFinal || !this.#options.isStartFinal()) return
@@ -99,18 +101,19 @@ export class LowWatermark {
   #pass(batch: Batch): void {
     const { feed, fields: head } = batch.head
     const next = head.firstIndex + head.count
-    // A record before the group's start counts as acknowledged only when the start is final, because the start could
-    // still move back. It never counts as acknowledged if this feed's start is a time instead of a batch number. Each
-    // member corrects that time for the author's clock skew differently, so members may disagree on which records
-    // precede it.
+    // Records before the group's start position count as acknowledged only under two conditions:
+    // - The start position is final. Until then, it could still move to an earlier record.
+    // - The start position gives a batch number for this feed (`skip`), rather than a time. Members may disagree on
+    //   which records precede a time, because each member has its own estimate of the author's clock skew.
     const skipped = this.#isStartFinal ? this.#options.start().skip[feed] : undefined
     const isLeftOut = skipped === undefined && head.time < this.#open.wantedSince(batch.head)
     const isFirst = skipped !== undefined && head.seq === skipped + 1
     const from = isLeftOut ? next : isFirst ? 0 : this.doneFrom(batch)
     if (from > 0) {
       this.#doneBehindGap.set(feed, { from, next })
-      // If the first batches of the feed have been removed, mark the range as acknowledged in every slot, even in slots
-      // that have no records in it. Members that join later can then skip the whole range.
+      // If the first batches of the feed have been removed from the log, mark [from, next) as acknowledged in every
+      // slot. That includes slots with no records in the range, so that members that join later can skip the whole
+      // range.
       const { log, progress, slots } = this.#options
       const isStartRemoved = from < next && (log.feeds.get(feed)?.base ?? 1) > 1
       for (let slot = 0; slot < slots.count && isStartRemoved; slot++) progress.done(slot, feed, from, next)

@@ -6,8 +6,8 @@ export interface Turn {
   /** The number of recipients that share the remaining ready records, including this recipient. */
   sharers: number
   /**
-   * True if the recipient recently failed to settle a record in time, and another recipient is available. Records that
-   * have timed out then go to the other recipient.
+   * True if this recipient recently let a record time out, and another recipient has been settling its records in time.
+   * This recipient then gets no records that have already timed out once.
    */
   isLate: boolean
 }
@@ -15,7 +15,8 @@ export interface Turn {
 export class Recipients {
   readonly #present = new Map<DeliveryTarget, Recipient>()
   /**
-   * The recipients that have left. We keep their `count`, because their applications may still have records in flight.
+   * The recipients that have been removed. Their applications may still have records in flight, so a recipient that is
+   * added again continues with its old `count` of records.
    */
   readonly #left = new WeakMap<DeliveryTarget, Recipient>()
 

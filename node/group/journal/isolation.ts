@@ -43,22 +43,24 @@ export class Isolation {
   }
 
   /**
-   * Call this when another member's heartbeats stop. That member may still be running, because it may only be
-   * unreachable from this peer.
+   * Call this when another member's heartbeats stop arriving. The cause may be our own connection, so we count as cut
+   * off until we have caught up with our friends.
    */
   onMemberLost(): void {
     this.#silence ??= { endedAt: undefined }
   }
 
   /**
-   * Call this when no friend stored a message in time. That alone does not mean that we are cut off. A friend that
-   * still sends us data is reachable, and its disk may simply be full.
+   * Call this when no friend has confirmed one of our control messages in time. We count as cut off only if no friend
+   * has sent us any data since we sent the message. A friend that still sends data is reachable, and may have failed to
+   * confirm only because its disk is full.
    */
   onTimeout({ at, received }: Sent, now: number): void {
     const isHeard = [...received].some(([peer, bytes]) => this.#sync.receivedFrom(peer) !== bytes)
     if (!isHeard) this.#silence = { endedAt: undefined }
-    // Other members may have taken over our slots while we were cut off. So we stay cut off until a message that was
-    // sent after contact resumed has been stored.
+    // A friend is sending data again, so note when contact resumed. We still count as cut off, because other members
+    // may have taken over our slots. If a message that we sent after contact resumed times out as well, the friend is
+    // reachable but cannot store messages, so we no longer count as cut off.
     else if (this.#silence?.endedAt === undefined) this.#silence &&= { endedAt: now }
     else if (at >= this.#silence.endedAt) this.#silence = undefined
   }

@@ -23,7 +23,10 @@ import type { Lend, Returned } from './loans.ts'
  */
 const deadLetterMs = 10_000
 
-/** The loan is extended if the application receives the record more than this many ms after the loan started. */
+/**
+ * If a borrowed record reaches the application more than this many ms after its loan began, the loan is extended. The
+ * application then still gets a full visibility timeout.
+ */
 const lateMs = 10
 
 type LentRecord = Lend['records'][number]
@@ -56,8 +59,8 @@ export interface BorrowedRecordsOptions {
    */
   onAcked(delivery: Delivery): void
   /**
-   * Called just before we give undelivered records back to the lender. It withdraws their attempts, so that the next
-   * delivery can reuse the attempt number.
+   * Called just before we give undelivered records back to the lender. The callback announces that their delivery
+   * attempts were not used, so that each record's next delivery gets the same attempt number.
    */
   onUnused(records: readonly UnusedAttempt[]): void
   firstAttemptAt(slot: number, feed: FeedId, index: number): number | undefined
@@ -108,8 +111,8 @@ export class BorrowedRecords implements AckHandler {
     const request = { from, asked, until: clock.now() + lend.visibilityMs, late }
     const loaded = await Promise.all(lend.records.map((record) => this.#load(record, request)))
     if (late.length > 0) this.#returnUndelivered(from, late)
-    // With `runs`, we may have borrowed consecutive records of one key. If a record could not be loaded, give back all
-    // records after it, so that the key stays in order.
+    // If `runs` is true, the loan may contain consecutive records of one key, which must be delivered in order. So if
+    // one record could not be loaded, give all later records back to the lender.
     const end = runs && loaded.includes(undefined) ? loaded.indexOf(undefined) : loaded.length
     for (const one of loaded.splice(end)) if (one !== undefined) this.returnUnused(one.delivery)
     return loaded.filter((one) => one !== undefined)
@@ -152,9 +155,9 @@ export class BorrowedRecords implements AckHandler {
   }
 
   /**
-   * Handles a borrowed record after an application on another member has used its receipt. If `until` is given, the
-   * application extended the timeout, and the loan is extended to that time. Otherwise the application settled the
-   * record, and the loan ends.
+   * Called when an application on another member has used a receipt to settle a record or to extend its visibility
+   * timeout. If we have borrowed that record, its loan is updated. For an extension, `until` is the new end of the
+   * loan. If `until` is undefined, the record was settled and the loan ends.
    */
   onReceipt({ feed, index, attempt }: Pick<Delivery, 'feed' | 'index'> & { attempt?: number }, until?: number): void {
     for (const [delivery, loan] of this.#borrowed) {
@@ -264,10 +267,12 @@ export class BorrowedRecords implements AckHandler {
     const delivery = new Delivery(place, attempt, term)
     const { clock, attributesOf, deliveryLog } = this.#options
     const { expires = Number.POSITIVE_INFINITY } = attributesOf?.(records, at) ?? {}
-    // Drop a record that expired after we requested it. If the record seems to have expired before our request, deliver
-    // it anyway. The lender would not lend an expired record, so the sender's clock must be behind ours.
+    // Drop the record only if it expired between our request (at the time `asked`) and now. The lender does not lend
+    // expired records. So an expiry time before our request means that the sender's clock is behind ours, and the
+    // record is still delivered.
     if (clock.of(expires) > asked && clock.of(expires) <= clock.now()) {
-      // With `keepDropped`, give the record back so that the lender makes it a dead letter.
+      // If the group keeps expired records as dead letters (`keepDropped`), add the record to `late`. The records in
+      // `late` go back to the lender, which creates the dead letters.
       if (this.#options.settings.keepDropped) late.push(record)
       else deliveryLog.logAck(delivery)
       return undefined
@@ -278,8 +283,8 @@ export class BorrowedRecords implements AckHandler {
   }
 
   /**
-   * Reads a borrowed record again. Resolves with undefined if this peer can no longer read it. The lender still has the
-   * record.
+   * Reads a borrowed record from our log again, so that it can be moved to the dead letters. Resolves with undefined if
+   * the record is no longer readable here. The caller then gives the record back to the lender, which has its own copy.
    */
   async #loadAgain(delivery: Delivery): Promise<LoadedRecord | undefined> {
     const stored = await this.#options.log.at(delivery.offset).catch(() => undefined)

@@ -25,8 +25,8 @@ export class Opener {
     const { parts, options, state, sharedSettings, controlLog } = this.#core
     const { topics, registry, clock } = parts
     const { topic, control, from } = options
-    // Take the position before the first await, so that a new group includes every record that is published here from
-    // now on.
+    // Note the current end of the topic before the first `await`. A new group that starts at `latest` then receives
+    // every record that this peer publishes from now on.
     const latest = topics.latest(topic)
     const log = await this.#carry(topic)
     const messages = await this.#carry(control)
@@ -38,8 +38,9 @@ export class Opener {
     this.#core.isRead = true
     this.#core.control.compare()
     if (state.opening === undefined) {
-      // A member of a deleted group may have written a last heartbeat just after the deletion. Its earlier messages
-      // were deleted and no snapshot will replace them, so do not wait for them.
+      // If this group was deleted earlier, one of its old members may have written a last heartbeat after the deletion.
+      // That member's earlier messages then appear to be missing, but they will never arrive. `coverAll` stops us from
+      // waiting for them.
       if (messages.isEmpty || registry.deletedAt(control) > 0) controlLog.coverAll()
       const position = typeof from === 'function' ? await from() : from
       const start = await startAt(position, (cursor) => latest(log, cursor))
@@ -142,8 +143,8 @@ export class Opener {
       isOutranked: this.#isOutranked,
       moveToDeadLetters: settlements.moveToDeadLetters,
       onDelayed: (delivery, ms) => {
-        // Do not announce short delays to other members. Such delays are frequent, and little harm is done if the
-        // slot's next holder does not know of one.
+        // A short redelivery delay is not announced to other members, because short delays are frequent. If the slot
+        // moves to another member, the record may be redelivered a little early, which does little harm.
         if (ms <= Math.min(settings.leaseMs, limits.groupLeaseMs) && !settings.keepInFlight) return undefined
         const { isFirst, replicated } = reports.addDelay(delivery, ms)
         if (isFirst)
@@ -188,8 +189,9 @@ export class Opener {
         this.#core.isInvisible(slot, feed, index),
       onRead: (hasOurs) => {
         rest.onWork()
-        // Resume heartbeats if we have records to deliver. Also resume if another peer has gone silent, because the new
-        // record may be in that peer's slot, which we must then take over.
+        // `hasOurs` is true if a record that was just read belongs to one of our slots. We then need heartbeats in
+        // order to deliver it. Otherwise, resume heartbeats only if our peer has already queued us to resume (`isDue`),
+        // as it does when another peer goes silent. We may have to take over the record's slot from that peer.
         if (hasOurs ? this.#core.hasRecords : this.#core.parts.pulses.isDue(rest)) this.#core.member.wakeUp()
         if (hasOurs) this.#core.opened?.dispatcher.onAdded()
       },

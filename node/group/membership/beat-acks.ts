@@ -9,8 +9,8 @@ import type { HeardBeats, LeaseState, SlotTerm } from './leases.ts'
 import { remember } from './remember.ts'
 
 /**
- * The maximum number of acknowledgements in one heartbeat. Any further acknowledgements go into the next heartbeat.
- * That is rare, because the members that claim slots seldom outnumber the slots.
+ * The maximum number of other members' heartbeats that one of our heartbeats acknowledges. The rest are acknowledged in
+ * our next heartbeat. The limit is rarely reached, because normally no more members claim slots than there are slots.
  */
 const acksMax = 100
 
@@ -21,8 +21,8 @@ export class BeatAcks {
   readonly #claimantBeats = new Map<PeerId, number>()
   readonly #ackedBeats = new Map<PeerId, number>()
   /**
-   * For each member that is waiting for slots, the claims in its latest heartbeat. This includes members that have just
-   * joined and may not claim any slots yet.
+   * The slot claims in the latest heartbeat of each member that is waiting for slots. A member that has just joined
+   * also has an entry, although its list of claims is still empty.
    */
   readonly #lastClaims = new Map<PeerId, readonly SlotTerm[]>()
   #isAwaited = false

@@ -9,8 +9,8 @@ import { remember } from './remember.ts'
 
 export interface BeatHeader {
   /**
-   * When the member started, by its own clock. After a restart, the later start time makes the new heartbeats replace
-   * the old ones.
+   * The time at which the member started, according to the member's own clock. Heartbeats with a higher `run` supersede
+   * the heartbeats from before a restart.
    */
   run: number
   /** The sequence number of the heartbeat. It keeps increasing across restarts. */
@@ -20,8 +20,8 @@ export interface BeatHeader {
   listening?: boolean | undefined
   consumers?: number | undefined
   /**
-   * Set if the member may stop writing heartbeats because the group is idle. The pulses (peer-wide heartbeats) of its
-   * peer then keep the member alive. The value is the `run` number that those pulses must carry.
+   * Set if the member may stop writing heartbeats because the group is idle. The member then counts as alive while its
+   * peer sends pulses (peer-wide heartbeats) that contain this same number. The peer picks a new number at each start.
    */
   rests?: number | undefined
 }
@@ -75,8 +75,9 @@ export class Liveness {
   }
 
   /**
-   * Applies a heartbeat. Returns `old` if the heartbeat is outdated and must be ignored. Returns `full` if the group
-   * has too many members. `isLate` is true if the heartbeat waited in the log before we read it.
+   * Applies a heartbeat, and returns `'taken'`. The result is `'old'` instead if the heartbeat is outdated, or `'full'`
+   * if the group has too many members. `isLate` is true if we are behind in reading the control topic, so that the
+   * heartbeat may have arrived long before `now`.
    */
   onBeat(peer: PeerId, header: BeatHeader, now: number, isLate = false): 'taken' | 'old' | 'full' {
     const known = this.#heard.get(peer)
@@ -112,9 +113,9 @@ export class Liveness {
   }
 
   /**
-   * Applies another member's report that `peer` is silent. `n` is the number of the last heartbeat that the reporter
-   * received from `peer`, and `at` is when it arrived there. If that heartbeat reached us later than `at`, we count the
-   * silence from `at`.
+   * Called when another member reports that `peer` is silent. That member last received heartbeat number `n` from
+   * `peer`, at the time `at`. Unless we have a newer heartbeat, we measure the silence from `at` or from our own time
+   * of receipt, whichever is earlier.
    */
   onReportedSilent(peer: PeerId, n: number, at: number): void {
     const known = this.#heard.get(peer)
@@ -122,7 +123,8 @@ export class Liveness {
   }
 
   /**
-   * Returns the members whose heartbeats are overdue, shortest silence first. Members that are leaving are left out.
+   * Returns the members whose heartbeats are overdue, sorted from the shortest silence to the longest. The result omits
+   * members that are leaving the group, and members that have been silent for longer than `withinMs`.
    */
   silentMembers(now: number, withinMs: number): SilentMember[] {
     const all = [...this.#heard].flatMap(([peer, { n, leaving }]): SilentMember[] => {

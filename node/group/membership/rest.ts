@@ -38,8 +38,8 @@ export interface RestOptions {
 export class Rest implements RestingMember, IdleMember {
   readonly #options: RestOptions
   /**
-   * `#changedAt` is the time of the last local event that required heartbeats. `#lastActivityAt` also includes the
-   * activity of other members.
+   * `#changedAt` is when an event on this peer last made this member resume its heartbeats. `#lastActivityAt` is the
+   * time of the last activity in the group, whether on this peer or by another member.
    */
   #changedAt = Number.NEGATIVE_INFINITY
   #lastActivityAt = Number.NEGATIVE_INFINITY
@@ -49,11 +49,11 @@ export class Rest implements RestingMember, IdleMember {
    */
   #restingBeat: string | undefined
   /**
-   * When we created our last heartbeat. The time is set only after that heartbeat is written. It stays undefined unless
-   * the heartbeat has the `rests` field, which announces that we may suspend our heartbeats.
+   * The creation time of our last heartbeat, if that heartbeat announced that we may suspend our heartbeats (the
+   * `rests` field). Undefined otherwise, and also while that heartbeat is still being written.
    */
   #since: number | undefined
-  /** The time from which the member has been writing heartbeats without having any work. */
+  /** When this member became idle. Undefined if the member has work, or has stopped or is resting. */
   #idleSince: number | undefined
 
   constructor(options: RestOptions) {
@@ -69,16 +69,17 @@ export class Rest implements RestingMember, IdleMember {
   }
 
   /**
-   * Whether the member is parked, which means that its heartbeats are suspended because the peer is overloaded. To
-   * other members it looks like a paused process. It resumes when it gets a record or its turn comes.
+   * Whether this member is parked: its heartbeats are suspended because our peer is overloaded. Other members see the
+   * same silence as from a paused process. An overloaded peer lets its idle members take turns at writing heartbeats,
+   * so the member resumes when its turn comes, or when it gets a record.
    */
   get isParked(): boolean {
     return this.#options.pulses.parking.isParked(this)
   }
 
   /**
-   * Suspends the heartbeats of an idle member if the peer is overloaded, and returns whether it did. Call this before
-   * each heartbeat. `isNeeded` is true if the member must keep writing heartbeats.
+   * Parks this member (suspends its heartbeats) if the member is idle and our peer is overloaded. Returns true if the
+   * member was parked. Call this before each heartbeat. Pass true for `isNeeded` to forbid parking.
    */
   park(isNeeded: boolean): boolean {
     const { heartbeat, clock, pulses, beatMs, hasRecords } = this.#options
@@ -88,8 +89,8 @@ export class Rest implements RestingMember, IdleMember {
     }
     this.#idleSince ??= clock.now()
     pulses.parking.onIdleBeat(this)
-    // A parked member's leases must expire. So do not park after a heartbeat with `rests`, because that field makes
-    // other members treat us as alive for as long as our peer runs.
+    // Do not park if our last heartbeat has the `rests` field. That field makes other members treat us as alive for as
+    // long as our peer runs, whereas the leases of a parked member must expire.
     const isRestless = clock.now() - this.#idleSince >= limits.groupRestlessMs && this.#lastBeat?.rests === undefined
     if (!isRestless || !pulses.park(this)) return false
     heartbeat.rest()
@@ -139,8 +140,8 @@ export class Rest implements RestingMember, IdleMember {
   }
 
   /**
-   * Call this after our process was paused. Our lease is then measured from the last pulse (peer-wide heartbeat) that
-   * we sent before the pause.
+   * Call this when our process continues after a pause. Our leases then count as last renewed by the pulse (peer-wide
+   * heartbeat) that our peer sent before the pause, so they may have expired.
    */
   onPause(): void {
     const { roster, clock } = this.#options
@@ -200,9 +201,8 @@ export class Rest implements RestingMember, IdleMember {
   }
 
   /**
-   * Call this when the member closes. If our last heartbeat has the `rests` field, other members treat us as alive for
-   * as long as our peer runs, even after we have closed. To prevent that, this method calls `write` with a copy of that
-   * heartbeat without the field.
+   * Call this when the member closes. If our last heartbeat has the `rests` field, other members would treat us as
+   * alive for as long as our peer runs. To prevent that, this method writes one more heartbeat, without `rests`.
    */
   end(write: (beat: Beat) => Promise<unknown>): void {
     const { pulses, roster } = this.#options

@@ -18,7 +18,10 @@ export interface TopicConsumerOwner {
   pass(delivery: Delivery, to: Delivery['heldBy']): void
   onBeat(now: number): void
   onStalled(topic: TopicConsumer): void
-  /** Called when capacity may be free for a topic that is waiting for its turn. */
+  /**
+   * Topics take turns at using the consumer's capacity. Called when the next waiting topic may be able to take its
+   * turn.
+   */
   onTurnDue(): void
   leave(topic: TopicConsumer): void
   fail(error: unknown): void
@@ -32,8 +35,8 @@ export class TopicConsumer implements LocalConsumer {
   dispatcher: Dispatcher | undefined
   #hasLeft = false
   /**
-   * Set while records are waiting and the application has not requested any. `since` is when that began, and `asked` is
-   * the owner's request counter at that time.
+   * Used to detect a stalled consumer. Set while this object has buffered records. `asked` is the number of records
+   * that the application has requested so far, and `since` is when we first saw that number.
    */
   #unasked: { since: number; asked: number } | undefined
 
@@ -69,8 +72,8 @@ export class TopicConsumer implements LocalConsumer {
   }
 
   /**
-   * Removes the record from the buffer. Returns false if the record was revoked after it was pushed, and must not be
-   * delivered.
+   * Removes the record from the buffer, so that the application can receive it. Returns false if the dispatcher has
+   * taken the record back in the meantime. The record must then not be delivered.
    */
   take(loaded: LoadedRecord): boolean {
     return this.#waiting.delete(loaded) && loaded.delivery.heldBy === 'consumer'

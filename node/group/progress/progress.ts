@@ -9,9 +9,9 @@ import { DeliveryCounts } from './delivery-counts.ts'
 import { bySlot, Indexes } from './indexes.ts'
 
 /**
- * The wire format of one feed's progress. All records before the index `all` are acknowledged. `slots` lists the slots
- * that have advanced further. In such a slot, the records before `low` and the records within `ranges` are
- * acknowledged.
+ * The wire format of one feed's progress. In every slot, all records before the index `all` are acknowledged. `slots`
+ * has an entry for each slot with further acknowledgements. That slot's records are also acknowledged if their index is
+ * below `low` or within one of the `ranges`.
  */
 export interface FeedProgress {
   all: number
@@ -52,8 +52,8 @@ export class Progress {
   #hasForgotten = false
   #unused = 0
   /**
-   * Buffered acknowledgements. They are applied together before the next query, because they then merge into a few
-   * ranges.
+   * The acknowledgements that have not been applied yet. They are applied together just before the progress is next
+   * read, because many acknowledgements can then be merged into a few ranges.
    */
   #acks: Ack[] = []
 
@@ -71,8 +71,8 @@ export class Progress {
   }
 
   /**
-   * Marks the slot's records in [from, to) as acknowledged. The range is ignored if the slot's progress already has
-   * `groupRangesMax` gaps, which happens only if a member is faulty.
+   * Marks the slot's records with indexes in [from, to) as acknowledged. The call is ignored if the slot would need
+   * more than `limits.groupRangesMax` separate ranges. That happens only if a member is faulty.
    */
   done(slot: number, feed: FeedId, from: number, to: number): void {
     const known = this.#feedOf(feed)
@@ -111,8 +111,8 @@ export class Progress {
   }
 
   /**
-   * Returns the end of the range that starts at `from` and is acknowledged in every slot. `slots` is the number of
-   * slots.
+   * Returns the index up to which the feed's records are acknowledged in every slot, starting at the index `from`.
+   * `slots` is the number of slots in the group.
    */
   doneInAllSlots(feed: FeedId, slots: number, from = 0): number {
     const known = this.#feeds.get(feed)
@@ -148,8 +148,8 @@ export class Progress {
   }
 
   /**
-   * Whether the number of stored delivery counts is at or near its limit, because many delivered records are
-   * unacknowledged.
+   * Whether delivery counts may soon be evicted, or are being evicted already. One count is stored for each delivered
+   * but unacknowledged record, and at most `limits.groupAttemptsMax` counts are kept.
    */
   get isForgetting(): boolean {
     const enough = 0.9 * limits.groupAttemptsMax
@@ -185,8 +185,9 @@ export class Progress {
   }
 
   /**
-   * Sets how many of the record's delivery attempts were announced but never reached an application. This is tracked
-   * for at most `limits.groupAttemptsMax` records. Beyond that limit, such attempts count as real deliveries.
+   * Sets the record's number of unused attempts, which were announced but never reached an application. The number is
+   * stored for at most `limits.groupAttemptsMax` records. For any further record, unused attempts count as real
+   * deliveries.
    */
   setUnused(slot: number, feed: FeedId, index: number, times: number): void {
     const known = this.#feedOf(feed)
@@ -349,8 +350,8 @@ export class Progress {
 }
 
 /**
- * Returns the unacknowledged records among `indexes`. Usually none is acknowledged, and the result then contains the
- * `indexes` object itself.
+ * Returns the indexes in `indexes` whose records are not acknowledged. In the usual case no record is acknowledged, and
+ * the result is simply `[indexes]`.
  */
 function openOf(indexes: Indexes, done: Readonly<DoneRanges>): Indexes[] {
   if (indexes.last < done.low) return []

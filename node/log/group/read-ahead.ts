@@ -16,7 +16,7 @@ export interface ReadAheadOptions {
   readonly window: Window
   /** Called when records were added to the window. */
   onReady(): void
-  /** Called when the progress has changed because removed records were skipped. */
+  /** Called after the progress has moved past records that are no longer in the log. */
   onSkipped(): void
 }
 
@@ -30,8 +30,8 @@ export class ReadAhead {
    */
   #redrivenTo = 0
   /**
-   * The partition stores a list of redriven records. This is the last version of that list that we have fully copied
-   * into the group's progress.
+   * The version of the redrive list (the partition's list of dead letters to deliver again) that we last copied
+   * completely into the group's progress.
    */
   #redrivenVersion = 0
   /** The first unfinished offset according to the committed progress. */
@@ -83,7 +83,10 @@ export class ReadAhead {
     }
   }
 
-  /** Copies newly redriven offsets into the progress. Returns whether any redriven record is not in the window yet. */
+  /**
+   * Adds the new entries of the redrive list (the dead letters to deliver again) to the group's progress. Returns true
+   * if a redriven record still has to be read into the window.
+   */
   takeRedriven(): boolean {
     const { copy, redrivenRegister, progress } = this.#options
     const { redriven } = progress
@@ -119,8 +122,9 @@ export class ReadAhead {
   }
 
   /**
-   * Marks the offsets up to `to` as finished, because compaction has removed their records. While an earlier record is
-   * unfinished, each of those offsets must be tracked individually. Returns false if there are too many to track.
+   * Marks the offsets from `#readTo` up to `to` as finished, because compaction has removed their records. If an
+   * earlier record is still unfinished, the progress must store each of these offsets separately. If there are too many
+   * offsets for that, the method does nothing and returns false.
    */
   #skipCompacted(to: number): boolean {
     const { progress } = this.#options

@@ -49,7 +49,10 @@ export interface TemporaryQueuesOptions extends Omit<QueueTransportOptions, 'onM
    * this peer itself.
    */
   runOf(peer: PeerId): number | undefined
-  /** Whether the peer is reachable and newer than version 0.1.0. */
+  /**
+   * Whether the peer will confirm our messages with receipts. False for an absent peer, and for a peer of version
+   * 0.1.0.
+   */
   givesReceipts(peer: PeerId): boolean
   /** Sends a registry entry to the friends of this peer, and resolves when they have it. */
   tell(entry: Entry): Promise<void>
@@ -62,8 +65,8 @@ export interface TemporaryOptions {
   /** The prefix of a generated name. */
   prefix?: string
   /**
-   * If true, only one client may use the queue. Such a queue is never merged into a queue with the same name on another
-   * peer.
+   * If true, only one client may use the queue. Two queues that were created with the same name during a network
+   * partition are normally merged afterwards, but an exclusive queue is never merged into the other queue.
    */
   isExclusive?: boolean
 }
@@ -95,16 +98,16 @@ export class TemporaryQueues {
   /** The consumers and requests that await replies from other peers, keyed by id. */
   readonly #listeners = new Map<string, { peer: PeerId; run: number | undefined; onReply: OnReply }>()
   /**
-   * For each peer that may have restarted, a timer that checks later whether it did. A peer's `run` number changes when
-   * it restarts. If a request and the peer's presence card have different numbers, either may be out of date, so we
-   * cannot decide immediately.
+   * For each peer that may have restarted, a timer that checks later whether it did. A peer's requests and its presence
+   * card both contain its `run` number, which changes at each restart. If the two numbers differ, we cannot tell yet
+   * which one is current, so we start this timer.
    */
   readonly #runChecks = new Map<PeerId, Timer>()
   readonly #byName = new Map<string, TemporaryQueue>()
   readonly #byTarget = new Map<string, TemporaryQueue>()
   /**
-   * A map from name to id for some queues on this peer. A queue is included if it is not exclusive and an application
-   * chose its name.
+   * Maps the name of a queue on this peer to the queue's id. Exclusive queues and queues with generated names are
+   * omitted.
    */
   readonly #sharedIds = new Map<string, string>()
   readonly #memory: SharedMemory
@@ -143,7 +146,8 @@ export class TemporaryQueues {
     this.#transport.open()
     if (name === undefined) return this.#create(`${options.prefix ?? ''}${me}${id}`, undefined, options, endClaim)
     const queue = this.#create(name, id, options, endClaim)
-    // Other errors are ignored. If the disk is full, the entry is still valid here, and friends receive it later.
+    // Only `RegistryFull` and `InvalidOption` make the declaration fail. After any other error, such as a full disk,
+    // the registry entry is still in effect on this peer, and friends receive it later.
     await registry.put(`${temporaryEntries}${name}`, `${id} ${queue.about}`).then(tell, (error) => {
       if (!isError(error, 'RegistryFull') && !isError(error, 'InvalidOption')) return
       queue.delete()
@@ -210,8 +214,9 @@ export class TemporaryQueues {
   }
 
   /**
-   * Sends a message to the queues and bindings (`targets`) of another peer. Resolves with the number of replicas of the
-   * message. Rejects with `QueueFull` if a queue does not accept the message. Errors from `publish` are passed on.
+   * Sends a message to temporary queues on another peer. Each of `targets` is the id of a queue or of a binding there.
+   * Resolves with the number of peers that have stored the message. Rejects with `QueueFull` if a queue does not accept
+   * the message, and with the usual errors of publishing if the message cannot be sent.
    */
   async sendTo(peer: PeerId, targets: readonly string[], value: Uint8Array, options: SendingOptions): Promise<number> {
     const { copies, isTaken } = await this.#sendTo(peer, targets, value, options)
@@ -279,7 +284,10 @@ export class TemporaryQueues {
     for (const name of [...registry.names(temporaryEntries)]) this.onEntry(registry.get(name) as Entry)
   }
 
-  /** Handles a changed registry entry. Friends may also send back entries that this peer wrote before it restarted. */
+  /**
+   * Called when a registry entry has changed. If another peer wrote the entry, its name may conflict with one of our
+   * queues. If this peer wrote the entry but has no such queue, for example after a restart, the entry is cleared.
+   */
   onEntry({ name: entry, value, author }: Entry): void {
     if (!entry.startsWith(temporaryEntries)) return
     const { target } = entryIn(value)
@@ -302,8 +310,8 @@ export class TemporaryQueues {
         .then(tell)
         .catch(() => undefined)
     else if (this.#placeOf(name) !== undefined)
-      // A failure is ignored. If the peer with the winning queue stops, these messages are lost, like all other
-      // messages in that queue.
+      // Move our messages to the other peer's queue, which has won the name. Errors from sending are ignored: if that
+      // peer has stopped, all other messages of its temporary queue are lost as well.
       queue.mergeInto(
         ({ value, headers }) => void Promise.resolve(this.send(name, value, { headers })).catch(() => undefined),
       )
@@ -359,7 +367,8 @@ export class TemporaryQueues {
   }
 
   #sendControl(to: PeerId, about: QueueRequest | QueueReply, { value, headers }: TemporaryMessage = nothing): void {
-    // If sending fails, for example on a full disk, the other peer sees the same silence as in a network partition.
+    // A failure to send, for example because the disk is full, is ignored. To the other peer, it looks like a network
+    // partition.
     this.#transport.send(to, { value, headers, targets: [], about }, { confirm: 0 }).catch(() => undefined)
   }
 
@@ -391,13 +400,16 @@ export class TemporaryQueues {
     }
   }
 
-  /** Clears the registry entry of a queue. If that fails, the entry becomes invalid anyway once this peer is gone. */
+  /**
+   * Clears the registry entry of a queue. A failure is ignored, because other peers disregard the entry anyway once
+   * this peer has left the cluster.
+   */
   #withdraw(entry: string, id: string): void {
     const { registry, tell } = this.#options
     // Leave the entry alone if another peer took the name during a network partition.
     if (entryIn(registry.get(entry)?.value ?? '').target !== id) return
     const withdrawing = registry.put(entry, '').then(
-      // Sending the entry is enough, so do not wait for the friends to answer.
+      // Send the cleared entry to our friends, but do not wait for them to confirm it.
       (emptied) => void tell(emptied),
       () => undefined,
     )

@@ -38,7 +38,11 @@ export class Receipts {
     this.#options = options
   }
 
-  /** Registers a message that awaits a receipt. `isTaken` rejects with `RequestTimeout` if no receipt arrives. */
+  /**
+   * Starts waiting for a receipt from `peer`. Send the returned `request` with the message. The returned promise
+   * `isTaken` resolves with whether the peer accepted the message, or rejects with `RequestTimeout` if no receipt
+   * arrives.
+   */
   expect(peer: PeerId): { request: ReceiptRequest; isTaken: Promise<boolean> } {
     const { clock, random } = this.#options
     this.#run ??= Buffer.from(random.bytes(8)).toString('hex')
@@ -55,8 +59,9 @@ export class Receipts {
   }
 
   /**
-   * Stops waiting for receipts from the unreachable peers that `isMeant` selects. The messages that we sent to those
-   * peers count as accepted, because the cluster stores the messages until the peers return.
+   * Stops waiting for receipts from each peer for which `isMeant` returns true. Call this when a peer becomes
+   * unreachable. The messages that we sent to such a peer count as accepted, because the cluster stores them until the
+   * peer is back.
    */
   giveUpOn(isMeant: (peer: PeerId) => boolean): void {
     for (const [number, { peer }] of this.#awaited) if (isMeant(peer)) this.#settle(number, true)

@@ -70,8 +70,8 @@ export class RemoteQueue implements SharedQueue {
       if (!this.#consumers.delete(remote)) return
       forget()
       remote.pause()
-      // Ending the consumer may delete the queue. So first send the pending acks, nacks and rejects from this turn of
-      // the event loop.
+      // The `end` request may cause the queue to be deleted. Defer that request by a microtask, so that the pending
+      // acks, nacks and rejects are sent first.
       queueMicrotask(() => {
         request({ do: 'end', id })
         remote.end()
@@ -250,13 +250,14 @@ class RemoteConsumer {
   }
 
   /**
-   * The number of unsettled records that the other peer may send. A 0.1.0 peer ignores later changes to this number, so
-   * such a peer must be granted at least 1.
+   * The maximum number of unsettled records that the other peer may have sent to us at one time. A peer of version
+   * 0.1.0 uses only the initial credit and ignores updates. Its credit is therefore at least 1, or it would never send
+   * a record.
    */
   get credit(): number {
     const least = this.#parts.admitsConsumers ? 0 : 1
-    // The credit must cover the unsettled records, plus at most `temporaryCreditMax` prefetched records. The credit
-    // grows in large steps, because each change costs a message.
+    // Allow for the records that the consumer has not settled, and for up to `temporaryCreditMax` more as a prefetch.
+    // The credit changes in large steps, because each change must be sent to the other peer.
     const step = limits.temporaryCreditMax / 2
     const most = limits.temporaryCreditMax + Math.floor(this.#unsettled / step) * step
     return Math.max(least, Math.min(this.#consumer.credit ?? most, most))
