@@ -1,6 +1,7 @@
 /**
- * Reads the users that are configured for the protocols. Passwords are kept in plain text, because a signature (SQS) or
- * a challenge (SCRAM) cannot be verified with a salted hash. A users file must therefore be readable only by its owner.
+ * Reads the user names and passwords that are configured for the gateways. Passwords are kept in plain text, because a
+ * salted hash is not enough to verify an SQS signature or a SCRAM login. A users file must therefore be readable only
+ * by its owner.
  */
 import { GrapevineError } from '../errors.ts'
 import { WatchedFiles } from './watched-files.ts'
@@ -10,7 +11,7 @@ export type Users = Readonly<Record<string, string>> | string
 
 export type Passwords = ReadonlyMap<string, string>
 
-/** Throws `InvalidOption`. */
+/** Loads the passwords. If `users` is a path, the file is reloaded whenever it changes. Throws `InvalidOption`. */
 export async function passwordsOf(users: Users): Promise<{ readonly value: Passwords } | WatchedFiles<Passwords>> {
   if (typeof users !== 'string') return { value: checked(Object.entries(users)) }
   const parse = ([text = '']: string[]) => checked(entriesIn(text, users))

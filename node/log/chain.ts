@@ -10,7 +10,7 @@ import { beginning, isLater, type Position } from './position.ts'
 interface TermFeed {
   readonly feed: FeedId
   readonly opening: Opening
-  /** The first offset of each batch, omitting the first `skipped` batches. */
+  /** The offset at which each batch of the feed starts. Batches that the base snapshot has replaced are not listed. */
   readonly starts: number[]
   /** The number of batches at the start of the feed that the base snapshot has replaced. */
   skipped: number
@@ -155,7 +155,7 @@ export class Chain {
     return true
   }
 
-  /** Adds the next batch of a feed. */
+  /** Appends a batch to the feed of `term`. `records` is the number of records in the batch. */
   extend(term: number, records: number): void {
     const feed = this.#terms.get(term)
     if (feed === undefined) return
@@ -172,7 +172,7 @@ export class Chain {
   voidedBy(position: Position): Opening | undefined {
     let termMax = Number.POSITIVE_INFINITY
     for (const recovery of this.#recoveries) {
-      // A later recovery has discarded this recovery.
+      // Skip this forced recovery if a later forced recovery has discarded its feed.
       if (recovery.term > termMax) continue
       if (position.term >= recovery.term) return undefined
       if (isLater(position, recovery.after)) return recovery
@@ -210,8 +210,8 @@ export class Chain {
   }
 
   /**
-   * Returns one stretch (a range of offsets) for each feed that has just become part of the committed log. Also updates
-   * the stretch that was the last until now, so that it ends where the next feed starts.
+   * Returns a `Stretch` (a range of offsets) for each feed that has just become part of the committed log. Also adjusts
+   * the last existing stretch, so that it ends where the first new stretch starts.
    */
   #stretchesUpTo({ term }: Position, end: number): Stretch[] {
     const last = this.#stretches.at(-1)

@@ -1,7 +1,7 @@
 /**
- * Maps names to logs. A cluster-wide claim decides which log gets a name. The claim's value is the log's signed
- * registry entry. So if the creator crashes before it publishes the entry, any other peer can publish it. See
- * docs/architecture/logs.md, "Names".
+ * Maps names to logs. To create a log, a peer claims the log's name in the cluster, so that only one log gets the name.
+ * The claim contains the log's signed registry entry. If the creator crashes before it publishes that entry, any other
+ * peer can take the entry from the claim and publish it. See docs/architecture/logs.md, "Names".
  */
 import type { Claims } from '../claim/claims.ts'
 import { closedError, GrapevineError } from '../errors.ts'
@@ -43,7 +43,8 @@ export class Naming {
   async claim(name: TopicName, settings: LogSettings): Promise<Named> {
     const { entries, waits, me, met } = this.#options
     if (entries.find(name) === undefined) await met()
-    // Check the registry first, because a log that was created by an earlier release has no claim.
+    // Look for the log in the registry before claiming the name. Earlier releases created logs without claiming their
+    // names, so our claim could succeed although the log exists.
     await this.#fetch(name)
     for (;;) {
       if (waits.isClosed) throw closedError()
@@ -52,8 +53,8 @@ export class Naming {
       const signed = await this.#decide(name, settings)
       const entry = signed === undefined ? undefined : entries.read(signed)
       if (signed === undefined || entry === undefined) continue
-      // The creator publishes the entry after opening the partitions. Give the creator `logLeaseMs` to do so, before we
-      // publish the entry for it.
+      // The peer that created the log publishes the registry entry after opening the partitions. If that is another
+      // peer, wait up to `logLeaseMs` for the entry. After that, our caller publishes the entry instead.
       const isSettled = () => entries.isDeleted(entry) || entries.find(name) !== undefined
       if (entry.creator !== me()) await waits.until(isSettled, limits.logLeaseMs)
       if (!isSettled()) return { entry, unpublished: signed }
@@ -79,8 +80,8 @@ export class Naming {
   }
 
   /**
-   * Remembers that an application on this peer uses this log under its name. Throws `LogSuperseded` if the name was
-   * used for another log before, and that log has since lost the name.
+   * Remembers which log the applications on this peer mean by the name `entry.name`. Throws `LogSuperseded` if they
+   * previously used a different log with that name, and that log still exists but has lost the name.
    */
   use(entry: LogEntry): void {
     const used = this.#used.get(entry.name)
@@ -98,12 +99,15 @@ export class Naming {
     throw new GrapevineError('LogSuperseded', message, { log: name, readableAs })
   }
 
-  /** Forgets which log was used under a name, so that the name can refer to another log without an error. */
+  /** Forgets which log the applications used under this name, so that `use` accepts a different log with the name. */
   forget(name: string): void {
     this.#used.delete(name)
   }
 
-  /** Resolves when the log is known, or when this peer has fetched a friend's registry after start-up. */
+  /**
+   * Waits until the log is in our registry, or until this peer has finished fetching the registry after start-up.
+   * Rejects with `ReadTimeout` if neither happens in time.
+   */
   async #fetch(name: string): Promise<void> {
     const { entries, waits, awaited } = this.#options
     const isKnown = () => entries.find(name) !== undefined || awaited().length === 0

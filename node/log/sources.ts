@@ -1,12 +1,12 @@
 /**
- * Finds the replica that forwards most of the recent appends. If that replica becomes the leader, each of those appends
- * needs two fewer network hops.
+ * Finds the replica through which most of the recent appends entered the cluster. That replica is the preferred leader,
+ * because its appends would then save the round trip to a leader on another peer.
  */
 import type { ReplicaId } from './replica-id.ts'
 
 /**
- * The leadership does not move until at least `recordsMin` records have been counted. When the total exceeds
- * `recordsMax`, all counts are halved, so that old traffic fades out. Both values are guesses.
+ * `main` names no replica until at least `recordsMin` records have been counted. When the total exceeds `recordsMax`,
+ * all counts are halved, so that recent traffic weighs more than old traffic. Neither value has been tuned.
  */
 const [recordsMin, recordsMax] = [200, 2_000]
 
@@ -27,7 +27,7 @@ export class RecordSources {
     }
   }
 
-  /** The replica that sent more than half of the recent records, if there is such a replica. */
+  /** The replica from which more than half of the recently appended records came, or undefined if there is none. */
   get main(): ReplicaId | undefined {
     if (this.#total < recordsMin) return undefined
     for (const [source, count] of this.#counts) if (count > this.#total / 2) return source

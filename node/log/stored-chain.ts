@@ -93,8 +93,9 @@ export class StoredChain {
    * by fetching a base snapshot.
    */
   get lacksRemoved(): boolean {
-    // The result is also true if we have a newer feed, but not the whole log before it. The end of an older feed may
-    // then be missing, and the store cannot detect that as a gap.
+    // The second condition is true if we have the feed of a newer term, but not the whole log before that feed. The
+    // last batches of an older feed may then be missing. The store does not see them as a gap, because it has no later
+    // batch of that feed.
     return this.#lacksRemoved || (this.chain.newest?.term ?? 0) > this.chain.held.term
   }
 
@@ -113,9 +114,9 @@ export class StoredChain {
   }
 
   /**
-   * Returns the first offset that the store must still keep once a base snapshot covers the log up to `position`. This
-   * is not a log offset, because the store numbers records in the order in which they arrived. Returns 0 if the offset
-   * is unknown because a batch is missing.
+   * Returns the offset from which the store must keep its data once a base snapshot covers the log up to `position`.
+   * The result is an offset in the store's arrival order, not an offset in the ordered log. Returns 0 (keep everything)
+   * if a needed batch is missing.
    */
   neededFrom(position: Position): number {
     const { log } = this.#options
@@ -158,15 +159,17 @@ export class StoredChain {
         const pause = breathe()
         if (pause !== undefined) await pause
       }
-      // A damaged batch cannot be repaired if the other replicas have already removed it.
+      // `end < last` means that the feed has a damaged batch. The other replicas may already have removed that batch,
+      // so we may need a base snapshot instead.
       if (end < last && !this.#ignoredFeeds.has(feed) && (await this.#isAhead(feed, last))) lacksRemoved = true
     }
     this.#lacksRemoved = lacksRemoved
   }
 
   /**
-   * Whether a feed reaches beyond the end of this replica's log. Called for a feed of which some batches are missing.
-   * If the feed turns out to be from an older term, it is ignored from now on.
+   * Whether this replica may still need the missing batches of a feed. That is the case if the feed belongs to the term
+   * at the end of our log, or to a later term. If we do not know the feed's term yet, it is read from batch `seq`. A
+   * feed that thereby turns out to be obsolete is ignored from now on.
    */
   async #isAhead(feed: FeedId, seq: number): Promise<boolean> {
     const { term: held } = this.chain.held
@@ -180,8 +183,8 @@ export class StoredChain {
   }
 
   /**
-   * Caches the metadata and keys of a batch that this leader is about to store, so that `read` need not decode the
-   * batch.
+   * Caches the notes and record keys of a batch that we have built as the leader. When the batch is later read back
+   * from the store, it need not be decoded.
    */
   cacheOwnBatch({ head }: Batch, described: Described): void {
     this.#own.set(`${head.feed}:${head.fields.seq}`, described)
@@ -233,7 +236,8 @@ export class StoredChain {
     const { chain, contents, registers } = this
     const before = chain.committed
     chain.commit(position)
-    // Any peer can write a feed, so trust an announced commit position only if the feed's leader was elected.
+    // Any peer can write a feed, so trust an announced commit position only if it comes from an elected leader.
+    // `chain.has` checks this, because the chain accepts only the feeds of elected leaders.
     for (const [term, announced] of this.#announcedCommits)
       if (chain.has({ term, seq: 1 }) && chain.commit(announced) && term < chain.held.term)
         this.#announcedCommits.delete(term)

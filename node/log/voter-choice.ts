@@ -49,8 +49,8 @@ export class VoterChoice {
       candidates,
       isThere,
       isGone: (voter) => this.#isGone(voter),
-      // A voter without a disk should be replaced once a peer with a disk is available. We can tell only for connected
-      // voters, because an unreachable voter may have a disk.
+      // A voter without a disk should be replaced once a peer with a disk is available. An unreachable voter is not
+      // replaced for this reason, because we do not know whether it has a disk.
       isStopgap: (voter) => withDisk.length > 0 && all.some((each) => each.replica === voter && !each.hasDisk),
       departureOf: (voter) => members.departureOf(peerOf(voter)),
     })
@@ -63,12 +63,13 @@ export class VoterChoice {
   isHandingOver({ voters, electors, leader, isLeading }: Partition, desired: readonly ReplicaId[]): boolean {
     const { members, me, isThere } = this.#options
     if ((!isLeading && !electors.includes(me())) || !isMajority(voters, isThere)) return false
-    // Waiting is pointless if the leader runs an older version, because such a leader does not replace a departing
-    // voter.
+    // Do not wait if the leader runs an older version, because such a leader never replaces a departing voter. Older
+    // versions have no `storage` field in their presence cards.
     if (leader !== undefined && members.cardOf(peerOf(leader))?.storage === undefined) return false
     if (!desired.some((voter) => isThere(voter) && members.departureOf(peerOf(voter)) === undefined)) return false
     const isOther = desired.length !== voters.length || desired.some((voter) => !voters.includes(voter))
-    // If `desired` has two entries, the second replica is only a non-voting standby. That is not a change of voters.
+    // If `desired` has two replicas, the second one is only a non-voting standby. So in that case, a difference between
+    // `desired` and `voters` does not mean that the voters will change.
     const isChanging = (isOther && desired.length !== 2) || electors.length !== voters.length
     return isChanging || isLeading || leader === undefined
   }

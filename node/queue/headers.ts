@@ -48,8 +48,8 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
 }
 
 /**
- * Decodes the attributes of a record, ignoring invalid values. A dead letter is never delayed or deduplicated, and
- * expires only if its `expiresDead` header says so.
+ * Decodes the send attributes of a record, and ignores invalid values. A dead letter is never delayed or deduplicated.
+ * It expires only if it has the `expiresDead` header.
  */
 export function attributesOf(records: RecordBatch, at: number): SendAttributes {
   const headers = records.headers(at, 'grapevine-')

@@ -15,7 +15,7 @@ import { deadLetterRouteOf, type Rules, storedRules } from './rules.ts'
 const storedPolicy = z.object({
   namespace: z.string(),
   name: z.string(),
-  /** A regular expression. */
+  /** A regular expression. The policy applies to the queues whose names match it. */
   pattern: z.string().refine((text) => new NamePattern(text) !== undefined),
   priority: z.int(),
   rules: storedRules.pick({

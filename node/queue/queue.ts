@@ -1,4 +1,7 @@
-/** The `Queue` that applications use. It sends to a topic, and receives through this peer's member of a group. */
+/**
+ * Implements the public `Queue` interface. A queue consists of a topic and one consumer group. Sending publishes to the
+ * topic, and receiving goes through this peer's member of the group.
+ */
 import { GrapevineError } from '../errors.ts'
 import { Consumer, type Seat } from '../group/delivery/consumer.ts'
 import { DeliveredRecord, decode, parseReceipt, Settlement } from '../group/delivery/delivered-record.ts'
@@ -59,7 +62,9 @@ export interface QueueParts {
   rules: Pick<RuleKeeping, 'catalog' | 'intake' | 'seats' | 'usage'>
 }
 
-/** The binding operations are injected instead of imported, because the exchange module depends on this module. */
+/**
+ * Binds queues to exchanges. This interface avoids an import cycle, because the exchange module imports this module.
+ */
 export interface Bindings {
   bind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
   unbind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
@@ -85,7 +90,7 @@ export interface LatestDelivery {
   isSame: boolean
   /** True if the visibility timeout of the latest delivery is known to have ended. */
   isOver: boolean
-  /** The methods that settle the latest delivery. They still work after the record has gone back into the queue. */
+  /** Acknowledges or otherwise settles the latest delivery. This works even if the record is back in the queue. */
   settling: Settling
 }
 
@@ -119,7 +124,8 @@ export class PublicQueue<T> implements Queue<T> {
     const asked = checkSendOptions(options, member.options.settings.type === 'key-shared')
     const { groupId, headers, confirm, timeoutMs } = asked
     const settings = {
-      // Strip dead-letter headers, so that an application can resend a dead letter with its headers unchanged.
+      // An application may resend a dead letter together with all of its headers. Remove the headers that apply only to
+      // the earlier send, such as the dead-letter headers and the expiry.
       headers: {
         ...headersToResend(headers ?? {}),
         ...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }),
@@ -151,14 +157,14 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Takes back the records that were prefetched for busy consumers on this peer. Call this before a `receive` that must
-   * get the oldest record.
+   * Requeues the records that were prefetched for local consumers that have reached their concurrency limit. Call this
+   * before a `receive` that must get the oldest record.
    */
   releasePrefetched(): void {
     this.#parts.member.queue.releasePrefetched()
   }
 
-  /** `holder` identifies the client that gets the records, so that we can count each client's records in flight. */
+  /** Receives records. `holder` identifies the calling client, so that records in flight can be counted per client. */
   async receive(options: ReceiveOptions = {}, holder?: object): Promise<DeliveredRecord<T>[]> {
     const checked = checkReceiveOptions(options)
     const endUse = this.#parts.rules.usage.addReceiver(this.name)
@@ -241,16 +247,17 @@ export class PublicQueue<T> implements Queue<T> {
     const { member, clock } = this.#parts
     const { removed, left, end } = await member.queue.purge(options.keepInFlight)
     if (left === 0) return removed
-    // Use a short-lived receiver. The regular receiver would stay in the group afterwards and take slots from the
-    // consumers, so that the consumers would get their records out of order.
+    // Create a temporary receiver for the rest of the purge. The regular receiver would stay in the group afterwards
+    // and take slots away from the real consumers. Those consumers would then get their records out of order.
     const receiver = new Receiver(member, clock)
     const queue = new PublicQueue<T>({ ...this.#parts, open: () => ({ member, receiver }) })
     return removed + (await queue.#removeReturned(left, end).finally(() => receiver.end()))
   }
 
   /**
-   * Purges the records that other members delivered, and that have since gone back into the queue. Only the holder of a
-   * slot knows which records those are. So this method finds them by receiving them.
+   * Finishes a purge that kept the records in flight. Some of the kept records were delivered by other members, and may
+   * in fact be back in the queue. Only the holder of each slot knows which ones. So this method receives whatever is
+   * ready, and acknowledges the records before offset `end`.
    */
   async #removeReturned(left: number, end: number): Promise<number> {
     const { clock } = this.#parts
@@ -268,9 +275,9 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Whether it is worth calling `receive` again after it returned nothing. That is the case if the queue has ready
-   * records, which a busy peer may not have offered yet. Always false for a FIFO queue, because its ready records may
-   * be waiting for earlier records with the same key.
+   * Whether the queue has ready records. If so, it is worth retrying a `receive` that returned nothing, because a busy
+   * member may not have offered its records yet. Always false for a FIFO queue, because its records may be waiting for
+   * earlier records with the same key.
    */
   async hasReady(): Promise<boolean> {
     const { records, settings } = await this.counts()
@@ -326,7 +333,7 @@ export class PublicQueue<T> implements Queue<T> {
     return redrive({ dead: { member, queue }, targetOf, original }, max)
   }
 
-  /** `receivers` in the result lists the peers that receive from the queue. */
+  /** Returns the queue's message counts. The field `receivers` lists the peers that consume from the queue. */
   async counts(): Promise<QueueCounts & { receivers: PeerId[] }> {
     const { member } = this.#parts
     await member.caughtUp()
@@ -349,7 +356,8 @@ export class PublicQueue<T> implements Queue<T> {
   async currentCounts(unsettled: number | undefined): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
     await this.#parts.member.level()
     const counts = await this.counts()
-    // With `keepInFlight`, a record is in flight until its visibility timeout ends, even if no consumer has it.
+    // `unsettled` includes only the records that consumers have. It is too low with `keepInFlight`, because a record
+    // then stays in flight until its visibility timeout ends, even if its consumer has left.
     if (unsettled === undefined || counts.settings.keepInFlight) return counts
     return sharesOf(counts.records, unsettled, counts.delayed)
   }
@@ -378,7 +386,7 @@ export class PublicQueue<T> implements Queue<T> {
 
   events(): AsyncIterable<GroupEvent> {
     const { member } = this.#parts
-    // The error is ignored here, because `stats()` reports it.
+    // Ignore a failure to open the queue. The application gets that error when it calls `stats()`.
     member.open().catch(() => undefined)
     return member.events.listen()
   }

@@ -37,15 +37,16 @@ export const storedRules = z.object({
   /** If true, a requeued message goes back to its original position instead of to the end of the queue. */
   keepPlace: flag,
   /**
-   * The destination of dead letters. `exchange` is the stored name of an exchange, and `route` is a routing key.
-   * Without `exchange`, the routing key names a queue. Without `route`, each message keeps its own routing key.
+   * The destination of dead letters. `exchange` is the internal name of an exchange, and `route` is a routing key. If
+   * `exchange` is not set, the routing key is the name of a queue. If `route` is not set, each message keeps its own
+   * routing key.
    */
   deadLetter: z
     .union([z.literal('drop'), z.object({ exchange: z.string().optional(), route: z.string().optional() })])
     .optional(),
   /**
-   * The stored name of the dead-letter queue, if an application or an SQS client has set one. `deadLetter` takes
-   * precedence.
+   * The topic name of the dead-letter queue, if an application or an SQS client has set one. If the rule `deadLetter`
+   * is also set, that rule takes precedence.
    */
   deadLetterQueue: z.string().refine(isTopicName).optional(),
   /** The queue is deleted when no peer has used it for this long. */
@@ -100,8 +101,9 @@ export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes
 }
 
 /**
- * Returns the priority attributes of a message. `priority` has only ten levels, and is the only attribute that 0.1.0
- * peers read. If the queue has more levels, `priority` is scaled down to ten, and `level` holds the exact value.
+ * Converts a requested priority into the attributes `priority` and `level`. Peers of version 0.1.0 read only
+ * `priority`, which has ten possible values. If the queue has more priorities than that, `level` holds the exact
+ * priority, and `priority` holds a scaled-down approximation.
  */
 function priorityOf(rank: number, highest: number): Pick<RequestedAttributes, 'priority' | 'level'> {
   const level = Math.min(rank, highest)
@@ -110,8 +112,8 @@ function priorityOf(rank: number, highest: number): Pick<RequestedAttributes, 'p
 }
 
 /**
- * The rules can route all dead letters directly to one queue, without an exchange. Returns that queue, or undefined if
- * the rules do not do so.
+ * Returns the queue that the `deadLetter` rule names directly, by giving a routing key but no exchange. Returns
+ * undefined if the rule has any other form.
  */
 export function deadLetterQueueOf(queue: TopicName, rules: Rules): TopicName | undefined {
   const { exchange, route } = deadLetterRouteOf(rules) ?? {}
@@ -126,9 +128,9 @@ export function groupSettingsOf(queue: TopicName, rulesOf: (queue: TopicName) =>
   const rules = rulesOf(queue) ?? noRules
   const { maxReceives, keepPlace, maxLength, maxBytes, maxPriority, deadLetter, deadLetterQueue } = rules
   const target = deadLetterQueueOf(queue, rules)
-  // A 0.1.0 peer appends dead letters to the group's dead-letter queue without applying that queue's rules. So such a
-  // peer may use the target queue directly only if the target has no rules that would affect a dead letter. Otherwise
-  // it uses the forwarding queue, and newer peers route the dead letters from there.
+  // Choose the queue to which peers of version 0.1.0 append dead letters. Those peers ignore the rules of the
+  // destination queue. So they may write to `target` directly only if `target` has no rules that would affect a dead
+  // letter. Otherwise they write to the forwarding queue, and newer peers route the dead letters from there.
   const olderPeersUse = target !== undefined && target !== queue && isPlain(rulesOf(target)) ? target : forwardingQueue
   return {
     ...(maxReceives !== undefined && { maxReceives }),

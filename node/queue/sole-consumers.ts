@@ -1,7 +1,7 @@
 /**
- * A durable queue can be limited to one consumer, either an exclusive consumer or a single active consumer. This file
- * tracks which peer has that consumer, and so owns the queue. The owner writes an entry to the registry. The entry is
- * valid for as long as the owner is in the cluster.
+ * A durable queue can be limited to one consumer, either an exclusive consumer or a single active consumer. The peer
+ * that has this consumer is called the queue's owner. This file tracks the owner of each queue. The owner announces
+ * itself in a registry entry, which is valid for as long as the owner is present in the cluster.
  */
 import type { Entry } from '../registry/entry.ts'
 import type { EntryKind } from '../registry/kind.ts'
@@ -38,7 +38,7 @@ export class SoleConsumers {
     this.#options = options
   }
 
-  /** Returns the peer that owns the queue, or undefined if no peer other than this one owns it. */
+  /** Returns the peer that owns the queue. Returns undefined if the queue has no owner, or if this peer owns it. */
   otherOwnerOf(queue: TopicName): PeerId | undefined {
     const { me, registry, isHere } = this.#options
     const entry = registry.get(`${prefix}${queue}`)
@@ -46,8 +46,8 @@ export class SoleConsumers {
   }
 
   /**
-   * Makes this peer the owner. Resolves with false if another peer owns the queue. Calls for the same queue must not
-   * overlap. Rejects with `PeerClosed`.
+   * Makes this peer the owner of the queue. Resolves with false if another peer owns the queue. Calls for the same
+   * queue must not overlap. Rejects with `PeerClosed` if this peer closes.
    */
   async acquire(queue: TopicName): Promise<boolean> {
     const endClaim = await this.#options.race.enter(`${prefix}${queue}`, () => this.otherOwnerOf(queue) !== undefined)
@@ -65,7 +65,7 @@ export class SoleConsumers {
     if (this.otherOwnerOf(queue) === undefined) await this.#write(queue, '')
   }
 
-  /** Clears the entries that this peer left in the registry before it restarted. */
+  /** Clears the registry entries that still name this peer as a queue's owner from before its restart. */
   withdrawLeftovers(): void {
     const { registry } = this.#options
     for (const name of [...registry.names(prefix)]) this.onEntry(registry.get(name) as Entry)

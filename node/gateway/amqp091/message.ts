@@ -32,7 +32,7 @@ export interface ReadProperties {
 export class PropertiesReader {
   #last: ReadProperties | undefined
 
-  /** Decodes the encoded properties `exact`. The result includes a copy of those bytes. Throws `AmqpError`. */
+  /** Decodes a message's AMQP properties from the bytes in `exact`. Throws `AmqpError` if the bytes are invalid. */
   read(exact: Buffer): ReadProperties {
     if (this.#last?.exact.equals(exact)) return this.#last
     const properties = readProperties(new ByteReader(exact))
@@ -41,8 +41,8 @@ export class PropertiesReader {
   }
 
   /**
-   * Drops the cached result if it is large, because the caches of many channels would together use too much memory.
-   * Call this after each input chunk.
+   * Drops the cached properties if they are large. Each channel has its own cache, so large entries would add up to too
+   * much memory. Call this after processing each chunk of data from the socket.
    */
   forgetLarge(): void {
     if (this.#last !== undefined && this.#last.exact.length > limits.amqpCachedBytesMax) this.#last = undefined
@@ -90,7 +90,7 @@ export class PropertiesWriter {
   #text = ''
   #exact = defaultProperties
 
-  /** Returns the encoded properties of a message. For a dead letter, they include its history. */
+  /** Returns the encoded AMQP properties of a message. For a dead letter, the `x-death` header is added to them. */
   of(headers: Headers): Buffer {
     const exact = this.exactOf(headers)
     return isDead(headers) ? withDeaths(exact, headers) : exact

@@ -36,7 +36,7 @@ export class Channel {
     return this.#socket.readyState === this.#socket.OPEN
   }
 
-  /** Sends a small control message at once. Terminates the connection if the other side has stopped reading. */
+  /** Sends a small JSON message immediately. Terminates the connection if the other side has stopped reading. */
   send(message: object): void {
     if (this.#socket.bufferedAmount > limits.apiUnreadBytesMax) this.#socket.terminate()
     if (this.open) this.#socket.send(JSON.stringify(message))

@@ -1,5 +1,5 @@
 /**
- * Records the last hour of rates, lag, queue depth and events for the web console. Only the topics, queues and groups
+ * Keeps one hour of history for the web console: rates, lag, queue depth and events. Only the topics, queues and groups
  * that this peer already stores are sampled. The peer spends at most 5% of its time on sampling.
  */
 import { z } from 'zod'
@@ -18,7 +18,7 @@ export interface HistoryJson {
   everyMs: number
   /** When the last sample was taken. */
   time: number
-  /** The samples of each value, oldest first. A missing sample is null. */
+  /** The samples of each metric, oldest first. A missing sample is null. */
   values: Record<string, (number | null)[]>
 }
 
@@ -53,8 +53,8 @@ export class History {
   }
 
   /**
-   * Takes samples from the status of logs that a client has requested. Logs are not sampled periodically, because
-   * reading their status requires requests to other peers.
+   * Adds samples for the ordered logs. Called whenever a client has requested the status of the logs. Logs are not
+   * sampled periodically, because reading their status requires requests to other peers.
    */
   addLogs({ logs, groups }: LogsJson): void {
     const now = Date.now()
@@ -132,14 +132,14 @@ export class History {
     this.#samples.forgetOld(now)
   }
 
-  /** Stores a sample unless its value is unknown. Returns the value, or 0, so that callers can add up totals. */
+  /** Stores `value` as a sample and returns it. If `value` is undefined, stores nothing and returns 0. */
   #add(subject: string, name: string, value: number | undefined, now: number): number {
     if (value !== undefined) this.#samples.add(subject, name, value, now)
     return value ?? 0
   }
 }
 
-/** Turns counters that only grow into rates per second. */
+/** Computes per-second rates from cumulative counters. */
 class Rates {
   #counters = new Map<string, number>()
   at = 0

@@ -66,7 +66,7 @@ export async function startMonitor({ peer, listen }: { peer: Peer; listen: strin
   return { address: addressOf(app, where.host), close, [Symbol.asyncDispose]: close }
 }
 
-/** Returns the address with the actual port. */
+/** Returns the `HOST:PORT` on which `app` listens. If port 0 was requested, the result has the assigned port. */
 export function addressOf(app: FastifyInstance, host: string): string {
   const bound = app.server.address()
   const port = typeof bound === 'object' && bound ? bound.port : 0

@@ -22,7 +22,10 @@ interface Link {
 const dropsMax = 6
 /** If the cluster has more peers than this, their names appear only after zooming in. */
 const namedMax = 60
-/** Lines get shorter as the cluster grows, so that a cluster of any size fits the canvas. */
+/**
+ * The line between two peers has the length `lineSum` divided by the number of peers, limited to the range from
+ * `lineMin` to `lineMax`. Shorter lines let a large cluster fit the canvas.
+ */
 const lineMax = 170
 const lineMin = 60
 const lineSum = 1_700
@@ -126,8 +129,8 @@ export class Drawing {
   }
 
   /**
-   * Sends dots along a link, for the `came` batches that have arrived since the last poll. The dots start at even
-   * intervals until the next poll.
+   * Animates dots along a link, one dot per batch. `came` is the number of batches that have arrived since the last
+   * poll. The dots are spread evenly over the time until the next poll.
    */
   #travel(link: Link, came: number): void {
     if (matchMedia('(prefers-reduced-motion: reduce)').matches) return

@@ -101,7 +101,7 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
   }
 }
 
-/** Describes an event that has no sentence of its own. */
+/** Returns a generic description of an event: its type, followed by the name and value of each field. */
 function otherOf({ type, time: _, ...rest }: { type: string; time: number }): string {
   const details = Object.entries(rest).map(([name, value]) => `${name} ${value}`)
   return [type.replaceAll('-', ' '), ...details].join(', ')

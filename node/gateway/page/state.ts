@@ -18,7 +18,7 @@ export function say(text: string): void {
   if (text !== '') noticeTimer = setTimeout(() => say(''), noticeMs)
 }
 
-/** Counts the changes made in this tab. Lists that do not poll reload when the count changes. */
+/** A counter that `refresh()` increments. Views that do not poll watch this counter, and reload when it increases. */
 export const changes = signal(0)
 
 interface Poll {
@@ -54,7 +54,7 @@ export function lastPolled<T>(path: string): T | undefined {
   return polls.get(path)?.answer.value as T | undefined
 }
 
-/** Reloads the data of the open view. Call it after a change. */
+/** Reloads the data of the current view. Call this after the user has changed something on the peer. */
 export function refresh(): void {
   changes.value++
   for (const poll of polls.values()) if (poll.users > 0) void poll.ask()

@@ -1,4 +1,7 @@
-/** Stores the message move tasks of each dead-letter queue in the registry, where all peers can read them. */
+/**
+ * Stores the tasks that SQS clients start with `StartMessageMoveTask`. Each task moves messages out of a dead-letter
+ * queue. The tasks are kept in the registry, so that all peers can read them.
+ */
 import { z } from 'zod'
 import type { TopicName } from '../../types.ts'
 import type { QueueRegistry } from '../contract.ts'
@@ -6,8 +9,8 @@ import type { MoveTask } from './tasks.ts'
 
 const tasksEntry = 'sqs-moves'
 /**
- * The registry entry that holds the id of a cancelled task. It is separate from the entry with the tasks, because the
- * server that runs a task keeps rewriting that entry, and could overwrite the cancellation.
+ * The registry entry that holds the id of a cancelled task. The cancellation is not stored in `tasksEntry`, because the
+ * peer that runs a task keeps rewriting `tasksEntry`, and could overwrite the cancellation.
  */
 const cancelEntry = 'sqs-move-cancelled'
 

@@ -1,4 +1,7 @@
-/** Caches responses for five minutes, so that repeated sends and receives get the same response, as in SQS. */
+/**
+ * Caches responses for five minutes. As in SQS, a client that retries a `SendMessage` or `ReceiveMessage` request with
+ * the same deduplication id or attempt id gets the original response.
+ */
 import { limits } from '../../limits.ts'
 import type { Clock } from '../contract.ts'
 

@@ -31,8 +31,8 @@ export interface Caller {
 }
 
 /**
- * Whether the user may access the queue's namespace. This must be checked for each queue, because a request can give a
- * queue's stored name, and thereby reach into any namespace.
+ * Whether the user may access the queue's namespace. Check this for every queue that a request names. A queue name can
+ * have a namespace prefix, so a request can name a queue in any namespace.
  */
 export function maySee(user: User, queue: string): boolean {
   return user.mayEnter(namespaceOf(queue))

@@ -55,18 +55,21 @@ export interface DispatcherOptions {
    * the announcement is replicated. Returns undefined if no announcement is made.
    */
   onDelayed(delivery: Delivery, ms: number): Promise<void> | undefined
-  /** Whether delivery must pause, because other members may be delivering our records without our knowledge. */
+  /**
+   * Whether delivery must pause because no friend responds. Other members may then have taken over our slots without
+   * our knowledge.
+   */
   isCutOff(): boolean
   /**
-   * Whether the reader may soon find records with a higher priority than those in the backlog. The dispatcher waits
-   * while this is true, so call `serve` when it becomes false.
+   * Whether the part of the log that has not been read yet may hold records with a higher priority than those in the
+   * backlog. The dispatcher assigns no records while this is true, so call `serve` when it becomes false.
    */
   awaitsUrgent?(): boolean
   onRoom(): void
   onIdle(): void
   /**
-   * Called when the last in-flight record of a slot may have been settled. Such a slot can be handed over to another
-   * member.
+   * Called after records have been settled or requeued. A slot may now have no records in flight, and can then be
+   * handed over to another member.
    */
   onFreed(): void
   onServed(): void
@@ -75,8 +78,9 @@ export interface DispatcherOptions {
 }
 
 /**
- * Other members start a record's visibility timeout when we announce the delivery attempt. If the application receives
- * the record more than this many ms after the announcement, we announce the timeout again.
+ * Other members measure a record's visibility timeout from the moment we announce the delivery attempt. But the real
+ * timeout starts only when the application receives the record. If that happens more than `lateMs` after the
+ * announcement, we tell the other members when the timeout really ends.
  */
 const lateMs = 200
 
@@ -94,12 +98,15 @@ export class Dispatcher implements AckHandler {
   readonly #check: DuplicateCheck
   readonly #deadLetters: DeadLetterMover
   readonly #timer: WakeTimer
-  /** Created once, so that V8 keeps `Backlog.take` optimised. */
+  /**
+   * A callback for `Backlog.take`. It is created only once, because a new closure for each call would make V8
+   * deoptimise that method.
+   */
   readonly #attemptsOf = (slot: number, feed: FeedId, index: number) =>
     this.#options.progress.attempts(slot, feed, index)
   /**
-   * The dispatcher assigns no records until this time. It pauses when a write of delivery attempts fails. The pause
-   * lets the records of the failed write be delivered before any later records.
+   * The dispatcher assigns no records until this time. It pauses when it fails to announce delivery attempts on the
+   * control topic. The affected records are requeued during the pause, so that later records do not overtake them.
    */
   #pausedUntil = 0
   #pauses = 0
@@ -138,8 +145,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Removes a target and requeues its `unused` records. The application may still settle the records that it has
-   * received.
+   * Removes a recipient. `unused` lists the records that were assigned to the recipient but never reached the
+   * application, and these records are requeued. The application may still settle the records that it did receive.
    */
   leave(target: DeliveryTarget, unused: readonly LoadedRecord[]): void {
     this.#recipients.delete(target)
@@ -163,14 +170,15 @@ export class Dispatcher implements AckHandler {
     this.serve()
   }
 
-  /** Schedules the assignment of ready records. Several calls before the next microtask result in one run. */
+  /** Assigns ready records to recipients in a microtask. Further calls before that microtask have no effect. */
   serve(): void {
     if (this.#isServing || this.#closed) return
     this.#isServing = true
     queueMicrotask(() => {
       this.#isServing = false
-      // A batched write to the control topic may be pending. Unless a consumer is running low on records, postpone the
-      // assignment until just before that write, so that the new attempts are included in it.
+      // If a delayed write to the control topic is pending, do not assign records now. `#onChange` has scheduled an
+      // assignment just before that write, so that the write also announces the new attempts. But do not wait for the
+      // write if a consumer is running out of records.
       if (this.#hasChanged && this.#options.deliveryLog.isPatient && !this.#recipients.isAnyLow) return
       this.#serve()
     })
@@ -232,7 +240,9 @@ export class Dispatcher implements AckHandler {
     await this.requeue(delivery, 0, 'rejected')
   }
 
-  /** Puts a record back into the backlog. Unlike `nack`, this does nothing if the delivery has already ended. */
+  /**
+   * Puts a record back into the backlog. If the delivery has already ended, this does nothing, whereas `nack` throws.
+   */
   requeue(delivery: Delivery, delayMs = 0, reason: ReturnReason = 'gone'): Promise<unknown> | undefined {
     const { backlog, clock, settings, onDelayed } = this.#options
     const isLast = reason === 'refused' && delivery.attempt >= receivesMaxOf(settings)
@@ -295,16 +305,17 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Changes the time before which we must not deliver a record. The member `by` has delivered the record, and has now
-   * announced a new end for its timeout or delay.
+   * Sets the earliest time at which we may deliver a record to `at`. Called when another member (`by`) has delivered
+   * the record, and later announces a new visibility timeout or redelivery delay for it.
    */
   holdBackUntil(feed: FeedId, index: number, at: number, by: PeerId): void {
     if (this.#options.backlog.holdBackUntil(feed, index, at, by)) this.#timer.wakeAt(at)
   }
 
   /**
-   * Applies a nack or an extension that identifies its delivery by a receipt. Receipts are used when the application is
-   * on another member, or when the visibility timeout has already ended.
+   * Nacks a record if `isRefused` is true, and otherwise extends its visibility timeout. The application has identified
+   * the delivery by its receipt. That is necessary if the application is on another member, or if the visibility
+   * timeout has already ended.
    */
   onReceipt({ slot, feed, index, ms }: PostponedRecord, attempt: number, isRefused: boolean): void {
     const { backlog, clock, progress } = this.#options
@@ -449,8 +460,9 @@ export class Dispatcher implements AckHandler {
   readonly #serveLater = () => this.serve()
 
   /**
-   * Loads the records, announces the attempts, and pushes the records to the target. The push waits for `previous`, so
-   * that the target gets its records in the order of assignment. If the announcement fails, all records are requeued.
+   * Loads the records, announces the delivery attempts, and passes the records to `target`. If the announcement fails,
+   * all records are requeued. `previous` is the promise of the previous call for this target. Waiting for it keeps the
+   * records in order.
    */
   async #loadAndPush(
     target: DeliveryTarget,
@@ -494,7 +506,9 @@ export class Dispatcher implements AckHandler {
     if (!isWritten) this.#pause(now)
   }
 
-  /** Whether the loaded record can be delivered. If not, this method has settled or requeued the record. */
+  /**
+   * Returns true if the loaded record can be delivered. Otherwise removes or requeues the record, and returns false.
+   */
   #isDeliverable(delivery: Delivery, loaded: LoadedRecord | 'gone' | undefined): loaded is LoadedRecord {
     const { slot, feed, index } = delivery
     if (delivery.assignedTo === undefined) return false
@@ -507,8 +521,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Removes an expired or duplicate record. An expired record is passed to the `DeadLetterMover`, and a duplicate is
-   * acknowledged.
+   * Removes an expired or duplicate record. An expired record is requeued with the reason `expired`, which sends it to
+   * the `DeadLetterMover`. A duplicate is acknowledged.
    */
   #remove(delivery: Delivery): void {
     if (this.#check.isExpired(delivery)) void this.requeue(delivery, 0, 'expired')
@@ -556,8 +570,9 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Schedules the assignment of more records just before the next write. One control message then carries both the
-   * acknowledgements and the attempts for the next records.
+   * Called when a record has been settled or requeued. Arranges for more records to be assigned just before the next
+   * write to the control topic. One control message can then carry both the acknowledgements and the new delivery
+   * attempts.
    */
   #onChange(isPatient = false): void {
     if (!isPatient) this.#options.deliveryLog.hurry()

@@ -52,9 +52,9 @@ export interface OpenRecord {
 export class OpenRecords {
   readonly #options: OpenRecordsOptions
   /**
-   * For each feed, the group's start time, converted to the clock of the feed's author. The time is cached because this
-   * peer eventually forgets an author's clock skew. A new conversion could then exclude records that were included
-   * before.
+   * For each feed, the group's start time, adjusted for the clock skew of the feed's author. The adjusted time is
+   * cached, because this peer eventually forgets the skew. Without the skew, the start time could move forward, and the
+   * group would skip records that it should consume.
    */
   readonly #latest = new Map<FeedId, number>()
   #rewinds = 0
@@ -77,8 +77,8 @@ export class OpenRecords {
   }
 
   /**
-   * Returns the earliest send time that a record of this batch must have for the group to consume it. Returns
-   * `Infinity` if the whole batch is before the group's start.
+   * Returns the time from which the group consumes the records of this batch. Records that were sent earlier are
+   * skipped. Returns `Infinity` if the whole batch is before the group's start position.
    */
   wantedSince({ feed, author, fields: head }: SignedHead): number {
     const { start, latestBy } = this.#options
@@ -189,7 +189,8 @@ export class OpenRecords {
         if (head.firstIndex + head.count <= done) from = middle + 1
         else to = middle
       }
-      // Check all later batches too, because a batch that was lost and fetched again is stored after its successors.
+      // Find the lowest offset among all remaining batches of the feed. The first of them need not have the lowest
+      // offset, because a batch that was lost and fetched again is stored after newer batches.
       for (; from <= last && first > log.startOffset; from++) {
         const pause = clock.breathe()
         if (pause !== undefined) await pause

@@ -1,7 +1,7 @@
 /**
  * Writes three types of control message about individual records:
- * - `had` reports a record that two members may have delivered.
- * - `wait` reports a delay.
+ * - `had` names a record that two members may have delivered.
+ * - `wait` says that a record must not be redelivered for some time.
  * - `unused` withdraws a delivery attempt that was announced but never reached an application.
  */
 import { limits } from '../../limits.ts'
@@ -28,8 +28,9 @@ export class RecordReports {
   }
 
   /**
-   * Notes that a record must not be redelivered for `ms`. The next `write` reports this to the other members. `isFirst`
-   * is true if no other such report is waiting. `replicated` resolves when the write has finished.
+   * Stores a record's redelivery delay of `ms` milliseconds. The next call to `write` announces the delay to the other
+   * members. In the result, `isFirst` is true if this is the only delay that is waiting to be announced. `replicated`
+   * resolves when the write has finished.
    */
   addDelay({ slot, feed, index }: Delivery, ms: number): { isFirst: boolean; replicated: Promise<void> } {
     return { isFirst: this.#delays.push([slot, feed, index, ms]) === 1, replicated: this.#delaysReplicated.promise }
@@ -62,8 +63,8 @@ export class RecordReports {
   }
 
   /**
-   * Resolves the promise that callers of `addDelay` wait for, even if the write fails. If a delay is not written, this
-   * member still applies it until the member stops.
+   * Resolves the `replicated` promise of `addDelay` once `written` has succeeded or failed. A failure is ignored,
+   * because this member still enforces the redelivery delays locally for as long as it runs.
    */
   #endDelays(written?: Promise<unknown>): void {
     const { resolve } = this.#delaysReplicated

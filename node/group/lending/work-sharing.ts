@@ -25,8 +25,8 @@ interface MemberCounts extends Counts {
   ready: number
   run?: number | undefined
   /**
-   * Set while the member has records in flight. `since` is when that began. `until` is one lease duration after the
-   * member last reported records in flight.
+   * Describes the period in which the member has had records in flight. The period began at `since`. It ends at
+   * `until`, which is one lease duration after the member last reported records in flight.
    */
   busy?: { since: number; until: number } | undefined
 }
@@ -88,8 +88,8 @@ export class WorkSharing {
     const { run: known = run, busy } = this.#counts.get(by) ?? {}
     // The member restarted before it was declared dead, so it no longer has the records that it had borrowed.
     if (run > known) this.forgetDead((peer) => peer === by)
-    // `run` increases with each restart of the member. Keep the highest value. If a late heartbeat could lower it, the
-    // next current heartbeat would look like another restart.
+    // `run` increases with each restart of the member. Store the highest value seen so far. Otherwise a delayed
+    // heartbeat from before a restart would lower the value, and the next heartbeat would look like another restart.
     this.#counts.set(by, {
       out,
       delayed,
@@ -101,8 +101,9 @@ export class WorkSharing {
   }
 
   /**
-   * Stores the number of ready records that a member reported in a delivery message. `isServing` is true if the member
-   * is delivering records. We remember that now, because the member may finish before its next heartbeat.
+   * Handles a `work` message, in which a member announces delivery attempts and its number of ready records. If
+   * `isServing` is true, the member has just delivered records, and we mark it as busy. We cannot rely on heartbeats
+   * for that, because the records may be acknowledged before the member's next heartbeat.
    */
   onDeliveries(by: PeerId, ready: number, isServing: boolean): void {
     const known = this.#counts.get(by)
@@ -143,8 +144,8 @@ export class WorkSharing {
   }
 
   /**
-   * Applies a `wait` message that lists receipts. An application has used each receipt to nack a record or to extend
-   * its timeout.
+   * Handles a `wait` message that contains receipts. For each receipt, an application has either nacked the record or
+   * extended the record's visibility timeout.
    */
   onReceipts({ records, receipts = [] }: WaitMessage, since: number): void {
     const now = this.#options.clock.now()
@@ -162,7 +163,8 @@ export class WorkSharing {
 
   forgetDead(isDead: (peer: PeerId) => boolean): void {
     for (const peer of this.#counts.keys()) if (isDead(peer)) this.#counts.delete(peer)
-    // With `keepInFlight`, a loan lasts its full time even if the borrower dies, like a delivery to a local receiver.
+    // With `keepInFlight`, a record stays in flight until its visibility timeout ends, even if its consumer has died.
+    // So in that case, do not take lent records back from a dead borrower.
     const isOver = this.#options.settings.keepInFlight ? () => false : isDead
     this.#lent?.takeBackFromDead(isOver)
     this.loans.expire(isOver)
@@ -177,13 +179,14 @@ export class WorkSharing {
   }
 
   /**
-   * Call this after the local consumers have been served. Announces any remaining ready records, so that idle members
-   * can borrow them.
+   * Announces that this member has ready records, so that idle members can borrow them. Call this after the local
+   * consumers have taken all the records that they have room for.
    */
   onServed(): void {
     const { backlog, clock, isQueue } = this.#options
     if (!isQueue || this.#isAnnounced || backlog.ready === 0 || this.#timer !== undefined) return
-    // Wait longer if a delivery message is pending, because that message also carries the ready count.
+    // Wait longer if we are about to announce delivery attempts. That announcement includes the number of ready
+    // records, so a separate message may be unnecessary.
     const wait = this.#deliveryLog?.isCollecting ? limits.groupStockMs : limits.groupStockSoonMs
     const at = Math.max(clock.now() + wait, this.#announcedAt + limits.groupStockMs)
     this.#timer = clock.after(at - clock.now(), () => this.#writeReady(at))
@@ -212,7 +215,10 @@ export class WorkSharing {
     return sum
   }
 
-  /** The number of records in flight on all members. A dead member is included until our next heartbeat removes it. */
+  /**
+   * The number of records in flight on all members. The records of a dead member are still included until we write our
+   * next heartbeat.
+   */
   get inFlight(): number {
     let sum = this.#options.backlog.inFlight
     for (const [peer, { out }] of this.#counts) if (peer !== this.#options.me) sum += out
@@ -234,7 +240,7 @@ export class WorkSharing {
     const lenders = [...this.#counts].filter(([peer, { ready }]) => ready > 0 && peer !== me && live.includes(peer))
     const [peer, counts] = lenders[Math.floor(random.float() * lenders.length)] ?? []
     if (peer === undefined || counts === undefined) return undefined
-    // Estimate the lender's remaining records until its next message gives the real count.
+    // Assume that the lender gives us `max` records. Its next message replaces this estimate with the real number.
     counts.ready = Math.max(0, counts.ready - max)
     return this.#borrowed?.ask(peer, max, runs)
   }

@@ -24,8 +24,8 @@ export class Beating {
   }
 
   /**
-   * Takes waiting records away from consumers that have stopped requesting them. If no consumer is active and nothing
-   * is in flight, this member gives up its slots.
+   * Takes prefetched records back from consumers that have stopped requesting records. If no consumer is active and no
+   * record is in flight, this member gives up its slots.
    */
   #suspendStalledConsumers(now: number): void {
     const { options, roster, backlog, consumers } = this.#core
@@ -45,8 +45,9 @@ export class Beating {
     const now = clock.now()
     this.#suspendStalledConsumers(now)
     const strangers = parts.topics.strangers(options.control)
-    // In a group, a member with more consumers gets more slots. A queue does not do this, because its consumers come
-    // and go with each `receive()`, and can borrow records from other members.
+    // In an ordinary group, a member with more consumers gets more slots. This does not apply to queues (only queues
+    // have `attributesOf`). A queue's consumers come and go with each `receive()`, and can borrow records from other
+    // members.
     if (options.attributesOf === undefined) roster.setConsumers(consumers.active)
     const { beat, effects } = roster.tick(
       now,
@@ -58,7 +59,6 @@ export class Beating {
     this.#core.opened?.deliveryLog.writeAcksNow()
     receiptLog.writeAcksNow()
     reports.write()
-    // The write below may fail. That needs no handling, because the heartbeat then simply does not renew the lease.
     const tails = beat.known && controlLog.versionVectorOf((beat.silent ?? []).map(([peer]) => peer))
     const isUpToDate = controlLog.unread === 0 && !this.#core.isBehind
     const mayRest = isUpToDate && consumers.isActive && rest.mayRest(beat, now)
@@ -71,6 +71,7 @@ export class Beating {
       ...sharing.beatFields(),
     }
     rest.onBeat(message)
+    // A failed write needs no handling, because the heartbeat then simply does not renew the lease.
     controlLog.append(message).then(
       () => this.#onBeatWritten(message, now),
       () => undefined,
@@ -78,8 +79,8 @@ export class Beating {
     const isDead = (peer: PeerId) => roster.isDead(peer, now)
     sharing.forgetDead(isDead)
     lastBeats.forget(isDead)
-    // If a feed is still missing this long after the group was opened, the feed has been removed and will not arrive
-    // later.
+    // Let the group forget its progress on feeds that are no longer in the log. Do not do this just after opening the
+    // group, because a missing feed may then still be on its way from another peer.
     if (now - (this.#core.opened?.at ?? 0) > limits.groupOpeningMs)
       state.progress.forgetGone((feed) => this.#core.opened?.log.feeds.has(feed) !== false)
     quorumCommit?.update()
@@ -109,8 +110,8 @@ export class Beating {
   }
 
   /**
-   * Tries to get our slots sooner. It fetches the control messages of all peers, to prove that no unknown member
-   * competes for the slots.
+   * Tries to get the slots that we have claimed without the usual wait for rivals. The wait is unnecessary if we have
+   * fetched the control messages of all peers, because we then know every competing claim.
    */
   async #askRivals(): Promise<void> {
     const { parts, options, clock, roster, heartbeat, controlLog } = this.#core
@@ -139,7 +140,8 @@ export class Beating {
       } else if (effect.type === 'lost') {
         const { inFlight = [], unused = [] } = this.#core.opened?.dispatcher.dropSlot(effect.slot) ?? {}
         reports.writeUnused(unused)
-        // We lost the slot while our lease was still valid, so the new holder may deliver our in-flight records too.
+        // If we lost the slot while our lease was still valid, the new holder may deliver our in-flight records too.
+        // Report those records as possible double deliveries.
         if (roster.isLeaseValid(clock.now()))
           for (const { slot, feed, index } of inFlight) reports.addDoubleDelivery(slot, feed, index)
         events.emit({ type: 'slot-lost', slot: effect.slot, term: effect.term, to: effect.to, time })

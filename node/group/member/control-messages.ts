@@ -51,8 +51,8 @@ export class ControlMessages {
         if (!isOutdated) sharing.onBeat(by, message)
         heartbeat.beatBy(roster.urgentBeatAt(now))
         if (parts.rivals.areLinked) heartbeat.beatBy(roster.ackBeatAt(now))
-        // In an exclusive group, our consumers fail if another member holds the slot. A member that is leaving does not
-        // count, because it holds the slot only until its in-flight records are settled.
+        // In an exclusive group, our consumers fail if another member holds the slot. Make an exception if that member
+        // is leaving, because it will release the slot as soon as its in-flight records are settled.
         if (options.settings.type === 'exclusive' && !isOutdated && !message.leaving) this.#enforceExclusive(by)
         // Announce a newly granted slot immediately, because other members must know that we hold it before we deliver
         // its records.
@@ -104,9 +104,9 @@ export class ControlMessages {
         for (const change of GroupState.changesIn(message)) this.#onChange(change)
         beating.apply(roster.onSnapshot(message))
         if (message.sought !== undefined) this.onSeek(message.sought)
-        // `had` lists recent deliveries. Ignore that list in our own snapshots once the group is open, because we
-        // already know those deliveries. While the group is still opening, the list may be the only trace of what we
-        // delivered before a restart.
+        // The field `had` lists recent deliveries. If we wrote this snapshot and the group is open, we already know
+        // those deliveries, so ignore the list. While the group is still opening, we need the list, because it may be
+        // the only trace of what we delivered before a restart.
         state.onSnapshot(
           by === parts.me && this.#core.opened?.dispatcher !== undefined ? { ...message, had: [] } : message,
         )
@@ -143,8 +143,8 @@ export class ControlMessages {
     // message with different settings.
     if (this.#core.isRead) {
       this.compare()
-      // Another member opened the group before we did, so its settings have replaced ours. Publish the settings that
-      // were requested here as a change.
+      // If we wrote the previous opening, an earlier opening by another member has just replaced our settings. Publish
+      // our settings again, this time as a settings change, unless the group already has such a change.
       if (known?.by === parts.me && state.changedAt === 0) this.publishChange().catch(() => undefined)
     }
     if (known !== undefined && !this.#core.isClosed) this.#core.opened?.reader.rewind()

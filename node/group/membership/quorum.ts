@@ -8,8 +8,9 @@ import { remember } from './remember.ts'
 
 export interface Voters {
   /**
-   * Only the holder of one special slot (the editor) may change the list of voters. This is the term number of that
-   * slot when the list was written, or 0 for the first list of a group.
+   * The term of the editor that wrote this list, or 0 for the first list of a group. The editor is the one member that
+   * may change the list. It becomes the editor by taking the lease on a special slot, and gets its term from that
+   * lease.
    */
   term: number
   epoch: number
@@ -107,21 +108,23 @@ export class Quorum {
     }
     if (view.editorTerm !== term || !view.isLeaseValid || this.majorityHeardBeat() < this.#firstBeatWithList) return
     const without = (gone: PeerId) => peers.filter((peer) => peer !== gone)
-    // A departing voter is removed only if the live voters are a majority of the remaining list.
+    // Remove a departing voter only if more than half of the remaining voters are alive.
     const hasLiveMajority = (voters: PeerId[]) => 2 * voters.filter(view.isLive).length > voters.length
     const isGone = (peer: PeerId) => (peer === this.#me ? view.isLeaving : view.isGone(peer))
     const [gone] = [...without(this.#me), this.#me].filter((peer) => isGone(peer) && hasLiveMajority(without(peer)))
     const newcomer = view.active.find((peer) => !peers.includes(peer) && view.isOnTime(peer))
     if (gone !== undefined) change(without(gone))
-    // The last voter stays on the list while it holds slots, because an empty list has no majority.
+    // The last voter removes itself only after it has released all of its slots. Its leases need confirmation by a
+    // majority of the voters, which is impossible with an empty list.
     else if (peers.length === 1 && view.isLeaving && newcomer === undefined && !view.holdsSlots) change([])
     else if (newcomer !== undefined && peers.length < limits.groupVotersMax) change([...peers, newcomer])
   }
 
   /**
-   * Whether this member may stop writing heartbeats. First, it must no longer be a voter. Second, all live voters must
-   * have received our heartbeat number `beat`. That heartbeat announces that this member is leaving, so the voters will
-   * not add it to the list again.
+   * Whether this member may stop writing heartbeats. `beat` is the number of the heartbeat in which this member
+   * announced that it is leaving. Two conditions must be met:
+   * - This member is no longer a voter.
+   * - All live voters have received that heartbeat, so none of them will make this member a voter again.
    */
   mayLeave(beat: number, isLive: (peer: PeerId) => boolean): boolean {
     const { peers } = this.#voters

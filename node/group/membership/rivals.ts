@@ -19,8 +19,8 @@ export interface RivalsOptions {
 
 const pollMs = 20
 /**
- * The longest time that we wait for the cluster to become stable. Waiting longer would gain nothing, because by then a
- * claim is old enough to be granted without this check.
+ * The longest time that `confirmKnown` waits for the set of peers to stop changing. Waiting longer would gain nothing,
+ * because by then a claim on a slot has completed its normal wait for rivals.
  */
 const readyMs = 1_500
 const answerMs = 1_000
@@ -66,15 +66,15 @@ export class Rivals {
       this.#ready = undefined
     })
     await this.#ready
-    // A friend's answer includes everything that the friend has written so far. If the friend claims a slot later, it
-    // must ask us in the same way before it gets the slot, and so learns of our claim.
+    // A friend's answer includes every claim that the friend has written so far. A later claim is no danger either: the
+    // friend must fetch our messages before it takes the slot, and will then see our claim.
     const haveAnswered = this.#isReady && (await sync.settled(control, answerMs, 'level'))
     return haveAnswered && this.#isReady && sync.unanswered(control).length === 0
   }
 
   /**
-   * Whether all known peers are connected and none has joined or left recently. After such a change, more presence
-   * cards may still be on their way.
+   * Whether we are connected to all known peers, and no peer has joined or left recently. Just after a peer has joined
+   * or left, our list of peers may be incomplete, because more presence cards may be on their way.
    */
   get #isReady(): boolean {
     return this.#clock.now() - this.#changedAt >= limits.groupCalmMs && this.areLinked

@@ -104,7 +104,8 @@ interface Quota {
 }
 
 /**
- * A cache of the latest assignment. Most groups have the same members, so a thousand idle groups can share one array.
+ * Caches the latest assignment of slots to members. Most groups have the same members, so they get the same assignment
+ * and can share one `holders` array.
  */
 let last: { input: string; holders: readonly PeerId[] } = { input: '', holders: [] }
 
@@ -138,8 +139,9 @@ function spreadAnew(members: readonly PeerId[], count: number, sharesOf: (peer: 
 }
 
 /**
- * Divides the slots by the largest remainder method (Hamilton 1792). Members with equal remainders are equally eligible
- * for an extra slot.
+ * Computes how many slots each member gets, by the largest remainder method (Hamilton 1792). Each member gets its
+ * proportional share, rounded down. The members with the largest remainders may get one of the leftover slots. Ties
+ * between equal remainders are left to the caller.
  */
 function quotasOf(
   members: readonly PeerId[],

@@ -23,7 +23,10 @@ export class PatternGroups {
     this.#parts = parts
   }
 
-  /** Throws `InvalidOption`, `InvalidTopic`, `GroupConflict`. */
+  /**
+   * Returns the group `name` on the wildcard pattern `topic`. Throws `InvalidOption`, `InvalidTopic` or
+   * `GroupConflict`.
+   */
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown> {
     const pattern = patternIn(topic) as TopicPattern
     const checked = checkGroupOptions(topic, name, options)
@@ -37,7 +40,10 @@ export class PatternGroups {
     return new PatternGroup(member, codec)
   }
 
-  /** Ends all consumers. The groups on the individual topics are drained separately. */
+  /**
+   * Ends the consumers of all groups on patterns. This does not drain the underlying group on each matching topic,
+   * because the peer drains those groups together with its ordinary groups.
+   */
   end(): void {
     for (const member of this.#members.values()) member.end()
   }

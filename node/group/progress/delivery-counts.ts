@@ -10,7 +10,7 @@ import type { Indexes } from './indexes.ts'
 interface Run {
   readonly indexes: Indexes
   readonly count: number
-  /** The run's records with an index below `from` have been acknowledged. */
+  /** The records in `indexes` that are below this index have been acknowledged. */
   from: number
   /** When the records were first delivered, by the wall clock, or 0 if unknown. */
   readonly firstAt: number
@@ -18,7 +18,7 @@ interface Run {
 
 export class DeliveryCounts {
   readonly #runs: Run[] = []
-  /** The same runs as `#runs`, oldest first. */
+  /** The elements of `#runs`, oldest first. */
   readonly #byAge = new Set<Run>()
   #inRuns = 0
   readonly #single = new Map<number, number>()
@@ -81,8 +81,8 @@ export class DeliveryCounts {
   }
 
   /**
-   * Evicts the oldest set of records that were delivered together (a `run` in this file). If most records are stored
-   * individually instead of in such sets, evicts the oldest individual record.
+   * Forgets the oldest delivery counts. If most records are stored individually, forgets the oldest individual record.
+   * Otherwise forgets the oldest `Run`, which is a set of records that were delivered together.
    */
   shift(): void {
     const [index] = this.#single.keys()

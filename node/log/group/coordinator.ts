@@ -40,8 +40,8 @@ interface Pause {
 }
 
 /**
- * The number of pauses of this process that we remember. The members' leases do not run down during a remembered pause.
- * A forgotten pause counts as elapsed time, so a member may be replaced sooner.
+ * How many `Pause` entries the coordinator keeps. The time in which this process was paused does not count against the
+ * members' leases. Once an old entry is dropped, its time counts again, so a lease may expire sooner.
  */
 const pausesMax = 100
 
@@ -135,8 +135,9 @@ export class Coordinator {
     const { clock, silentMs } = this.#options
     const now = clock.now()
     const staying = members.filter(({ id, leaseMs }) => {
-      // If we have had no heartbeat from a member, it may have sent heartbeats to the previous leader. Its lease then
-      // starts at the earlier of two times: when its peer last sent a message, or when we began to track the group.
+      // If we have received no heartbeat from a member yet, the member may have sent its heartbeats to the previous
+      // leader. Measure its lease from when we began to track the group. If the member's peer has been silent for
+      // longer than that, measure from the peer's last message instead.
       const at = heard.get(id)?.at ?? Math.min(since, now - (silentMs(peerOfMember(id)) ?? 0))
       return now - at - this.#pausedSince(at) < leaseMs
     })

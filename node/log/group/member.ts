@@ -53,7 +53,7 @@ export class LogMember {
   readonly #consumers = new Set<MemberConsumer>()
   readonly #copies = new Map<number, Promise<Copy>>()
   readonly #holdings = new Map<number, Holding>()
-  /** The partitions that the member is currently acquiring or giving up. */
+  /** The operations in progress that acquire or give up a partition, keyed by partition number. */
   readonly #changing = new Map<number, Promise<void>>()
   /**
    * The partitions whose stored progress may name this member as the holder. We cannot be sure, because a write can
@@ -108,10 +108,14 @@ export class LogMember {
     return undefined
   }
 
-  /** Fetches the member list immediately, if `topic` is the partition that stores the list. */
+  /**
+   * Sends a heartbeat immediately, because the coordinator's response contains the new member list. Does nothing unless
+   * `topic` is the first partition, which stores the list.
+   */
   onMembersChanged(topic: TopicName): void {
     if (topic !== this.#options.topics[0] || this.isLeaving) return
-    // If a heartbeat is already in flight, resetting the time makes the next tick send another heartbeat.
+    // `#report` does nothing while a heartbeat is in flight. Reset `#reportAt`, so that the next tick then sends a new
+    // heartbeat.
     this.#reportAt = Number.NEGATIVE_INFINITY
     this.#report()
   }
@@ -151,7 +155,8 @@ export class LogMember {
     for (const number of this.#holdings.keys()) this.#release(number)
     await Promise.all(this.#releasing)
     this.#ticking.cancel()
-    // Wait for the heartbeat in flight. If it arrived after the request to leave, it would add the member again.
+    // Wait for any heartbeat in flight. If that heartbeat reached the coordinator after our request to leave, the
+    // coordinator would add this member again.
     await this.#reporting
     if (!this.#isOver) await this.#ask(true).catch(() => undefined)
     this.close()
@@ -203,7 +208,8 @@ export class LogMember {
     const { logs, group, topics, leaseMs } = this.#options
     const member = { id: this.id, leaseMs, isNew: this.#list.version === 0, isLeaving }
     const request = { name: `${memberPrefix}${group}`, value: new Uint8Array(0), member }
-    // Use a short timeout, because a late response could be stale: the coordinator may have removed this member since.
+    // Use a short timeout, because a late response cannot be trusted. By the time it arrives, the coordinator may have
+    // removed this member from the group.
     return logs.setRegister(
       topics[0] as TopicName,
       request,
@@ -246,8 +252,8 @@ export class LogMember {
   }
 
   /**
-   * Removes this member's name from the partition's stored progress, because other members cannot take over the
-   * partition until then.
+   * Removes this member as the holder from the group's stored progress on a partition. Other members cannot take over
+   * the partition while the progress names this member.
    */
   async #clearHolder(number: number, { topic }: Partition): Promise<void> {
     const { logs, group } = this.#options
@@ -267,7 +273,8 @@ export class LogMember {
     const name = `${progressPrefix}${group}`
     const here = copy.stored.registers.committed(name)
     if (here !== undefined && this.#isHeld(Progress.decode(here))) return
-    // Read the stored progress from the leader, because the local replica may be out of date.
+    // Read the stored progress from the leader, because the local replica may be out of date. Without `expect`,
+    // `setRegister` only reads.
     let { register } = await logs.setRegister(copy.topic, { name, value: new Uint8Array(0) })
     while (register !== undefined && !this.isLeaving) {
       const progress = Progress.decode(register)

@@ -23,10 +23,10 @@ import type {
 import { BaseRecord } from './shared-queue.ts'
 import { WaitingMessages } from './waiting.ts'
 
-/** The dependencies of a queue. Some are shared by all temporary queues of the peer. */
+/** The dependencies of a temporary queue. */
 export interface TemporaryQueueParts {
   name: string
-  /** Returns the current rules. */
+  /** Returns the queue's current rules, such as its time to live and length limit. */
   rules(): Omit<Rules, 'delayMs'>
   about: string
   clock: Clock
@@ -111,7 +111,7 @@ export class TemporaryQueue implements SharedQueue {
     this.touch()
   }
 
-  /** Call this when the policies have changed. */
+  /** Reloads and applies the queue's rules. Call this when a policy has changed. */
   onRules(): void {
     const rules = this.#parts.rules()
     if (rules === this.#rules) return
@@ -182,8 +182,8 @@ export class TemporaryQueue implements SharedQueue {
       this.#consumers.splice(at, 1)
       if (this.#consumers.length === 0 && this.#rules.autoDelete) return this.delete()
       this.touch()
-      // Deliver later. The leaving consumer may still requeue records in this turn of the event loop, and the next
-      // consumer must get those first.
+      // Do not deliver to the next active consumer yet. The consumer that is leaving may still requeue records in this
+      // turn of the event loop, and those records must be delivered first.
       if (this.#rules.singleActive) this.#deliverSoon()
     }
   }
@@ -204,7 +204,8 @@ export class TemporaryQueue implements SharedQueue {
   }
 
   deliver(): void {
-    // A consumer may send or settle from within `onRecord`. The loop that is already running then picks up the change.
+    // Guard against re-entry, because a consumer may send or settle a message from within `onRecord`. The outer call's
+    // loop then delivers any message that has become ready.
     if (this.#isDelivering) return
     this.#isDelivering = true
     try {
