@@ -47,7 +47,8 @@ class Client {
 
   /**
    * Returns the client's statistics. `received` is the number of in-flight messages that the client has fetched by
-   * polling. These are passed in, because the connections count only the messages that were pushed to the client.
+   * polling. The caller supplies that number, because the connections track only the messages that were pushed to the
+   * client.
    */
   status(now: number, received: number): ServedClient {
     this.#advanceInterval(now)

@@ -38,8 +38,8 @@ import { type OverviewPlace, Overviews } from './overview.ts'
 import { type CheckedGroupOptions, checkGroupOptions, conflictOf, queueGroup } from './settings.ts'
 
 /**
- * Responders consume requests as a consumer group, which the requesting peer also opens. That peer keeps the group open
- * for this long after its last request, because another request often follows and reopening would slow it down.
+ * How long a peer keeps the consumer group of a request topic open after sending its last request. A requester opens
+ * the responders' group to check that a responder exists. Reopening the group for each request would be slow.
  */
 const requestsIdleMs = 300_000
 /** Idle groups are maintained only once in this many sweeps. */
@@ -93,8 +93,8 @@ export class Groups {
   }
 
   /**
-   * Returns this peer's member of a group, and creates it on first use. Only queues pass `attributesOf`. Throws
-   * `GroupConflict`.
+   * Returns this peer's member of a group, and creates the member on first use. `attributesOf` reads a record's send
+   * attributes, and is given only for the group of a queue. Throws `GroupConflict`.
    */
   member(
     topic: TopicName,
@@ -173,8 +173,9 @@ export class Groups {
   }
 
   /**
-   * Deletes the topic of a queue, which normally deletes the queue's control topic too. If the control topic's name is
-   * a hash (because the queue's name is long), it must be deleted in a second step.
+   * Deletes a queue's topic and its control topic. Normally the control topic is deleted automatically, because its
+   * name contains the name of the queue's topic. If that name would be too long, the control topic is named by a hash,
+   * and must be deleted explicitly.
    */
   async deleteQueue(topic: TopicName): Promise<void> {
     await this.#parts.topics.topic(topic, codecOf('bytes')).delete()
@@ -191,8 +192,8 @@ export class Groups {
       const { topic: on, group, control } = member.options
       if (on !== topic && control !== topic) continue
       const error =
-        // A queue with a long name is deleted in two steps: its topic, and its group. Either deletion may reach us
-        // first, so both must produce `TopicDeleted`.
+        // For a queue with a long name, the topic and the group are deleted separately, and either deletion may reach
+        // us first. Report both as `TopicDeleted`, so that the error does not depend on the order.
         on === topic || group === queueGroup
           ? new GrapevineError('TopicDeleted', `topic ${on} was deleted`, { topic: on })
           : new GrapevineError('GroupDeleted', `group ${group} on ${on} was deleted`, { topic: on, group })
@@ -271,8 +272,8 @@ export class Groups {
   }
 
   /**
-   * Warns that control messages were removed before a snapshot covered them. The warning is given once for each group,
-   * because the removal keeps recurring.
+   * Warns that control messages were removed although no snapshot covered them yet. Such a loss tends to repeat, so the
+   * warning is given only once for each group.
    */
   #onMessagesLost(control: TopicName): void {
     if (this.#reportedLosses.has(control)) return
@@ -334,7 +335,7 @@ class PublicGroup<T> implements Group<T> {
   }
 
   events(): AsyncIterable<GroupEvent> {
-    // Ignore a failure to open here. An application that only watches events sees the failure when it calls `status()`.
+    // Ignore the error if the group cannot be opened. The application gets that error when it calls `status()`.
     this.#member.open().catch(() => undefined)
     return this.#member.events.listen()
   }

@@ -134,7 +134,10 @@ export class Appender {
     this.#flushSoon()
   }
 
-  /** Called after a commit. Retries a failed send, because the leader's write queue may have space again. */
+  /**
+   * Call this after a commit. If the last send failed, tries again. The send may have failed because the leader's write
+   * queue was full, and a commit frees space in that queue.
+   */
   onCommit(): void {
     if (this.#leaderlessSince !== undefined) this.#flushSoon()
   }
@@ -218,8 +221,8 @@ export class Appender {
       bytes += recordSize(record)
       const together = number > last ? pending.last - number + 1 : 0
       const isFull = bytes > limits.batchBytesMax || items.length >= partMax
-      // A set of records that must be appended atomically always starts a new message, because we do not know its total
-      // size yet.
+      // An atomic group of several records always starts a new message. The group must not be split, and we do not know
+      // yet whether it would fit into the current message.
       if (items.length > 0 && (together > 1 || (together === 1 && isFull))) break
       last = pending.last
       items.push({ number, record, ...(expect !== undefined && { expect }), ...(together > 1 && { together }) })

@@ -124,7 +124,8 @@ export class BaseKeeper {
     const { start, compacted } = stored.contents.removal
     const removed = endBefore(stored, start)
     const isWorthwhile = removed !== undefined && this.#canRemove(stored.neededFrom(removed), now)
-    // Every replica compacts up to exactly the same offset, so that readers get the same records everywhere.
+    // For retention, advance the snapshot only if that frees a segment. For compaction, always advance it, because all
+    // replicas must compact up to the same offset so that readers get the same records everywhere.
     const to = latest((isWorthwhile && removed) || beginning, endBefore(stored, compacted) ?? beginning)
     if (to.term > 0) await this.#move(stored, to)
     const needed = stored.neededFrom(stored.chain.base)
@@ -132,8 +133,8 @@ export class BaseKeeper {
   }
 
   /**
-   * Whether the store could delete at least one whole segment before `needed`. `needed` is not a log offset. It is an
-   * offset in the store, which numbers records in the order in which they arrived.
+   * Whether the store could delete at least one whole segment before the offset `needed`. That offset counts records in
+   * the order in which they arrived in the store, so it differs from the offsets that applications see.
    */
   #canRemove(needed: number, now: number): boolean {
     const { log } = this.#options
@@ -191,7 +192,8 @@ export class BaseKeeper {
       this.#options.send(from, { type: 'base', base, piece: at, ...asked })
       return
     }
-    // The request is for the first piece, or for a snapshot that no longer exists. Start with the current snapshot.
+    // The replica is starting a download, or has requested a snapshot that no longer exists. In both cases, send the
+    // first piece of the current snapshot.
     const { position } = this.#stored
     const first = position && isLater(position, held) ? await this.#stored.piece(position, 0) : undefined
     if (first !== undefined && position !== undefined)
@@ -234,9 +236,9 @@ export class BaseKeeper {
 }
 
 /**
- * Returns the position at which the next base snapshot should end. That is the batch before the one that contains
- * `offset`. Returns undefined if the snapshot cannot advance. The newest committed batch always stays outside the
- * snapshot, because new replicas learn the term from that batch.
+ * Returns the position of the last batch that the next base snapshot should cover: the batch just before the batch that
+ * contains `offset`. Returns undefined if the snapshot cannot advance. The snapshot never covers the newest committed
+ * batch, because new replicas learn the term from that batch.
  */
 function endBefore({ chain }: StoredChain, offset: number): Position | undefined {
   const first = chain.find(offset)?.position ?? chain.committed

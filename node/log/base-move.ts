@@ -17,9 +17,9 @@ export interface BaseMoveOptions {
   readonly base: BaseState | undefined
   readonly chain: Chain
   readonly log: Pick<PartitionLog, 'read'>
-  /** The offsets up to which records are removed and compacted, according to the newest commit. */
+  /** The offsets up to which the leader has applied retention and compaction, as of the newest commit. */
   readonly removal: Removal
-  /** The last batch that the new snapshot covers. This batch must be committed. */
+  /** The position of the last batch that the new snapshot covers. That batch must be committed. */
   readonly to: Position
   breathe(): Promise<void> | undefined
 }
@@ -37,7 +37,10 @@ export class BaseMove {
   readonly #steps: readonly Step[]
   /** For each key, the offset of its newest record. Only the batches that the new snapshot replaces are considered. */
   readonly #newest = new Map<string, number>()
-  /** The expired tombstones that `kept()` has dropped. Their keys have no record left in the snapshot. */
+  /**
+   * The expired tombstones that were left out of the new snapshot, so that the snapshot has no record with their keys.
+   * The method `kept` fills this list.
+   */
   readonly forgotten: { key: string; offset: number }[] = []
   #endTime = 0
 
@@ -50,8 +53,8 @@ export class BaseMove {
   }
 
   /**
-   * Computes the new snapshot's metadata; call `kept` afterwards for its records. Returns undefined if a batch is
-   * damaged, so that the caller can retry after the repair.
+   * Computes the new snapshot's metadata. Call this before the method `kept`, which yields the snapshot's records.
+   * Returns undefined if a batch is damaged. The caller can try again after the batch is repaired.
    */
   async state(): Promise<BaseState | undefined> {
     const { topic, base, log, removal, to, breathe } = this.#options
@@ -80,8 +83,8 @@ export class BaseMove {
       removal,
       openings,
       known: contents.known(),
-      // Drop the deleted registers (the partition's named values). Keep the last change even if it is a deletion,
-      // because its version is the highest one used so far.
+      // Leave out deleted registers, which have an empty value. Keep the last change even if it is a deletion, because
+      // the snapshot must preserve the highest version number used so far.
       registers: changes.filter(({ value }, at) => value.length > 0 || at === changes.length - 1),
     }
   }

@@ -34,7 +34,7 @@ export function partOf(batch: Batch, offset: number): LogPart | undefined {
   const records = recordsOf(batch)
   if (records === undefined) return undefined
   const { author, fields } = batch.head
-  // The last record holds the leader's metadata and is hidden from readers.
+  // The last record of a batch contains the leader's metadata. Applications never see that record, so do not count it.
   const count = records.count - 1
   return {
     records,

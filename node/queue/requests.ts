@@ -199,8 +199,8 @@ export class Requests {
     } finally {
       renewal.cancel()
     }
-    // Ignore a failure. If we have lost the lease, another responder also answers, and the requester uses the first
-    // answer.
+    // Ignore a failed acknowledgement. If we have lost the lease, another responder answers the request again. That is
+    // harmless, because the requester uses only the first answer.
     await record.ack().catch(() => undefined)
   }
 

@@ -55,13 +55,13 @@ export class Channel {
   /** The last `basic.publish` frame and its parsed form, cached because most publishes are identical. */
   #lastPublish: { bytes: Buffer; method: Method } | undefined
   /**
-   * The bytes that precede the body in recent, similar publishes, and the envelope (routing keys and headers) parsed
-   * from those bytes. `#publishMatching` uses both to publish further such messages without parsing them.
+   * A cache for publishers that send many messages that differ only in their body. It holds the bytes that precede the
+   * body, and the routing keys and headers parsed from those bytes. `#publishMatching` uses the cache to skip parsing.
    */
   #alike: (Alike & { readonly pattern: PublishPattern }) | undefined
   /**
-   * The offset of the last method frame in the input chunk that is being read. Undefined if the frame was in an earlier
-   * chunk.
+   * The offset at which the last method frame starts in the current input chunk. Undefined if that frame was in an
+   * earlier chunk.
    */
   #publishAt: number | undefined
   /** The `basic.publish` whose content frames are being received. */
@@ -95,7 +95,10 @@ export class Channel {
     return this.#state === 'closed'
   }
 
-  /** Handles one frame. If the frames that follow were consumed too, returns the offset at which reading continues. */
+  /**
+   * Handles one frame, and normally returns undefined. The fast path for publishing may consume several frames at once.
+   * In that case, this method returns the offset of the first unread frame.
+   */
   onFrame(type: number, bytes: Buffer, start: number, end: number): number | undefined {
     try {
       if (this.#state === 'closing') this.#onWhileClosing(type, bytes, start, end)
@@ -153,7 +156,10 @@ export class Channel {
     return next
   }
 
-  /** Passes the collected messages on to the core. Call this after reading all frames of an input chunk. */
+  /**
+   * Passes the messages that the client has published on to the core, which stores them. Call this after reading all
+   * frames of an input chunk.
+   */
   flush(): void {
     this.#publishAt = undefined
     this.publisher.flush()
@@ -311,8 +317,8 @@ export class Channel {
     const ended = [...this.consumers.keys()].map((tag) => this.cancel(tag))
     this.transaction?.rollback()
     const returned: (Promise<void> | void)[] = []
-    // Collect the promises of these requeues, and wait only for them. The client's earlier acknowledgements do not need
-    // to be on disk yet.
+    // Requeue every unacknowledged message, and collect the promises so that we can wait for the requeues. There is no
+    // need to wait until the client's earlier acknowledgements are on disk.
     this.deliveries.settle(this.deliveries.take(0, true), (record) => void returned.push(record.nack()))
     return Promise.allSettled([...ended, ...returned, this.#replies?.then((queue) => queue.delete())])
   }

@@ -17,9 +17,9 @@ export interface Session {
   readonly takesCancels: boolean
   /** Counts published bytes that the peer has not stored yet, so that a fast publisher is throttled. */
   hold(bytes: number): void
-  /** Counts a request for `status()`. */
+  /** Adds one request to the client's statistics. */
   did(action: string): void
-  /** Counts consumers for `status()`. Pass 1 when a consumer starts, and -1 when it ends. */
+  /** Updates the number of consumers in the client's statistics. Pass 1 when a consumer starts, and -1 when it ends. */
   wait(change: 1 | -1): void
   /** Closes the connection with an error. */
   fail(error: unknown, method?: MethodName): void

@@ -54,8 +54,8 @@ class ConsumerSession {
   #topic = ''
   #concurrency = 1
   /**
-   * True if the group delivers records in order. When the client nacks a record, the records that its application has
-   * not received yet are then requeued too.
+   * True if the group delivers records in order. If so, a nack also requeues every record that the client has not yet
+   * passed to its application.
    */
   #isInOrder = false
   #visibilityMs: number = limits.groupLeaseMs
@@ -63,8 +63,8 @@ class ConsumerSession {
   #records: Deliveries | undefined
   #sent = 0
   /**
-   * The time since which the application has not accepted a record. It is reset when the client reports `taken`, and
-   * when a record is sent to a client that had no records waiting.
+   * The start of the current wait for the application to take a record. The wait restarts when the client sends a
+   * `taken` message, and when we send a record to a client that has no untaken records.
    */
   #takenAt = 0
   /**
@@ -72,10 +72,12 @@ class ConsumerSession {
    */
   #aliveAt = 0
   /**
-   * Requeues a record that was sent to the client, but that the client has not reported as `taken` (passed to the
-   * application). Normally, such a delivery does not count as an attempt. It does count if the client has never sent
-   * any `taken` message, because the application may then have seen the record. Clients that accept batches always send
-   * `taken`.
+   * Requeues a record that we sent to the client, but that the client has not reported as passed to its application.
+   * Normally, such a delivery does not count as an attempt.
+   *
+   * Some clients never send those reports (`taken` messages), so their application may have seen the record. The
+   * delivery therefore counts as an attempt until the client has sent its first report. A client that accepts batches
+   * is known to send reports, and need not prove it.
    */
   #returnUntaken: (record: BrokerRecord) => void
   #settlingCount = 0
@@ -126,8 +128,9 @@ class ConsumerSession {
   }
 
   /**
-   * Sets the visibility timeout on which the renewals are based. The group's actual timeout can differ from the timeout
-   * that the client requested, and can change later.
+   * Sets the visibility timeout, and starts a timer that periodically extends the timeout of the records that wait at
+   * the client. This method is called again on each delivery, because the group's timeout can differ from the requested
+   * timeout and can change.
    */
   #setVisibility(visibilityMs: number): void {
     if (this.#ending || (visibilityMs === this.#visibilityMs && this.#renewal !== undefined)) return
@@ -230,7 +233,7 @@ class ConsumerSession {
       const held = this.#held.get(number)
       if (held === undefined) continue
       held.taken = true
-      // A record that was sent a moment ago needs no extension.
+      // Restart the visibility timeout now that the application has the record, unless 90% of the timeout is left.
       if (held.until - now < 0.9 * this.#visibilityMs) this.#extend(held, this.#visibilityMs).catch(() => undefined)
     }
   }
@@ -258,7 +261,8 @@ class ConsumerSession {
   async #ackAll({ id, ranges }: AcksMessage): Promise<void> {
     const count = ranges.reduce((sum, [from, to]) => sum + 1 + to - from, 0)
     this.#settlingCount += count
-    // Most acknowledgements are written together and share one promise.
+    // Group the records by the promise that `ack()` returns. Acknowledgements that are written together share a
+    // promise.
     const writes = new Map<Promise<void>, number[]>()
     for (const [from, to] of ranges)
       for (let number = from; number <= to; number++) {
@@ -310,8 +314,8 @@ class ConsumerSession {
   }
 
   /**
-   * Whether the client has a record that it has not yet passed to the application. Unlike `#waiting`, this method
-   * builds no array, because it is called for each record.
+   * Whether the client has a record that it has not yet passed to the application. This check runs for every delivery,
+   * so it avoids allocating an array.
    */
   #isAnyWaiting(): boolean {
     for (const { taken } of this.#held.values()) if (!taken) return true
@@ -335,8 +339,8 @@ class ConsumerSession {
   }
 
   /**
-   * Stops delivering to the client, and requeues the records that wait there. Called when the application has accepted
-   * no record for two visibility timeouts, which means that it is stuck or very slow.
+   * Stops delivering to the client, and requeues the records that the client has not passed to its application. Called
+   * when the application is stuck or very slow: it has taken no record for two visibility timeouts.
    */
   #suspend(): void {
     void this.#records?.return?.()

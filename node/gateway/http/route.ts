@@ -34,8 +34,9 @@ const noCompiler = () => {
 }
 
 /**
- * Fastify options that keep Fastify from loading its JSON Schema compilers, which would take 5% of the start-up time of
- * a peer. Our routes validate requests with zod, so use these options for any server that has no other routes.
+ * Options that stop Fastify from loading its JSON Schema compilers. Loading them would take 5% of a peer's start-up
+ * time, and our routes do not need them because they validate with zod. Do not use these options if a server also has
+ * routes that rely on JSON Schema.
  */
 export const withoutSchemas = {
   schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },

@@ -43,8 +43,8 @@ export class PeerBudget {
   unsent = 0
   kept = 0
   /**
-   * The number of delivered messages that clients have not acknowledged. These messages do not count towards `bytes`,
-   * because a client that acknowledges slowly must not be disconnected as stalled.
+   * The number of delivered messages that clients have not acknowledged. Their size is not included in the memory
+   * total, because a client that merely acknowledges slowly could otherwise be disconnected to free memory.
    */
   unsettled = 0
   #willWake = false
@@ -110,7 +110,7 @@ export class PeerBudget {
       .sort((a, b) => b.bytes - a.bytes)
     for (const { budget } of stalled) {
       if (this.#waiting.size === 0) return
-      // Check again, because the clients that were woken after the previous eviction have changed the use of memory.
+      // Check again whether this client is stalled, because the previous eviction may have freed enough memory for it.
       if (budget.stalledBytes(before) === 0) continue
       budget.evict()
       this.#wake()
@@ -128,13 +128,13 @@ export class Budget {
   /** True while a consumer waits because the client has too many unsettled messages. */
   #isSettlingAwaited = false
   /**
-   * The bytes that `keep` has requested and for which the shared budget has no room yet. The peer does not read from
-   * the client until these bytes are granted.
+   * The number of bytes that this connection is waiting to reserve, because the shared budget has no room for them. The
+   * peer does not read from the client until the reservation succeeds.
    */
   #wanted = 0
   /**
-   * `#sentAt` is when the client last read output. `#workedAt` is when the client last added to or finished a
-   * transaction or a partially sent message.
+   * `#sentAt` is when the client last read output. `#workedAt` is when the client last made progress with a transaction
+   * or with a message that it has only partly sent.
    */
   #sentAt = 0
   #workedAt = 0
@@ -151,8 +151,8 @@ export class Budget {
   }
 
   /**
-   * Counts the bytes of published messages that are not stored yet, and of queued commands. The peer frees this memory
-   * without the client's help. Pass a negative number to release the bytes.
+   * Adds `bytes` to the memory used by queued commands and by published messages that are not stored yet. The peer
+   * frees this memory without the client's help. Pass a negative number when the memory is freed.
    */
   hold(bytes: number): void {
     this.#passing += bytes
@@ -236,16 +236,16 @@ export class Budget {
   }
 
   /**
-   * Whether the peer must stop reading from the client. If reading was paused because too many published bytes were
-   * waiting to be stored (`passing`), it resumes only when they have fallen to half of the limit.
+   * Whether the peer must stop reading from the client. One reason to stop is that the published bytes that wait to be
+   * stored exceed a limit. Reading then resumes only when those bytes have fallen to half of the limit.
    */
   mustPause(isPaused: boolean): boolean {
     const passing = this.#passing
     if (this.#wanted > 0 || this.isUnread) return true
     if (passing > limits.clientPublishingBytesMax / (isPaused ? 2 : 1)) return true
-    // When a shared limit is reached, pause only a connection that has bytes waiting to be stored. Releasing those
-    // bytes resumes the connection, and without them it would stay paused. Compare with 1 rather than 0, because
-    // callers release fractions of bytes, which leaves rounding errors.
+    // When a limit for all clients is reached, pause this connection only if it has bytes waiting to be stored. Storing
+    // those bytes is the event that resumes the connection, so a connection without any would stay paused. The
+    // comparison is with 1 because callers release fractions of bytes, which leaves rounding errors.
     if (passing >= 1 && (this.#peer.passing > limits.allClientsPublishingBytesMax || this.#peer.isFull)) return true
     return this.#unsent > limits.clientSmallBytes && this.#waitsForPeer()
   }
@@ -263,9 +263,9 @@ export class Budget {
   }
 
   /**
-   * Returns the number of bytes that this connection holds without having made progress since the time `before`. Unread
-   * output counts only while the shared budget is full, and a small total counts as 0. `PeerBudget` uses the result to
-   * choose the connections to close.
+   * Returns how many bytes this connection uses for work that has made no progress since the time `before`.
+   * `PeerBudget` closes the connections with the highest results first. Unread output is included only while the shared
+   * budget is full. A small total is returned as 0.
    */
   stalledBytes(before: number): number {
     const kept = this.#workedAt < before ? this.#kept : 0

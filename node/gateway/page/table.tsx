@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact'
 import { place, setQuery } from './address.ts'
 import { count } from './text.ts'
 
-/** A longer table is truncated, with a note below it. */
+/** The maximum number of rows shown. If there are more rows, a note below the table says so. */
 const rowsMax = 200
 
 export interface Column<T> {
@@ -23,9 +23,7 @@ interface TableProps<T> {
    * URL.
    */
   isMain?: boolean
-  /**
-   * Returns the text of a row in which the search box looks. If this function is omitted, the table has no search box.
-   */
+  /** Returns a row's searchable text. If this function is omitted, the table has no search box. */
   textOf?: ((row: T) => string) | undefined
   /** Returns the content to show below a row. */
   details?(row: T): ComponentChildren

@@ -67,9 +67,9 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
     const { vhost, source, destination, destination_type: to, routing_key: routingKey, arguments: given } = defined
     const [scope, binding] = [scopeOf(vhost), { source, routingKey, arguments: given }]
     const options = await bindOptionsOf(scope, binding)
-    // If a number is too long for JSON to represent exactly, the command line passes it as a string. A long numeric
-    // string may therefore have been either type, so the binding compares headers by their text and ignores their
-    // types.
+    // The command line converts a number to a string if the number is too long to be parsed exactly. So we cannot tell
+    // whether a long string of digits was originally a number. If an argument is such a string, make the binding
+    // compare headers as text and ignore their types.
     if (Object.values(given).some((value) => typeof value === 'string' && longNumber.test(value)))
       options.types = undefined
     if (to === 'exchange') await provideExchange(scope, destination)

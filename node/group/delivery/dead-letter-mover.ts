@@ -21,7 +21,10 @@ export interface DeadLetterMoverOptions {
   ackTermOf(slot: number, now?: number): number | undefined
   attemptsOf(slot: number, feed: FeedId, index: number): number
   moveToDeadLetters(dead: LoadedRecord, reason: DeadReason, attempts: number): Promise<void>
-  /** Whether the loaded record can still be used. If it cannot, the callback has already settled or requeued it. */
+  /**
+   * Whether the loaded record can still be used. Before this function returns false, it removes or requeues the record
+   * if necessary, so the caller has nothing left to do.
+   */
   isDeliverable(delivery: Delivery, loaded: LoadedRecord | 'gone' | undefined): loaded is LoadedRecord
   finish(delivery: Delivery): Promise<void>
   requeue(delivery: Delivery, delayMs: number): void
@@ -78,9 +81,9 @@ export class DeadLetterMover {
     try {
       await moveToDeadLetters(loaded, reason, attempts).finally(() => this.#moving.delete(delivery))
       if (delivery.assignedTo !== undefined && ackTermOf(delivery.slot) === delivery.term) await finish(delivery)
-      // We have lost the slot, but still write the acknowledgement so that the new holder does not move the record
-      // again. Skip this after a seek, because the acknowledgement would also cover earlier records that the seek has
-      // made unacknowledged again.
+      // In this branch, we have lost the slot. Write the acknowledgement anyway, so that the new holder does not move
+      // the record again. The exception is a seek since the delivery. An acknowledgement can also cover earlier
+      // records, and the seek may require those records to be redelivered.
       else if (!backlog.isFromBeforeSeek(delivery)) await deliveryLog.logAck(delivery).written
     } catch {
       requeue(delivery, limits.groupRetryMs)

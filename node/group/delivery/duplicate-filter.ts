@@ -11,8 +11,8 @@ export interface DuplicateFilterOptions {
   progress: Progress
   byKey: boolean
   /**
-   * The deduplication state of this peer's member of the group, if there is one. Without that state, the filter detects
-   * only duplicates of unacknowledged records.
+   * The deduplication ids that this peer has collected as a member of the group. Undefined if the peer is not a member.
+   * The filter then cannot detect a duplicate whose original is already acknowledged.
    */
   duplicates?: Duplicates | undefined
 }
@@ -20,8 +20,8 @@ export interface DuplicateFilterOptions {
 export class DuplicateFilter {
   readonly #options: DuplicateFilterOptions
   /**
-   * A cache that says which records are duplicates. It has one entry for each deduplication id that several records
-   * share.
+   * A cache with one entry for each deduplication id that several records share. The entry maps each of those records
+   * (`feed/index`) to true if the record is a duplicate.
    */
   readonly #verdicts = new Map<string, ReadonlyMap<string, boolean>>()
   /** For each id, the send time of the last record that passed the filter. */

@@ -26,8 +26,8 @@ export class Lag {
   readonly #options: LagOptions
   readonly #open: OpenRecords
   /**
-   * The offset at which the next count starts. We cannot rely on the group's low watermark (the first offset that may
-   * be unacknowledged), because it does not advance without consumers.
+   * All records before this offset are known to be acknowledged, so the next computation of the lag can skip them. The
+   * group's low watermark serves the same purpose, but does not advance while the group has no consumers.
    */
   #countedTo = 0
   #tally = emptyTally

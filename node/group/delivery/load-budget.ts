@@ -54,8 +54,9 @@ export class LoadBudget {
   }
 
   /**
-   * Notifies the waiters in a later turn of the event loop. The delay lets a gateway reserve the freed memory first,
-   * for the record that it has just received.
+   * Calls the waiting `onRoom` callbacks in a later turn of the event loop. Memory is released when a record is passed
+   * to a gateway, but the gateway may have to keep the record until its client is ready. The delay lets the gateway
+   * reserve that memory again before a waiting consumer takes it.
    */
   #wakeSoon(): void {
     if (this.#isWaking || this.#waiting.size === 0) return

@@ -1,7 +1,10 @@
 /**
- * Decides how many records a consumer is assigned beyond its concurrency. Each delivery attempt must first be written
- * to the control topic, so without prefetching a fast consumer would keep waiting for those writes. Consumers with a
- * low concurrency get no prefetch, because after a crash every assigned record counts as delivered. Pure.
+ * Decides how many extra records are assigned to a consumer in advance, beyond its concurrency. Pure.
+ *
+ * Each delivery attempt must first be written to the control topic. Without prefetching, a fast consumer would keep
+ * waiting for those writes. The drawback is that a crash uses up one delivery attempt of every prefetched record.
+ * Consumers with a low concurrency therefore get no prefetch, because the user may have chosen that concurrency to
+ * limit how many records a crash affects.
  */
 import { limits } from '../../limits.ts'
 

@@ -260,11 +260,11 @@ export class Reader {
     }
   }
 
-  /** Skips the acknowledged records at the start of the log, which may amount to gigabytes. */
+  /** Finds the offset at which reading starts. The log may begin with gigabytes of acknowledged records to skip. */
   async #begin(): Promise<void> {
     while (!this.#hasBegun) {
       const { rewinds } = this.#open
-      // If the search fails, start from the beginning, so that an unreadable batch does not hide earlier records.
+      // If `#firstNeeded` fails, for example on an unreadable batch, start at offset 0 so that no record is missed.
       const first = await this.#firstNeeded().catch(() => 0)
       if (this.#open.rewinds !== rewinds) continue
       this.#hasBegun = true
@@ -283,7 +283,8 @@ export class Reader {
     if (attributesOf === undefined) return first
     const now = clock.now()
     const at = await log.at(first)
-    // The first unacknowledged record may be old, so measure the deduplication period back from its send time.
+    // Go back far enough to read every deduplication id that still matters. If the first unacknowledged batch has such
+    // ids, go back from the time of that batch instead of from now, because the batch may be old.
     const hasIds = at !== undefined && !('damaged' in at) && this.#open.hasIds(at.batch)
     return Math.min(first, log.offsetAt((hasIds ? Math.min(now, at.batch.head.fields.time) : now) - rememberedMs))
   }
@@ -306,8 +307,8 @@ export class Reader {
   }
 
   /**
-   * Adds the records of a batch to the backlog. The loop is in a method of its own, because V8 discards the optimised
-   * code of a loop that is followed by other statements.
+   * Adds the records of a batch to the backlog. Keep the loop as the last statement of this method: if other statements
+   * follow the loop, V8 discards its optimised code.
    */
   #takeAll(at: StoredBatch, records: RecordBatch, ends: Float64Array, since: number): void {
     const ours = new Array<boolean | undefined>(this.#options.slots.count).fill(undefined)
@@ -330,8 +331,8 @@ export class Reader {
     const inKey = byKey && key !== undefined && attributes?.dedupId !== undefined
     const dedupId = inKey ? scopedId(key, attributes) : attributes?.dedupId
     const slot = slots.of(feed, index, key, dedupId)
-    // Skip records that this group must not deliver. They need no acknowledgement of their own, because acknowledging
-    // the slot's next record also covers the indexes before it.
+    // Skip records that are addressed to other groups, and compaction copies of records that this group does not need.
+    // A skipped record is never acknowledged by itself. The acknowledgement of the slot's next record covers it.
     if (isForOthers(records, i, group) || this.#open.isRepeated(records, i, key)) return
     const window =
       dedupId === undefined ? 0 : this.#windowOf(dedupId, { feed, index, slot, time: head.time + records.timeDelta(i) })
@@ -351,8 +352,8 @@ export class Reader {
   }
 
   /**
-   * Registers a record's deduplication id. This method creates closures. It is separate from its caller so that a
-   * record without an id causes no allocation.
+   * Registers a record's deduplication id, and returns the number of the record's lane among the records with that id.
+   * This is a separate method so that its closures are allocated only for records that have a deduplication id.
    */
   #windowOf(dedupId: string, sent: Sent): number {
     const { duplicates, progress } = this.#options
@@ -366,8 +367,9 @@ export class Reader {
   }
 
   /**
-   * Returns the scan state of the batch's feed. If batches before this one are missing, the scan starts afresh here.
-   * Acknowledgements must not cover the gap, because the missing records may still arrive.
+   * Returns the object that tracks how far we have read the batch's feed. If the feed has a gap before this batch,
+   * `ends` is moved past the gap. Otherwise the next acknowledgement in each slot would also cover the missing records,
+   * which may still arrive.
    */
   #scanOf(batch: Batch): FeedScan {
     const { feed, fields: head } = batch.head
@@ -382,8 +384,8 @@ export class Reader {
   }
 
   /**
-   * Frees the scan state of a fully acknowledged feed, because most feeds get no more records. The state can be rebuilt
-   * from the progress.
+   * Forgets how far we have read a feed once all of its records are acknowledged. That saves memory, because most such
+   * feeds get no more records. If more records do arrive, `#scanOf` rebuilds the entry from the group's progress.
    */
   #onFeedDone(feed: FeedId, next: number): void {
     if (this.#scans.get(feed)?.next === next) this.#scans.delete(feed)

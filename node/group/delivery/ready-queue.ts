@@ -13,18 +13,18 @@ import { limits } from '../../limits.ts'
 export interface QueueNode {
   list: List | undefined
   /**
-   * The label that the sender put on the records. Nodes with the same tenant share one turn in the queue, and a node
-   * without a tenant has its own turn. Must not change while the node is queued.
+   * The tenant that the sender set on the node's records. Tenants take turns at delivery, and each node without a
+   * tenant is treated like a separate tenant. This field must not change while the node is queued.
    */
   tenant: string | undefined
   /**
-   * The node's sort key among the nodes of its tenant. This is normally the record's log offset. If the node was sent
-   * to the back of the queue, it is the `turn` of the preceding node instead.
+   * Determines the order of the nodes of one tenant. The value is normally the log offset of the node's first record. A
+   * node that is added with `goesLast` gets a value that is high enough to put it behind the other nodes.
    */
   place: number
   /**
-   * The node's sort key in its current list. This normally equals `place`. When a node moves from its tenant's list to
-   * the back of the main queue, it copies the `turn` of the last node in that queue.
+   * The value by which the node's current list is sorted. It normally equals `place`. When a tenant's next node joins
+   * the back of the main queue, that node copies the value of the node before it, so that the queue stays sorted.
    */
   turn: number
   previous: QueueNode | undefined
@@ -73,14 +73,17 @@ export class ReadyQueue<Node extends QueueNode> {
   }
 
   /**
-   * The number of nodes that wait outside the main queue, because it already has a node with the same tenant. A tenant
-   * is a label that senders put on records, so that different customers take turns.
+   * The number of nodes that are waiting behind another node of the same tenant. The main queue holds only one node for
+   * each tenant, so these nodes are in separate lists.
    */
   get crowded(): number {
     return this.#crowded
   }
 
-  /** Queues a node. With `goesLast`, the node goes behind all waiting nodes of its priority, regardless of `place`. */
+  /**
+   * Queues a node. Nodes of equal priority are sorted by `place`. If `goesLast` is true, the node goes to the back of
+   * its list instead.
+   */
   add(node: Node, priority: number, place: number, goesLast = false): void {
     if (node.list !== undefined) return
     const level = this.#levelOf(priority)
@@ -158,8 +161,8 @@ export class ReadyQueue<Node extends QueueNode> {
       if (node === undefined) return
       const { list, previous } = node
       yield node as Node
-      // Find the successor only after the yield. If the caller took the node, another node with the same `tenant` label
-      // may have entered the queue.
+      // Look up the next node only after the yield. If the caller took the yielded node, the same tenant's next node
+      // may have joined the queue.
       const next = node.list === undefined ? (previous === undefined ? list?.first : previous.next) : node.next
       if (next === undefined) heads.splice(best, 1)
       else heads[best] = next
@@ -172,8 +175,9 @@ function isTenantQueue(list: List): list is TenantQueue {
 }
 
 /**
- * Puts `node` into the main queue, in place of the node that represents its tenant there. This is needed when `node`
- * was requeued and is earlier in the log, because it must then be delivered first.
+ * Replaces the tenant's current node in the main queue with `node`. The replaced node goes back to the tenant's own
+ * list. This is needed when a requeued node is earlier in the log than the current node, and so must be delivered
+ * first.
  */
 function swap(node: QueueNode, tenantQueue: TenantQueue): void {
   const { level, active } = tenantQueue

@@ -149,7 +149,7 @@ export class GroupState {
     return true
   }
 
-  /** Returns all changes of settings that a snapshot contains. */
+  /** Returns every settings change in the snapshot. */
   static changesIn({ changes = [], laterChanges = [] }: SnapshotMessage): Authored<SettingsChange>[] {
     return [...changes, ...laterChanges]
   }

@@ -25,7 +25,10 @@ const peer = z
   .max(128)
   .transform((text) => text as PeerId)
 const range = z.tuple([count, count]).refine(([from, to]) => from < to)
-/** The limit is doubled because `DoubleDeliveries` keeps two generations of deliveries. */
+/**
+ * The maximum number of recent deliveries in a snapshot. The factor is 2 because the class `DoubleDeliveries` remembers
+ * deliveries in two maps: the map that it is filling, and the previous full map.
+ */
 const recentDeliveriesMax = 2 * (limits.groupDeliveriesMax + limits.groupWorkMax)
 /**
  * A slot number in a lease. A group with a quorum has one extra slot, which contains no records. The member that holds
@@ -65,8 +68,9 @@ const settings = z
   })
   .transform(withReceives)
 /**
- * The start position of a group. `latest` is set if the group started at the latest record. In that case the user did
- * not choose the time `since`.
+ * The start position of a group. For each feed in `skip`, the group starts after the given batch number. For any other
+ * feed, the group starts at the time `since`. The flag `latest` means that `since` was read from a peer's clock instead
+ * of being chosen by the user, so readers must allow for clock skew.
  */
 const start = z.object({ since: count, skip: z.record(feed, count), latest: z.literal(true).optional() })
 const opening = z.object({ settings, start, created: count })
@@ -112,7 +116,7 @@ const indexes = z.unknown().transform((value, context) => {
   context.addIssue({ code: 'custom' })
   return z.NEVER
 })
-/** [member, feed, [slot, records]] */
+/** The records that each member has recently delivered. Each entry is [member, feed, list of [slot, indexes]]. */
 const recentDeliveries = z.array(z.tuple([peer, feed, z.array(z.tuple([slot, indexes]))])).refine((all) => {
   const counts = all.flatMap(([, , slots]) => slots.map(([, some]) => some.count))
   return counts.reduce((sum, each) => sum + each, 0) <= recentDeliveriesMax
@@ -169,9 +173,9 @@ const message = z.discriminatedUnion('type', [
     /** [slot, feed, index, delay or extension in ms] */
     records: z.array(z.tuple([slot, feed, count, delay])).max(limits.groupWorkMax),
     /**
-     * Present only if an application used receipts to nack or extend the records. It has one `[attempt, isNack]` pair
-     * for each record, and `isNack` is false for an extension. Older releases ignore this field and treat the message
-     * as a plain delay.
+     * Present only if an application used receipts to delay the records. The list has one `[attempt, isNack]` pair for
+     * each record. `isNack` is true for a nack, and false for an extension of the visibility timeout. Older releases
+     * ignore this field, and treat the message as a plain delay.
      */
     receipts: z
       .array(z.tuple([count, z.boolean()]))
@@ -193,7 +197,10 @@ const message = z.discriminatedUnion('type', [
     to: peer,
     id: count,
     visibilityMs: z.number().positive().max(limits.groupExtendMsMax),
-    /** [slot, feed, batch number, index, index after the previous record of the slot, attempt, term] */
+    /**
+     * Each entry is [slot, feed, batch number, index, from, attempt, term]. `from` is 1 more than the index of the
+     * previous record in the same slot and feed.
+     */
     records: z.array(z.tuple([slot, feed, count, count, count, count, count])).max(limits.groupConcurrencyMax),
   }),
   z.object({
@@ -201,7 +208,10 @@ const message = z.discriminatedUnion('type', [
     to: peer,
     nacks: returned,
     extensions: returned,
-    /** Set if no consumer nacked these records, so that they return to their original position in the queue. */
+    /**
+     * Set if the borrower gives the records back although no consumer nacked them. The records then keep their original
+     * position in the queue.
+     */
     keepPlace: z.literal(true).optional(),
     /** Set if the lender must move these records to the dead letters, because the borrower could not. */
     rejected: z.literal(true).optional(),
@@ -216,8 +226,8 @@ const message = z.discriminatedUnion('type', [
       .max(3)
       .optional(),
     /**
-     * Changes of the settings that were added after the first release (a641435). They have their own field, because
-     * that release rejects more than three `changes`.
+     * Like `changes`, but for settings that did not exist in the first release (a641435). A separate field is needed,
+     * because that release rejects a snapshot with more than three entries in `changes`.
      */
     laterChanges: z
       .array(change.extend({ by: peer }))
@@ -233,8 +243,8 @@ const message = z.discriminatedUnion('type', [
      */
     part: z.tuple([count, count]).optional(),
     /**
-     * For each feed, the last message that the snapshot covers. This field and the fields below are only in the last
-     * part.
+     * For each feed, the number of the last message that the snapshot covers. If a snapshot is split into several
+     * messages, only the last message has this field and the fields below.
      */
     covers: z.record(feed, count.min(1)).optional(),
     /**
@@ -261,7 +271,10 @@ export type FeedDeliveries = [
   feed: FeedId,
   /** The records that are about to be delivered. `attempt` is the number of the delivery attempt. */
   attempts: [slot: number, attempt: number, indexes: Indexes][],
-  /** The acknowledged records. Between `from` and the last of these indexes, the slot has no other records. */
+  /**
+   * The acknowledged records. Each entry acknowledges all of the slot's records from index `from` up to the last index
+   * in `indexes`.
+   */
   acks: [slot: number, from: number, indexes: Indexes][],
 ]
 
@@ -409,7 +422,7 @@ function indexesOf(value: unknown): Indexes | undefined {
   const [first, last, steps] = value
   if (!isCount(first) || !isCount(last) || last >= Number.MAX_SAFE_INTEGER || typeof steps !== 'string')
     return undefined
-  // Each step advances the index by at least one.
+  // Each character of `steps` advances the index by at least 1, so the string cannot be longer than `last - first`.
   if (last - first < steps.length || (steps === '' && last > first)) return undefined
   return new Indexes(first, last, steps)
 }

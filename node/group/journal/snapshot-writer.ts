@@ -37,8 +37,8 @@ export class SnapshotWriter {
     const now = clock.now()
     const active = roster.active(now)
     const rank = active.includes(me) ? active.indexOf(me) : active.length
-    // If other members have seen a seek that we have not received yet, our snapshot would omit the acknowledgements
-    // that were made after that seek.
+    // Write no snapshot from incomplete state. For example, if we have not received a seek that other members have
+    // seen, our snapshot would omit the acknowledgements made after that seek.
     if (isBehind || state.isMissingSeek) return
     const bytes = Math.max(limits.groupSumBytes, this.#lastSnapshotBytes * limits.groupSumTimes) * (1 + rank)
     const hasWaited = active.includes(me) && now - controlLog.lastSnapshotAt >= limits.groupSumMs * (1 + rank)

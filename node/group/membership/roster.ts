@@ -45,7 +45,7 @@ export interface RosterOptions {
   run: number
   settings: GroupSettings
   hasRead?: (versions: VersionVector) => boolean
-  /** Whether any peer is connected. A connected peer may join the group at any time. Default: true. */
+  /** Whether our peer has any connection. If it has, another member may join at any time. Default: true. */
   isLinked?: () => boolean
   /**
    * The time since each peer last sent a pulse (a peer-wide heartbeat). `sentAgeMs` is that time for our own peer.
@@ -83,7 +83,7 @@ export class Roster {
   #knownBeat = 0
   #saidListening = false
   #lastConnectedAt = Number.NEGATIVE_INFINITY
-  /** Heartbeats that we read before this time may be out of date. */
+  /** Until this time, we assume that the heartbeats that we read were delayed, and may be out of date. */
   #staleUntil = Number.NEGATIVE_INFINITY
 
   constructor(options: RosterOptions) {
@@ -133,8 +133,8 @@ export class Roster {
     const { settings, isLinked } = this.#options
     const from = this.#quorum ? (this.#quorum.majorityHeardAt() ?? Number.NEGATIVE_INFINITY) : this.#renewedAt(now)
     if (now - from <= settings.leaseMs - limits.groupGuardBeats * this.#beatMs) return true
-    // A member whose peer has no connections keeps its lease longer. That does not apply if a peer has connected since
-    // our last heartbeat, because that peer may have taken over our slots.
+    // If our peer has long had no connections, no other member can take over, so our lease lasts longer. This exception
+    // ends when a peer connects, because that peer may have taken over our slots.
     return this.#wasAlone && now - from <= limits.groupAloneMs && isLinked?.() === false
   }
 
@@ -148,8 +148,8 @@ export class Roster {
   }
 
   /**
-   * Whether the heartbeat describes a stable group. In a stable group, no claim, handover or acknowledgement is
-   * pending, and no member is overdue.
+   * Whether our heartbeat shows that the group is stable. In a stable group, no claim or handover is in progress, no
+   * member is overdue, and no member needs us to confirm its heartbeat.
    */
   isQuiet({ listening, claims, heirs, passed, silent, heard = {} }: Beat, now: number): boolean {
     if (this.#quorum !== undefined || this.#isLeaving || listening || claims.length > 0) return false
@@ -179,8 +179,8 @@ export class Roster {
   }
 
   /**
-   * Whether the slot has been claimed under a term higher than `term`. Always false in a group without a quorum,
-   * because we might never learn of such a claim there.
+   * Whether we know of a claim to the slot with a term higher than `term`. Only a group with a quorum makes this check,
+   * because only there are we certain to learn of such a claim. In other groups, the result is always false.
    */
   isOutranked(slot: number, term: number): boolean {
     return this.#quorum !== undefined && this.#leases.highestTermOf(slot) > term
@@ -191,8 +191,8 @@ export class Roster {
   }
 
   /**
-   * Whether every slot has a holder. If `wanted` is `'there'`, each holder must also be live. Only a heartbeat that
-   * arrived after our process last paused proves that a holder is live.
+   * Whether every slot has a holder. If `wanted` is `'there'`, each holder must also be known to be live. If our
+   * process was paused, that requires a heartbeat that arrived after the pause.
    */
   isSettled(now: number, wanted: 'named' | 'there'): boolean {
     const isThere = (peer: PeerId) =>
@@ -268,8 +268,9 @@ export class Roster {
   }
 
   /**
-   * Whether this member has finished leaving. It must hold no slots. In a group with a quorum, it must also be off the
-   * list of voters, with no chance of being added again.
+   * Whether this member has finished leaving, which requires that it holds no slots. In a group with a quorum, the
+   * member must also no longer be a voter. All live voters must know that it is leaving, so that they do not make it a
+   * voter again.
    */
   hasLeft(now: number): boolean {
     if (!this.#isLeaving || this.#hasSlots) return false
@@ -284,10 +285,10 @@ export class Roster {
     if (beat.voters !== undefined) this.#quorum?.onVoters(beat.voters)
     if (peer === this.#options.me || isExpired) return this.onTerms(termsIn(beat))
     this.#lastConnectedAt = now
-    // If this heartbeat was delayed, the heartbeats of other members that arrive with it were delayed too.
+    // If this heartbeat is late, assume that the other members' heartbeats are also delayed for the next interval.
     if (this.#liveness.isLate(peer, beat, now)) this.#staleUntil = now + this.#beatMs
     const taken = this.#liveness.onBeat(peer, beat, now, isBehind)
-    // An outdated heartbeat may still be the only one that mentions a term.
+    // Take the terms even from an outdated heartbeat, because no other heartbeat may mention those terms.
     if (taken !== 'taken') return taken === 'old' ? this.onTerms(termsIn(beat)) : []
     if (!beat.leaving && beat.listening !== true) this.#assignment.onClaimant(peer)
     for (const [other, n, ms] of beat.silent ?? []) this.#liveness.onReportedSilent(other, n, now - ms)
@@ -308,8 +309,8 @@ export class Roster {
   }
 
   /**
-   * For each member, returns the number of its last heartbeat that we know. We also know all of its messages before
-   * that heartbeat. Undefined without a quorum.
+   * Returns the number of the last known heartbeat of each member. We also know every message that the member wrote
+   * before that heartbeat. Returns undefined in a group without a quorum.
    */
   lastBeats(now: number): Record<PeerId, number> | undefined {
     return this.#quorum && Object.fromEntries(this.#liveness.lastBeats(now, limits.groupVoterMs))
@@ -360,7 +361,8 @@ export class Roster {
   urgentBeatAt(now: number): number | undefined {
     const hasQuorum = this.#quorum !== undefined
     if (this.#isLeaving || !this.#listening.isOver(now) || (hasQuorum && !this.isLeaseValid(now))) return undefined
-    // Write the heartbeat immediately. No rate limit is needed, because each claim is granted only once.
+    // One of our claims can be granted now, and the next heartbeat grants it, so that heartbeat is due immediately.
+    // This cannot cause a flood of heartbeats, because each claim is granted only once.
     if (!hasQuorum && this.#leases.mayGrant({ now, ...this.#claimView(now) })) return now
     const hasLessToClaim = this.#assignment.hasNewClaimant && this.#leases.isClaimingFree
     const hasMoreToClaim = () => this.#leases.hasFree((slot) => this.#assignment.isOurs(slot))
@@ -368,8 +370,8 @@ export class Roster {
   }
 
   /**
-   * Returns the time at which to write an extra heartbeat. That heartbeat acknowledges a member that has just joined or
-   * has new claims.
+   * Returns when to write an extra heartbeat, or undefined if none is needed. A member that has just joined or has made
+   * new claims waits for our heartbeat, which confirms that we have received that member's heartbeat.
    */
   ackBeatAt(now: number): number | undefined {
     return !this.#isLeaving && this.#acks.isAwaited ? this.#soon(now) : undefined
@@ -377,8 +379,8 @@ export class Roster {
 
   /**
    * The number of our last written heartbeat, or undefined if we are not waiting for slots. The caller should check
-   * that all peers will see that heartbeat. A successful check lets our claims be granted without the usual waiting
-   * time.
+   * with every peer that it will see this heartbeat, and then call `onBeatKnown`. Our claims can then be granted
+   * without the usual wait for rivals.
    */
   get beatToConfirm(): number | undefined {
     const isWaiting = this.#saidListening || this.#leases.isClaimingFree
@@ -475,7 +477,8 @@ export class Roster {
     if (this.#consumers > 1) beat.consumers = this.#consumers
     this.#saidListening = this.#isListening(now)
     if (this.#saidListening) beat.listening = true
-    // Longer silences need no report, because members ignore heartbeats that are older than this limit.
+    // Report the members whose heartbeats are overdue. A member that has been silent for longer than this limit is left
+    // out, because its last heartbeat is so old that all members ignore it anyway.
     const silent = this.#liveness.silentMembers(now, limits.clockAheadMsMax + settings.leaseMs)
     if (silent.length > 0) beat.silent = silent
     if (this.#quorum === undefined) {
@@ -484,7 +487,8 @@ export class Roster {
     }
     beat.voters = this.#quorum.voters
     beat.known = this.#leases.reportedSlots().filter(([, , holder]) => holder !== me)
-    // Include dead members, because the next holder of their slots must know their last acknowledgements.
+    // Include the heartbeats of dead members. The next holder of a dead member's slot must first read that member's
+    // messages up to this heartbeat, to learn which records are acknowledged.
     const lastBeats = this.#liveness.lastBeats(now, limits.groupVoterMs)
     beat.heard = Object.fromEntries(lastBeats.filter(([peer]) => peer !== me))
     return beat
@@ -521,7 +525,10 @@ export class Roster {
     }
   }
 
-  /** Returns the members that must acknowledge our claims (rule 2 of "Leases"). */
+  /**
+   * Returns the members that must confirm that they have seen our claims. See rule 2 in docs/architecture/groups.md,
+   * "Leases".
+   */
   #rivals(now: number): PeerId[] {
     const onTimeMs = limits.groupSuspectBeats * this.#beatMs + this.#listening.tickDelayMs
     const holdsNothing = this.#leases.state().held.length === 0
@@ -535,8 +542,8 @@ export class Roster {
   }
 
   /**
-   * Whether we or any other member still receive heartbeats from `peer`. If so, a claim to its slots cannot be granted,
-   * and would only make `peer` lose them.
+   * Whether we or any other member still receive heartbeats from `peer`. If so, we must not claim the slots of `peer`.
+   * Our claim could not be granted, but would still make `peer` give up those slots.
    */
   #isLiveToAnyone(peer: PeerId, now: number): boolean {
     return this.#liveness.isLive(peer, now) || this.#liveness.isLiveToOthers(peer, now)
@@ -552,8 +559,9 @@ export class Roster {
   }
 
   /**
-   * Filters out the effects that concern the extra slot of a group with a quorum. That slot has no records, and only
-   * decides which member edits the list of voters. If we were granted that slot, this also notifies `#quorum`.
+   * Returns only the effects on slots that contain records. A group with a quorum also has an extra slot without
+   * records, and the member that holds that slot edits the list of voters. If an effect grants us the extra slot, this
+   * method tells `#quorum` that we are now the editor.
    */
   #ofRecords(effects: LeaseEffect[]): LeaseEffect[] {
     const elected = effects.find(({ type, slot }) => type === 'granted' && slot === this.#slotCount)
@@ -562,9 +570,9 @@ export class Roster {
   }
 
   /**
-   * Returns the term under which we may edit the list of voters, or undefined if we may not. Normally the editor is the
-   * holder of an extra slot. A sole voter may also edit the list while that slot is unclaimed, because no member can
-   * win the slot without its vote.
+   * Returns the term under which we may edit the list of voters, or undefined if we may not. Normally we must hold the
+   * extra slot that is reserved for the editor. If we are the only voter, it is enough that no member has claimed that
+   * slot, because no member can win the slot without our vote.
    */
   #editorTerm({ term, peers }: Voters): number | undefined {
     const isOnlyVoter = peers.length === 1 && peers[0] === this.#options.me

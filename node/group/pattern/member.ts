@@ -162,8 +162,8 @@ export class PatternMember {
   }
 
   /**
-   * Fails the whole pattern group because the group on one topic has failed. The application may open it again, for
-   * example with other settings.
+   * Stops consuming all topics of the pattern, and passes `error` to the consumers. Called when the group fails on any
+   * one topic. The application may then open the group again, for example with other settings.
    */
   #giveUp(error: unknown): void {
     if (this.#failure !== undefined) return

@@ -6,8 +6,8 @@
 import type { FeedId } from '../../types.ts'
 
 /**
- * A step of n is encoded as the character code `noStep + n`. The offset skips the control characters and the quote,
- * which JSON would escape.
+ * A step of n between two indexes is encoded as the character code `noStep + n`. Starting above 0x22 avoids the control
+ * characters and the double quote, which JSON would escape.
  */
 const noStep = 0x22
 /**

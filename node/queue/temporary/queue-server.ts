@@ -103,7 +103,7 @@ export class QueueServer {
       this.#holders.delete(id)
       end(holder)
       for (const record of holder.records.values()) record.nack()
-      // Notify the peer anyway, because it may only be unreachable and continue later.
+      // Tell the peer that its consumer has ended. The peer seems to have stopped, but may only be unreachable.
       this.#options.reply(peer, { re: 'gone', id })
     }
   }
