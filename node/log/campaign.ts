@@ -32,13 +32,13 @@ export interface Replica {
   /** Becomes the leader and starts a new feed in the term of the current ballot. */
   begin(opening: Omit<Opening, 'term' | 'leader'>): void
   stepDown(): void
-  /** Called on the leader when its own disk has its feed up to the position `held`. */
+  /** Called on the leader when the leader itself has the log on disk up to the position `held`. */
   onHeld(held: Position): void
 }
 
 /**
- * A forced recovery raises the term to the next multiple of this number. The lost voters cannot have reached such a
- * term among themselves.
+ * A forced recovery raises the term to the next multiple of this number. The jump is so large that the lost voters
+ * cannot have reached the new term through elections of their own.
  */
 export const termsPerRecovery = 1_000_000
 
@@ -63,8 +63,8 @@ export class Campaign {
   /** The number of election attempts since this replica last had a leader. Determines the back-off. */
   #tries = 0
   /**
-   * The new set of voters. To change the voters, the leader runs for re-election, and this field is set only during
-   * that election.
+   * The new set of voters, while a change of voters is in progress. The leader changes the voters by running for
+   * re-election, so this field is set only during that election.
    */
   desiredVoters: readonly ReplicaId[] | undefined
   /**
@@ -82,16 +82,16 @@ export class Campaign {
   }
 
   /**
-   * Checks whether this replica may have lost data, and sets `isUnsure` if so. Call this after reading the log from
-   * disk. Returns true if the flag is not on disk yet. The caller must then save the election state now, with
-   * `savePromise`, because the damage can no longer be detected at the next start.
+   * Sets `isUnsure` if this replica may have lost data. Call this after reading the log from disk. Returns true if
+   * `isUnsure` is set but not saved yet. The caller must then call `savePromise` at once to save it, because a restart
+   * would not detect the same damage again.
    */
   noteDamage(): boolean {
     if (this.#options.isCut || isLater(this.#saved.held, this.#replica.stored().chain.held)) this.isUnsure = true
     return this.isUnsure && !this.#saved.isUnsure
   }
 
-  /** Opens the first feed, with this replica as its only voter. */
+  /** Starts the first term of a new partition, with this replica as the leader and the only voter. */
   async #create(): Promise<void> {
     const { me } = this.#options
     this.election.startElection()
@@ -150,12 +150,12 @@ export class Campaign {
   }
 
   /**
-   * The position of a batch that a candidate must have before it may count this replica's vote (rule 10). This also
-   * applies if the candidate is this replica itself.
+   * The position that a candidate's log must reach before the candidate may count this replica's vote (rule 10). This
+   * also applies to this replica's vote for itself.
    *
-   * Take the newest term in which this replica has acknowledged a batch. The required batch is the first batch of that
-   * term, because it lists the voters. If disk damage has destroyed it, the replica may have forgotten a change of
-   * voters.
+   * The position is the first batch of the newest term in which this replica has acknowledged anything. That batch
+   * lists the voters. If disk damage has destroyed the batch, this replica could otherwise help an outdated set of
+   * voters to elect a second leader.
    */
   get #requiredOpening(): Position {
     const { held, isAlone } = this.#saved

@@ -115,7 +115,8 @@ export class Election {
   ): Mandate | undefined {
     const counted = [...(this.#votes?.values() ?? [])].filter((vote) => !isLater(vote.held, held))
     const votes = new Map(counted.map((vote) => [vote.voter, vote]))
-    // The vote of a replica that may have lost data counts only if every voter has voted (rule 10).
+    // The candidate needs a majority without the replicas that may have lost data, or else the votes of all voters
+    // (rule 10).
     const has = (list: readonly ReplicaId[]) =>
       isMajority(list, (voter) => votes.get(voter)?.isUnsure === false) || list.every((voter) => votes.has(voter))
     if (!has(voters)) return undefined

@@ -43,8 +43,8 @@ export class LogEntries {
   readonly #tell: (entry: Entry) => Promise<void>
   readonly #parsed = new WeakMap<Entry, LogEntry>()
   /**
-   * A cache from a name to the logs that have that name. It exists because every append looks up its log. The cache is
-   * valid as long as the registry's fingerprint equals `#asOf`.
+   * Caches the logs that have each name, because every append looks up its log by name. `#asOf` is the registry's
+   * fingerprint at the time when the cache was filled. A different fingerprint invalidates the cache.
    */
   readonly #byName = new Map<string, readonly LogEntry[]>()
   #asOf: Uint8Array | undefined
@@ -84,8 +84,8 @@ export class LogEntries {
   }
 
   /**
-   * Signs the registry entry of a new log. Returns the entry as text, which becomes the value of the claim on the log's
-   * name. Throws `RegistryFull`.
+   * Signs the registry entry of a new log, but does not add it to the registry. Returns the entry as text. The caller
+   * attaches that text to its cluster-wide claim on the log's name. Throws `RegistryFull`.
    */
   draft({ name, id, ...rest }: LogEntry): string {
     return Buffer.from(this.#registry.draft(`${logEntries}${name}/${id}`, JSON.stringify(rest)).bytes).toString(
@@ -103,8 +103,8 @@ export class LogEntries {
   }
 
   /**
-   * Adds an entry that `draft` returned to the registry. The entry keeps its original timestamp, so it cannot bring
-   * back a log that has been deleted since.
+   * Adds a signed entry from `draft` to the registry. The entry keeps its original timestamp, so it cannot bring back a
+   * log that has been deleted since.
    */
   async publish(signed: string): Promise<void> {
     const { news, fault } = await this.#registry.accept([Buffer.from(signed, 'base64')], 'live')
@@ -129,7 +129,7 @@ export class LogEntries {
 
   /** Returns the logs with this name, oldest first. */
   #named(name: string): readonly LogEntry[] {
-    // The registry replaces the `total` object on every change, so comparing identity detects a stale cache.
+    // `total` is the registry's fingerprint. It is a new object after every change, so `!==` detects a change.
     const { total } = this.#registry
     if (total !== this.#asOf) this.#byName.clear()
     this.#asOf = total

@@ -157,7 +157,7 @@ export class BaseWriter {
     await this.#files.put(`${this.#generation}/${at}`, piece)
   }
 
-  /** Writes the index, which makes this snapshot the current one. */
+  /** Completes the snapshot by writing the index of its pieces. This snapshot then replaces the current snapshot. */
   async finish(position: Position, end: number): Promise<void> {
     const index: Index = {
       generation: this.#generation,

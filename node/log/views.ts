@@ -60,8 +60,8 @@ export class Views {
   }
 
   /**
-   * Handles a response. It is used if it comes from the leader, or from a follower that knows no leader. Any other
-   * response only tells us who the leader is, and the next retry asks that leader.
+   * Handles a response to our request for a view. We accept the view if it comes from the leader, or from a follower
+   * that knows no leader. Any other response only tells us who the leader is, and the next retry asks that leader.
    */
   onView(topic: TopicName, from: ReplicaId, view: PartitionView): void {
     if (view.leader === undefined || view.leader === from) this.#asked.get(topic)?.resolve(view)

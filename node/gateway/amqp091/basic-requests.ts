@@ -39,7 +39,7 @@ export const basicRequests: Requests<'basic'> = {
       channel.send('basic.get-empty')
       return
     }
-    // The message has already been taken, so deliver it even if the queue has been deleted in the meantime.
+    // `ready()` fails if the queue has just been deleted. We already have the message, so deliver it anyway.
     const messageCount = await queue.ready().catch(() => 0)
     channel.deliveries.answer(record, { source: sourceOf(queue), noAck, messageCount })
   },

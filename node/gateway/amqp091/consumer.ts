@@ -23,8 +23,8 @@ export interface ConsumerParts extends Omit<ConsumeOptions, 'credit'> {
 }
 
 /**
- * The encoded frames of a delivery (`template`), and the values from which they were built. `from` is the stored name
- * of the exchange.
+ * The encoded frames of a delivery (`template`), and the values from which they were built. `from` is the exchange's
+ * internal name, which includes its namespace.
  */
 interface LastDelivery {
   readonly properties: Uint8Array
@@ -47,7 +47,7 @@ export class Consumer implements Sink {
   held = 0
   #core: CoreConsumer | undefined
   #state: 'admitting' | 'running' | 'ended' = 'admitting'
-  /** True if `hasRoom` has returned false. The core then delivers nothing until its `resume` is called. */
+  /** True if `hasRoom` has returned false. The core then delivers nothing until we call `#core.resume()`. */
   #isAwaited = false
 
   constructor(parts: ConsumerParts) {

@@ -1,4 +1,7 @@
-/** The routes for queues. Values are base64. Any connection can settle a message by its receipt. */
+/**
+ * The HTTP routes for queues. Message values are encoded as base64. A client settles a message by sending its receipt,
+ * and may do so on any connection.
+ */
 import type { FastifyReply } from 'fastify'
 import { z } from 'zod'
 import { limits } from '../../limits.ts'
@@ -23,9 +26,7 @@ const receiveBody = queueRef.extend({
   waitMs: z.number().max(limits.apiPollMs),
   runs: z.boolean().optional(),
 })
-/**
- * With `batches` in the query, the records are returned in binary form instead of JSON. Older peers ignore the flag.
- */
+/** If the URL has the query parameter `batches`, the response is binary instead of JSON. Older peers ignore it. */
 const receiveQuery = z.object({ batches: z.string().optional() })
 const ackBody = queueRef.extend({ receipts: z.array(z.string()).max(limits.groupConcurrencyMax) })
 const settleBody = queueRef.extend({

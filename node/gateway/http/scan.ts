@@ -11,14 +11,14 @@ import { base64Of } from './respond.ts'
 export const whole = z.coerce.number().int().min(0)
 
 export const scanQuery = z.strictObject({
-  /** The offset, or the time in ms, at which to start. Default: the earliest record. */
+  /** The scan starts at `offset`, or else at `time` (in ms). By default, it starts at the earliest record. */
   offset: whole.optional(),
   time: whole.optional(),
   order: z.enum(['oldest', 'newest']).default('oldest'),
   /** With the order `newest`, only records before this offset are returned. */
   before: whole.optional(),
   key: z.string().optional(),
-  /** `NAME`, or `NAME=VALUE`. */
+  /** A header that the record must have: `NAME` for any value, or `NAME=VALUE`. */
   header: z.string().optional(),
   /** Text that the value must contain, as UTF-8. */
   text: z.string().optional(),
@@ -139,7 +139,7 @@ async function scanBackwards<R extends Scanned, Shown extends Pick<Scanned, 'off
     end = isCut ? (found.records.at(-1)?.offset ?? start) : start
     const lookedTo = isCut ? found.records.at(-1)?.time : oldest
     if (lookedTo !== undefined) found.lookedTo = lookedTo
-    // The window had no records. Double its size, because compaction can leave long gaps between offsets.
+    // This range of offsets had no records. Scan twice as many offsets next, because compaction can leave long gaps.
     else window = Math.min(2 * window, limits.apiLookedMax)
   }
   return { ...found, next: end }

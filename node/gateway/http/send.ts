@@ -32,7 +32,7 @@ const moveBody = z.strictObject({
   max: z.int().min(1).max(limits.groupConcurrencyMax).default(limits.groupConcurrencyMax),
 })
 
-/** A move receives and sends this many messages at a time. */
+/** When messages are moved to another queue, this many are received and resent at a time. */
 const partRecords = 100
 
 export function sendRoutes(broker: ApiBroker): Route[] {

@@ -20,7 +20,7 @@ export interface Conversation {
    * full. Called with false when the peer resumes reading.
    */
   onBlocked(isBlocked: boolean): void
-  /** Called when the peer closes the connection. The protocol should send the reason to the client. */
+  /** Called when this peer forces the connection to close. The conversation should send `reason` to the client. */
   onForced(reason: string): void
   onClosed(): void
   /** Called every few seconds, to renew the visibility timeouts of unsettled messages. */
@@ -117,7 +117,10 @@ export class ClientConnection implements OpenConnection {
       this.force(`user '${user.name}' has no permissions in this namespace`)
   }
 
-  /** Counts published bytes that the peer has not stored yet. Pass a negative number to release them. */
+  /**
+   * Adds `bytes` to the total that the client has published but the peer has not stored yet. To subtract from that
+   * total, pass a negative number.
+   */
   hold(bytes: number): void {
     if (bytes > 0 && this.#parts.disk.isFull) this.#setBlocked(true)
     this.budget.hold(bytes)
@@ -171,9 +174,9 @@ export class ClientConnection implements OpenConnection {
   }
 
   #onHeartbeat({ ms, send }: { ms: number; send(): void }): void {
-    // While the peer has paused reading, it cannot see the client's heartbeats, so silence is expected. The exception
-    // is a pause that is caused by output that the client has not read. Such a client counts as alive only while it
-    // keeps reading.
+    // While the peer has paused reading from the client, it cannot see the client's heartbeats, so silence is expected.
+    // But if the peer paused because the client has too much unread output (`isUnread`), the timeout still applies. The
+    // client must then keep reading its output to count as alive.
     const isSilenceExpected = this.#isPaused && !this.budget.isUnread
     if (!isSilenceExpected && this.clock.now() - this.#lastActivityAt > 2 * ms) this.destroy()
     else if (this.outbox.isEmpty) send()
@@ -189,7 +192,8 @@ export class ClientConnection implements OpenConnection {
       reason,
       time: this.clock.now(),
     })
-    // Clear the report immediately, because closing the connection ends the problem.
+    // `report` lists the problem in the peer's status until `end` is called. Closing the connection solves the problem,
+    // so call `end` at once.
     end()
     this.force(why)
     if (!isReading) this.destroy()

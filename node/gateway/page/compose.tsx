@@ -1,4 +1,6 @@
-/** The form that writes one record by hand. Topics, queues, exchanges and logs each add their own fields. */
+/**
+ * The form in which a user types and sends one record. Topics, queues, exchanges and logs each add their own fields.
+ */
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { textIn, useSubmit } from './forms.tsx'

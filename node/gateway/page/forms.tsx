@@ -172,7 +172,7 @@ export function changesOf<T extends object>(current: Record<keyof T, unknown>, w
   ) as Partial<T>
 }
 
-/** The most records that one request handles. */
+/** The maximum number of records that `repeat` processes in one API request. */
 const partMax = 1_000
 
 /**

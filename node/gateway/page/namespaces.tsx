@@ -14,7 +14,7 @@ import { useUsers } from './users.tsx'
 
 export const useNamespaces = () => usePolled<NamespaceSummary[]>('/v1/namespaces', 4_000)
 
-/** The view of a namespace lists this many names of each kind. */
+/** The page for a namespace shows at most this many topics. The same limit applies to queues, exchanges and logs. */
 const listedMax = 30
 
 export function Namespaces() {

@@ -37,7 +37,7 @@ export function Peer({ id }: { id: string }) {
   )
 }
 
-/** Links to a topic, queue, exchange or log by its stored name. */
+/** A link to a topic, queue, exchange or log. `name` may have a namespace prefix, as in `vhost-shop.orders`. */
 export function Named({ view, name }: { view: string; name: string }) {
   return (
     <>

@@ -9,7 +9,10 @@ export class Undo {
     this.#steps.push(step)
   }
 
-  /** Call this before creating the bindings. A rollback then removes only the bindings that did not exist before. */
+  /**
+   * Adds a rollback step that removes the `planned` bindings. Call this before creating them, so that the step can
+   * spare the bindings that already existed.
+   */
   async addBindings(scope: Scope, planned: readonly DefinedBinding[]): Promise<void> {
     const pairs = new Set(planned.map(({ source, destination }) => JSON.stringify([source, destination])))
     const before = new Set((await scope.exchanges.list()).bindings.map((binding) => JSON.stringify(binding)))

@@ -59,7 +59,7 @@ export class MoveTasks {
     this.#timer = this.#queues.clock.every(heartbeatMs, () => this.#onHeartbeat())
   }
 
-  /** Stops running tasks. Other servers take over the unfinished tasks. */
+  /** Stops the tasks that this server runs. Other servers take over the unfinished tasks. */
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -186,8 +186,8 @@ export class MoveTasks {
   async #takeOver(task: MoveTask): Promise<void> {
     this.#lastHeartbeats.delete(task.source)
     const ours = { ...task, runner: this.#me, beats: task.beats + 1 }
-    // `#save` waits until the connected peers have the registry entry. If two servers take over at the same time, the
-    // later write wins.
+    // Two servers may take over at the same time, and the later registry write then wins. So wait until the connected
+    // peers have our write, and run the task only if it is still ours.
     await this.#save(ours).catch(() => undefined)
     if (this.#isOurs(ours) && !this.#running.has(task.source)) await this.#run(ours)
   }

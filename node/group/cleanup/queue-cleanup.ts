@@ -80,14 +80,15 @@ export class QueueCleanup {
     if (log !== undefined && isLarge(log)) this.#watch(log, group)
   }
 
-  /** Announces to other peers that this peer's subscriptions have ended. */
+  /** Announces to other peers that this peer no longer has subscriptions to the topics of queues. */
   close(): void {
     this.#subscriptions.announce(new Set())
   }
 
   /**
-   * Starts storing the given control topics. They belong to other groups and subscriptions that read a queue's topic.
-   * Storing them lets this peer remember those readers after a restart or during a network partition.
+   * Starts storing the given control topics. Each belongs to an additional reader of a queue's topic: another group or
+   * a subscription. A stored control topic lets this peer remember the reader after a restart or during a network
+   * partition.
    */
   #remember(controls: readonly TopicName[]): void {
     const { placement, registry } = this.#parts
@@ -111,7 +112,7 @@ export class QueueCleanup {
     watched.endOffset = log.endOffset
     if (++watched.sweeps <= settleSweeps || watched.isRunning) return
     watched.isRunning = true
-    // Ignore errors, because the next sweep retries. A failing disk is reported when records are written to it.
+    // Ignore errors, because the next sweep retries. If the disk is failing, writes of new records report that.
     this.#clean(log, watched, endOffset)
       .catch(() => undefined)
       .finally(() => {
@@ -120,8 +121,8 @@ export class QueueCleanup {
   }
 
   /**
-   * Cleans the log up to `endOffset`. Newer records are kept, because they may have a subscriber that we do not know of
-   * yet.
+   * Removes acknowledged records before `endOffset`, which was the end of the log at the previous sweep. Newer records
+   * are kept, because a new subscriber that we do not know of yet may need them.
    */
   async #clean(log: TopicLog, watched: Watched, endOffset: number): Promise<void> {
     const { group } = watched

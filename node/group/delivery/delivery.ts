@@ -1,4 +1,4 @@
-/** The `Delivery` class and the other types that the backlog, dispatcher, delivery log and consumers share. */
+/** The `Delivery` class, and the other types that the backlog, the dispatcher and the consumers share. */
 import type { Opened } from '../../topic/message.ts'
 import type { FeedId, PeerId } from '../../types.ts'
 import type { LoadBudget } from './load-budget.ts'
@@ -24,9 +24,9 @@ export class Delivery {
   readonly queued: QueuedRecord | undefined
   /** The consumer or loan that the record is assigned to. Set by the dispatcher. */
   assignedTo: Recipient | undefined = undefined
-  /** The attempt number that was announced to other members, or 0 before the announcement. Set by the delivery log. */
+  /** The attempt number that was announced to other members, or 0 before the announcement. Set by `DeliveryLog`. */
   announcedAttempt = 0
-  /** When the attempt was announced to other members. Set by the delivery log. */
+  /** When the attempt was announced to other members. Set by `DeliveryLog`. */
   announcedAt = 0
   /** Whether the record is in the consumer's buffer or with the application. Set by the consumer. */
   heldBy: 'consumer' | 'application' | undefined = undefined
@@ -82,14 +82,15 @@ export interface DeliveryTarget {
    */
   readonly takesRuns?: boolean
   /**
-   * True if the target requests each record separately. Such a target gets its next record without waiting for its last
-   * acknowledgement to be written. The dispatcher may therefore collect acknowledgements for longer.
+   * True if the target polls for its records, as a queue's `receive()` does. The dispatcher may then delay the target's
+   * acknowledgement, in order to write it in the same control message as the next delivery attempt.
    */
   readonly polls?: boolean
-  /** Limits the memory of large records. Without a budget, only `concurrency` limits how many records are assigned. */
+  /** A limit on the memory that large records may use. If undefined, only `concurrency` limits the assignments. */
   readonly budget?: LoadBudget
   /**
-   * Called when `count` records have been assigned to the target. They are pushed later, unless they are revoked first.
+   * Called when `count` records have been assigned to the target. Each record arrives later through `push`, unless the
+   * dispatcher takes it back first.
    */
   onTaken?(count: number): void
   /** Called when records are still ready after the dispatcher has assigned all that it could. */
@@ -102,13 +103,13 @@ export interface Recipient {
   readonly target: DeliveryTarget
   count: number
   /**
-   * Half of the value that `count` had after the last assignment. When `count` falls to this number, the recipient is
-   * running low on records.
+   * The recipient is running low on records when `count`, the number of records that it has, falls to this value. After
+   * each assignment, the dispatcher sets this value to half of `count`.
    */
   lowAt?: number
   /**
-   * Until this time, records that have timed out go to other recipients. The time is set when this recipient fails to
-   * settle a record within the visibility timeout.
+   * Set when this recipient fails to settle a record within the visibility timeout. Until the time in this field, the
+   * dispatcher gives timed-out records to other recipients.
    */
   lateUntil: number
   last?: Promise<void>
@@ -120,13 +121,13 @@ export interface Recipient {
  */
 export interface Settler<D> {
   /**
-   * Acknowledges the record. If `isPatient` is true, the caller does not wait, so the write may be delayed by a few
-   * milliseconds.
+   * Acknowledges the record. `isPatient` means that the caller does not await the result, so the acknowledgement may be
+   * written a few milliseconds later.
    */
   ack(delivery: D, isPatient?: boolean): Promise<void>
   /**
-   * Gives the record back for redelivery. On the last allowed attempt, the record becomes a dead letter instead. In
-   * that case the promise waits until the dead letter is stored, but only if this peer delivered the record.
+   * Gives the record back for redelivery. On the last allowed attempt, the record becomes a dead letter instead. If
+   * this peer delivered that attempt, the returned promise resolves only when the dead letter is stored.
    */
   nack(delivery: D, delayMs: number): Promise<void>
   /** Makes the record a dead letter, and resolves once the dead letter is stored. If storing fails, it is retried. */

@@ -12,8 +12,9 @@ export interface DuplicateCheckOptions {
   progress: Progress
   duplicates: Duplicates
   /**
-   * Whether this deduplication id applies across all keys. If so, only the first record with the id is delivered. The
-   * other records may be in different slots, so they cannot wait to see whether the first is acknowledged.
+   * Whether this deduplication id applies across all keys. If so, the first record with the id is delivered, and the
+   * later records are dropped without waiting for its acknowledgement. They cannot wait, because they may be in
+   * different slots.
    */
   isForAllKeys(dedupId: string): boolean
 }
@@ -35,16 +36,16 @@ export class DuplicateCheck {
   }
 
   /**
-   * Whether another record with the same deduplication id and in the same time window is in flight. That is rare,
-   * because such records are normally delivered one after another. It happens when a late record merges two windows
-   * into one.
+   * Whether another record of the same deduplication window is in flight. That is rare, because the records of a window
+   * are normally delivered one after another. But a record that arrives late can shift the window boundaries, so that
+   * records from two windows end up in one.
    */
   isDuplicateInFlight(delivery: Delivery): boolean {
     return delivery.dedupId !== undefined && this.#hasDuplicateInFlight(delivery, delivery.dedupId)
   }
 
-  // The next two methods create closures. They are separate methods so that a record without a deduplication id causes
-  // no allocation.
+  // The next two methods allocate closures. They are kept apart from their callers, so that checking a record without a
+  // deduplication id allocates nothing.
 
   #isDuplicate({ feed, index }: Delivery, dedupId: string): boolean {
     const { progress, duplicates, isForAllKeys } = this.#options

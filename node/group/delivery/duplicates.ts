@@ -7,18 +7,18 @@ import type { FeedId } from '../../types.ts'
 import type { SendAttributes } from './send-attributes.ts'
 
 /**
- * How long a deduplication id is remembered. The time covers two deduplication windows, because the start of a window
- * depends on the previous window. The maximum clock skew is added to that.
+ * How long a deduplication id is remembered: two deduplication windows, plus the maximum clock skew. Two windows are
+ * needed because the start of a window depends on where the previous window ended.
  */
 export const rememberedMs = 2 * limits.queueDedupMs + limits.clockAheadMsMax
 
-/** The prefix of ids that apply across all keys. An id that is scoped to one key starts with a digit instead. */
+/** `scopedId` puts this prefix on deduplication ids that apply across all keys. Its other ids start with a digit. */
 export const forAllKeys = '/'
 
 /**
- * Combines a deduplication id with the record's key, so that it matches only within that key. The result starts with
- * the key's length, which shows where the key ends. If the sender requested deduplication across all keys, the key is
- * left out.
+ * Combines a deduplication id with the record's key, so that records with different keys are never duplicates. The
+ * result starts with the key's length, which shows where the key ends. If the sender requested deduplication across all
+ * keys, the key is left out.
  */
 export function scopedId(key: string, { isForAllKeys, dedupId }: SendAttributes): string {
   return `${isForAllKeys ? forAllKeys : `${key.length}/${key}/`}${dedupId}`
@@ -36,11 +36,11 @@ type RecordPredicate = (feed: FeedId, index: number, slot: number) => boolean
 
 interface KnownSent extends Sent {
   /**
-   * Records with the same id and the same `lane` number are delivered one after another. The number does not change if
-   * an earlier record of the time window arrives later.
+   * The record's lane number. Records with the same deduplication id and lane number are delivered one after another.
+   * The number never changes, even if a record that was sent earlier arrives after this record.
    */
   lane: number
-  /** True if this record starts a new deduplication window. That stays so even if earlier records arrive later. */
+  /** True if this record must start a new deduplication window, even if older records reach us after it. */
   isFirst: boolean
   /** True if this record starts a new deduplication window because the records before it were purged. */
   isAfterPurge: boolean
@@ -68,8 +68,8 @@ export class Duplicates {
   }
 
   /**
-   * Call this after taking over slots, because the previous holder may have divided the records into different
-   * deduplication windows. The caller then adds the unacknowledged records again.
+   * Call this after taking over slots, and then add their unacknowledged records again. The time of the takeover
+   * matters because the previous holder may have chosen different boundaries for the deduplication windows.
    */
   onTakeover(now: number): void {
     this.#takeoverAt = now
@@ -98,7 +98,7 @@ export class Duplicates {
     sent.splice(at, 0, one)
     if (before !== undefined && matches(isPurged, before) && !matches(isPurged, one)) {
       const next = sent[at + 1]
-      // `next` was marked as the first record after the purge. This record was sent earlier, so move the mark here.
+      // The new record is now the first after the purge. If `next` had that role until now, clear its flags.
       if (next?.isAfterPurge) next.isFirst = next.isAfterPurge = false
       one.isFirst = one.isAfterPurge = true
     }
@@ -139,16 +139,19 @@ export class Duplicates {
   isDuplicate(id: string, feed: FeedId, index: number, isDone: RecordPredicate, isFirstOnly = false): boolean {
     const sent = this.#sentUnder(id)
     const own = sent.findIndex((one) => one.feed === feed && one.index === index)
-    // If the list of this id's records is full, the record may be missing from it. Count it in the last time window.
+    // We remember a limited number of records for each deduplication id. If this record was left out because of that
+    // limit, treat it as part of the last deduplication window.
     const at = own < 0 && sent.length >= limits.queueDedupSentMax ? sent.length - 1 : own
     if (at < 0) return false
     return isFirstOnly ? windowOf(sent, at).from < at : hasOther(sent, at, own, isDone)
   }
 
   /**
-   * Returns a map that says, for each record with this id, whether the record is a duplicate. The keys are
-   * `feed/index`. If no record of a deduplication window is acknowledged, the first record is the original. Returns
-   * undefined if the id has fewer than two records. For `isFirstOnly`, see `isDuplicate`.
+   * Returns a map from `feed/index` to whether that record is a duplicate, for all records with this deduplication id.
+   * Returns undefined if there are fewer than two such records.
+   *
+   * The first record of a deduplication window is not a duplicate, unless the window has an acknowledged record. If
+   * `isFirstOnly` is true, the first record is never a duplicate. All later records of the window are duplicates.
    */
   verdictsOn(id: string, isDone: RecordPredicate, isFirstOnly: boolean): Map<string, boolean> | undefined {
     const sent = this.#sentUnder(id)
@@ -162,10 +165,11 @@ export class Duplicates {
   }
 
   /**
-   * Treats an unacknowledged record as the first of a new deduplication window, if the earlier records with its
-   * deduplication id do not show for certain where the current window began. This prevents the record from being
-   * wrongly dropped as a duplicate. The acknowledged records before it may themselves have been dropped as duplicates,
-   * so they do not prove that any record was delivered.
+   * Protects the unacknowledged record `sent[at]` from being wrongly dropped as a duplicate. If we are not sure where
+   * its deduplication window began, a new window begins at this record.
+   *
+   * Normally, an acknowledged record in the same window makes this record a duplicate. But a dropped duplicate also
+   * counts as acknowledged. If our window boundaries are wrong, no record of the window may have been delivered.
    */
   #beginWhereUnsure(sent: readonly KnownSent[], at: number, isDone: RecordPredicate): void {
     const one = sent[at] as KnownSent
@@ -177,8 +181,9 @@ export class Duplicates {
   }
 
   /**
-   * Whether we know for certain where the record's deduplication window starts. If an id is in constant use, members
-   * may disagree on where its windows start. An extra delivery is then safer than a lost record.
+   * Whether we know for certain where the deduplication window of `sent[at]` starts. Each window starts after the
+   * previous window has ended. So if a deduplication id is in constant use, a member that lacks the oldest records may
+   * compute the wrong start.
    */
   #isSure(sent: readonly KnownSent[], at: number): boolean {
     const since = Math.min(this.#takeoverAt, (sent[at] as KnownSent).time) - rememberedMs + limits.queueDedupMs
@@ -208,8 +213,8 @@ function forgetOld(sent: KnownSent[], isDone: RecordPredicate): void {
 }
 
 /**
- * Whether `isDone` is true for any record in the same deduplication window as `sent[at]`. The record `sent[own]` is
- * ignored.
+ * Whether another record in the deduplication window of `sent[at]` satisfies `isDone`. `own` is the position in `sent`
+ * of the record that is being checked, which does not count.
  */
 function hasOther(sent: readonly KnownSent[], at: number, own: number, isDone: RecordPredicate): boolean {
   const { from, end } = windowOf(sent, at)

@@ -20,8 +20,8 @@ export interface LengthLimitOptions {
   settings: Readonly<Pick<GroupSettings, 'maxLength' | 'maxBytes' | 'overflow'>>
   log: Pick<TopicLog, 'endOffset' | 'onChange'>
   /**
-   * Yields the records that are known to be waiting, in log order and in chunks. Calls `onOut` for each record that is
-   * or may be in flight.
+   * Yields the records that are known to be waiting, in log order and in chunks. For every record that may be in flight
+   * instead, it calls `onOut`.
    */
   waiting(onOut?: (isHere: boolean) => void): AsyncIterable<WaitingRecord[]>
   /** Drops the given records if they are in our slots. */
@@ -33,9 +33,9 @@ export class LengthLimit {
   readonly #off: () => void
   #length = 0
   #bytes = 0
-  /** The number of records that were in flight at the last count. They may return to the queue. */
+  /** The number of records that were in flight when the queue was last measured. They may be requeued. */
   #out = 0
-  /** The end offset of the log at the last count, and the earliest time for the next count. */
+  /** `end` is the log's end offset when the queue was last measured. `againAt` is when it may be measured again. */
   #measured = { end: -1, againAt: Number.NEGATIVE_INFINITY }
   #isChecking = false
   #again = false
@@ -47,8 +47,8 @@ export class LengthLimit {
   }
 
   /**
-   * Schedules a check that counts the waiting records and drops those over the limit. There is a pause after each
-   * check, so that counting runs for at most a fifth of the time.
+   * Schedules a check that counts the waiting records, and drops the oldest records if the queue is over its limit.
+   * Checks are spaced out, so that counting takes at most a fifth of the time.
    */
   check(): void {
     const { maxLength = 0, maxBytes = 0, overflow } = this.#options.settings
@@ -64,16 +64,17 @@ export class LengthLimit {
   }
 
   /**
-   * Whether one more record of this size fits in the queue. Rejects if reading the log fails. `countReady` asks the
-   * other peers for the number of waiting records. That is needed because only the holder of a slot knows which
-   * delivered records are waiting again.
+   * Whether one more record of this size fits in the queue. Rejects if reading the log fails.
+   *
+   * `countReady` asks the other peers how many records are waiting. Our own total can be too low, because a delivered
+   * record may have been requeued, and only the holder of its slot knows that.
    */
   async hasRoom(bytes: number, countReady?: () => Promise<number>): Promise<boolean> {
     const { clock, log, settings } = this.#options
     const { end, againAt } = this.#measured
     const { maxBytes = 0 } = settings
-    // Skip the count if even an upper bound on the length is below the limit. The bound ignores acknowledgements, which
-    // only shorten the queue.
+    // Measuring the queue is unnecessary if the queue has room even at its greatest possible length, `lengthMax`. That
+    // estimate assumes that no record has been consumed since the last measurement.
     const lengthMax = this.#length + log.endOffset - end + (clock.now() < againAt ? 0 : this.#out)
     if (maxBytes === 0 && end >= 0 && !this.#isFull(lengthMax)) return true
     const fits = () => !this.#isFull() && (maxBytes === 0 || this.#bytes + bytes <= maxBytes)

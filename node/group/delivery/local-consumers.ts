@@ -9,8 +9,8 @@ export interface LocalConsumer extends DeliveryTarget {
   fail(error: unknown): void
   end(): void
   /**
-   * Whether the consumer has ignored its waiting records since the time `since`, by not requesting any. The internal
-   * consumer that serves a queue's `receive()` may return true even if no records were waiting.
+   * Whether the consumer has requested no record since the time `since`, although records were waiting for it. The
+   * internal consumer that serves a queue's `receive()` may return true even if no records were waiting.
    */
   isStalled(since: number): boolean
   takeBack(): LoadedRecord[]
@@ -50,7 +50,8 @@ export class LocalConsumers {
   }
 
   /**
-   * Marks consumers as stalled if they have requested no record for `patienceMs`, and requeues their waiting records.
+   * Marks a consumer as stalled if it has requested no record for `patienceMs`. The records in that consumer's buffer
+   * are requeued.
    */
   onBeat(now: number, patienceMs: number, dispatcher: Dispatcher | undefined): void {
     for (const consumer of this.#all) {

@@ -1,7 +1,7 @@
 /**
  * Tracks the records that must not be delivered yet, because they are lent or were nacked with a delay. Every member
- * tracks all of them, because any member may take over their slot. A member may also have lent them itself before it
- * restarted.
+ * tracks these records for all slots, because any member may take over a slot. A member that has restarted must also
+ * respect the loans that it made before the restart.
  */
 import { limits } from '../../limits.ts'
 import type { Clock } from '../../ports.ts'
@@ -11,8 +11,8 @@ import type { Indexes } from '../progress/indexes.ts'
 
 const returnedMs = 1_000
 /**
- * A borrower's report can arrive before the lender's `lend` message. This is how long such a report is kept. The value
- * is an estimate.
+ * How long we keep a borrower's report (a nack or an extension) that arrives before the `lend` message that starts the
+ * loan. The value is an estimate.
  */
 const earlyMs = 10_000
 
@@ -50,11 +50,12 @@ interface HeldRecord {
   by: PeerId | undefined
   until: number
   attempts?: number
-  /** The number of open loans of this record that have the same borrower and the same attempt number. Default: 1. */
+  /** How many times the record is currently on loan to this borrower under this attempt number. Default: 1. */
   loans?: number
   /**
-   * The members that may announce that this delivery is over, which lets the record be delivered again before `until`.
-   * The first is the member that delivered the record. The second is the member that had borrowed it, if any.
+   * The members that may end this delivery early, by announcing that the record is no longer in flight. The record can
+   * then be redelivered before `until`. The list has the member that delivered the record, followed by the record's
+   * borrower, if any.
    */
   witnesses?: readonly (PeerId | undefined)[]
   /**
@@ -103,7 +104,8 @@ export class Loans {
       this.#hold({ slot, feed, index, by: to, until, attempts, loans })
       const key = keyOf(to, { feed, index, attempts })
       const early = this.#early.get(key)
-      // Delete an early report once it is applied, so that it does not also affect the next loan.
+      // The borrower may have nacked or extended this loan before the `lend` message reached us. Apply that report now.
+      // Then delete the report, so that it does not also affect the next loan.
       if (early !== undefined && this.#apply(to, early)) this.#early.delete(key)
     }
     return lent
@@ -121,8 +123,8 @@ export class Loans {
   }
 
   /**
-   * Returns the records that became available again after the time `since`. Each was given back by its borrower, or its
-   * loan, delay or timeout ran out.
+   * Returns the records that have become deliverable again since the time `since`. That happens when a borrower gives a
+   * record back, or when a loan, a delay or a visibility timeout ends.
    */
   returned(since: number): HeldRecord[] {
     const now = this.#options.clock.now()
@@ -135,8 +137,8 @@ export class Loans {
       const until = since + ms
       const id = `${feed}/${index}`
       if (ms > 0 && until <= now) {
-        // The delay ended before this message arrived. Another member may have delivered the record since, so remove
-        // the entry only if it describes a delivery by the message's author.
+        // This message announces a delay that is already over, so another member may have redelivered the record by
+        // now. Remove the record's entry only if it stands for a delivery by `from`, the member that sent the message.
         if (from !== undefined && this.#held.get(id)?.witnesses?.includes(from)) this.#end(feed, index, from)
         continue
       }
@@ -146,16 +148,16 @@ export class Loans {
       if (ms === 0 || isOutElsewhere) continue
       // Keep the borrower in the entry, so that it can still extend the loan or return the record.
       if (known?.by !== undefined && known.until > now) known.until = Math.max(known.until, until)
-      // When the map is full, skip the delay instead of evicting an entry, because losing a loan would cause a
-      // duplicate delivery.
+      // If `#held` is full, do not track this delay. Making room could evict a loan, and the lent record would then be
+      // delivered twice.
       else if (this.#held.size >= limits.groupAttemptsMax) this.onMissed()
       else this.#hold({ slot, feed, index, by: undefined, until })
     }
   }
 
   /**
-   * Prevents the redelivery of these records until the time `until`, because the member `from` has delivered them. This
-   * applies even if that member dies.
+   * Call this when the member `from` announces that it has delivered these records. They are not redelivered before the
+   * time `until`, even if that member dies.
    */
   onAttempts(feeds: readonly FeedDeliveries[], until: number, from: PeerId): void {
     const now = this.#options.clock.now()
@@ -176,8 +178,8 @@ export class Loans {
   }
 
   /**
-   * Applies a nack or an extension that identifies its delivery by a receipt. The record may currently be lent to a
-   * member.
+   * Call this when an application has used a receipt to nack a record or to extend its visibility timeout. This also
+   * works for a record that is on loan.
    */
   onReceipt([slot, feed, index, ms]: WaitMessage['records'][number], [attempts, isRefused]: ReceiptUse, since: number) {
     const known = this.#held.get(`${feed}/${index}`)
@@ -213,8 +215,8 @@ export class Loans {
   }
 
   /**
-   * Adds the loans and delays that a snapshot lists. A record that already has an entry is skipped. If `isOld` is true,
-   * only the delays are added, because the loans may have ended.
+   * Adds the loans and delays from a snapshot, except for records that we already track. If the snapshot is old
+   * (`isOld`), its loans may have ended, so only its delays are added.
    */
   merge(lent: Lent, since: number, isOld: boolean): void {
     const now = this.#options.clock.now()
@@ -226,14 +228,15 @@ export class Loans {
     }
   }
 
-  /** Removes the entries that have timed out or whose borrower is dead. */
+  /** Stops tracking a record if its loan, delay or visibility timeout has ended, or if its borrower is dead. */
   expire(isDead: (peer: PeerId) => boolean): void {
     const { clock, onRescheduled } = this.#options
     const now = clock.now()
     for (const [key, { reportedAt }] of this.#early) if (reportedAt < now - earlyMs) this.#early.delete(key)
     for (const [id, { feed, index, by, until }] of this.#held) {
       const isOver = until <= now
-      // Keep an entry for `returnedMs` after it ends, because `returned()` must still report the record.
+      // After an entry has timed out, keep it for another `returnedMs`. The method `returned()` needs the entry to list
+      // the records that recently became deliverable again.
       if (isOver ? until > now - returnedMs : by === undefined || !isDead(by)) continue
       this.#held.delete(id)
       if (!isOver) onRescheduled(feed, index, now)
@@ -273,8 +276,8 @@ export class Loans {
     const held = this.#held.get(id)
     if (held === undefined || held.by !== undefined) return
     const { witnesses, rival } = held
-    // The record's delay has ended, so it can be delivered again. Keep its entry, because `returned()` lists such
-    // records for receivers that are about to report an empty queue.
+    // The time `until` has passed, so the entry no longer prevents delivery. Keep the entry, so that `returned()` lists
+    // the record. A `receive()` call checks that list before it concludes that the queue is empty.
     if (held.attempts !== undefined && held.until <= this.#options.clock.now()) return
     if (witnesses !== undefined && !witnesses.includes(from)) {
       if (rival?.witnesses?.includes(from)) held.rival = undefined

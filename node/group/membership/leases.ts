@@ -27,8 +27,8 @@ export interface LeaseState {
   held: SlotTerm[]
   claims: SlotTerm[]
   /**
-   * The member's provisional claims. Each is for a slot whose holder is overdue with its heartbeat, and takes effect
-   * only if that holder turns out to be dead.
+   * The slots that the member will claim if their holders turn out to be dead. Each of these holders is overdue with
+   * its heartbeat.
    */
   heirs?: SlotTerm[] | undefined
   passed?: HandedOverSlot[] | undefined
@@ -73,13 +73,13 @@ export interface LeaseView {
   wasLastBeatWritten: boolean
   hasMajority(votes: ReadonlyMap<PeerId, Vote>): boolean
   /**
-   * Whether every member that competes for our slots has acknowledged this heartbeat. Always true in a group with a
-   * quorum, because votes decide the claims there.
+   * Whether every member that competes for our slots has confirmed that it received our heartbeat number `beat`. Always
+   * true in a group with a quorum, because such a group grants claims by vote.
    */
   isBeatHeard(beat: number): boolean
   /**
-   * Whether every other member is certain to see this heartbeat before it can get a free slot. Never true in a group
-   * with a quorum.
+   * Whether every other member is certain to see our heartbeat number `beat` before that member can get a free slot.
+   * Never true in a group with a quorum.
    */
   isBeatKnown(beat: number): boolean
 }
@@ -93,8 +93,8 @@ interface Claim {
   beatCount: number
   wasFree: boolean
   /**
-   * The vote of each voter. A voter votes for the claim by listing it in a heartbeat, and we keep only the first such
-   * vote.
+   * The votes for this claim, by voter. A voter votes by listing the claim in its heartbeats. We keep the vote from the
+   * first such heartbeat.
    */
   votes: ReadonlyMap<PeerId, Vote>
 }
@@ -112,7 +112,10 @@ interface Slot {
   until: number | undefined
   /** True if the holder is known only from another member's report, and not from the holder's own heartbeat. */
   isSecondHand: boolean
-  /** The latest release of the slot. Members that have not seen the release yet still report the old holder. */
+  /**
+   * The member that last released the slot, and its term. We use this to ignore outdated reports that still name that
+   * member as the holder.
+   */
   released: { peer: PeerId; term: number } | undefined
   /**
    * An earlier holder of the slot, if we have not seen that member release the slot. Its last acknowledgements may not
@@ -199,8 +202,8 @@ export class Leases {
   }
 
   /**
-   * Returns the holder or claimant of each slot, if we know it from that member's own heartbeat. We leave out what we
-   * know only from other members' reports, because members would otherwise repeat those reports to each other for ever.
+   * Returns the holder or claimant of each slot, for our heartbeat to report. A slot is left out if we know its holder
+   * only from a third member's report. Otherwise, members would repeat such reports to each other for ever.
    */
   reportedSlots(): ReportedSlot[] {
     return this.#slots.flatMap(({ holder, term, stage, isSecondHand }, number): ReportedSlot[] =>
@@ -232,8 +235,8 @@ export class Leases {
   }
 
   /**
-   * Adopts terms that other members have reached. Terms never decrease, so we lose any slot that we hold under a lower
-   * term.
+   * Raises the term of each slot to the value in `terms`, which comes from other members. If we hold a slot under a
+   * lower term, we lose that slot.
    */
   onTerms(terms: readonly number[]): LeaseEffect[] {
     const effects: LeaseEffect[] = []
@@ -273,8 +276,9 @@ export class Leases {
         effects.push(...this.#onAnnounced(number, { term, peer, stage }, isLive))
       }
     }
-    // The sender may have held a slot so briefly that the slot appears only in its list of released slots. Adopt the
-    // term from that list too, so that no other member holds the slot under the same term.
+    // `passed` lists the slots that the sender has handed over. The sender may have held such a slot so briefly that no
+    // heartbeat listed it as held. So adopt the terms in `passed` too, or another member could reuse one of these
+    // terms.
     for (const [number, term] of passed) {
       if (!isNew(number, term)) continue
       const slot = this.#slots[number] as Slot
@@ -361,8 +365,8 @@ export class Leases {
       if (view.assignment[number] === this.#me || (now < (slot.until ?? 0) && !isLeaving)) return []
       Object.assign(slot, { stage: 'leaving', until: now + limits.groupHandOverBeats * this.#beatMs })
     }
-    // Release the slot even if it has been assigned back to us, because we have already dropped its waiting records
-    // from the backlog.
+    // Once no records are in flight, release the slot. Do so even if the slot has been assigned back to us during the
+    // handover, because we have already dropped its waiting records from the backlog.
     if (!view.isBusy(number)) return this.#lose(number, view.assignment[number])
     if (!isLeaving && now >= (slot.until ?? 0))
       Object.assign(slot, { stage: 'held', until: now + limits.groupHandOverPauseBeats * this.#beatMs })

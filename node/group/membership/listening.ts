@@ -17,14 +17,11 @@ export class Listening {
   #until = Number.NEGATIVE_INFINITY
   #strangersUntil = Number.NEGATIVE_INFINITY
   #strangersUntilMax = Number.NEGATIVE_INFINITY
-  /**
-   * The number of the first heartbeat that we wrote in the current listening period, during which we may not claim
-   * slots.
-   */
+  /** The number of the first heartbeat that we wrote in the current listening period. */
   #firstBeat = Number.POSITIVE_INFINITY
   /**
-   * The number of our latest heartbeat that no other member can miss. Every member is certain to see that heartbeat
-   * before it is granted a slot (rule 9 of "Leases").
+   * The number of our latest known heartbeat. "Known" means that every other member is certain to see the heartbeat
+   * before that member is granted a slot (rule 9 of "Leases").
    */
   #knownBeat = 0
 
@@ -68,7 +65,8 @@ export class Listening {
     this.#firstBeat = nextBeat
     this.#strangersUntilMax = now + this.#leaseMs
     this.#listenToMembers(now)
-    // Rule 4: announce this member before claiming slots, so that members that start together share the slots.
+    // Rule 4: wait briefly before claiming slots, so that other members can see our first heartbeat. Members that start
+    // together then each claim their share, instead of all slots.
     if (hasPeers) this.#until = Math.max(this.#until, now + limits.groupMeetBeats * this.#beatMs)
   }
 
@@ -91,8 +89,8 @@ export class Listening {
   }
 
   /**
-   * Call this when an idle member resumes its heartbeats. `renewedAt` is when our peer last sent a pulse, the peer-wide
-   * signal that kept the member alive in the meantime.
+   * Call this when a resting member resumes its heartbeats. `renewedAt` is the time of our peer's last pulse. That
+   * pulse counts as a tick, so that the time spent resting is not mistaken for a pause of the process.
    */
   onWake(renewedAt: number): void {
     this.#tickedAt = Math.max(this.#tickedAt, renewedAt)
@@ -131,8 +129,8 @@ export class Listening {
 
   /**
    * Whether we have been unable to write heartbeats for so long that the disk is probably full. A full disk cannot
-   * store the heartbeats of other members either, so those members would soon look dead. The threshold is one heartbeat
-   * interval shorter than our lease, because their last stored heartbeat may be one interval older than ours.
+   * store the heartbeats of other members either, so those members would soon look dead. Their last stored heartbeats
+   * may be one interval older than ours. This method therefore returns true one interval before our own lease expires.
    */
   #isDiskFull(now: number, writtenAt: number): boolean {
     const since = Math.max(writtenAt, this.#enteredAt)

@@ -2,16 +2,16 @@
  * Lets idle members take turns at writing heartbeats while the peer is overloaded. A member that waits for its turn is
  * parked, and writes no heartbeats. Pure.
  *
- * Parking breaks a feedback loop. An idle group may suspend its heartbeats only when they all arrive on time, but the
- * heartbeats of many groups keep the peer so busy that they arrive late. See docs/architecture/groups.md, "Rest on a
- * busy machine".
+ * Parking breaks a feedback loop. An idle group may rest (stop its heartbeats) only when all of its heartbeats arrive
+ * on time. But if many groups are awake, their heartbeats overload the peer and arrive late, so no group can rest. See
+ * docs/architecture/groups.md, "Rest on a busy machine".
  */
 import { limits } from '../../limits.ts'
 
 export interface IdleMember {
   /**
-   * The sort key that decides which members may write heartbeats first. It is the same on all peers, so that all peers
-   * choose the same groups.
+   * Idle members get their turn to write heartbeats in the order of this name. A group's members have the same name on
+   * all peers, so all peers give the turn to the same groups.
    */
   readonly name: string
   wakeUp(): void
@@ -20,8 +20,8 @@ export interface IdleMember {
 /** After a late heartbeat, the peer counts as overloaded for this long. */
 const overloadMs = 10_000
 /**
- * Once the overload has ended, one more parked (suspended) member resumes its heartbeats at this interval. Without
- * this, a few groups that never suspend their heartbeats could keep all other groups waiting for ever.
+ * After the overload has ended, one extra parked member resumes its heartbeats every `resumeMs`. Without this rule, a
+ * parked member would resume only when another idle member rests, which might never happen.
  */
 const resumeMs = 3_000
 
@@ -41,8 +41,7 @@ export class Parking {
   }
 
   /**
-   * Stops tracking a member. Call this when the member stops or gets work. Also call it when the member resumes after
-   * being parked, or suspends its heartbeats without being parked.
+   * Stops tracking a member. Call this when the member stops, gets work, starts to rest, or resumes after being parked.
    */
   forget(member: IdleMember): void {
     this.#beating.delete(member)

@@ -68,7 +68,7 @@ export class PatternConsumer<T>
     return this
   }
 
-  /** Joins the group on one more matching topic. */
+  /** Starts consuming one more topic that matches the pattern. `member` is our member of that topic's group. */
   join(member: Member): void {
     if (this.#ended) return
     const topic = new TopicConsumer(this, member)
@@ -131,8 +131,9 @@ export class PatternConsumer<T>
   onTurnDue(): void {
     if (this.#isServing || this.#ended) return
     this.#isServing = true
-    // Topics take turns at assigning records to the consumer, and each turn costs one write. If the concurrency is
-    // high, wait briefly. More records are settled during the wait, so the next turn can assign more records at once.
+    // The matching topics take turns at assigning records to this consumer, and each turn writes a control message. If
+    // the concurrency is high, wait briefly before the next turn. The application settles more records in the meantime,
+    // so the turn can assign more records with one control message.
     if (this.#concurrency < limits.groupBusyRecords) queueMicrotask(() => this.#giveTurns())
     else this.#clock.after(limits.groupCollectSoonMs, () => this.#giveTurns())
   }

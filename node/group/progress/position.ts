@@ -10,8 +10,8 @@ interface BatchPlace {
 type LatestBy = (since: number) => number
 
 /**
- * Converts a requested position into a group's start. For the position `'latest'`, the callback `latest` must move the
- * cursor past all existing records, as it does for a new subscription.
+ * Computes where a group starts to consume, from the requested position. For the position `'latest'`, the callback
+ * `latest` must move the cursor past all existing records, as it does for a new subscription.
  */
 export async function startAt(position: GroupPosition, latest: (cursor: Cursor) => Promise<void>): Promise<Start> {
   if (position === 'earliest') return { since: 0, skip: {} }
@@ -24,9 +24,10 @@ export async function startAt(position: GroupPosition, latest: (cursor: Cursor) 
 }
 
 /**
- * Returns the earliest send time that a record of this batch must have for the group to consume it. Returns `Infinity`
- * if the whole batch is before the group's start. If the feed existed when the group started, the result depends on the
- * batch number. For any other feed, the result is the group's start time.
+ * Returns a cut-off time for a batch. The group consumes the batch's records that were sent at or after that time.
+ *
+ * `skip` has the last batch to skip in each feed that existed when the group started. For such a feed, the result is
+ * `Infinity` (consume nothing) or 0 (consume everything). For any other feed, it is the group's start time.
  */
 export function wantedSince({ since, skip, latest }: Start, { feed, seq }: BatchPlace, latestBy: LatestBy): number {
   const place = skip[feed]

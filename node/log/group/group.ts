@@ -39,7 +39,7 @@ import { checkLogGroupOptions, checkSeek } from './settings.ts'
 export interface LogGroupParts {
   readonly logs: Logs
   readonly codec: Codec
-  /** Looks up the log. Rejects with `NoLog`. */
+  /** Looks up the log. Rejects with `NoLog` if the log does not exist. */
   find(): Promise<LogEntry>
   startOf(copy: Partition, time: Date): Promise<number>
 }
@@ -252,8 +252,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   /**
-   * Creates the progress of a group that starts at `position`. Earlier redrives are marked as handled, so the group
-   * does not receive their dead letters.
+   * Creates the progress of a group that starts at `position`. Dead letters that were redriven before now are marked as
+   * handled, so the group does not receive them.
    */
   async #progressFrom(topic: TopicName, partition: number, position: StartPosition): Promise<Progress> {
     const [start, { last }] = await Promise.all([this.#startIn(topic, partition, position), this.#redriveList(topic)])
@@ -265,8 +265,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   /**
-   * Overwrites a register (a named value of the partition), whatever its current value is. The write is a
-   * compare-and-set, which is retried until it succeeds.
+   * Overwrites a register of the partition, whatever its current value is. Registers support only compare-and-set, so
+   * this method retries until the write succeeds.
    */
   async #change(topic: TopicName, name: string, valueFor: (version: number) => Uint8Array): Promise<void> {
     let register = await this.#readRegister(topic, name)

@@ -45,7 +45,7 @@ export class Redriver {
   readonly send = async ({ headers, feed, index }: Letter): Promise<boolean> => {
     const { logs, topics } = this.#options
     const { topic, offset } = placeIn(headers)
-    // The dead letter comes from an earlier log with the same name.
+    // If the topic is not one of this log's partitions, the dead letter is from an earlier log with the same name.
     if (!topics.includes(topic)) return false
     if ((await recordAt(await logs.copyOf(topic), offset)) === 'removed') return false
     await this.#add(topic, { offset, letter: `${feed.slice(0, 8)}${index}` })
