@@ -53,7 +53,10 @@ export class Access {
     this.logins = new Logins({ ...parts, isOnLoopback: isLoopback(parts.where.host) })
   }
 
-  /** `protocol` is the name to use in errors. `broker` provides the users of the cluster. Throws `InvalidOption`. */
+  /**
+   * Loads the users and the certificate. `protocol` is the protocol's name for error messages. Throws `InvalidOption`
+   * if an option or a file is invalid.
+   */
   static async open(protocol: string, { listen, users, tls }: AccessOptions, broker: Broker): Promise<Access> {
     const where = parseHostPort(listen, 'listen')
     if (users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {

@@ -22,8 +22,9 @@ export interface Base extends Omit<ChainBase, 'opening'>, ContentBase {
    */
   readonly openings: readonly Opening[]
   /**
-   * The partition's registers (small named values, such as a group's progress), ordered by version. The last entry can
-   * be a deletion, which is kept only because its version is the highest one used so far.
+   * The partition's registers (small named values, such as a group's progress), ordered by version. All registers share
+   * one version counter. If the latest change was a deletion, the list ends with that deletion, so that the snapshot
+   * preserves the counter.
    */
   readonly registers: readonly RegisterChange[]
 }
@@ -38,8 +39,8 @@ export function openingOf({ openings }: Pick<Base, 'openings'>): Opening {
 }
 
 /**
- * Adds the next leader's opening (its first batch) to the list. Drops the earlier openings that are not needed to prove
- * that this leader was elected.
+ * Returns the list with `next` appended. An opening is a leader's first batch, and `next` is the opening of a new
+ * leader. Of the earlier openings, the result keeps only those that are needed to prove the new leader's election.
  */
 export function withOpening(topic: TopicName, openings: readonly Opening[], next: Opening): Opening[] {
   const elector = openings.findIndex((opening) => isElected(topic, next, opening))
@@ -57,7 +58,10 @@ export function isBaseElected(topic: TopicName, creator: ReplicaId, { openings }
   })
 }
 
-/** Encodes a snapshot's metadata as a series of pieces. `log-part.ts` encodes the pieces that contain records. */
+/**
+ * Encodes a snapshot's metadata, split into pieces of limited size. The snapshot's records are encoded separately, in
+ * `log-part.ts`.
+ */
 export function* encodeBase({
   position,
   feed,

@@ -29,7 +29,7 @@ export interface ContentBase {
   readonly offset: number
   readonly removal: Removal
   readonly known: readonly KnownRun[]
-  /** For each key, the offset of the record that survived compaction. */
+  /** For each key in the snapshot, the offset of the key's newest record. */
   readonly keys: ReadonlyMap<string, number>
 }
 
@@ -78,7 +78,7 @@ export class Contents {
     return this.#committedRemoval
   }
 
-  /** The retention offsets, including changes that are not committed yet. */
+  /** How far retention and compaction have advanced in the log, including any advance that is not committed yet. */
   get newestRemoval(): Removal {
     return this.#removal
   }
@@ -90,8 +90,8 @@ export class Contents {
   }
 
   /**
-   * Returns the offset of the key's newest record before `end`. The caller must not pass a lower `end` than it last
-   * passed to `settle`.
+   * Returns the offset of the key's newest record before the offset `end`. All records from `end` onwards must be
+   * uncommitted, because this index keeps a key's older offsets only for uncommitted records.
    */
   lastBefore(key: string, end: number): number | undefined {
     let offset = this.#keys.get(key)
@@ -121,7 +121,8 @@ export class Contents {
   }
 
   addBatch({ offset, runs, keys }: ContentBatch): void {
-    // Skip any record that is already in the index. That happens if this replica wrote the batch as the leader.
+    // Skip records below `#end`. They are already in the index, because this replica added them while it was the
+    // leader.
     let at = offset
     for (const { publisher, first, count, floor } of runs) {
       for (let i = 0; i < count; i++, at++) if (at >= this.#end) this.add(publisher, first + i, keys?.[at - offset])
@@ -145,12 +146,17 @@ export class Contents {
     if (settled > 0) this.#undo = this.#undo.slice(settled)
   }
 
-  /** Stores new retention offsets. Readers are not affected until `settleRemoval` commits the offsets. */
+  /**
+   * Stores how far retention and compaction have advanced. Readers do not see the change until `settleRemoval` commits
+   * it.
+   */
   remove(removal: Removal): void {
     if (removesMore(removal, this.#removal)) this.#removal = removal
   }
 
-  /** Marks the retention offsets as committed. Also drops each key whose last record is now removed. */
+  /**
+   * Commits an advance of retention or compaction. Also drops each key whose last record is before the log's new start.
+   */
   settleRemoval(removal: Removal): void {
     if (!removesMore(removal, this.#committedRemoval)) return
     this.#committedRemoval = removal
@@ -166,7 +172,7 @@ export class Contents {
     if (this.#keys.get(key) === offset) this.#keys.delete(key)
   }
 
-  /** Returns the records that publishers may still resend. */
+  /** Lists the sequence numbers and offsets of the records that publishers may still resend. */
   known(): KnownRun[] {
     const runs: KnownRun[] = []
     for (const [publisher, numbers] of this.#publishers)
@@ -180,7 +186,7 @@ export class Contents {
     return runs
   }
 
-  /** Rolls back all uncommitted records and retention offsets. */
+  /** Rolls back all uncommitted records, and any uncommitted advance of retention or compaction. */
   rollBack(): void {
     this.#removal = this.#committedRemoval
     for (const { offset, key, previous, publisher, number } of this.#undo.reverse()) {

@@ -24,7 +24,7 @@ export interface CatalogOptions {
   isOpened(queue: TopicName): boolean
   /** Returns the topics of the cluster, and the queues that are open on this peer. */
   known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
-  /** Syncs the registry with the friends of this peer. Also resolves if the peer has no friends. */
+  /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
   met(): Promise<void>
   onRules(queue: TopicName): void
 }
@@ -59,7 +59,7 @@ export class Catalog {
 
   /**
    * Fetches the latest registry entries from friends. Call this before reporting that a queue does not exist. Returns
-   * undefined if a sync has just completed.
+   * undefined, and fetches nothing, if a fetch has just completed.
    */
   refresh(): Promise<void> | undefined {
     const { clock, met } = this.#options
@@ -139,8 +139,8 @@ export class Catalog {
   }
 
   /**
-   * Calls `change` with the queue's own rules, and stores the result. Stores nothing if the result is undefined.
-   * Rejects with `RegistryFull`.
+   * Calls `change` with the queue's own rules, which exclude the defaults from a policy. Stores the result as the new
+   * rules, unless it is undefined. Rejects with `RegistryFull` if the registry has no room.
    */
   async changeRules(queue: TopicName, change: (own: Rules | undefined) => Rules | undefined): Promise<void> {
     // Wait for any earlier write, because a write is not visible at once. Otherwise this change would start from the
@@ -166,7 +166,10 @@ export class Catalog {
     await Promise.all(this.#options.registry.names(protocol).map((queue) => this.addRules(queue)))
   }
 
-  /** If the queue lacks some rules, derives them from a protocol's stored settings and writes them. See `adopt`. */
+  /**
+   * Updates the queue's rules if a 0.1.0 peer has declared or changed the queue. Such a peer stores only the protocol's
+   * settings, so this method derives the rules from those settings.
+   */
   async addRules(queue: TopicName): Promise<void> {
     if (this.#missingRules(queue) === undefined) return
     // Sync first, because the queue may have been deleted while this peer was offline.
@@ -177,7 +180,7 @@ export class Catalog {
   onSetting(queue: TopicName, about: string): void {
     this.changes++
     if (about === rulesEntry) this.#options.onRules(queue)
-    // A failure is ignored, because the next use of the queue tries again.
+    // Ignore a failure of `addRules`, because it is called again when the queue is next used.
     else if (this.#readers.has(about)) this.addRules(queue).catch(() => undefined)
   }
 

@@ -1,7 +1,7 @@
 /**
- * Admits consumers to durable queues, whether they belong to an application or to a gateway. Each consumer gets a
- * `Seat`, an object that represents its registration and says when it may receive. This is how exclusive consumers and
- * the single active consumer are enforced.
+ * Admits the consumers of applications and gateways to durable queues. Each consumer gets a `Seat`, an object that
+ * represents the consumer's registration and says when the consumer may receive messages. Seats enforce exclusive
+ * consumers and the single active consumer.
  */
 import { GrapevineError } from '../errors.ts'
 import type { Seat } from '../group/delivery/consumer.ts'
@@ -59,7 +59,7 @@ export class Seats {
     const isSingleActive = rulesOf(queue)?.singleActive === true
     let endCount: (() => Promise<void>) | undefined
     let hasLeft = false
-    // A promise, because the eviction may come before the consumer exists and can be told.
+    // The eviction can happen before the consumer has called `onEvicted`. A promise keeps the error until that call.
     const evicted = Promise.withResolvers<unknown>()
     const turn = Promise.withResolvers<void>()
     const candidate: Candidate = { isExclusive, isActive: false, activate: turn.resolve, evict: evicted.resolve }
@@ -76,7 +76,8 @@ export class Seats {
       await usage.decided(queue)
       if (isSingleActive ? isExclusive : this.#isTaken(queue)) throw this.#inUse(queue)
       if (isExclusive) return this.#admitExclusive(queue, candidate, count)
-      // Wait again if needed, because a peer may have just started to decide whether to delete the queue.
+      // Wait while any peer is deciding whether to delete the queue. A new decision may have begun since the wait
+      // above.
       for (let deciding = usage.decided(queue); deciding; deciding = usage.decided(queue)) await deciding
       count()
       if (!isSingleActive || hasLeft) return
@@ -111,8 +112,8 @@ export class Seats {
     try {
       if (!(await this.sole.acquire(queue))) throw this.#inUse(queue)
       await usage.decided(queue)
-      // Now that we own the queue, other peers reject new consumers. So the survey below cannot miss a consumer on any
-      // peer.
+      // This peer now has the exclusive right to the queue, so other peers reject new consumers. The survey therefore
+      // only has to find the consumers that already exist.
       if ((await usage.survey(queue)).consumers > 0) throw this.#inUse(queue)
       count()
     } catch (error) {
@@ -125,7 +126,10 @@ export class Seats {
     return this.#candidates.has(queue) || this.sole.otherOwnerOf(queue) !== undefined
   }
 
-  /** Activates the first standby consumer, if this peer can become the only peer that consumes from the queue. */
+  /**
+   * Activates this peer's first waiting consumer of a queue with a single active consumer. The peer must first acquire
+   * the exclusive right to consume from the queue.
+   */
   #advance(queue: TopicName): void {
     const [first] = this.#candidates.get(queue) ?? []
     if (first === undefined || first.isActive || first.isExclusive) return

@@ -70,7 +70,7 @@ const request = z.object({
    * whether to delete the queue, and `release` ends that block.
    */
   about: z.enum(['count', 'messages', 'use', 'consumer', 'hold', 'release']),
-  /** The sender's peer id for an announcement, or the id of the hold for `hold` and `release`. */
+  /** For `use` and `consumer`, the sender's peer id. For `hold` and `release`, the id of the hold. */
   id: z.string().max(64),
 })
 type Request = z.infer<typeof request>
@@ -138,8 +138,8 @@ export class Usage {
   }
 
   /**
-   * Registers a consumer, and returns a function that removes it. That function resolves when the rules for deleting
-   * the queue have been applied.
+   * Registers a consumer, and returns a function that unregisters it. Unregistering may trigger a rule such as
+   * `autoDelete`, and the function's promise resolves after that rule has been applied.
    */
   addConsumer(queue: TopicName): () => Promise<void> {
     const use = this.#recordOf(queue)
@@ -170,8 +170,8 @@ export class Usage {
     const [peers, began] = [this.#peersFor(queue), clock.now()]
     try {
       const survey = await this.#survey(peers, { queue, about: 'hold', id }, limits.queueSurveyMs)
-      // The other peers block new uses for only `queueHoldMs`. If this process was paused, that time may have passed,
-      // so treat slow answers as incomplete.
+      // Each peer's hold on the queue expires after `queueHoldMs`. If the survey took too long, for example because
+      // this process was paused, the holds could expire before we decide. So treat a slow survey as incomplete.
       return await decide({ ...survey, isComplete: survey.isComplete && clock.now() - began < limits.queueHoldMs / 2 })
     } finally {
       this.#notify(peers, { queue, about: 'release', id })
@@ -187,7 +187,10 @@ export class Usage {
     if (!this.#options.isHere(peer)) this.endUsesOf(peer)
   }
 
-  /** Call this when a peer has left or restarted. The peer is treated as having used its queues until now. */
+  /**
+   * Call this when another peer has left or restarted. Restarts the idle time of each queue that the other peer used,
+   * because that peer may have used the queue until now.
+   */
   endUsesOf(peer: PeerId): void {
     for (const [queue, { users }] of this.#uses) {
       const hadConsumer = users.get(peer)
@@ -270,8 +273,9 @@ export class Usage {
   }
 
   /**
-   * Returns the peers to ask about their use of the queue. They include every peer that has opened or used the queue.
-   * They also include the cluster's other members, but in a large cluster only those that rank highest for the queue.
+   * Returns the peers to ask about their use of the queue. The list includes every peer that has opened or used the
+   * queue. It also includes up to `queueSurveyedMax` members of the cluster, chosen by a hash of peer id and queue
+   * name.
    */
   #peersFor(queue: TopicName): PeerId[] {
     const { me, members, carriersOf } = this.#options

@@ -63,7 +63,7 @@ export function rulesOf(vhost: string, { autoDelete, arguments: given }: QueueSe
     maxBytes: read('x-max-length-bytes'),
     overflow: read('x-overflow'),
     maxPriority: read('x-max-priority'),
-    // Without a delivery limit, a message is redelivered until it is acknowledged or rejected.
+    // `maxReceives: 0` means unlimited. RabbitMQ's limit counts only redeliveries, so add 1 for the first delivery.
     maxReceives: deliveries < 0 ? 0 : Math.min(deliveries + 1, 1_000),
     keepPlace: true,
     deadLetter: deadLetterOf(vhost, read('x-dead-letter-exchange'), read('x-dead-letter-routing-key')),

@@ -22,8 +22,8 @@ export function withDeaths(exact: Buffer, headers: Headers): Buffer {
 }
 
 /**
- * Builds a history entry from a dead letter's other headers. A dead letter has no history header if it was moved
- * directly to a queue, without passing through an exchange.
+ * Builds the history entry for a dead letter that has no history header. That header is missing if the dead letter was
+ * moved directly to a queue, without passing through an exchange.
  */
 function onlyDeathOf(headers: Headers): Death {
   const queue = nameOf(headers[deadLetterHeaders.topic] ?? '')

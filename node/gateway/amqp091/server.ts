@@ -29,8 +29,9 @@ export interface AmqpServer extends AsyncDisposable {
 }
 
 /**
- * Starts an AMQP 0-9-1 server. Throws `InvalidOption` if a users or TLS file is invalid, or if the address is not a
- * loopback address and users or a certificate are missing. Throws `ListenFailed` if the address is in use.
+ * Starts an AMQP 0-9-1 server. A server on any address other than loopback needs both users and a certificate. Throws
+ * `InvalidOption` if either is missing, or if the users file or a TLS file is invalid. Throws `ListenFailed` if the
+ * address is in use.
  */
 export async function serveAmqp(options: AmqpOptions): Promise<AmqpServer> {
   const { listener, close } = await openAmqp(options)

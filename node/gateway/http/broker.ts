@@ -46,8 +46,8 @@ export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
   /** The visibility timeout in ms. Undefined if the peer runs in another process. */
   readonly visibilityMs: number | undefined
   /**
-   * Like `ack`, for callers that do not wait for the result. A busy peer may delay the acknowledgement, so that it can
-   * replicate many at once. Undefined if the peer runs in another process.
+   * Like `ack`, for callers that do not wait for the result. A busy peer may delay the acknowledgement in order to
+   * replicate many acknowledgements at once. This method exists only if the peer runs in this process.
    */
   ackPatiently?(): Promise<void>
   /** Requeues a record that no application has seen. The delivery does not count as an attempt. */
@@ -56,14 +56,19 @@ export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
 
 export interface BrokerTopic extends Topic<Uint8Array> {
   subscribe(options?: InternalSubscribeOptions): Subscription<Uint8Array>
-  /** A faster equivalent of calling `publish` for each record. Undefined if the peer runs in another process. */
+  /**
+   * A faster equivalent of calling `publish` for each record. This method exists only if the peer runs in this process.
+   */
   publishEach?(records: readonly Outgoing<Uint8Array>[], options: PublishOptions, outcomes: Outcomes): void
   /** `codec` is the codec that the topic's publishers use. Compaction needs it to recognise tombstones. */
   configure(change?: TopicChange, codec?: CodecName): Promise<TopicSettings>
 }
 
 export interface Deliveries<T = Uint8Array> extends AsyncIterator<BrokerRecord<T>> {
-  /** Returns the next record if it is available without waiting. Undefined if the peer runs in another process. */
+  /**
+   * Returns the next record if one is available without waiting. This method exists only if the peer runs in this
+   * process.
+   */
   nextReady?(): BrokerRecord<T> | undefined
 }
 
@@ -78,13 +83,13 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
   consume(options?: ConsumeOptions): AsyncIterable<BrokerRecord<T>>
   browsePart(part: QueuePart): Promise<Message<T>[]>
   /**
-   * Resolves with false if the queue is full and rejects new messages. `send` makes this check automatically, but
-   * publishing directly to the queue's topic does not.
+   * Resolves with false if the queue is full and is configured to reject new messages. `send` makes this check itself.
+   * A publish directly to the queue's topic bypasses the check.
    */
   hasRoom(): Promise<boolean>
   /**
-   * Like `stats`, but does not count the dead letters, because that would open the dead-letter queue. Undefined if the
-   * peer runs in another process.
+   * Like `stats`, but omits the number of dead letters, because counting them would open the dead-letter queue. This
+   * method exists only if the peer runs in this process.
    */
   counts?: PublicQueue<T>['counts']
 }
@@ -132,14 +137,16 @@ export interface ApiBroker {
   /** Lists the named subscriptions of a topic. */
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   /**
-   * Binds queues to exchanges without opening the queues. To open a queue, the caller would have to know its settings.
+   * Binds queues to exchanges. This avoids opening the queue, which would require the caller to know the queue's
+   * settings.
    */
   readonly bindings: Bindings
   /** If the topic stores a queue, returns the records with the queue's default delay and time to live applied. */
   withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
   /**
-   * Returns a function that checks whether a queue has room for a record, and that rejects with `QueueTooLong` if not.
-   * Returns undefined unless the topic stores a queue that rejects new messages when it is full.
+   * Returns a function to call before each publish to the topic. That function rejects with `QueueTooLong` if the
+   * topic's queue is full. There is such a function only for a queue that is configured to reject new messages when
+   * full.
    */
   roomCheckOf(topic: TopicName): ((record: Outgoing<Uint8Array>) => Promise<void>) | undefined
   /**
@@ -147,7 +154,10 @@ export interface ApiBroker {
    * The class `Served` in `served.ts` adds and removes these functions.
    */
   readonly serving: Set<() => ServedProtocol>
-  /** Returns the number of in-flight records for each `holder` object that was passed to `receive`. */
+  /**
+   * Returns the number of in-flight records for each client. A key is the object that identified the client in
+   * `BrokerQueue.receive`.
+   */
   held(): ReadonlyMap<object, number>
 }
 

@@ -29,14 +29,14 @@ const timeoutMs = z
   .optional()
 const whole = z.int().min(0)
 
-/** The first message on `/v1/publish`. With `many`, all binary messages belong to one call of `publishMany`. */
+/** The first message on `/v1/publish`. If `many` is set, the whole connection serves a single call of `publishMany`. */
 export const publishOpening = z.strictObject({
   topic: z.string(),
   many: z.strictObject({ confirm, timeoutMs }).optional(),
 })
 /**
- * The header of a binary message on `/v1/publish`. `topic` defaults to the topic of the opening message. `id` is the id
- * of the first record in the message. The following records have the ids `id + 1`, `id + 2` and so on.
+ * The header of a binary message on `/v1/publish`. `topic` defaults to the topic in the connection's first message.
+ * `id` identifies the message's first record. The following records have the ids `id + 1`, `id + 2` and so on.
  */
 export const publishHead = z.strictObject({
   topic: z.string().optional(),
@@ -61,10 +61,13 @@ export const subscribeOpening = z.strictObject({
     .array(z.strictObject({ topic: topicName, feed: feedId, index: whole, offset: whole }))
     .max(limits.apiPointsMax)
     .optional(),
-  /** If true, the peer sends the message `filled` after it has sent all existing records. */
+  /** If true, the peer sends `{ type: 'filled' }` when it has sent all existing records. */
   marksEnd: z.boolean().optional(),
 })
-/** `taken` reports how many bytes the subscriber has processed. `ack` lists ranges of delivery numbers. */
+/**
+ * The messages from a subscriber to the peer. A `taken` message says how many bytes the subscriber has processed. An
+ * `ack` message identifies records by their delivery numbers, which count the records sent on this WebSocket.
+ */
 export const subscriberMessage = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('taken'), bytes: whole }),
   z.strictObject({
@@ -77,8 +80,8 @@ export const subscriberMessage = z.discriminatedUnion('type', [
 export const publisherMessage = z.strictObject({ type: z.literal('end') })
 
 /**
- * A number in JSON, where NaN is encoded as null. This schema turns null back into NaN, so that the core rejects the
- * value with its own error message.
+ * A number that may be NaN. JSON encodes NaN as null, and this schema turns null back into NaN. The core can then
+ * reject the NaN with its usual error message.
  */
 const jsonNumber = z
   .number()
@@ -88,8 +91,10 @@ const jsonNumber = z
 const position = z.union([z.strictObject({ time: jsonNumber }).transform(({ time }) => new Date(time)), z.unknown()])
 export const positionOf = <T>() => position.transform((to) => to as T)
 /**
- * Identifies the group named `group` on `topic`. If `queue` is true, the message identifies a queue instead, and
- * `topic` is the queue's name. If `log` is true, `topic` is the name of a log. The core validates the options.
+ * Identifies what a client wants to open. The core validates the options.
+ * - By default, the client opens the group `group` on the topic `topic`.
+ * - If `log` is true, the group is on an ordered log, and `topic` is the log's name.
+ * - If `queue` is true, the client opens a queue, and `topic` is the queue's name.
  */
 export const groupOpening = z.strictObject({
   topic: z.string(),
@@ -108,8 +113,8 @@ export const unlimited = 'unlimited'
 const concurrency = z.union([z.literal(unlimited).transform(() => Number.POSITIVE_INFINITY), jsonNumber])
 export const consumeOpening = groupOpening.extend({ concurrency: concurrency.optional() })
 /**
- * A record above this size is sent in a WebSocket message of its own, because reading the record might exhaust the
- * memory of the application.
+ * A record above this size might exhaust the memory of the client that reads it. The peer sends each such record in a
+ * separate WebSocket message.
  */
 export const largeBytes = 65_536
 const deliveryNumbers = z.array(whole).max(limits.groupConcurrencyMax)
@@ -118,8 +123,9 @@ const deliveryRanges = z
   .array(z.tuple([whole, whole]).refine(([from, to]) => from <= to))
   .refine((ranges) => ranges.reduce((sum, [from, to]) => sum + 1 + to - from, 0) <= limits.groupConcurrencyMax)
 /**
- * The messages from a consumer to the peer. `taken` reports the records that the client has passed to the application.
- * `ask` resumes a suspended consumer. If a message has an `id`, the peer's answer has the same `id`.
+ * The messages from a consumer to the peer. If a message has an `id`, the peer's answer has the same `id`.
+ * - `taken` lists the records that the client has passed to the application.
+ * - `ask` restarts delivery. The peer stops delivering if the application accepts no record for a long time.
  */
 export const consumerMessage = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('taken'), numbers: deliveryNumbers }),
@@ -144,7 +150,8 @@ const run = z.object({
 })
 type Run = z.infer<typeof run>
 /**
- * The header of a delivery. `first` is the delivery number of the first record, and `time` is the earliest record time.
+ * The header of a binary message that delivers records. The records sent on a WebSocket are numbered consecutively, and
+ * `first` is the number of this message's first record. `time` is the earliest timestamp of the message's records.
  * `topic` is present only if the client subscribed to a pattern.
  */
 export const deliveryHead = z.object({
@@ -155,11 +162,12 @@ export const deliveryHead = z.object({
 })
 export type DeliveryHead = z.infer<typeof deliveryHead>
 /**
- * The header of a delivery to a consumer. `fencingTokens` has one token for each record, and is present only if the
- * tokens differ.
+ * The header of a delivery to a consumer. If the records have different fencing tokens, `fencingTokens` lists the token
+ * of each record.
  *
- * `isSuspect` marks a record that may have crashed an earlier client. Before the client passes such a record to the
- * application, it sends `take` and waits for the answer. The peer then knows of the attempt even if the client crashes.
+ * `isSuspect` is true for a record that may have crashed an earlier client. Before the client passes such a record to
+ * the application, the client sends a `take` message and waits for the answer. This way the peer knows of the attempt
+ * even if the client crashes.
  */
 export const consumerDeliveryHead = deliveryHead.extend({
   attempt: whole,
@@ -169,9 +177,9 @@ export const consumerDeliveryHead = deliveryHead.extend({
 })
 
 /**
- * The header of the response to `/v1/queue/receive`. Each array has one element for each record. If `attempts` is
- * missing, all records are first deliveries and share one `firstReceivedAt`. `receipts` is missing if the client can
- * compute every receipt with `usualReceipt`.
+ * The header of the response to `/v1/queue/receive`. Each array below has one element for each record. If every record
+ * is on its first delivery, `attempts` is omitted and `firstReceivedAt` is a single number. `receipts` is omitted if
+ * the client can compute every receipt with `usualReceipt`.
  */
 export const receivedHead = deliveryHead.extend({
   attempts: z.array(whole).optional(),
@@ -257,8 +265,8 @@ export function openOutgoing(body: Uint8Array, count: number): Outgoing<Uint8Arr
 type Delivered = PlainMessage<Uint8Array>
 
 /**
- * Encodes records of one topic. `opened` is the name or pattern of the client's subscription. `first` is the delivery
- * number of the first record.
+ * Encodes records that all belong to one topic. `opened` is the topic name or pattern to which the client subscribed.
+ * The records are numbered consecutively for the client, starting at `first`.
  */
 export function packDelivery(
   messages: readonly Delivered[],

@@ -1,7 +1,9 @@
 /**
  * Decides whether a request to the local API is allowed. Listening on loopback is not enough protection, because any
- * website can make a browser send requests there. A request must therefore have the token and a loopback address in its
- * `Host` header (which prevents DNS rebinding), and must not have the `Origin` header of another site.
+ * website can make a browser send requests there. A request must therefore meet three conditions:
+ * - It has the API token.
+ * - Its `Host` header names a loopback address. This prevents DNS rebinding.
+ * - Its `Origin` header, if present, does not name another site.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { isIP } from 'node:net'
@@ -55,7 +57,10 @@ export interface RequestHeaders {
 export const socketProtocol = 'grapevine'
 const tokenProtocol = 'token.'
 
-/** Returns the reason for refusing a request, or undefined. Without `isToken`, only host and origin are checked. */
+/**
+ * Returns the reason for refusing a request, or undefined if the request is allowed. If `isToken` is undefined, the
+ * request needs no token.
+ */
 export function refusalOf(
   headers: RequestHeaders,
   isToken: ((given: string) => boolean) | undefined,

@@ -24,7 +24,7 @@ interface BulkPart {
   bytes: number
 }
 
-/** Confirms `count` consecutive records. `id` and `receipt` belong to the first of these records. */
+/** A confirmation that `count` consecutive records were published. `id` and `receipt` are those of the first record. */
 export interface Taken<R> {
   id: number
   count: number
@@ -45,7 +45,10 @@ type Answer = { id: number | undefined } & ({ receipt: Receipt } | { failure: Fa
  */
 const answersMax = 250
 
-/** With `batches` in the query, one message can carry several records or answers. Older peers ignore that flag. */
+/**
+ * Serves one publisher. If the URL has the query parameter `batches`, one WebSocket message can contain several records
+ * or several answers. Older peers ignore that parameter.
+ */
 export function servePublish(socket: WebSocket, broker: ApiBroker, query: object): void {
   new PublishSession(socket, broker, 'batches' in query)
 }

@@ -1,4 +1,7 @@
-/** Searches the records of a topic. Reading needs a subscription, so this peer stores the topic during the search. */
+/**
+ * Searches the records of a topic. The search reads through a subscription, so this peer stores the topic at least
+ * until the search ends.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { limits } from '../../limits.ts'
 import type { Message, PlainMessage, StartPosition, TopicStatus } from '../../types.ts'
@@ -30,8 +33,8 @@ export async function searchRecords(broker: ApiBroker, query: ScanQuery & { topi
   // Return early for an unknown topic, because subscribing would create the topic.
   if (before === undefined) return { records: [], looked: 0, startOffset: 0, endOffset: 0 }
   const isArriving = before.held !== 'carry'
-  // If this peer fetches the topic only for this search, hold a subscription open, so that the peer keeps the topic
-  // until the search ends.
+  // This peer may not normally store the topic. If so, keep a subscription open until the search ends, because the peer
+  // stores the topic only while it is in use.
   const holding = isArriving ? topic.subscribe({ from: 'latest', keepsOffsets: false }) : undefined
   try {
     const deadline = Date.now() + limits.apiSearchMs

@@ -108,7 +108,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   })
 
   const served = new Served(broker, 'api')
-  // GET requests only read, so their senders are not listed as clients.
+  // Track the clients that the peer's status lists. A GET request only reads data, so its sender is not tracked.
   app.addHook('preHandler', async ({ method, routeOptions: { url, config }, raw }) => {
     if (method === 'POST' && !config?.isPublic) served.connectionOf(raw).did(actionOf(url))
   })

@@ -59,7 +59,10 @@ export function PeerTable({ peers, isMain = false }: { peers: KnownPeer[]; isMai
   )
 }
 
-/** A column for a figure that only a reachable peer reports. */
+/**
+ * Builds a table column for a number that each peer reports about itself. The cell shows a dash for an unreachable
+ * peer.
+ */
 function reported(
   head: string,
   figureOf: (seen: SeenPeer) => number | undefined,

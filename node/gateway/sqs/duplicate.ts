@@ -18,9 +18,9 @@ interface Deduplication {
 const sentBytes = 500
 
 /**
- * Returns the ids of the first message that was sent with this deduplication id. The queue is asked first, because it
- * also knows about purges. If the queue has not processed that message yet, the ids come from this server's cache of
- * recent responses.
+ * Returns the ids of the first message that was sent with this deduplication id. This function looks in the queue
+ * first, because only the queue knows whether a purge has made the deduplication id reusable. If the queue has not
+ * processed the first message yet, the ids come from `sends`, the cache of recent responses.
  */
 export async function firstSent(
   { sends }: Queues,

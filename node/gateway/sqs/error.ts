@@ -4,7 +4,7 @@ import { isError } from '../../errors.ts'
 
 const service = 'AWS.SimpleQueueService.'
 
-/** Keyed by the name in the JSON protocol. The codes and statuses match those of AWS. */
+/** The SQS errors, keyed by their names in the JSON protocol. The codes and HTTP statuses match those of AWS. */
 const kinds = {
   BatchEntryIdsNotDistinct: { code: `${service}BatchEntryIdsNotDistinct`, status: 400 },
   BatchRequestTooLong: { code: `${service}BatchRequestTooLong`, status: 400 },

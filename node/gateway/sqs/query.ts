@@ -11,7 +11,7 @@ const depthMax = 6
 
 type Tree = { [name: string]: Tree | string }
 
-/** Maps the name of each list in a form to its name in the JSON protocol. */
+/** For each list parameter, maps its name in the Query protocol to its name in the JSON protocol. */
 const lists = new Map(
   Object.entries({
     ActionName: 'Actions',

@@ -25,7 +25,7 @@ export interface SqsQueue {
   readonly isFifo: boolean
   readonly core: PolledQueue
   readonly settings: Settings
-  /** The rules of the queue, which any protocol may have set. */
+  /** The rules of the queue. They may have been set through SQS or through another protocol. */
   readonly rules: Rules
   /**
    * How long a message that becomes a dead letter is retained in total, counted from when the message was sent.
@@ -53,7 +53,8 @@ const settingsEntry = 'sqs'
 const tagsEntry = 'sqs-tags'
 const texts = z.record(z.string(), z.string())
 const storedSettings = z.looseObject({
-  // `redrivePolicyOf` throws for an invalid policy. Parsing then fails, and the registry skips the entry as malformed.
+  // This check fails by throwing: `redrivePolicyOf` throws for an invalid policy, and never returns null. The registry
+  // catches the error and treats the stored settings as malformed.
   attributes: texts.refine(({ RedrivePolicy }) => redrivePolicyOf('', RedrivePolicy) !== null).optional(),
   createdMs: z.number().optional(),
   changedMs: z.number().optional(),
@@ -93,7 +94,7 @@ export class Queues {
     this.moves = new MoveEntries(broker.queueRegistry)
   }
 
-  /** Opens an existing queue. Rejects with `QueueDoesNotExist`. */
+  /** Opens a queue. Rejects with `QueueDoesNotExist` if there is no such queue. */
   async get(name: string): Promise<SqsQueue> {
     const checkedAt = this.#handles.get(name)?.checkedAt ?? Number.NEGATIVE_INFINITY
     const isKnown = this.#settingsOf(name) !== undefined || this.clock.now() - checkedAt < knownMs
@@ -161,8 +162,8 @@ export class Queues {
     await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now }, changes)
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
     const { visibilityMs, maxReceives, deadLetter } = (await core.stats()).settings
-    // The core ignores settings that are equal to the settings last requested on this peer, even if another peer has
-    // changed them since. So request the current settings first, and the new settings then count as a change.
+    // The core ignores a request that repeats this peer's previous request, even if another peer has changed the
+    // settings in between. So request the current settings first. The second request then differs from the first.
     await this.#open(name, { visibilityMs, maxReceives, deadLetter })
     await this.#open(name, coreOptionsOf(name, attributes))
   }

@@ -16,7 +16,8 @@ const skewMs = 15 * 60_000
 const expiresSecondsMax = 604_800
 const signatureParameter = 'X-Amz-Signature'
 /**
- * These headers determine what a request does. They must be signed, so that nobody in transit can change or add them.
+ * These headers determine what a request does. They must be signed, so that an attacker cannot change or add them in
+ * transit.
  */
 const alwaysSigned = ['host', 'x-amz-date', 'x-amz-target']
 
@@ -171,7 +172,8 @@ export function signingKeyOf(password: string, scope: string): KeyObject {
 
 function canonicalSearch(search: string): string {
   const signed = [...new URLSearchParams(search)].filter(([name]) => name !== signatureParameter)
-  // Sort with a space as separator. It sorts before all encoded characters, so `Name.1` comes before `Name.10`.
+  // Separate name and value with a space while sorting. Unlike `=`, a space sorts before every URL-encoded character,
+  // so `Name.1` comes before `Name.10`.
   const fields = signed.map(([name, value]) => `${encoded(name)} ${encoded(value)}`)
   return fields.sort().join('&').replaceAll(' ', '=')
 }

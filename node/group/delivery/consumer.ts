@@ -33,7 +33,7 @@ export interface Seat {
    * rule has been applied. Safe to call twice.
    */
   leave(): Promise<void>
-  /** Calls `act` if a consumer on another peer turns out to be the queue's exclusive consumer. */
+  /** Calls `act` if this consumer must stop because a consumer on another peer has the exclusive right to the queue. */
   onEvicted(act: (error: unknown) => void): void
 }
 
@@ -97,7 +97,7 @@ export class Consumer<T>
 
   /** How many records the dispatcher may assign to this consumer. Borrowed records reduce this number. */
   get concurrency(): number {
-    // Even with unlimited concurrency, at most `groupConcurrencyMax` records may wait here for the application.
+    // Even with unlimited concurrency, buffer at most `groupConcurrencyMax` records for the application.
     return this.#inFlight + Math.min(this.#room, limits.groupConcurrencyMax) + this.#prefetch.size
   }
 
@@ -109,8 +109,8 @@ export class Consumer<T>
   }
 
   /**
-   * Changes the concurrency, which may be 0. If it is lowered, records that the application has not received go to
-   * other consumers.
+   * Changes the concurrency, which may be 0. Lowering the concurrency gives up all buffered records, so that other
+   * consumers can have them.
    */
   limit(concurrency: number): void {
     const isLower = concurrency < this.#concurrency
@@ -158,12 +158,12 @@ export class Consumer<T>
   }
 
   onOffer(): void {
-    // Settling a borrowed record may have made room for a record from our own slots.
+    // Answer any waiting `next()` calls first. The application may have room again after settling a borrowed record.
     this.#serve()
     // Wait one microtask before borrowing, so that the dispatcher can first assign records from our own slots.
     queueMicrotask(() => {
       const free = this.concurrency - (this.#dispatcher?.assignedCount(this) ?? this.#concurrency)
-      // Borrow only as many records as the application is waiting for, so that other consumers can have the rest.
+      // Borrow at most `loanSize` records for each waiting `next()` call, so that other consumers can have the rest.
       const loanSize = Math.min(
         this.loanSize,
         Math.ceil(limits.groupLoadedBytesMax / this.#member.queue.recordBytesMax),
@@ -277,8 +277,8 @@ export class Consumer<T>
   }
 
   /**
-   * Asks the dispatcher for more records when the buffer is empty or half empty. This is called only for a consumer
-   * with unlimited concurrency, which must get more records even if its application acknowledges none.
+   * Asks the dispatcher for more records when this consumer's buffer is empty or half empty. Only a consumer with
+   * unlimited concurrency needs this, because it must keep receiving records even if none are acknowledged.
    */
   #refill(dispatcher: Dispatcher): void {
     if (this.#ready === 0 || this.#ready === limits.groupConcurrencyMax / 2) dispatcher.serve()

@@ -128,8 +128,8 @@ export class DeliveryLog {
   }
 
   /**
-   * Writes all pending acknowledgements immediately, including any whose earlier write failed. The next holder of a
-   * slot must know them.
+   * Writes all pending acknowledgements immediately, including any whose earlier write failed. Call this before
+   * releasing a slot, so that the slot's next holder does not redeliver acknowledged records.
    */
   writeAcksNow(): void {
     if (this.#acks.length === 0) return
@@ -195,8 +195,8 @@ export class DeliveryLog {
     const onWritten = () => {
       this.#writesInFlight--
       if (this.#writesInFlight > 0 || this.#timer === undefined || (this.#isBusy && this.#isPatient)) return
-      // Wait briefly before the next write. Consumers usually acknowledge the records that we just announced right
-      // away, and those acknowledgements can then go into the next message.
+      // If the member is busy, wait briefly before the next write. Consumers usually acknowledge their records quickly,
+      // so the next message can then include those acknowledgements.
       if (this.#isBusy) this.#finishIn(limits.groupCollectSoonMs)
       else this.#finish()
     }
@@ -232,7 +232,8 @@ export class DeliveryLog {
     const seekCount = this.#seekCount
     try {
       const isConfirmed = await replicated
-      // Count the attempts only after the write has succeeded, because the records are not delivered if it fails.
+      // Add the attempts to the group's progress only now, after the write has succeeded. If the write fails, no
+      // consumer receives the records.
       if (this.#seekCount === seekCount)
         for (const [feed, attempts] of feeds)
           for (const [slot, count, indexes] of attempts)
@@ -246,8 +247,8 @@ export class DeliveryLog {
 }
 
 /**
- * Groups the attempts and acknowledgements by feed, and encodes them. This also sets `announcedAttempt` on each
- * delivery. That cannot wait for the write to complete, because the delivery may be withdrawn before then.
+ * Groups the attempts and acknowledgements by feed, and encodes them. Also stores the announced attempt number in each
+ * delivery. The number must be stored now, because we need it if we withdraw the attempt during the write.
  */
 function feedsOf(attempts: readonly Delivery[], acks: readonly Ack[], progress: Progress): FeedDeliveries[] {
   const feeds = new Map<FeedId, FeedDeliveries>()

@@ -24,7 +24,7 @@ export class DeliveryOrder {
   /** The ready records that may have to become dead letters. Each has been delivered before, or has a `deadReason`. */
   deadLetterCandidates: QueuedRecord[] = []
 
-  /** The `settings` object may change at any time. */
+  /** The caller may modify `settings` later, and the new values then take effect. */
   constructor(isLogOrder: boolean, settings: OrderSettings = {}) {
     this.#settings = settings
     this.isLogOrder = isLogOrder
@@ -36,8 +36,8 @@ export class DeliveryOrder {
   }
 
   /**
-   * The number of ready lanes (sequences of ordered records) that wait for their tenant's next turn. A tenant is a
-   * label that senders put on records, and tenants take turns at delivery.
+   * The number of ready lanes that are queued behind another lane of the same tenant. A lane is a sequence of ordered
+   * records. A tenant is a label, such as a customer id, that senders put on records.
    */
   get crowdedCount(): number {
     return this.#ready.crowded
@@ -69,8 +69,8 @@ export class DeliveryOrder {
       return
     }
     const { records } = lane
-    // While this record was in flight, earlier records of its lane (such as those of its key) may have been read from
-    // the log again. Restore log order.
+    // A record stays first in its lane while it is in flight, even if older records are added to the lane. This record
+    // is no longer in flight, so move it behind those older records.
     if (records[0] === record && records[1] !== undefined && records[1].entry.offset < entry.offset)
       insert(records, records.shift() as QueuedRecord)
     // The record may have used its last attempt. If so, it must become a dead letter now, without waiting for the other
@@ -84,7 +84,7 @@ export class DeliveryOrder {
     this.#ready.delete(record)
     const { lane } = record
     if (lane === undefined) return
-    // Treat the first and the last record as special cases, because that is much faster in a long list.
+    // Use `pop` or `shift` where possible, because they are much faster than `splice` in a long list.
     const at = lane.records.at(-1) === record ? lane.records.length - 1 : lane.records.indexOf(record)
     if (at === lane.records.length - 1) lane.records.pop()
     else if (at === 0) lane.records.shift()
@@ -93,8 +93,8 @@ export class DeliveryOrder {
     if (first === undefined) this.#removeLane(lane)
     if (first === undefined) return
     if (at === 0) this.#ready.delete(lane)
-    // This lane (such as the records of one key) has just had its turn, so it goes to the back of the queue. It keeps
-    // its place if its next record is a redelivery.
+    // The lane has just had its turn, so move it behind the other ready lanes. As an exception, the lane keeps its
+    // place if its next record has come back for redelivery without a nack.
     this.#wake(lane, first.placement !== 'returned')
   }
 
@@ -104,8 +104,8 @@ export class DeliveryOrder {
   }
 
   /**
-   * Yields the lanes (sequences of ordered records) whose first record is ready, in delivery order. The caller may take
-   * each lane as it is yielded.
+   * Yields the lanes whose first record is ready, in delivery order. A record without a lane is yielded by itself.
+   * During the iteration, the caller may call `take` on the item that was just yielded.
    */
   inOrder(): Iterable<Lane | QueuedRecord> {
     return this.#ready.inOrder()

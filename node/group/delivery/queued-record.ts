@@ -11,8 +11,9 @@ export interface BacklogEntry {
   readonly feed: FeedId
   readonly index: number
   /**
-   * The feed index just after the slot's previous record. The indexes in between belong to other slots, so
-   * acknowledging this record marks the whole range [from, index] as acknowledged for this slot.
+   * The start of the range of indexes, [from, index], that an acknowledgement of this record covers. The range starts
+   * just after the previous record of the same feed and slot. All other records in the range belong to other slots, and
+   * the acknowledgement does not affect them.
    */
   readonly from: number
   readonly offset: number
@@ -23,8 +24,8 @@ export interface BacklogEntry {
    */
   readonly lane: string | undefined
   /**
-   * The number of the record's batch (`seq`) and its send time (`time`). After a seek, they determine whether the
-   * record is before the group's new start.
+   * `seq` is the number of the record's batch, and `time` is the record's send time. After a seek, these two fields
+   * show whether the record lies before the group's new position.
    */
   readonly seq: number
   readonly time: number
@@ -38,7 +39,7 @@ export interface BacklogEntry {
    * does not delay the others.
    */
   readonly tenant?: string
-  /** When the record expires, by the wall clock. In contrast, `notBefore` uses the monotonic clock. */
+  /** When the record expires, by the wall clock. (The field `notBefore` above uses the monotonic clock instead.) */
   readonly expires?: number | undefined
   /** The size of the value in bytes. Set only for large records. */
   readonly largeBytes?: number
@@ -46,9 +47,9 @@ export interface BacklogEntry {
 
 /**
  * Determines where a waiting record is queued:
- * - `new`: no consumer has had the record, and it is queued in log order.
- * - `returned`: the record came back without a nack, and regains its position in log order.
- * - `refused`: the record was nacked, and goes behind all waiting records.
+ * - `new`: no consumer has had the record. It is queued in log order.
+ * - `returned`: the record came back without a nack. It regains its position in log order.
+ * - `refused`: the record was nacked. It is queued behind all waiting records.
  */
 export type Placement = 'new' | 'returned' | 'refused'
 
@@ -76,8 +77,8 @@ export class Lane implements QueueNode {
 const keyPrefix = 'k'
 
 /**
- * Returns the name of the lane (the ordered sequence of records) for a key. Deduplication ids have lanes too, and the
- * prefix keeps their names apart.
+ * Returns the name of the lane in which the records with this key wait. The prefix distinguishes the name from the lane
+ * names that are derived from deduplication ids.
  */
 export function laneOf(key: string): string {
   return `${keyPrefix}${key}`
@@ -110,8 +111,8 @@ export class QueuedRecord implements QueueNode {
   isSkipped = false
   isDelayed: boolean
   /**
-   * The member that has delivered this record, if it is another member. We must not deliver the record while this is
-   * set.
+   * If another member has delivered this record, the id of that member. We must not deliver the record while this field
+   * is set.
    */
   heldBackFor: PeerId | undefined = undefined
   /**

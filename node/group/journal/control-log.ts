@@ -82,8 +82,9 @@ export class ControlLog {
   }
 
   /**
-   * Treats all stored messages, and any missing messages before them, as read. Call this when a deleted group is
-   * created again. Otherwise we would wait for a snapshot of the deleted group, which never comes.
+   * Stops waiting for any missing message that is older than a stored message of the same feed. Call this when a
+   * deleted group is created again. The missing messages belong to the deleted group, so no snapshot will ever replace
+   * them.
    */
   coverAll(): void {
     for (const [feed, { last }] of this.#log?.feeds ?? []) this.#coverage.addSnapshot({ [feed]: last })
@@ -172,7 +173,8 @@ export class ControlLog {
 
   /**
    * Writes the message, and resolves when it is on our disk and on `copies` friends that store the topic. If the
-   * friends do not confirm in time, the promise resolves anyway. For `onWritten`, see `ConfirmOptions`.
+   * friends do not confirm in time, the promise resolves anyway. If `onWritten` is given, the write skips the fsync,
+   * and `onWritten` is called as soon as the kernel has the message.
    */
   async replicate(message: GroupMessage, copies = 1, onWritten?: () => void): Promise<true> {
     const confirm = Math.min(copies, this.#options.sync.holders(this.#options.control).length)
@@ -184,8 +186,8 @@ export class ControlLog {
     const sent = this.#isolation.onSend(this.#options.clock.now())
     try {
       await this.write(message, { confirm, timeoutMs, ...(onWritten && { onWritten }) })
-      // If several writes are in progress, the last to finish decides `#isReplicaSlow`. That is correct, because a
-      // replica that has one message also has all earlier messages.
+      // Clear the flag even if an earlier write has timed out. A replica that has stored this message has also stored
+      // all earlier messages.
       if (confirm > 0) this.#isReplicaSlow = false
       if (confirm > 0 && this.isCutOff) await this.#catchUpWithFriends()
     } catch (error) {
@@ -267,14 +269,14 @@ export class ControlLog {
       const snapshot = message?.type === 'sum' ? this.#assembler.add(feed, offset, message) : undefined
       if (snapshot !== undefined) this.#onSnapshot(snapshot.covers)
     }
-    // A member of a deleted group may write once more before it learns of the deletion. Its earlier messages were
-    // deleted and will never arrive, so treat them as read.
+    // A member of a deleted group may write one more message before it learns of the deletion. That member's earlier
+    // messages were deleted with the group, so do not wait for them.
     if (started <= (this.#options.deletedAt?.() ?? 0)) this.#coverage.addSnapshot({ [feed]: seq })
     else this.#coverage.addMessage(feed, seq)
   }
 
   #take(bytes: Uint8Array | undefined, by: PeerId, time: number, isOwn: boolean): GroupMessage | undefined {
-    // Skip our own delivery messages, which were applied to the progress when we wrote them.
+    // Skip our own messages about attempts and acknowledgements. We already applied them when we wrote them.
     if (isOwn && bytes !== undefined && isDeliveries(bytes)) return undefined
     const message = bytes && decodeMessage(bytes)
     if (message === undefined) this.#onInvalid(by)
@@ -285,13 +287,14 @@ export class ControlLog {
 
   #onSnapshot(covers: VersionVector): void {
     this.#coverage.addSnapshot(covers)
-    // Count the snapshot as the latest only if it covers at least as much as the previous snapshot.
+    // Reset `#bytesSinceSnapshot` and `#lastSnapshotAt`, unless this snapshot is outdated. It is outdated if it lacks
+    // messages that we had already read at the time of the previous snapshot.
     if (includes(covers, this.#versionsAtSnapshot)) this.onSnapshotTaken()
   }
 
   /**
-   * Calls `onInvalid` for an invalid record. A record that was stored before we opened the log is skipped, because it
-   * was reported when it arrived.
+   * Reports the author of an invalid record. Does nothing while `open` reads the existing records, because those were
+   * already reported when they arrived.
    */
   #onInvalid(by: PeerId): void {
     if (this.#isLive) this.#options.onInvalid(by)

@@ -1,5 +1,6 @@
 /**
- * Keeps a member's settings in sync with those of its group, and computes the changes that local applications request.
+ * Keeps a member's settings in sync with the settings of its group. When an application on this peer requests other
+ * settings, this file computes the change to publish to the group.
  */
 import type { GrapevineError } from '../../errors.ts'
 import type { GroupSettings, TopicName } from '../../types.ts'
@@ -31,8 +32,8 @@ export class SharedSettings {
   }
 
   /**
-   * Remembers the requested settings, and returns whether they differ from the previous request. A repeated request
-   * must not undo a change that another member has made since then.
+   * Remembers the requested settings. Returns true if they differ from the previous request on this peer. The caller
+   * ignores a repeated request, because applying it again could undo another member's later change.
    */
   request(asked: GroupChange): boolean {
     const isNew = this.isNew(asked)

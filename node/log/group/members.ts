@@ -27,8 +27,8 @@ const stored = z.object({
 export const memberPrefix = 'members/'
 
 /**
- * Returns the names of the groups that have a member list. `registers` has the names of all the values that a partition
- * stores beside its records.
+ * Returns the names of the groups that have a member list. `registers` holds the names of a partition's registers. A
+ * register is a small named value, and each member list is stored in one.
  */
 export function groupsIn(registers: Iterable<string>): string[] {
   return [...registers].flatMap((name) => (name.startsWith(memberPrefix) ? [name.slice(memberPrefix.length)] : []))
@@ -43,8 +43,8 @@ export function peerOfMember(id: string): PeerId {
 }
 
 /**
- * Encodes a member list. `after` is the version of the stored list that this list replaces. Including it makes each
- * written value unique, so that a writer can recognise its own write.
+ * Encodes a member list. `after` is the version of the stored list that this list replaces. That version makes the
+ * encoded value unique, so that a writer can later tell whether the stored value is the one that it wrote.
  */
 export function encodeMembers(members: readonly GroupMemberEntry[], after: number): Uint8Array {
   return Buffer.from(JSON.stringify({ after, members }))
@@ -56,7 +56,7 @@ export function decodeMembers(register: { version: number; value: Uint8Array } |
   try {
     return { version, members: stored.parse(JSON.parse(Buffer.from(value).toString())).members }
   } catch {
-    // A later release may have changed the format.
+    // Treat an unreadable list as empty. A later release may have written it in a new format.
     return { version, members: [] }
   }
 }

@@ -7,8 +7,8 @@ import type { FeedId, Headers, LogGroupRecord, PeerId, PlainMessage, QueueRecord
 import type { LogDelivery } from './holding.ts'
 
 /**
- * This class also implements `QueueRecord`, so that the protocol gateways can use it. In that interface, `feed` is the
- * partition number, and `index` is the offset.
+ * This class also implements `QueueRecord`, so that gateways can treat a log's record like a queue's record. The
+ * `QueueRecord` field `feed` then holds the partition number, and the field `index` holds the offset.
  */
 export class DeliveredLogRecord<T> implements LogGroupRecord<T>, QueueRecord<T> {
   readonly topic: TopicName
@@ -17,7 +17,7 @@ export class DeliveredLogRecord<T> implements LogGroupRecord<T>, QueueRecord<T> 
   readonly #delivery: LogDelivery
   readonly #settlement: Settlement<LogDelivery>
 
-  /** Throws `CodecFailed`. */
+  /** Throws `CodecFailed` if the record's value cannot be decoded. */
   constructor(log: TopicName, codec: Codec, delivery: LogDelivery, leaseMs: number) {
     const { batch, at } = delivery.record
     this.topic = log
