@@ -28,8 +28,9 @@ export type { MemberOptions, MemberParts }
 
 const catchUpMs = 500
 /**
- * A group counts as idle after it has been inactive, with its heartbeats suspended, for this long. The delay lets the
- * periodic sweep finish advancing the low watermark, because idle groups are swept less often.
+ * A group counts as idle once it has had no activity for this long and its heartbeats are suspended. The periodic sweep
+ * visits idle groups less often. So this time must be long enough for the sweep to bring the low watermark up to date
+ * first.
  */
 const tidyMs = 30_000
 
@@ -78,8 +79,8 @@ export class Member {
   }
 
   /**
-   * Whether the group was deleted before this member was first used. If so, the `Group` and `Queue` objects that refer
-   * to this member switch to a new member.
+   * Whether the group was deleted before any application had used this `Member` object. If so, the `Group` and `Queue`
+   * objects that refer to it switch to a new `Member` object.
    */
   get isReleased(): boolean {
     return this.#core.failure !== undefined && this.#firstUsedAt === undefined
@@ -90,7 +91,10 @@ export class Member {
     this.#core.goneListeners = this.#core.goneListeners.concat(act)
   }
 
-  /** True once the group has been inactive for `tidyMs`. Its low watermark is up to date by then. */
+  /**
+   * True once the group has had no activity for `tidyMs`, and this member has suspended its heartbeats. The group's low
+   * watermark is up to date by then.
+   */
   get isIdle(): boolean {
     return this.#core.rest.restingMs > tidyMs
   }
@@ -262,8 +266,8 @@ export class Member {
     const { parts, state, controlLog } = this.#core
     const { topics, clock, me } = parts
     const to = checkPosition(position)
-    // Take the position before the first await, so that a seek to `latest` includes every record that is published here
-    // from now on.
+    // Note the current end of the topic before the first await. After a seek to `latest`, the group then still receives
+    // every record that this peer publishes after this call.
     const latest = topics.latest(this.options.topic)
     await this.open()
     const log = this.#core.opened?.log
@@ -306,8 +310,8 @@ export class Member {
   }
 
   /**
-   * Runs periodic maintenance. It checks whether a limit is stalling the group, and advances the low watermark. This
-   * also runs while the group is idle and writes no heartbeats.
+   * Runs periodic maintenance: checks whether a limit is holding up delivery, and advances the low watermark. This
+   * method is called even while the group is idle and writes no heartbeats.
    */
   sweep(sinceMs: number): void {
     const { state, heartbeat, snapshots, watch } = this.#core
@@ -316,15 +320,15 @@ export class Member {
     const { reader, duplicates } = this.#core.opened
     watch.check({ reader, duplicates, progress: state.progress }, sinceMs).catch(() => undefined)
     this.#core.opened?.lengthLimit?.check()
-    // Snapshots are normally written after a heartbeat, so write one here if this peer writes no heartbeats. Such a
-    // peer still adds messages to the control topic when an application acknowledges records with their receipts.
+    // Snapshots are normally written after a heartbeat. A peer that writes no heartbeats needs snapshots too, because
+    // its control topic still grows when applications acknowledge records by receipt.
     if (!heartbeat.isRunning) snapshots.writeIfDue(this.#core.isBehind)
     if (this.#isWarmedUp) void reader.advanceLowWatermark().catch(() => undefined)
   }
 
   /**
-   * Waits until every slot has a holder, but no longer than `maxMs`. Resolves with the part of `maxMs` that is left. If
-   * `holder` is `'there'`, each holder must also be confirmed as live.
+   * Waits until every slot has a holder, for at most `maxMs`. Resolves with the unused part of `maxMs`. If the argument
+   * `holder` is `'there'`, this also waits until a heartbeat from each holder proves that the holder is alive.
    */
   async settled(holder: 'named' | 'there', maxMs = 2 * this.options.settings.leaseMs): Promise<number> {
     const { roster, rest, settling } = this.#core

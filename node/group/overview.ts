@@ -19,7 +19,7 @@ import type { Member, MemberParts } from './member.ts'
 import { Slots, slotCount } from './membership/slots.ts'
 
 export interface OverviewPlace extends GroupPlace {
-  /** Set only for queues, where a record's deduplication id determines its slot. */
+  /** Reads a record's send attributes. Set only for queues, where the deduplication id can decide a record's slot. */
   attributesOf?: AttributesOf | undefined
 }
 
@@ -57,8 +57,8 @@ export class Overviews {
     if (observed !== undefined) return observed
     const log = await placement.openLog(control)
     const known = this.#followed.get(control)
-    // The cached state is stale if this peer has stopped storing the topic. The cached log then gets no new messages,
-    // even if the peer starts storing the topic again, because that opens a new log.
+    // Discard the cached state if this peer has stopped storing the control topic, because the cached log then gets no
+    // new messages. If the peer has since started storing the topic again, `log` is a different object.
     const isCurrent = known?.log === log && (known.isFetched || placement.isCarried(control))
     const followed = isCurrent ? known : new Followed(control, log, this.#parts)
     if (followed !== known) {
@@ -75,7 +75,7 @@ export class Overviews {
     return followed
   }
 
-  /** Whether the group can be described without fetching its control topic. */
+  /** Whether this peer stores the group's control topic anyway, and has not fetched it just to describe the group. */
   isKept(control: TopicName): boolean {
     return this.#parts.placement.isCarried(control) && this.#followed.get(control)?.isFetched !== true
   }
@@ -132,8 +132,8 @@ async function summaryOf(
     slots: slotCount(settings.type),
     lag,
     inFlight,
-    // Heartbeats report the number of delayed records. Without members there are no heartbeats, so use the count from
-    // the log.
+    // The number of delayed records normally comes from the members' heartbeats. If the group has no members, use the
+    // number that was counted in the log.
     delayed: members.length === 0 ? delayedInLog : delayed,
     redelivered: state.progress.redelivered,
   }
@@ -235,8 +235,8 @@ function membersOf(
   const members: GroupSummary['members'] = []
   let [inFlight, delayed] = [0, 0]
   for (const [peer, beat] of [...beats].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    // Correct for the peer's slow clock only if the peer is reachable. For an unreachable peer, the correction would
-    // make an old heartbeat look recent.
+    // `beat.time` comes from the peer's clock, which may be behind ours. Correct for that only if the peer is present.
+    // For an absent peer, the correction would make an old heartbeat look recent.
     const behindMs = topics.isHere(peer) ? topics.behindMs(peer) : 0
     const restedMs = beat.rests === undefined ? Number.POSITIVE_INFINITY : pulses.ageMs(peer, beat.rests)
     const silentMs = Math.min(Math.max(0, now - beat.time - behindMs), restedMs)

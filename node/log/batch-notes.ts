@@ -51,7 +51,7 @@ export interface BatchNotes {
   readonly term: number
   /** The leader's commit position when it wrote this batch. */
   readonly committed: Position
-  /** The retention offsets that take effect when this batch is committed. */
+  /** The offsets up to which retention and compaction remove records, once this batch is committed. */
   readonly removal: Removal
   readonly runs: readonly Run[]
   readonly changes: readonly RegisterChange[]
@@ -106,7 +106,7 @@ export function decodeRemoval(bytes: Uint8Array): Removal {
   return { start: m.int(1), keylessStart: m.int(2), compacted: m.int(3), isJson: m.bool(4) }
 }
 
-/** Whether `removal` removes more than the second argument does, because at least one of its offsets is higher. */
+/** Whether the first argument removes any records that the second argument keeps. */
 export function removesMore(removal: Removal, than: Removal): boolean {
   return removal.start > than.start || removal.keylessStart > than.keylessStart || removal.compacted > than.compacted
 }

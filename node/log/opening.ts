@@ -18,7 +18,7 @@ export interface SignedVote {
 export interface Opening {
   readonly term: number
   readonly leader: ReplicaId
-  /** The last batch of the log before this feed. `continues` is the id of the feed that contains that batch. */
+  /** The position of the log's last batch before this feed. The field `continues` names the feed of that batch. */
   readonly after: Position
   readonly continues: FeedId | undefined
   /** The offset of the feed's first record. */

@@ -66,7 +66,7 @@ export interface PartitionOptions {
   desiredVoters(voters: readonly ReplicaId[]): readonly ReplicaId[]
   /**
    * Sends a batch to all peers that store the partition. The leader calls this before it writes the batch to its own
-   * disk. See `Sync`.
+   * disk. `Sync.sendToCarriers` describes the arguments.
    */
   sendBatch(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void
@@ -209,8 +209,9 @@ export class Partition {
   }
 
   /**
-   * Whether this replica can stop without delaying the next election. A leader must first announce all of its commits.
-   * Otherwise the other replicas may not know that the latest change of voters has taken effect.
+   * Whether this replica can stop without delaying the next election. A follower always can. A leader can stop once it
+   * has told the followers about all of its commits. Until then, they may not know that the latest change of voters has
+   * taken effect.
    */
   get isReplaceable(): boolean {
     return this.#lead === undefined || (this.#lead.isOpeningCommitted && !this.#lead.hasUnannouncedCommit)
@@ -261,7 +262,10 @@ export class Partition {
 
   /**
    * Adds records to the leader's write queue. Returns false if this replica is not the leader, or if the queue is full.
-   * `source` is the replica on the publisher's peer. Throws `RecordTooLarge`.
+   * Throws `RecordTooLarge`.
+   *
+   * `source` is the replica on the peer that published the records. The voter that publishes most of the records is
+   * preferred as leader.
    */
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
     if (this.#lead?.hasRoom !== true) return false
@@ -337,7 +341,8 @@ export class Partition {
   onReachable(replica: ReplicaId): void {
     const { newest } = this.#stored.chain
     if (newest?.leader === replica) this.#campaign.reportHeld()
-    // Tell the replica again that we have stepped down. It may have missed the message while it was disconnected.
+    // If we were the latest leader and have stepped down, tell the replica. It may have missed that announcement while
+    // it was disconnected.
     if (newest?.leader === this.#options.me && !this.isLeading) this.#options.send(replica, over(newest.term))
   }
 
@@ -400,8 +405,8 @@ export class Partition {
   }
 
   /**
-   * Reads the newly stored batches into the log. Only one read runs at a time, and it continues until no new batches
-   * are left.
+   * Updates the replica's in-memory state from the batches that were newly stored on disk. Only one such read runs at a
+   * time, and it continues until no new batches are left.
    */
   #read(): Promise<void> {
     this.#isStale = true
@@ -440,9 +445,9 @@ export class Partition {
   #onStored(): void {
     const { chain } = this.#stored
     const led = this.#lead?.opening?.term
-    // A leader of a later term has been elected.
+    // Step down if we have stored a batch from the leader of a later term.
     if (led !== undefined && chain.held.term > led) this.#stepDown()
-    // Acknowledge first, because the leader is waiting for the acknowledgement.
+    // Acknowledge the stored batches before doing anything else, because the leader is waiting for that.
     this.#campaign.reportHeld()
     if (this.#stored.commit()) this.#options.onChange()
     this.#campaign.openFeed()
@@ -452,8 +457,8 @@ export class Partition {
     const lead = this.#lead
     if (lead?.opening?.term !== held.term) return
     lead.onHeld(from, held.seq)
-    // The sender may have lost data earlier, but now has the leader's whole log. Tell it that its vote counts normally
-    // again (rule 10).
+    // An unsure replica may have lost data, so its vote is restricted. If it now has the leader's whole log, tell it
+    // that the restriction is lifted (docs/architecture/logs.md, "Electing a leader", rule 10).
     if (isUnsure && held.seq === lead.length) this.#options.send(from, { type: 'level', held })
   }
 
@@ -553,7 +558,8 @@ export class Partition {
 
   /**
    * Makes the leader run for election in the next term. There are two reasons to do so:
-   * - The leader wants to change the voters (rule 9).
+   * - The leader wants to change the voters, which is possible only at the start of a term (docs/architecture/logs.md,
+   *   "Electing a leader", rule 9).
    * - A voter has moved on to a later term, and no longer acknowledges batches of the current term.
    */
   async #reelectSelf(lead: Lead, desired: readonly ReplicaId[] | undefined): Promise<void> {

@@ -42,9 +42,9 @@ export class RegisterRequests {
   }
 
   /**
-   * Sends a request, and resolves with the committed state of the register. A retry can reach the leader after the
-   * first attempt has succeeded, so success is detected by comparing values. Every written value must therefore be
-   * unique.
+   * Sends a request, and resolves with the committed state of the register. A write counts as successful if the
+   * register then holds the requested value. This also works for a retry that arrives after the first attempt has
+   * succeeded. Callers must never write the same value twice, or a failed write could look successful.
    */
   ask(topic: TopicName, request: RegisterRequest, timeoutMs: number): Promise<RegisterAnswer> {
     const now = this.#options.clock.now()

@@ -32,8 +32,8 @@ export function appendOf({ publisher, floor, body, items }: AppendRequest): Appe
     floor,
     items: items.map((item, i) => {
       const record = { value: records.value(i), key: records.key(i), headers: records.headers(i) }
-      // An encoded request can be slightly larger than the largest allowed record. So check the exact size of any
-      // record that is close to the limit.
+      // The size limit of a request is slightly higher than that of a record, so a valid request can contain an
+      // oversized record. Check the exact size of any record that is close to the limit.
       if (record.value.length > limits.recordBytesMax - limits.keyBytesMax - limits.headerBytesMax) checkSize(record)
       return { ...item, record }
     }),

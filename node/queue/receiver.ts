@@ -23,8 +23,9 @@ const firstReadMs = 500
  */
 const handoverMs = 1_000
 /**
- * An idle receiver leaves the group after this time, and the next call is slower because it has to join again. The
- * receiver stays if the whole group is idle and has suspended its heartbeats, because staying then costs nothing.
+ * An idle receiver leaves the group after this time. The next `receive()` call is then slower, because the receiver has
+ * to join again. A receiver never leaves while the group's heartbeats are suspended, because membership then costs
+ * nothing.
  */
 const standbyMs = 300_000
 
@@ -35,7 +36,7 @@ export interface ReceivedRecord {
 
 interface Wanted {
   max: number
-  /** See `ReceiveOptions.runs`. */
+  /** Whether the call accepts several consecutive records of one key. See `ReceiveOptions.runs`. */
   runs: boolean
 }
 
@@ -63,9 +64,7 @@ export class Receiver implements LocalConsumer {
    */
   #isRun = false
   #idleSince: number | undefined
-  /**
-   * The last time at which `#isNeeded` was true, which means that the receiver had to stay in the group even if idle.
-   */
+  /** The last time at which the receiver had a reason to stay in the group even when idle. See `#isNeeded`. */
   #neededAt = 0
   #joined: Promise<Dispatcher | undefined> | undefined
   #dispatcher: Dispatcher | undefined
@@ -89,7 +88,7 @@ export class Receiver implements LocalConsumer {
     this.#receiptsMax = Math.max(limits.queueReceiptsMax, 2 * this.#receipts.size)
   }
 
-  /** Adds the number of unsettled records of each client (`holder`) to `into`. */
+  /** Counts the unsettled records of each client, and adds the counts to the map `into`. A `holder` is a client. */
   countHeld(into: Map<object, number>): void {
     for (const { delivery, holder } of this.#receipts.values())
       if (holder !== undefined && this.#isInFlight(delivery)) into.set(holder, (into.get(holder) ?? 0) + 1)
@@ -108,9 +107,9 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * The number of records that the dispatcher may assign to this receiver. The number does not grow while assigned
-   * records are still loading. That is because a `receive()` call ends as soon as its first records arrive, so no call
-   * would be left to take the records that are assigned later.
+   * The maximum number of records that the dispatcher may assign to this receiver. The limit is not raised while
+   * assigned records are still loading. Those records will end the waiting `receive()` calls, so there would be no call
+   * left to take any further records.
    */
   get concurrency(): number {
     const given = this.#dispatcher?.assignedCount(this) ?? 0
@@ -130,8 +129,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Returns the calls that may share the next records. A call with `runs` can get several consecutive records of one
-   * key, so it must be served alone to keep them in order.
+   * Returns the waiting `receive()` calls that may share the next records. A call with the option `runs` accepts
+   * several consecutive records of one key. Such a call is served alone, so that those records stay in order.
    */
   #eligibleCalls(): PendingReceive[] {
     const [first] = this.#calls
@@ -139,8 +138,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Joins the group. In the result, `leftMs` is the remaining time for which the caller may wait for other members.
-   * Rejects if `Member.join` rejects.
+   * Joins the group, and waits a limited time for every slot to have a holder. `leftMs` in the result is the unused
+   * part of that time. Rejects if `Member.join` rejects.
    */
   async #joinGroup(): Promise<{ dispatcher: Dispatcher; leftMs: number }> {
     if (this.#failure !== undefined) throw this.#failure
@@ -202,7 +201,10 @@ export class Receiver implements LocalConsumer {
     })
   }
 
-  /** Resolves when all slot holders have had time to offer records, or as soon as `isOver` returns true. */
+  /**
+   * Called before `receive()` concludes that the queue is empty. Waits until the holders of all slots have had time to
+   * offer their records for lending. Stops waiting as soon as `isOver` returns true.
+   */
   async #confirmEmpty(dispatcher: Dispatcher, leftMs: number, isOver: () => boolean): Promise<void> {
     let left = await this.#member.settled('there', leftMs)
     const end = this.#clock.now() + handoverMs
@@ -247,7 +249,7 @@ export class Receiver implements LocalConsumer {
   push(loaded: LoadedRecord): void {
     this.#unsettled.add(loaded.delivery)
     this.#ready.push(loaded)
-    // Defer, so that all records pushed in this turn of the event loop are returned together.
+    // Serve the waiting calls in a microtask, so that a call gets all records that the dispatcher pushes in one go.
     if (this.#ready.length === 1) queueMicrotask(() => this.#onPushed())
   }
 
@@ -307,8 +309,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Gives the pushed records to the waiting calls. Any records that are left over go back to the dispatcher, so that
-   * other peers can get them.
+   * Gives the records that the dispatcher has pushed to the waiting `receive()` calls. Any remaining records go back to
+   * the dispatcher, so that other peers can get them.
    */
   #onPushed(): void {
     this.#serveCalls()

@@ -1,6 +1,7 @@
 /**
- * The bytes that precede the body of a published message. Most applications publish messages that differ only in their
- * bodies. Comparing bytes recognises such messages in a fraction of the time that parsing their frames takes.
+ * Speeds up the parsing of published messages. Most applications publish messages that differ only in their bodies. A
+ * `PublishPattern` stores the bytes that precede the body of one such message. If a later message starts with the same
+ * bytes, apart from the body size, its frames need not be parsed. Comparing bytes is much faster than parsing.
  */
 import { limits } from '../../limits.ts'
 import { endMark, frameHeadSize, frameOverhead, frameTypes } from './frames.ts'

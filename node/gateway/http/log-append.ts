@@ -19,8 +19,8 @@ class AppendSession {
   readonly #channel: Channel
   readonly #broker: ApiBroker
   /**
-   * The `Log` object for each log name. The objects are reused, because each object sends all records that have no key
-   * to the same partition.
+   * Caches one `Log` object for each log name. Each `Log` object picks a random partition for records without a key.
+   * Reusing the object therefore keeps those records in one partition.
    */
   readonly #logs = new Map<string, BrokerLog>()
   #answers: (Taken<LogPlace> | Untaken)[] = []

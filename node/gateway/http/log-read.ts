@@ -47,7 +47,7 @@ class ReadSession {
   #open(text: string): void {
     this.#isOpen = true
     void this.#deliver(parseJson(text, readOpening)).then(
-      // Close without an error, so that the client reconnects.
+      // The read has ended without a failure. Close the socket without an error message, so that the client reconnects.
       () => this.#channel.close(),
       (error) => {
         this.#channel.send({ type: 'error', ...failureOf(error) })

@@ -48,7 +48,7 @@ async function search(log: BrokerLog, query: z.infer<typeof logQuery>): Promise<
         id: `${partition}/${record.offset}`,
       }),
     },
-    // Reading from an offset that retention has removed would fail.
+    // Start no earlier than `startOffset`. Retention has removed the earlier records, so reading them would fail.
     { ...query, offset: offset === undefined ? undefined : Math.max(offset, startOffset) },
   )
   return withRange(found, { startOffset, endOffset })

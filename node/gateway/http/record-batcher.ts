@@ -3,8 +3,8 @@ import { limits } from '../../limits.ts'
 import type { BrokerRecord } from './broker.ts'
 
 /**
- * The maximum number of records in one message. With small messages, the client can process the first records while the
- * peer encodes the rest.
+ * The maximum number of records in one message to the client. Messages are kept small, so that the client can process
+ * one message while the peer encodes the next.
  */
 const recordsMax = 250
 

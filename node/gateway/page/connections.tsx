@@ -5,7 +5,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 export interface Connection {
   from: string
   to: string
-  /** The colour of the line, 0 to 3. */
+  /** A number from 0 to 3 that selects the colour of the line. */
   line: number
 }
 

@@ -103,8 +103,9 @@ async function saveSettings(queue: QueueSummary, form: FormData): Promise<void> 
   const before = Object.entries(current).filter(([name]) => name in changes)
   if (before.length === 0) return
   const { options, ...ref } = refOf(queue)
-  // This request opens the queue, which applies the given settings. The peer ignores settings that are equal to the
-  // settings last requested on it. So send the current values first, and the new values then count as a change.
+  // A stats request also applies the settings in its `options`. But the peer ignores them if it got the same settings
+  // in the previous request, even if another peer has changed the queue since. To prevent that, send two requests:
+  // first the current values, then the new values.
   for (const values of [Object.fromEntries(before), changes])
     await post('/v1/queue/stats', { ...ref, options: { ...options, ...values } })
 }

@@ -59,8 +59,8 @@ export function addRoutes(app: FastifyInstance, peer: Peer): void {
       url: `/api${url}`,
       handler: async (request, reply) => {
         const { params, body, query } = request as Pick<Asked, 'params' | 'body' | 'query'>
-        // As in RabbitMQ, an administrator can view all vhosts. To change a vhost or to use its messages, the
-        // administrator needs permissions in that vhost.
+        // As in RabbitMQ, an administrator can view all vhosts, so a GET request runs as `anybody`, a user with all
+        // permissions. Any other request needs the administrator's own permissions in the vhost.
         const user = method === 'GET' ? anybody : request.user
         const answer = await act({ params, query, body, reply, objects: new Objects({ peer, broker, user }) })
         if (answer === undefined) return reply.code(reply.statusCode === 200 ? 204 : reply.statusCode).send()
@@ -177,7 +177,8 @@ function addBindings(add: Add): void {
     asked.reply.code(201)
   })
   add('DELETE', `${path}/:key`, async (asked) => {
-    // The router has already decoded the path once, so compare with both the encoded and the decoded key.
+    // A binding's `properties_key` is URL-encoded, but the router has decoded the key in the request path. So accept a
+    // match with either the encoded or the decoded `properties_key`.
     const isAsked = (key: string) => key === asked.params.key || decodeURIComponent(key) === asked.params.key
     const found = (await between(asked)).find(({ properties_key: key }) => isAsked(key))
     await change('unbind', asked, orNotFound(found))

@@ -13,7 +13,7 @@ import type { Skipped } from './skipped.ts'
 import type { Undo } from './undo.ts'
 
 export interface UsersPlan {
-  /** The number of users and permissions from the definitions that will exist after `apply`. */
+  /** How many of the users and permissions in the imported RabbitMQ definitions will exist after `apply`. */
   readonly counts: { users: number; permissions: number }
   readonly skipped: readonly Skipped[]
   apply(undo: Undo): Promise<void>
@@ -89,7 +89,7 @@ class Plan implements UsersPlan {
       }
   }
 
-  /** Plans one permission. Returns the reason if the permission is skipped. */
+  /** Adds the import of one permission to the plan. If the permission must be skipped, returns the reason instead. */
   #planPermission({ user: name, vhost, ...rights }: DefinedPermission): string | undefined {
     const account = this.#users.accounts.find(name)
     if (!(this.#isImported.get(name) ?? account !== undefined)) return 'its user is not imported'

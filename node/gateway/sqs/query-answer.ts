@@ -10,7 +10,10 @@ const namespace = 'http://queue.amazonaws.com/doc/2012-11-05/'
 const mapElements = new Map(
   Object.entries({ Attributes: 'Attribute', MessageAttributes: 'MessageAttribute', Tags: 'Tag' }),
 )
-/** For each list, the name of the XML element that holds one item. `Successful` uses `<Action>ResultEntry` instead. */
+/**
+ * For each list in a response, the name of the XML element that holds one item. For a list that is missing here, the
+ * element is named after the action, for example `SendMessageBatchResultEntry`.
+ */
 const listElements = new Map(
   Object.entries({
     Failed: 'BatchResultErrorEntry',

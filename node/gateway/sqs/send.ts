@@ -56,7 +56,8 @@ export async function sendMessageBatch(call: Call): Promise<object> {
 
 /**
  * Checks that each entry of a FIFO batch has the required group id and deduplication id. One missing id fails the whole
- * batch. For a missing group id, the error code differs from that of a single `SendMessage`.
+ * batch. A missing group id is reported as an invalid parameter here, although `SendMessage` reports it as a missing
+ * parameter.
  */
 function checkIds(queue: SqsQueue, entries: readonly Input[]): void {
   const needsId = attributesOf(queue).ContentBasedDeduplication !== 'true'

@@ -33,11 +33,12 @@ async function remove(queue: SqsQueue, input: Input): Promise<object> {
   if (queue.isFifo) await checkInTime(queue, receipt, handle)
   const lost = await leaseLostReasonOf(queue.core.byReceipt(receipt).ack())
   if (lost === undefined) return {}
-  // Deleting a message twice succeeds. A delete after the visibility timeout fails in a FIFO queue. In a standard queue
-  // it succeeds, but the message is still redelivered.
+  // If `lost` is `'settled'`, the message may already be deleted, and a repeated delete succeeds. Any other value means
+  // that the handle has expired. A FIFO queue then reports an error. A standard queue reports success, but still
+  // redelivers the message.
   if (queue.isFifo && lost !== 'settled') throw expired(handle)
-  // The reason `settled` can also mean that the client has used this handle to make the message visible again. If the
-  // message has not been redelivered since, delete it now.
+  // `lost` is also `'settled'` if the client has used this handle to make the message visible again. In that case,
+  // delete the message now, unless it has already been redelivered.
   const latest = lost === 'settled' ? await queue.core.latestDelivery(receipt) : undefined
   if (latest?.isSame) await leaseLostReasonOf(latest.settling.ack())
   return {}

@@ -64,8 +64,8 @@ export class Attendant implements LocalConsumer {
   }
 
   /**
-   * Returns true as soon as the group has another member. A stalled consumer makes our member release all of its slots
-   * in one heartbeat, so that the next holder gets their records in order.
+   * This placeholder consumer pretends to be stalled as soon as the group has another member. Our member then releases
+   * all of its slots at once, so that the other member gets the records in order.
    */
   isStalled(): boolean {
     return this.#member.hasOthers

@@ -58,8 +58,8 @@ export class Backlog {
   }
 
   /**
-   * Whether a tenant (a label that senders put on records) has records waiting for its next turn. If so, that tenant
-   * may be filling the backlog while the records of other tenants are still unread in the log.
+   * Whether any ready record is queued behind another record of the same tenant (a label such as a customer id). If so,
+   * that tenant may be filling the backlog while the records of other tenants are still unread in the log.
    */
   get isCrowded(): boolean {
     return this.#order.crowdedCount > 0
@@ -70,8 +70,8 @@ export class Backlog {
   }
 
   /**
-   * The earliest time at which a delayed record becomes due. Only records that were added since the last call of
-   * `expire` are considered.
+   * The earliest time at which the delay of a newly added record ends. The dispatcher sets its timer to this time. Each
+   * call of `expire` resets the value to undefined.
    */
   get soonest(): number | undefined {
     return this.#soonest
@@ -134,7 +134,7 @@ export class Backlog {
     const { feed, index, offset, notBefore = 0 } = entry
     const known = this.#index.get(feed, index)
     if (known !== undefined) {
-      // The record was damaged and has been repaired at a different offset.
+      // A known record has a new offset if it was damaged on disk and then stored again.
       if (known.entry.offset !== offset) known.entry = { ...known.entry, offset }
       return
     }
@@ -261,8 +261,8 @@ export class Backlog {
   }
 
   /**
-   * Makes the next `takeDead` check all previously delivered records again. Call this when the delivery limit is
-   * lowered.
+   * Call this when the group's limit on delivery attempts is lowered. The next call of `takeDead` then checks every
+   * previously delivered record against the new limit.
    */
   recheckExhausted(): void {
     this.#order.deadLetterCandidates = this.#index.all().filter(isDeadLetterCandidate)
@@ -313,9 +313,9 @@ export class Backlog {
   }
 
   /**
-   * Whether the record was assigned before the latest seek. If so, its acknowledgement must cover only the record
-   * itself. Normally an acknowledgement also covers a range of earlier indexes, but the seek has made those
-   * unacknowledged again.
+   * Whether the record was assigned before the latest seek. An acknowledgement normally covers a range of indexes that
+   * ends at the record. But a seek can make earlier records unacknowledged again, so the acknowledgement of such a
+   * delivery must cover only its own record.
    */
   isFromBeforeSeek({ seekCount }: Delivery): boolean {
     return seekCount !== this.#seekCount
@@ -328,8 +328,8 @@ export class Backlog {
       const { entry } = record
       if (record.state === 'in-flight') {
         record.isSkipped = !isWanted(entry)
-        // The seek made the preceding indexes unacknowledged again, so this record's acknowledgement must cover only
-        // itself.
+        // An acknowledgement covers the indexes from `from` to `index`. Narrow that range to this record, because the
+        // seek may have made earlier records unacknowledged again.
         record.entry = { ...entry, from: entry.index }
       } else this.done(entry.feed, entry.index)
     }
@@ -356,9 +356,9 @@ export class Backlog {
   }
 
   /**
-   * Returns the deliveries that must be requeued together with this one, so that they do not overtake it. These are the
-   * later records that are assigned but not yet in flight. The list is empty unless the group delivers strictly in log
-   * order.
+   * Returns the deliveries of later records that are assigned but not yet in flight. When the given delivery is
+   * requeued, these deliveries must be requeued too, or they would overtake it. The list is empty unless the group
+   * delivers strictly in log order.
    */
   assignedBehind({ offset }: Delivery): Delivery[] {
     if (!this.#order.isLogOrder) return []
@@ -381,9 +381,11 @@ export class Backlog {
   }
 
   /**
-   * Prevents the delivery of a record until the time `until`, because the member `by` has delivered it. Does nothing if
-   * the record is also in flight here. Otherwise the record is withdrawn from any local consumer that it is assigned
-   * to, and so are the records that must follow it. Returns the withdrawn deliveries.
+   * Call this when another member, `by`, has delivered one of our records. It prevents a second delivery here until the
+   * time `until`. Does nothing if the record is already in flight here.
+   *
+   * If the record is assigned to a local consumer, that delivery is withdrawn. Later records that must stay in order
+   * with this record are withdrawn too. Returns the withdrawn deliveries.
    */
   holdBack(feed: FeedId, index: number, until: number, by: PeerId): Delivery[] {
     const record = this.#index.get(feed, index)
@@ -398,7 +400,10 @@ export class Backlog {
     return withdrawn
   }
 
-  /** Changes when a `holdBack` ends. Returns false if the record is not being held back for member `by`. */
+  /**
+   * Sets a new end time, `at`, for a delay that `holdBack` started because member `by` had delivered the record.
+   * Returns false if the record has no such delay.
+   */
   holdBackUntil(feed: FeedId, index: number, at: number, by: PeerId): boolean {
     const record = this.#index.get(feed, index)
     if (record === undefined || record.heldBackFor !== by) return false
@@ -456,8 +461,9 @@ export class Backlog {
   }
 
   /**
-   * Evicts the newest waiting records until at most `max` remain. They are read from the log again later. If records
-   * must stay in order, such as those of one key, they are evicted only from the end of their sequence.
+   * Evicts the newest waiting records from memory until at most `max` records remain. Evicted records are read from the
+   * log again later. If several records must stay in order, such as those of one key, the last of them is evicted
+   * first.
    */
   shrink(max: number): void {
     for (const record of this.#index.latestFirst()) {
@@ -519,7 +525,8 @@ export class Backlog {
   }
 
   /**
-   * Updates `#nextExpiry` for a ready record. Delayed and in-flight records are checked when they become ready again.
+   * Lowers `#nextExpiry` if this record expires sooner. Delayed and in-flight records are skipped, because this method
+   * is called again when they become ready.
    */
   #noteExpiry({ entry: { expires }, state, dueAt, deadReason }: QueuedRecord): void {
     if (expires === undefined || state !== 'waiting' || dueAt > 0 || deadReason !== undefined) return

@@ -96,7 +96,7 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     super(asOriginal(batch, at), at)
     this.value = value
     this.#handler = handler
-    // Read the time now, because the group forgets it once the record is acknowledged.
+    // Copy the time of the first attempt now, because the group discards that time when the record is acknowledged.
     this.firstReceivedAt = handler.firstAttemptAt(delivery)
     this.#delivery = delivery
     this.#settlement = new LocalSettlement(handler, delivery)

@@ -21,7 +21,10 @@ export interface ReadLimitOptions {
 export class ReadLimit {
   readonly #options: ReadLimitOptions
   readonly #open: OpenRecords
-  /** The state of the search for deliverable records in the part of the log that the reader has not reached. */
+  /**
+   * The progress of the search for deliverable records in the unread part of the log. The offsets from `from` to `to`
+   * have been searched. `readyAt` is the earliest time at which a record in that range can be delivered.
+   */
   #behind = { from: -1, to: 0, readyAt: Number.POSITIVE_INFINITY }
 
   constructor(options: ReadLimitOptions, open: OpenRecords) {
@@ -30,11 +33,10 @@ export class ReadLimit {
   }
 
   /**
-   * Whether the reader may add records to the backlog. The size limit is higher in two cases, because reading further
-   * may find work for idle consumers:
-   * - No record in the backlog is ready.
-   * - One tenant (a label that senders put on records) has several records waiting, and other tenants should get a
-   *   turn.
+   * Whether the reader may add records to the backlog. The backlog may grow beyond its normal size limit in two cases:
+   * - No record in the backlog is ready. Reading further may find work for idle consumers.
+   * - Several ready records belong to the same tenant (a label such as a customer id). Reading further may find records
+   *   of other tenants, which should get a turn.
    */
   get hasRoom(): boolean {
     const { size, delayed, ready, isCrowded } = this.#options.backlog
@@ -44,9 +46,11 @@ export class ReadLimit {
   }
 
   /**
-   * Checks whether a limit is holding up delivery, and returns the name of that limit. That is the case when the
-   * backlog is full, none of its records is ready, and the log has a deliverable record at or after `offset`. Otherwise
-   * returns undefined. Rejects if reading the log fails.
+   * Returns the name of the limit that is holding up delivery, or undefined if there is no such limit. Rejects if
+   * reading the log fails. A limit is holding up delivery if all of these conditions are true:
+   * - The backlog is full.
+   * - No record in the backlog is ready.
+   * - The log has a deliverable record at or after `offset`.
    */
   async stoppedAt(offset: number): Promise<StoppedAt | undefined> {
     const { backlog, clock, log, isOurs } = this.#options

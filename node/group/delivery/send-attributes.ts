@@ -8,16 +8,16 @@ import type { BacklogEntry } from './queued-record.ts'
 export interface SendAttributes
   extends Pick<BacklogEntry, 'notBefore' | 'priority' | 'tenant' | 'expires' | 'dedupId'> {
   /**
-   * If true, `dedupId` applies across all keys. Otherwise a group that orders records by key deduplicates within each
-   * key.
+   * If true, records with the same `dedupId` are duplicates even if their keys differ. Otherwise, in a group that
+   * orders records by key, duplicates must also have the same key.
    */
   isForAllKeys?: boolean
 }
 export type AttributesOf = (records: RecordBatch, at: number) => SendAttributes
 
 /**
- * A sender's clock is corrected only if it appears to be behind by at least this much. A smaller difference may be only
- * network delay. The value is an estimate.
+ * A record's delay and expiry times are corrected for a slow sender clock only if that clock seems to be at least this
+ * far behind ours. A smaller difference may just be network delay. This threshold is an estimate.
  */
 const behindMsMin = 1_000
 
@@ -51,12 +51,11 @@ export function correctedAttributes(
 }
 
 /**
- * Returns how far the sender's clock is ahead of ours, or 0. `futureMs` is how far the record's timestamp is in the
- * future. `leftMs` is the time until the record's delay ends or the record expires.
- *
- * A future timestamp alone proves nothing. Timestamps come from a hybrid logical clock, which other peers can push
- * ahead of the sender's own clock by up to `limits.clockAheadMsMax`. Delays and expiry times use the sender's own
- * clock, so `leftMs` must be large too.
+ * Returns how far the sender's wall clock is ahead of ours, or 0 if there is no clear evidence that it is ahead.
+ * - `futureMs` is how far the record's timestamp is in the future. Up to `limits.clockAheadMsMax` is normal, because
+ *   timestamps come from a hybrid logical clock, which other peers can push ahead.
+ * - `leftMs` is the time until the record's delay ends or the record expires. The sender computed that deadline from
+ *   its wall clock. So if that clock is really ahead by `futureMs`, then `leftMs` is at least `futureMs`.
  */
 function aheadMs(futureMs: number, leftMs: number): number {
   return futureMs > limits.clockAheadMsMax && leftMs >= futureMs ? futureMs : 0

@@ -31,8 +31,8 @@ export class Coverage {
   }
 
   /**
-   * Returns the version vector. As a side effect, this limits the number of tracked feeds to `limits.emptiedFeedsMax`,
-   * by forgetting the oldest feeds that are not in `held`.
+   * Returns the version vector. If more than `limits.emptiedFeedsMax` feeds are tracked, this also forgets the oldest
+   * feeds. The feeds in `held` are still stored on this peer, and are never forgotten.
    */
   versionVector(held: ReadonlyMap<FeedId, unknown>): VersionVector {
     const versions: VersionVector = {}
@@ -54,8 +54,8 @@ export class Coverage {
       this.#known.set(feed, known)
     }
     const before = Math.min(1, known.ranges.length)
-    // If the feed already has too many gaps, `markDone` ignores the range. The next snapshot may include these
-    // messages.
+    // `markDone` ignores the range if the feed already has too many gaps. These messages then count as unknown until a
+    // snapshot covers them.
     markDone(known, from, to)
     this.#gaps += Math.min(1, known.ranges.length) - before
   }

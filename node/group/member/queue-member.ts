@@ -20,8 +20,8 @@ export class QueueMember {
   }
 
   /**
-   * Returns the numbers of in-flight and delayed records. If the queue has no members, the delayed count comes from the
-   * last `status` call.
+   * Returns the numbers of in-flight and delayed records, as the members report them. If the queue has no members, the
+   * number of delayed records comes from the log instead, as counted by the last call of `Member.status`.
    */
   counts(): Counts {
     const { clock, roster, sharing } = this.#core
@@ -30,9 +30,11 @@ export class QueueMember {
   }
 
   /**
-   * Returns the numbers of in-flight and delayed records, adjusted to agree with the total from the last `status` call.
-   * If `keepInFlight` is set, this member tracks most in-flight records itself. It then uses the counts in other
-   * members' heartbeats only for the records that it cannot track.
+   * Returns the numbers of in-flight and delayed records for the queue's statistics. Call `Member.status` first, which
+   * counts the records in the log (`tally`). That count is used to correct the numbers that the members report.
+   *
+   * With the setting `keepInFlight`, the count also says how many records are certainly in flight, and how many may be.
+   * The reported number of in-flight records is then clamped to that range.
    */
   shares(): Counts {
     const { out, delayed } = this.counts()
@@ -73,7 +75,8 @@ export class QueueMember {
   async othersOffered(isOver: () => boolean): Promise<void> {
     await this.#core.member.level()
     if (!isOver()) await this.#core.opened?.emptyCheck?.settled(isOver)
-    // Records may have returned to our own slots in the meantime, so let the dispatcher run once more.
+    // Records may have been requeued in our own slots in the meantime. The dispatcher handles such records just before
+    // each write of `deliveryLog`, so wait for that moment.
     await this.#core.opened?.deliveryLog.contributed()
   }
 
@@ -87,7 +90,8 @@ export class QueueMember {
    */
   async purge(keepInFlight = false): Promise<{ removed: number; left: number; end: number }> {
     const { roster, state, backlog, controlLog } = this.#core
-    // Catch up first, because records that arrive after the purge would stay in the queue.
+    // Fetch the latest records from friends first. A record that reached this peer only after the purge would stay in
+    // the queue.
     await this.#core.member.level()
     const { lag } = await this.#core.member.status()
     const elsewhere = keepInFlight ? await this.#deliveredElsewhere() : []
@@ -97,7 +101,8 @@ export class QueueMember {
     const end = this.#core.opened?.log.endOffset ?? 0
     const feeds = this.#core.opened?.reader.markAllDone(kept) ?? []
     this.#core.opened?.dispatcher.removeDone()
-    // Wait for all friends, because every member must know that earlier deduplication ids can be used again.
+    // The purge frees the deduplication ids of the purged records for reuse, and every member must know that. So wait
+    // until all friends have the new snapshot.
     for (const sum of state.snapshotParts(roster, feeds)) await controlLog.replicate(sum, Number.POSITIVE_INFINITY)
     return { removed: Math.max(0, lag - kept.length), left, end }
   }
@@ -127,8 +132,8 @@ export class QueueMember {
     const borrowing = sharing.borrow(max, roster.active(clock.now()), runs)
     if (!this.#isAttended) return borrowing
     return borrowing?.then((lent) => {
-      // An empty answer may mean that the lender had only a placeholder consumer (see attendant.ts). Such a member
-      // leaves when we join, and hands its slots over to us.
+      // If nothing was lent, the other member may have only a placeholder consumer (see attendant.ts). Such a member
+      // hands its slots over to us as soon as we join, so assume that a handover has begun.
       if (lent.length === 0) this.#core.handedOverAt = clock.now()
       return lent
     })
@@ -150,17 +155,17 @@ export class QueueMember {
   }
 
   /**
-   * Whether slots are being handed over to or from this member. Call this only while a local receiver is waiting,
-   * because the check treats any ready record as a sign of a handover. A waiting receiver would already have got that
-   * record, unless we are giving up its slot.
+   * Whether slots are being handed over to or from this member. The result is valid only while a local `receive()` call
+   * is waiting. Such a call normally takes every ready record, so a record that stays ready must belong to a slot that
+   * we are handing over.
    */
   get isHandingOver(): boolean {
     return this.#core.backlog.ready > 0 || this.#core.clock.now() - this.#core.handedOverAt < handOverMs
   }
 
   /**
-   * Joins the group with a placeholder consumer if the queue has no other member. This is done only for a queue whose
-   * records must expire or be dropped on time.
+   * Joins the group with a placeholder consumer if the queue has no other member. Only members remove records that have
+   * expired or exceed the length limit. Does nothing if the queue does not need those records removed on time.
    */
   attend(): void {
     if (this.#isAttended) this.#core.attendant.attend()

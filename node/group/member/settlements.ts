@@ -95,7 +95,8 @@ export class Settlements {
     return new Receipts({
       group: options.group,
       progress: state.progress,
-      // With a quorum, always write through `receiptLog`. `deliveryLog` requires a valid lease, which we may have lost.
+      // `deliveryLog` can write only while our lease is valid, but `receiptLog` needs no lease. In a group with a
+      // quorum we may have lost the lease, so always use `receiptLog` there.
       logOf: (isOurs) => (isOurs && !options.settings.quorum && this.#core.opened?.deliveryLog) || receiptLog,
       open: () => this.#core.member.open(),
       catchUp: () => this.#core.member.level(),

@@ -76,16 +76,16 @@ export class Assignment {
     const hasSuspects = onTime.length < claimants.length
     const sharesOf = (peer: PeerId) => (peer === me ? own.consumers : liveness.consumersOf(peer))
     const shares = claimants.map(sharesOf)
-    // The current holders affect the assignment only if the group has a single slot, or if a member is suspected of
-    // being dead.
+    // The result of `assign` also depends on the current holders if the group has a single slot, or if a member is
+    // suspected of being dead. In those cases, recompute it even if the members are unchanged.
     const mayDiffer = slotCount === 1 || hasSuspects || this.#hadSuspects
     if (mayDiffer || !areEqual(claimants, this.#claimants) || !areEqual(shares, this.#shares))
       this.#now = assign(claimants, slotCount, { onTime, sharesOf, holderOf })
     const coming = active.filter((peer) => claimants.includes(peer) || liveness.isNewcomer(peer, now))
     const hasNewcomers = slotCount > 1 && coming.length > claimants.length
     this.#withNewcomers = hasNewcomers ? assign(coming, slotCount, { sharesOf }) : this.#now
-    // Choose heirs (the members that would take over a dead member's slots) even if no member in `claimants` is
-    // suspected of being dead. A member that is leaving is not in that list, but may die while it still has records.
+    // Heirs are the members that would take over a dead member's slots. They are needed even if `hasSuspects` is false.
+    // That flag ignores members that are leaving, and such a member may die before it has handed over its slots.
     const heirs = hasSuspects ? assign(onTime, slotCount, { sharesOf }) : this.#now
     this.#heirs = hasHeirs ? heirs : []
     this.#claimants = claimants

@@ -45,8 +45,8 @@ export class QuorumCommit {
     const confirm = this.#majority()
     const committed = Promise.withResolvers<boolean>()
     this.#pending.add({ beat: roster.nextBeat, until: clock.now() + leaseMs, resolve: committed.resolve })
-    // Connected voters confirm the write directly. For all other voters, `update` infers the confirmation from their
-    // heartbeats.
+    // Voters that are directly connected to us confirm this write. The heartbeats of the other voters show whether they
+    // have the message, and `update` checks those heartbeats.
     controlLog.write(message, { confirm, timeoutMs: leaseMs, among }).then(
       () => committed.resolve(true),
       (error) => {
@@ -96,8 +96,8 @@ export class QuorumCommit {
   }
 
   /**
-   * Returns the voters other than this member. The array is reused while the voters stay the same, because `write`
-   * groups pending messages by array identity.
+   * Returns the voters other than this member. The same array object is returned while the voters stay the same.
+   * Otherwise messages could not share a batch, because the publisher compares their lists of voters with `===`.
    */
   #otherVoters(): PeerId[] {
     const voters = this.#options.roster.voters?.peers ?? []

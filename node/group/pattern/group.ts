@@ -1,4 +1,4 @@
-/** The public `Group` object for a group on a pattern. */
+/** The public `Group` object for a group that consumes all topics that match a pattern, such as `orders.*`. */
 import type { Codec } from '../../topic/codec.ts'
 import type {
   ConsumeOptions,

@@ -17,7 +17,10 @@ import type { Holder, Progress } from './progress.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { type OpenRecord, Window } from './window.ts'
 
-/** One attempt to deliver a record. `feed` is the partition number, and `index` is the offset. */
+/**
+ * One attempt to deliver a record. The fields `feed` and `index` identify the record. Despite their names, `feed` holds
+ * the partition number, and `index` holds the record's offset.
+ */
 export interface LogDelivery {
   readonly holding: Holding
   readonly record: OpenRecord
@@ -335,9 +338,10 @@ export class Holding implements Settler<LogDelivery> {
   }
 
   /**
-   * Schedules a write of the progress. The write is immediate if no other record is in flight, or if the application
-   * awaits each `ack()`. Otherwise it is delayed to collect more acknowledgements. The more acknowledgements the last
-   * write contained, the longer the delay is.
+   * Schedules a write of the group's progress. The write is delayed to collect more acknowledgements, and the delay
+   * grows with the number of acknowledgements in the previous write. There is no delay in two cases:
+   * - No other record is in flight.
+   * - The previous write had at most one acknowledgement, as happens when the application awaits each `ack()`.
    */
   #writeSoon(): void {
     queueMicrotask(() => {

@@ -8,16 +8,17 @@ import { z } from 'zod'
 import type { Register } from '../registers.ts'
 
 /**
- * The redrive list, which a partition stores as `redriven/GROUP`. Each record that is added gets the next number,
- * counted from 1.
+ * The list of dead letters that a group must receive again. A partition stores it under the name `redriven/GROUP`.
+ * Entries are numbered from 1, in the order in which they were added.
  */
 export interface RedriveList {
-  /** The number that was given to the last record in `offsets`. Each added record gets the next higher number. */
+  /** The number of the last entry in `offsets`. Entries are numbered from 1, in the order in which they were added. */
   readonly last: number
   readonly offsets: readonly number[]
   /**
-   * The ids of the most recent dead letters. If a peer crashes before it acknowledges a dead letter, the dead letter is
-   * redelivered. These ids prevent it from being added a second time.
+   * The ids of the dead letters that were added most recently. A peer can crash after it adds a dead letter to this
+   * list, but before it acknowledges that dead letter in the dead-letter queue. These ids prevent the dead letter from
+   * being added a second time.
    */
   readonly letters: readonly string[]
 }
@@ -48,8 +49,8 @@ export const storedRedriven = z.object({
 })
 
 /**
- * The redriven records that a group has copied into its progress, but has not finished yet. Each record is identified
- * by its position in the redrive list, which the code calls `number`.
+ * The redriven records (dead letters that are delivered again) that a group has not finished yet. They are stored as
+ * part of the group's progress. In this class, `number` is a record's position in the redrive list.
  */
 export class Redriven {
   /** The position in the redrive list up to which records have been copied. */

@@ -13,11 +13,11 @@ export interface TemporarySendOptions {
 }
 
 export interface TemporaryConsumer {
-  /** Called with each record. The call may be made synchronously from within `send`. The function must not throw. */
+  /** Called with each record. It may be called synchronously while a message is being sent, and must not throw. */
   onRecord(record: TemporaryRecord): void
   /**
-   * Whether the consumer can take a record now. Call `queue.deliver()` when the answer changes. That call is not needed
-   * after settling a record.
+   * Whether the consumer can take a record now. When the answer changes, the consumer must call `queue.deliver()`,
+   * unless the change comes from settling a record.
    */
   hasRoom(): boolean
   /** Consumers with a lower priority get records only while all higher-priority consumers are full. Default 0. */
@@ -44,8 +44,8 @@ export interface TemporaryRecord extends TemporaryMessage {
   readonly attempt: number
   readonly redelivered: boolean
   /**
-   * The object that settles the record, which is the record itself. Until the record is settled, its bytes count
-   * against the memory budget of temporary queues.
+   * The object that has the methods `ack`, `nack` and `reject`. For a temporary queue, this is the record itself. Until
+   * the record is settled, its bytes count against the memory budget of temporary queues.
    */
   readonly settlement: this
   /** Temporary queues have no visibility timeout, so `extend` does nothing. */
@@ -86,7 +86,7 @@ export abstract class BaseRecord {
 }
 
 export interface QueueCounts {
-  /** The number of messages that wait for a consumer. `inFlight` counts the unacknowledged messages. */
+  /** The number of messages that are waiting for a consumer. Messages in flight are not included. */
   ready: number
   inFlight: number
   consumers: number
@@ -99,8 +99,8 @@ export interface QueueCounts {
 export interface SharedQueue {
   readonly name: string
   /**
-   * Protocol-specific settings. For a remote queue with a generated name, they are known only after a call of
-   * `counts()` has resolved.
+   * The queue's protocol-specific settings, as JSON. If the queue is on another peer and has a generated name, this
+   * field is valid only after a call of `counts()` has resolved.
    */
   readonly about: string
   /** True if the queue was deleted or its peer is gone. A new queue may already have the same name. */
@@ -108,8 +108,8 @@ export interface SharedQueue {
   /** Adds a consumer, and returns a function that cancels it. Cancelling does not requeue its unsettled records. */
   consume(consumer: TemporaryConsumer): () => void
   /**
-   * Delivers ready messages. Call this when a consumer has room again. After a record is settled, the call is not
-   * needed.
+   * Delivers ready messages to the consumers. Call this when a consumer can take more records. Settling a record
+   * triggers delivery automatically.
    */
   deliver(): void
   /** Takes the next ready message without registering a consumer. */
