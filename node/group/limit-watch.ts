@@ -23,8 +23,8 @@ export interface WatchedParts {
 }
 
 /**
- * How long a group must be stalled before we report it. The value is an estimate of how long a short burst of load
- * lasts.
+ * How long a group must be stalled before we warn the user. The delay is meant to outlast a short burst of load, and
+ * its value is an estimate.
  */
 const patienceMs = 10_000
 

@@ -1,7 +1,8 @@
 /**
- * The leader's write path for one partition. It checks the `expect` conditions, seals records into batches, and
- * responds to publishers when their records are committed. To change the voters, the leader starts a new term, and it
- * keeps its queued records when it does so. Comments cite the rules in docs/architecture/logs.md, "Electing a leader".
+ * The leader's write path for one partition. It checks the conditions of appends (`expect`), seals records into
+ * batches, and responds to publishers when their records are committed. A leader changes the voters by starting a new
+ * term, and its queued records carry over into that term. "Rule N" in the comments refers to the numbered list in
+ * docs/architecture/logs.md, "Electing a leader".
  */
 import type { FeedWriter } from '../feed/writer.ts'
 import { limits } from '../limits.ts'
@@ -35,7 +36,7 @@ export interface LeadOptions {
   readonly stored: StoredChain
   readonly clock: Pick<Clock, 'after' | 'now'>
   stamp(): { time: number; tick: number }
-  /** Sends a batch to the other replicas before the leader writes it to its own disk. See `Sync`. */
+  /** Sends a batch to the other replicas. This is called before the leader writes the batch to its own disk. */
   send(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void
   write(batch: Batch): Promise<void>
@@ -93,16 +94,14 @@ export class Lead {
   #quickVoters: QuickVoters | undefined
   #sealed = 0
   /**
-   * For flow control, the leader occasionally asks the replicas to confirm a batch immediately. This is the number of
-   * bytes that it has sent since the last such request.
+   * The number of bytes sent since the leader last asked the replicas for an immediate confirmation. The leader uses
+   * those confirmations for flow control.
    */
   #unaskedBytes = 0
   #committed = 0
-  /**
-   * The commit position at the time when the last batch was sealed. `#announcedRemoval` holds the retention offsets
-   * that were committed at that time.
-   */
+  /** The commit position that the leader announced to the replicas in its latest batch. */
   #announced: Position | undefined
+  /** The retention offsets that were committed when the leader sealed its latest batch. */
   #announcedRemoval = nothingRemoved
   #writing: Promise<void> | undefined
   #announceTimer: Timer | undefined
@@ -141,14 +140,17 @@ export class Lead {
     return this.#held.get(replica) ?? 0
   }
 
-  /** Whether a replica has acknowledged every batch that was sent to it, except possibly the latest. */
+  /**
+   * Whether the replica is keeping up with the leader. A replica that has yet to acknowledge only the most recent
+   * batches still counts as caught up.
+   */
   isCaughtUp(replica: ReplicaId): boolean {
     return this.heldBy(replica) >= Math.max(1, Math.min(this.#sealed - 1, this.#quickVoters?.caughtUpSeq ?? 0))
   }
 
   /**
-   * Starts a new feed. The feed continues after the last batch that this replica has, even if that batch is not
-   * committed (rule 4).
+   * Starts the feed for a new term. The feed continues the log after the last batch that this replica has, even if that
+   * batch is not committed (rule 4 in logs.md).
    */
   open(opening: Opening, writer: FeedWriter): void {
     this.#opening = opening
@@ -184,13 +186,17 @@ export class Lead {
     return this.#queuedBytes < limits.publishQueueBytesMax
   }
 
-  /** Throws `RecordTooLarge`. */
+  /**
+   * Queues the records for appending, and passes their results to `onOutcomes` later. Throws `RecordTooLarge` if a
+   * record exceeds the size limit.
+   */
   append(append: Append, onOutcomes: OnOutcomes): void {
     const { items } = append
     this.#options.stored.contents.forget(append.publisher, append.floor)
     for (let from = 0, to = 0; from < items.length; from = to) {
       to = from + (items[from]?.together ?? 1)
-      // Check for duplicates first, then check `expect`. Both checks include uncommitted records (rule 8).
+      // Skip records that the publisher has sent before, then check the `expect` conditions of the remaining records.
+      // Both checks also take uncommitted records into account (rule 8 in logs.md).
       let first = from
       while (first < to && this.#answerIfKnown(append, items[first] as Item, onOutcomes)) first++
       if (first < to && !this.#rejectIfConflict(items, first, to, onOutcomes)) this.#add(append, first, to, onOutcomes)
@@ -225,13 +231,14 @@ export class Lead {
       const expected = expect === undefined ? before : (expect ?? -1)
       offsets?.set(record.key, contents.end + at - from).set(undefined, contents.end + at - from)
       if (expected === before) continue
-      // List the conflicting record first, because the publisher reports the first rejection to the application.
+      // Put the record whose condition failed first in the response, because the publisher passes only the first
+      // rejection on to the application.
       const numbers = new Set([number, ...items.slice(from, to).map((item) => item.number)])
       const outcomes = [...numbers].map((each) => ({ number: each, conflict: last < 0 ? null : last }))
       // Respond only when the conflicting record is committed, because a new leader could still discard that record.
       if (last > expected) for (const outcome of outcomes) this.#answer({ end: last + 1, outcome, onOutcomes })
-      // The publisher expects a record that this replica lacks. A newer leader may have that record, so confirm our
-      // leadership before rejecting.
+      // Otherwise the publisher expects a record that this replica lacks. A newer leader may have appended that record,
+      // so confirm that we are still the leader before we reject the append.
       else this.confirm(() => onOutcomes(outcomes))
       return true
     }
@@ -255,8 +262,9 @@ export class Lead {
   }
 
   /**
-   * Applies a compare-and-set to a register (a named value of the partition). Calls `onCommitted` with the register's
-   * value once that value is committed. If the version did not match, that is the unchanged value.
+   * Performs a compare-and-set on a register (a named value of the partition). After the next commit, `onCommitted`
+   * receives the register's new value. If the register's version differs from `expect`, the register stays unchanged,
+   * and `onCommitted` receives the existing value.
    */
   setRegister({ name, expect, value }: RegisterRequest, onCommitted: (register: Register | undefined) => void): void {
     const { registers } = this.#options.stored
@@ -298,16 +306,16 @@ export class Lead {
   }
 
   /**
-   * Advances the commit position as far as the acknowledgements allow. Also call this when a replica in `standbys`
-   * disconnects, because commits then stop waiting for it.
+   * Advances the commit position as far as the replicas' acknowledgements allow. Call this after each acknowledgement.
+   * Also call it when a standby disconnects, because a commit waits only for connected standbys.
    */
   advanceCommit(): void {
     const opening = this.#opening
     if (opening === undefined || this.#isOver) return
     const { voters, before, term } = opening
     const heldBy = (replica: ReplicaId) => this.heldBy(replica)
-    // A commit may be based only on acknowledgements of this leader's own batches (rule 6). The leader's first batch
-    // can change the voters, so that batch also needs a majority of the previous voters (rule 9).
+    // As in Raft, only acknowledgements of batches from the current term count (rule 6 in logs.md). The first batch of
+    // a term can change the voters, so it also needs a majority of the previous voters, `before` (rule 9).
     if (this.#committed === 0 && reachedByMajority(before, heldBy) === 0) return
     const { stored } = this.#options
     // Followers can acknowledge a batch before the leader has written it. Commit a batch only if the leader has written
@@ -320,8 +328,8 @@ export class Lead {
     stored.commit({ term, seq })
     this.#flush()
     this.#options.onCommitted()
-    // Announce the commit of our first batch immediately, because that batch can change the voters. Until the new
-    // voters learn of the commit, they cannot elect a leader without a majority of the previous voters.
+    // Announce the first commit of our term immediately, because the term's first batch may have changed the voters.
+    // Until the new voters know that this batch is committed, an election also needs a majority of the previous voters.
     if (isFirst) this.#announceCommit()
     else this.#announceCommitSoon()
   }
@@ -360,7 +368,10 @@ export class Lead {
     for (const { act } of confirmed) act()
   }
 
-  /** Replicas learn the commit position from the next batch. If no batch follows soon, send an empty batch (rule 7). */
+  /**
+   * Makes sure that the replicas soon learn the new commit position. Normally the next batch tells them. If no batch
+   * follows within `limits.logTellMs`, the leader sends an empty batch (rule 7 in logs.md).
+   */
   #announceCommitSoon(): void {
     if (this.#announceTimer !== undefined) return
     this.#announceTimer = this.#options.clock.after(limits.logTellMs, () => {
@@ -376,8 +387,9 @@ export class Lead {
   }
 
   /**
-   * Whether there is a commit that the replicas have not been told about. Each batch announces the commits that came
-   * before it. A commit matters only if it includes records, retention offsets, or the first batch of our term.
+   * Whether the leader has committed something that it has yet to announce to the replicas. Three things need
+   * announcing: new records, new retention offsets, and the first batch of our term. The commit of any other empty
+   * batch needs no announcement.
    */
   get hasUnannouncedCommit(): boolean {
     const { chain, contents } = this.#options.stored
@@ -431,9 +443,9 @@ export class Lead {
   }
 
   /**
-   * Whether the replicas may delay their `stored` message for this batch. `stored` is the replication protocol's
-   * confirmation, and the leader needs it only occasionally, for flow control. A commit relies on a different
-   * acknowledgement, the log protocol's `held` message.
+   * Whether the replicas may delay their replication-level confirmation of this batch (the message `stored`). The
+   * leader needs that confirmation only for flow control, once every `limits.gatherAskBytes`. The delay does not slow
+   * down commits, because they rely on a separate acknowledgement (the message `held`).
    */
   #isPatient({ body }: Batch): boolean {
     this.#unaskedBytes += body.length

@@ -71,7 +71,6 @@ export class PublicLog<T> implements Log<T> {
     this.#logs = logs
   }
 
-  /** `codec` is the codec of the log's records. */
   async create(codec: CodecName = this.#codec.name): Promise<void> {
     const { id } = await this.#logs.create(this.name as TopicName, { ...this.#options, codec })
     this.#usedId = id
@@ -125,7 +124,8 @@ export class PublicLog<T> implements Log<T> {
   }
 
   #writable(entry: LogEntry): LogEntry {
-    // If two logs were created with the same name, the newer log is read-only. It can be addressed only as `name@id`.
+    // If two logs were created with the same name, the older log keeps the name. The newer log becomes read-only, and
+    // can be addressed only as `name@id`.
     if (this.name !== entry.name && this.#logs.entries.summaryOf(entry).isReadOnly)
       throw this.#noLog(
         `${this.name} is read-only because another log now owns the name. Append to ${entry.name} instead`,
@@ -156,17 +156,17 @@ export class PublicLog<T> implements Log<T> {
       const found = await partition.read(offset)
       const record = found && recordsIn<T>(found, number, this.#codec, offset).next().value
       if (record?.offset === offset) return record
-      // We could not read the record. If it is still the key's last record, it was not removed, so it must be damaged
-      // on this replica and awaiting repair.
+      // We could not read the record. Check whether it is still the key's last record. If so, retention has not removed
+      // it, which means that it is damaged on this replica and has yet to be repaired.
       if (lastOffset() === offset) throw reads.failure(partition)
     }
     return undefined
   }
 
   /**
-   * Returns the offset of a key's last record, as confirmed by a majority of the voters. We send an append whose
-   * `expect` can never match, and the leader's rejection contains the actual offset. This works with leaders of all
-   * versions.
+   * Returns the offset of a key's last record, as confirmed by a majority of the voters. To get it, we send a
+   * conditional append whose expected offset can never match. The leader rejects the append, and the rejection contains
+   * the actual offset. Leaders of every Grapevine version support this.
    */
   async #askLeader(entry: LogEntry, partition: Partition, key: string, timeoutMs: number): Promise<number | null> {
     const appender = this.#appenderOf(entry, this.#partitionOf(entry, undefined, key))
@@ -215,7 +215,8 @@ export class PublicLog<T> implements Log<T> {
   }
 
   /**
-   * Remembers which log this object uses. Throws `LogSuperseded` if it has used another log before, and that log has
+   * Remembers `entry` as the log that this object uses. Two logs can be created with the same name during a network
+   * partition, and only one of them keeps the name. Throws `LogSuperseded` if this object has been using the log that
    * lost the name. Throws `PeerClosed` if the peer is closed.
    */
   #use<E extends LogEntry | undefined>(entry: E): E {
@@ -298,8 +299,8 @@ export class PublicLog<T> implements Log<T> {
       numbers.map(async (number) => {
         const partition = await this.#copyOf(entry, number)
         const known = next.find(([read]) => read === number)?.[1]
-        // Retention may remove the first records before they are read. If the reader did not ask for a specific offset,
-        // it then skips ahead instead of failing.
+        // Retention may remove the first records before we read them. `isFirst` lets the reader skip ahead in that
+        // case, instead of failing. This is allowed only if the caller did not request a specific offset.
         const isFirst = known === undefined && typeof from !== 'number'
         const start = known ?? (await this.#logs.reads.startOf(partition, from))
         return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }

@@ -13,7 +13,7 @@ import type { Register } from './registers.ts'
 import { type ReplicaId, readReplicaId } from './replica-id.ts'
 import type { PartitionView } from './views.ts'
 
-/** A publisher's request that the leader append records. */
+/** A request to append records, which a publisher sends to the leader. */
 export interface AppendRequest {
   /** The publisher's random id, 16 hex digits. */
   readonly publisher: string
@@ -42,8 +42,8 @@ export interface AppendItem {
 }
 
 /**
- * The result for one record: its offset, or a `conflict` if `expect` did not match. `conflict` holds the actual last
- * offset, or null if there is no such record.
+ * The result of appending one record. On success, `offset` is the record's offset. If the condition `expect` failed,
+ * `conflict` is the actual offset of the last record of the key (or partition), or null if no such record exists.
  */
 export type AppendOutcome =
   | { readonly number: number; readonly offset: number }
@@ -78,7 +78,10 @@ export type LogMessage =
   | { type: 'level'; held: Position }
   | { type: 'invite'; term: number }
   | { type: 'copy' }
-  /** A request for one piece of the receiver's base snapshot. After the first piece, `base` identifies the snapshot. */
+  /**
+   * Requests one piece of the snapshot that replaces the oldest part of the receiver's log. When requesting any piece
+   * but the first, the sender sets `base` to the position of the snapshot that it is fetching.
+   */
   | { type: 'behind'; held: Position; base: Position; piece: number }
   | { type: 'base'; base: Position; piece: number; count: number; bytes: Uint8Array }
   | { type: 'append'; request: AppendRequest }

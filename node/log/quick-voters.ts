@@ -46,7 +46,7 @@ export class QuickVoters {
     if (seq >= this.#last && this.#voters.includes(replica) && !this.#quick.includes(replica)) this.#quick.push(replica)
   }
 
-  /** A replica counts as caught up when it has acknowledged this batch number. */
+  /** The number of the batch that a replica must have acknowledged in order to count as caught up. */
   get caughtUpSeq(): number {
     return this.#before
   }

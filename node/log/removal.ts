@@ -16,8 +16,8 @@ export interface LogRule extends RetentionRule {
 }
 
 /**
- * Returns the offsets up to which `rule` removes and compacts records. `keptBytes` is the size of the records that
- * survived earlier compactions.
+ * Computes the offsets up to which the log's records must be removed and compacted under `rule`. `keptBytes` is the
+ * total size of the records that earlier compactions have kept.
  */
 export function removalBy(
   stored: StoredChain,
@@ -30,7 +30,8 @@ export function removalBy(
   if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, before.start) }
   const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart))
   const isDue = log.bytes > Math.max(limits.logCompactBytesMin, keptBytes)
-  // Compact every segment except the last.
+  // When a compaction is due, it covers every segment except the last. A size limit of 0 selects exactly those
+  // segments.
   const arrived = isDue ? log.removable({ maxBytes: 0 }, now) : 0
   const compacted = endOfArrived(stored, log, Math.max(before.start, before.compacted), arrived)
   return { ...before, keylessStart, compacted, isJson: rule.compact === 'json' }
@@ -46,7 +47,8 @@ function startBy(
 ): number {
   const { committedEnd } = stored.chain
   let start = before
-  // Let the log exceed `maxRecords` by 12.5 % before removing records, because each removal costs an extra batch.
+  // Let the log exceed `maxRecords` by 12.5 % before trimming it, because the leader must write an extra batch each
+  // time it trims the log.
   if (committedEnd - start > maxRecords * 1.125) start = committedEnd - maxRecords
   const expired = maxAgeMs === undefined ? 0 : log.offsetAt(now - maxAgeMs + limits.batchSpanMsMax)
   const excess = maxBytes === undefined ? 0 : log.removable({ maxBytes }, now)
@@ -54,9 +56,9 @@ function startBy(
 }
 
 /**
- * Converts `arrived`, an offset in the store, to a log offset. The two differ because the store numbers records in the
- * order in which they arrived. The search starts at the log offset `from`, and skips each committed batch that is
- * stored before `arrived`. The result is the log offset of the next batch.
+ * Converts an offset in the local store (`arrived`) to an offset in the ordered log. The two differ because the store
+ * numbers records in their order of arrival. Starting at the log offset `from`, this function skips every committed
+ * batch that is stored before `arrived`. It returns the log offset of the first batch that it did not skip.
  */
 function endOfArrived(
   { chain }: StoredChain,

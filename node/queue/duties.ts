@@ -1,7 +1,7 @@
 /**
- * Does the background work for durable queues, whether or not a client is connected. Each peer that stores a queue
- * opens it, so that messages expire and the length limit is enforced. If a rule requires an unused queue to be deleted,
- * one member deletes it. See docs/architecture/queue-rules.md, "Duties".
+ * Does the background work for durable queues, whether or not a client is connected. Every peer that stores a queue
+ * opens that queue, so that its messages expire and its length limit is enforced. If a rule says that an unused queue
+ * must be deleted, one peer of the cluster deletes the queue. See docs/architecture/queue-rules.md, "Duties".
  */
 import { limits } from '../limits.ts'
 import type { Members } from '../members/members.ts'
@@ -110,8 +110,8 @@ export class Duties {
       if (unusedMs === undefined || usage.idleMs(queue) < unusedMs) return afterUse(usage.idleMs(queue))
       await members.met()
       if ((members.ranked(queue)[0] ?? me) !== me) return limits.queueRecheckMs
-      // The final check blocks new consumers on all peers. So first ask the peers without blocking, to avoid disturbing
-      // a queue that is in use on another peer.
+      // `whileHeld` below briefly blocks new consumers on all peers, which would disturb a queue that is in use. So
+      // first ask the other peers, without blocking anything, whether they use the queue.
       const { idleMs, consumers } = await usage.survey(queue)
       if (consumers > 0) return Math.max(unusedMs, limits.queueDutiesMs)
       if (idleMs < unusedMs) return afterUse(idleMs)

@@ -47,8 +47,8 @@ export class Intake {
   }
 
   /**
-   * Applies the queue's default delay and its time to live. The records come from a client in another process, which
-   * has already encoded its own send options as headers.
+   * Applies the queue's default delay and time to live to records that a client in another process has sent. The client
+   * has already encoded its own send options in the headers of those records.
    */
   withRules<R extends { headers?: Headers | undefined }>(queue: TopicName, records: R[]): R[] {
     const { catalog, clock } = this.#options
@@ -66,8 +66,8 @@ export class Intake {
   }
 
   /**
-   * Returns the headers for a dead letter that enters `queue`. If the original sender set an expiry for the dead
-   * letter, that expiry takes precedence over the queue's time to live.
+   * Returns the headers for a dead letter that is being added to `queue`. The dead letter gets the time to live of
+   * `queue`, unless the original sender specified when the message should expire as a dead letter.
    */
   headersOfDead(queue: TopicName, headers: Headers): Headers {
     const { catalog, clock } = this.#options
@@ -90,8 +90,9 @@ export class Intake {
   }
 
   /**
-   * Decides whether a message may be stored, and applies the length limit. Some messages must be delivered immediately
-   * or not at all, and such a message is dropped if the queue has no consumer. Rejects if the queue cannot be opened.
+   * Decides whether a message may be stored, and applies the length limit. If a time to live or the length limit is 0,
+   * the message cannot wait in the queue, so it is admitted only if the queue has a consumer. The promise rejects if
+   * the queue cannot be opened.
    */
   async admit(queue: TopicName, letter: Letter, expiresMs: number | undefined): Promise<Admission> {
     const { catalog, hasRoom, hasConsumers, onDead } = this.#options

@@ -86,15 +86,16 @@ export class Queues {
     if (!this.rules.catalog.has(name) && this.#options.isTemporary(name)) throw inMemoryError(name)
     const isNews = this.memberOf(name)?.isNews(checked.asked) ?? true
     const queue = this.#queue<T>(name, checked, codecOf(codec))
-    // A failure is ignored. The requested settings still apply, although the next change of the rules will undo them.
+    // If the merge fails, the requested settings still take effect, so the error is ignored. They then last only until
+    // the queue's rules next change.
     if (isNews) this.#mergeIntoRules(name, checked.asked).catch(() => undefined)
     return queue
   }
 
   async #mergeIntoRules(name: TopicName, asked: GroupChange): Promise<void> {
     const { catalog } = this.rules
-    // The queue needs stored rules if it rejects messages when it is full. A sender does not open the queue, so it can
-    // learn of this setting only from the rules.
+    // The setting `reject-publish` must be stored in the queue's rules, even if the queue has no rules yet. The reason
+    // is that senders do not open the queue, so they cannot see the settings of its group.
     const needsRules = asked.overflow === 'reject-publish' && catalog.ownRulesOf(name) === undefined
     if (needsRules) await Promise.all([this.memberOf(name)?.open(), catalog.refresh()])
     const hasRules = needsRules ? catalog.has(name) : catalog.ownRulesOf(name) !== undefined
@@ -153,7 +154,8 @@ export class Queues {
       members,
       records,
       ...(records === undefined ? { ready: undefined, inFlight, delayed } : sharesOf(records, inFlight, delayed)),
-      // The name of the dead-letter queue comes from other peers and may be invalid.
+      // Counting the dead letters can fail, because another peer may have set an invalid name for the dead-letter
+      // queue.
       dead: await deadOf(settings.deadLetter).catch(() => undefined),
     }
   }
@@ -257,12 +259,12 @@ export class Queues {
     const settings = rules && { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
     const member = groups.member(name, queueGroup, settings ? { ...checked, settings } : checked, attributesOf)
     if (rules !== undefined) this.#rules.set(member, rules)
-    // The error is ignored here, because the caller also awaits `open`.
+    // We can ignore a failure here, because the caller calls `member.open()` again and gets the same error.
     if (asOf !== undefined) member.open(asOf).catch(() => undefined)
     member.queue.attend()
     const known = this.#open.get(name)
-    // While the peer drains, keep the receiver even if it has ended. It still knows the receipts of the records in
-    // flight.
+    // Normally an ended receiver is replaced. While the peer drains, we keep the ended receiver instead, because it
+    // knows the receipts of the records that are still in flight.
     if (known?.member === member && (!known.receiver.hasEnded || groups.isDraining)) return known
     if (known?.member !== member) member.onGone(() => this.#open.delete(name))
     const openQueue = { member, receiver: new Receiver(member, clock) }
@@ -277,8 +279,8 @@ export class Queues {
     for (;;) {
       const checked: CheckedGroupOptions = { settings, asked: {}, from: 'earliest' }
       try {
-        // Pass the time at which the queue was declared. If another peer has deleted the queue since then, opening
-        // fails instead of creating the queue again.
+        // Pass the time at which the queue was declared. If another peer has deleted the queue since that time,
+        // `open()` then fails instead of recreating the queue.
         const { member } = this.#openQueue(name, checked, this.rules.catalog.declaredAt(name))
         await member.open()
         return { member, queue: this.#queue<Uint8Array>(name, checked, codecOf('bytes')) }

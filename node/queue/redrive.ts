@@ -14,11 +14,12 @@ import type { FeedId, Headers, ReceiveOptions, Topic, TopicName } from '../types
 import type { RecordInput } from '../wire/body.ts'
 import { headersBeforeDeath, headersWithoutTimes } from './headers.ts'
 
-/**
- * `redriveMax` is the number of dead letters to receive in each round. The dead-letter queue may also hold dead letters
- * of other queues. A redrive skips those, but stops when it has skipped `foreignMax` of them.
- */
+/** The maximum number of dead letters that a redrive receives at a time. */
 const redriveMax = 100
+/**
+ * Several queues may share a dead-letter queue. A redrive skips the dead letters of the other queues, and stops when it
+ * has skipped this many.
+ */
 const foreignMax = 10_000
 const redriveWaitMs = 100
 
@@ -80,7 +81,7 @@ export async function redrive(parts: RedriveParts, max: number): Promise<number>
       lost.push(...missing)
       moved += ours.length - failures.length - missing.length
       if (failures.length > 0 && failures.length === ours.length) throw failures[0]
-      // Stop here. A record whose publish timed out may still be stored, so another attempt could duplicate it.
+      // Stop after a timeout. The record may have been stored despite the timeout, so resending it could duplicate it.
       if (failures.some((error) => isError(error, 'ConfirmTimeout'))) break
     }
   } finally {
@@ -104,7 +105,10 @@ export function placeOf(headers: Headers): Place | undefined {
   return name === undefined || group === undefined ? undefined : { name: name as TopicName, group }
 }
 
-/** Whether a dead letter came from this topic and group. By default, a topic's groups share one dead-letter topic. */
+/**
+ * Whether a dead letter came from the given topic and group. The group must be checked too, because by default all
+ * groups of a topic share one dead-letter topic.
+ */
 export function isFrom({ name, group }: Place, headers: Headers): boolean {
   return headers[deadLetterHeaders.topic] === name && headers[deadLetterHeaders.group] === group
 }

@@ -1,11 +1,11 @@
 /**
  * Wires together the parts that enforce the rules of durable queues across the cluster. The logic is in these files:
  * - rules.ts defines the rules.
- * - catalog.ts tracks which queues exist, and their rules.
+ * - catalog.ts tracks the existing queues and their rules.
  * - intake.ts applies the rules to each incoming message.
- * - usage.ts tracks who uses a queue, on all peers.
- * - seats.ts admits exclusive and standby consumers.
- * - duties.ts expires messages and deletes queues while no client is connected.
+ * - usage.ts tracks the use of each queue across all peers.
+ * - seats.ts enforces exclusive consumers and the single active consumer.
+ * - duties.ts expires messages and deletes unused queues, even if no client is connected.
  * See docs/architecture/queue-rules.md.
  */
 import { controlOf } from '../group/control-topic.ts'
@@ -115,7 +115,10 @@ export class RuleKeeping {
     })
   }
 
-  /** Removes the stale registry entries of this peer, and starts the background work for each declared queue. */
+  /**
+   * Removes the registry entries that this peer's consumers left behind before a restart. Then starts the background
+   * work for each declared queue.
+   */
   start(): void {
     this.seats.sole.withdrawLeftovers()
     for (const queue of this.catalog.declared()) this.#duties.onRules(queue)
@@ -133,8 +136,8 @@ export class RuleKeeping {
   }
 
   /**
-   * Stores a policy and applies it to the existing queues. If `policy` is undefined, removes the policy instead.
-   * Rejects with `RegistryFull`.
+   * Stores a policy and applies it to the existing queues. If `policy` is undefined, removes the policy instead. Fails
+   * with `RegistryFull` if the registry has reached its size limit.
    */
   async setPolicy(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
     const { policies, queues } = this.#options

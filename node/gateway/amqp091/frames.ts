@@ -29,7 +29,10 @@ export class FrameReader {
     this.#onFrame = onFrame
   }
 
-  /** Reads the frames in `chunk`. Payloads are views of the chunk, so it must not change later. Throws `AmqpError`. */
+  /**
+   * Reads the frames in `chunk`. The caller must not modify `chunk` afterwards, because the payloads share its memory.
+   * Throws `AmqpError` if a frame is malformed or too large.
+   */
   read(chunk: Buffer): void {
     let bytes = chunk
     if (this.#size > 0) {

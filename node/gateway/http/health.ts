@@ -11,7 +11,7 @@ import { type Route, route } from './route.ts'
 
 export interface HealthJson {
   findings: Finding[]
-  /** Everything that has had too few running replicas or voters for several seconds. */
+  /** The topics, log partitions and other objects that have been under-replicated for several seconds. */
   shortfalls: Shortfall[]
 }
 
@@ -74,8 +74,8 @@ async function groupOf(peer: Peer, log: string, name: string): Promise<LogGroupJ
 }
 
 /**
- * Returns the rules of a queue. Returns no rules if the peer runs in another process, because the catalog of queues is
- * not accessible from here.
+ * Returns the rules of a queue. If `peer` is only a client of a peer in another process, the rules are not accessible,
+ * and the result is an empty object.
  */
 function rulesOf(peer: Peer, queue: string): Rules {
   const name = parseTopic(queue)

@@ -9,8 +9,9 @@ const whole = z.int().min(0)
 const offsets = z.array(z.tuple([whole, whole])).max(limits.logPartitionsMax)
 
 /**
- * The header of a message with records to append. `log` defaults to the log that the connection's first message named.
- * `id` is the id of the first record.
+ * The header of a WebSocket message that contains records to append. If `log` is omitted, the log is the one named in
+ * the connection's first message. The client numbers its records consecutively, and `id` is the number of the first
+ * record in this message.
  */
 export const appendHead = z.strictObject({
   log: z.string().optional(),
@@ -40,7 +41,10 @@ export const logMessage = z.discriminatedUnion('type', [
   z.object({ type: z.literal('error'), code: z.string(), message: z.string(), data: z.unknown() }),
 ])
 
-/** The header of consecutive records from one partition. `time` is the earliest record time. */
+/**
+ * The header of a WebSocket message that contains consecutive records of one partition. `time` is the earliest
+ * timestamp among those records.
+ */
 export const logHead = z.object({ partition: whole, offset: whole, count: z.int().min(1), time: z.number() })
 
 export function packLogRecords(records: readonly [LogRecord<Uint8Array>, ...LogRecord<Uint8Array>[]]): Uint8Array {

@@ -10,9 +10,10 @@ import { badRequest, failureOf, packDelivery, parseJson, subscribeOpening, subsc
 type Opening = z.infer<typeof subscribeOpening>
 
 /**
- * Serves one subscription. A peer normally keeps its replica of a topic for a client that starts at an offset, because
- * the client may have saved that offset. The query flag `again` turns this off, for example when the offset only
- * resumes a lost connection. Older peers ignore the flag.
+ * Serves one subscription. If the client subscribes from an offset, this peer normally keeps its replica of the topic
+ * afterwards, because the client may have saved offsets that refer to this replica. With the query flag `again`, the
+ * client says that the peer need not keep the replica. A client sets the flag, for example, when it only resumes after
+ * a lost connection. Older peers ignore the flag.
  */
 export function serveSubscribe(socket: WebSocket, broker: ApiBroker, query: object): void {
   new SubscriptionSession(socket, broker, 'again' in query)

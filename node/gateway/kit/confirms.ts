@@ -65,8 +65,9 @@ export class Confirms {
   }
 
   /**
-   * Removes tags from the unconfirmed ranges. Returns false if they were already removed, which happens when a message
-   * goes to several queues and one of the queues fails to store it.
+   * Removes `count` tags, starting at `from`, from the unconfirmed ranges. Returns false if the tags were already
+   * removed. That happens when a message was routed to several queues, and was nacked because one of those queues
+   * failed to store it.
    */
   #removeUnconfirmed(from: number, count: number): boolean {
     const to = from + count

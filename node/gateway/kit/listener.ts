@@ -11,7 +11,10 @@ import { DiskAlarm } from './disk-alarm.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
 
 export interface ListenerOptions {
-  /** The protocol's name in the status, and the URL scheme of its endpoint. With TLS, `s` is appended to the scheme. */
+  /**
+   * The name of the protocol, such as `amqp`. The name appears in the peer's status, and is also the scheme of the
+   * listener's URL. With TLS, the scheme gets an `s`, as in `amqps`.
+   */
   protocol: string
   broker: Broker
   access: Access

@@ -20,15 +20,15 @@ export class Unsettled<T extends Tagged> {
   /** The unsettled messages, in tag order. */
   #items = new Map<number, T>()
   /**
-   * The messages that the client has settled in a transaction that is not committed yet. Their delivery tags are no
-   * longer valid, but their visibility timeouts are still renewed.
+   * The messages that the client has acknowledged or rejected inside an uncommitted transaction. Their delivery tags
+   * are no longer valid, but we still renew their visibility timeouts.
    */
   readonly #aside = new Set<T>()
   #lastTag = 0
   #settling = 0
   /**
-   * The promise that was last passed to `track`. The settlements of consecutive messages usually share one promise,
-   * which needs to be tracked only once.
+   * The promise that was last passed to `track`. Acknowledgements of consecutive messages usually return the same
+   * promise, and this field lets `track` skip the repeats.
    */
   #lastSettled: Promise<void> | undefined
   readonly #waiting: (() => void)[] = []
@@ -66,7 +66,8 @@ export class Unsettled<T extends Tagged> {
   }
 
   /**
-   * Keeps renewing the visibility timeouts of messages that `take` has removed, until `forget` or `restore` is called.
+   * Call this for messages that the client has settled inside an uncommitted transaction. We keep renewing their
+   * visibility timeouts until the messages are passed to `forget` or `restore`.
    */
   setAside(items: readonly T[]): void {
     for (const item of items) this.#aside.add(item)
@@ -97,8 +98,9 @@ export class Unsettled<T extends Tagged> {
   }
 
   /**
-   * Registers the promise of an acknowledgement or another settlement, so that `settled()` waits for it. A rejected
-   * promise is ignored, because it means that the message has already gone to another consumer.
+   * Registers the promise of a pending operation, such as an acknowledgement, so that the method `settled()` waits for
+   * the operation. If the operation fails, the error is ignored, because it means that the message has already been
+   * redelivered to another consumer.
    */
   track(settled: Promise<void> | void): void {
     if (!(settled instanceof Promise) || settled === this.#lastSettled) return

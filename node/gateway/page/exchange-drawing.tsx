@@ -41,7 +41,7 @@ function Drawing({ exchanges }: { exchanges: ExchangeSummary[] }) {
   const connections: Connection[] = []
   const lead = (from: string, to: End, at: number) => {
     const place = `${to.to} ${to.name}`
-    // Add the destination to the right column, unless it is an exchange that the left column already shows.
+    // Show the destination in the right-hand column, unless it is an exchange that is already in the left-hand column.
     if (to.to === 'queue' || !names.has(to.name)) ends.set(place, <Destination {...to} />)
     connections.push({ from, to: place, line: at % 4 })
   }

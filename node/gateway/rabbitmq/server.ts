@@ -34,8 +34,9 @@ declare module 'fastify' {
 }
 
 /**
- * Starts the management API. Throws `InvalidOption` if a users or TLS file is invalid, or if the address is not a
- * loopback address and users or a certificate are missing. Throws `ListenFailed` if the address is in use.
+ * Starts the management API. To listen on an address other than loopback, the API needs both users and a TLS
+ * certificate. Throws `InvalidOption` if either is missing, or if the users file or a TLS file is invalid. Throws
+ * `ListenFailed` if the address is in use.
  */
 export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer> {
   const { peer, listen = '127.0.0.1:15672', users, tls } = options

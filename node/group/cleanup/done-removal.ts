@@ -10,11 +10,9 @@ import { type SegmentSurvey, type SurveyParts, surveyOf, type TimeSpan } from '.
 
 interface Surveyed {
   survey: SegmentSurvey
-  /**
-   * `doneSamples` is the number of sampled records that were acknowledged at the last cleanup run. `busyRuns` is the
-   * number of consecutive runs in which `doneSamples` has grown.
-   */
+  /** How many of the records in `survey.samples` were found to be acknowledged during the last cleanup run. */
   doneSamples: number
+  /** The number of consecutive cleanup runs in which `doneSamples` has increased. */
   busyRuns: number
 }
 
@@ -28,7 +26,10 @@ export class DoneRemoval {
   readonly parts: SurveyParts
   /** The most recent result of reading each segment. The key is the segment's first offset. */
   #surveyed = new Map<number, Surveyed>()
-  /** All records from the end of the segments in `#surveyed` up to this offset are acknowledged. */
+  /**
+   * The offset at which the search for the next unacknowledged record resumes. The search covers only the part of the
+   * log that follows the segments in `#surveyed`.
+   */
   #doneTo = 0
 
   constructor(parts: SurveyParts) {
@@ -36,8 +37,8 @@ export class DoneRemoval {
   }
 
   /**
-   * Cleans the closed segments that end at or before `endOffset`. A segment is either removed, or thinned by removing
-   * only its acknowledged batches. Rejects if an operation on the log fails.
+   * Frees disk space in the finished segments that end at or before `endOffset`. This removes either a whole segment,
+   * or only the acknowledged batches in a segment. Rejects if an operation on the log fails.
    */
   async run(endOffset: number): Promise<void> {
     const { log, clock } = this.parts
@@ -63,9 +64,9 @@ export class DoneRemoval {
   }
 
   /**
-   * Returns the survey of a segment, which says which batches are acknowledged. The survey is cached, together with a
-   * sample of the unacknowledged records. The segment is read again only after half of that sample has been
-   * acknowledged.
+   * Finds out which batches of a segment are acknowledged. Reading the segment is expensive, so the result is cached,
+   * together with a sample of the segment's unacknowledged records. The segment is read again only when at least half
+   * of the sampled records have been acknowledged.
    */
   async #survey(segment: SegmentRange): Promise<Surveyed | undefined> {
     const { progress } = this.parts
@@ -83,8 +84,8 @@ export class DoneRemoval {
   }
 
   /**
-   * Returns the send times of the records that may still turn out to be duplicates. These are the unacknowledged
-   * records with a deduplication id, and all records in segments that we have not read.
+   * Returns the time spans of the records that may still need a check for duplicates. That includes every
+   * unacknowledged record with a deduplication id. It also includes every record in a segment that we have not read.
    */
   async #openIds(segments: readonly SegmentRange[]): Promise<TimeSpan[]> {
     if (![...this.#surveyed.values()].some(({ survey }) => survey.doneIds !== undefined)) return []

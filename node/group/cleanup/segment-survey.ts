@@ -83,9 +83,9 @@ function widened(span: TimeSpan | undefined, time: number): TimeSpan {
 }
 
 /**
- * Marks the whole index range of a finished batch as acknowledged in every slot, before the batch is removed. This is
- * needed because the removal leaves a gap in the feed. Later acknowledgements never cover a gap, so the group's
- * progress would otherwise stop there.
+ * Updates the group's progress before a fully acknowledged batch is removed. The progress is a set of ranges of record
+ * indexes for each slot, and this class adds all indexes of the batch to every slot. Without this step, the removed
+ * batch would leave a permanent gap in those ranges, because no later acknowledgement covers its indexes.
  */
 class DoneIndexes {
   readonly #parts: SurveyParts

@@ -14,9 +14,9 @@ export interface ReceiptsOptions {
   group: string
   progress: Progress
   /**
-   * Returns the log to which an acknowledgement is written. `isOurs` is true if this member delivered the record. If it
-   * is false, the returned log sets `byReceipt` in its messages, so that other members do not count us as the
-   * deliverer.
+   * Returns the object that writes acknowledgements to the control topic. Pass true for `isOurs` if this member
+   * delivered the record. Otherwise the acknowledgement gets the flag `byReceipt`, which tells the other members that
+   * we did not deliver the record.
    */
   logOf(isOurs: boolean): DeliveryLog
   open(): Promise<void>
@@ -47,7 +47,8 @@ export class Receipts implements Settler<DeliveryId> {
     const { group, logOf, onAcked, holderOf } = this.#options
     const slot = await this.#slotOf(delivery)
     const { feed, index } = delivery
-    // Acknowledge only this index, because only the slot's holder knows where the slot's previous record is.
+    // An acknowledgement can cover a range of indexes that starts at `from`. Here the range is just this record,
+    // because only the slot's holder knows how far back the range could safely start.
     const { confirmed, written } = logOf(isOurs).logAck({ slot, feed, index, from: index })
     onAcked({ slot, feed, index })
     if (!(await confirmed)) throw leaseLost(group, delivery, 'unheard', holderOf(slot))
@@ -70,15 +71,16 @@ export class Receipts implements Settler<DeliveryId> {
   }
 
   /**
-   * Returns the latest delivery of the same record, or undefined if the record is acknowledged. `isOver` is true if the
-   * visibility timeout is known to have ended.
+   * Looks up the latest delivery of the record that `delivery` refers to. Returns undefined if the record is
+   * acknowledged. `isOver` is true if we know that the visibility timeout of the latest delivery has expired.
    */
   async latestOf(delivery: DeliveryId): Promise<{ latest: DeliveryId; isOver: boolean } | undefined> {
     const { progress, catchUp, isInvisible } = this.#options
     const { feed, index } = delivery
     const slot = await this.#openSlotOf(delivery)
     if (slot === undefined) return undefined
-    // Catch up before reporting the timeout as ended, because another peer may have just extended it.
+    // The visibility timeout seems to have expired, but another peer may have just extended it. Fetch the latest
+    // control messages to find out.
     if (isInvisible(slot, feed, index) === false) await catchUp()
     if (progress.isDone(slot, feed, index)) return undefined
     const attempt = Math.max(delivery.attempt, progress.attempts(slot, feed, index))
@@ -108,10 +110,12 @@ export class Receipts implements Settler<DeliveryId> {
     const attempts = (slot: number | undefined) => (slot === undefined ? 0 : progress.attempts(slot, feed, index))
     let slot = progress.slotOf(feed, index)
     if (attempts(slot) < attempt && index >= progress.doneBeforeOf(feed)) {
-      // We do not know this attempt yet. Another member may have just made it.
+      // The receipt is for a delivery attempt that we have not heard of. Another member may have just delivered the
+      // record, so fetch the latest control messages.
       await catchUp()
       slot = progress.slotOf(feed, index)
-      // The record's delivery count may have been evicted. In that case, treat the receipt as the latest attempt.
+      // `progress` tracks a limited number of delivered records, and may have evicted this record. In that case, find
+      // the slot by reading the record from the log, and assume that the receipt is for the latest delivery.
       if (slot === undefined && progress.hasForgotten) slot = await this.#options.openSlotOf(feed, index)
     }
     return slot

@@ -80,16 +80,15 @@ export class ControlLogCompaction {
   }
 
   /**
-   * Returns the first offset that must be kept. That is the offset of the first message that the snapshot does not
-   * cover. If the snapshot itself is stored earlier, its own offset is returned. Returns 0 if the snapshot has been
-   * removed.
+   * Returns the lowest offset of the control topic that must be kept. We must keep both the snapshot itself and every
+   * message that the snapshot does not cover. Returns 0 if the snapshot has already been removed.
    */
   #keepFrom({ offset, covers }: CompleteSnapshot): number {
     if (offset < this.#log.startOffset) return 0
     let from = offset
     for (const [feed, { base, last }] of this.#log.feeds) {
       let seq = Math.max(base, (covers[feed] ?? 0) + 1)
-      // Skip damaged messages, which have no offset and cannot be kept.
+      // Skip messages that were lost to disk damage. They have no offset in the log.
       while (seq <= last && this.#log.offsetOf(feed, seq) === undefined) seq++
       from = Math.min(from, this.#log.offsetOf(feed, seq) ?? from)
     }

@@ -1,6 +1,6 @@
 /**
- * Makes a receiver wait before it reports that a queue is empty, so that the other members have time to offer their
- * records. The check sends nothing, so polling an empty queue causes no messages.
+ * Delays the result "queue is empty" of a `receive()` call, so that other members have time to offer to lend us their
+ * records. The check only waits and sends no requests, so polling an empty queue causes no network traffic.
  */
 import type { SteadyClock } from '../../feed/steady.ts'
 import { limits } from '../../limits.ts'
@@ -8,8 +8,9 @@ import type { TopicLog } from '../../store/topic-log.ts'
 import type { FeedId } from '../../types.ts'
 
 /**
- * How long we wait for another member to offer a record that has just become available. That member may receive the
- * record later than we do, or may still be taking over the record's slot.
+ * How long we wait for another member to offer to lend a record that has just become ready. The offer can be late
+ * because the record may be replicated to that member later than to us. That member may also still be taking over the
+ * record's slot.
  */
 const recentMs = 10 * limits.groupStockMs
 const pollMs = 5
@@ -18,7 +19,7 @@ export interface UnofferedRecord {
   slot: number
   feed: FeedId
   index: number
-  /** The record's delivery count at the time when it was requeued. Undefined if no message reported the count. */
+  /** How often the record had been delivered when it was requeued. Undefined if we do not know that number. */
   attempts?: number
 }
 
@@ -28,16 +29,16 @@ export interface EmptyCheckOptions {
   open(from: number): AsyncIterable<UnofferedRecord>
   returned(since: number): Iterable<UnofferedRecord>
   /**
-   * Yields the next record of each key. Undefined if the queue does not order records by key, or this peer holds all
-   * slots.
+   * For each key, yields the record that is next in line for delivery. Returns undefined if the queue does not order
+   * records by key, or if this peer holds all slots.
    */
   firstOfKeys(): AsyncIterable<UnofferedRecord> | undefined
   /** Whether we know for certain that no receiver has the record in flight. */
   isBack(record: UnofferedRecord): boolean
   attemptsOf(record: UnofferedRecord): number
   /**
-   * Whether we are still waiting for another member to offer the record. That is the case if the record is in that
-   * member's slot, and we have seen no new delivery or acknowledgement of it.
+   * Whether we must keep waiting for another member to offer to lend the record. This is true if we do not hold the
+   * record's slot, and we have seen neither a new delivery nor an acknowledgement of the record.
    */
   isUnoffered(record: UnofferedRecord): boolean
 }
@@ -46,8 +47,8 @@ export class EmptyCheck {
   readonly #options: EmptyCheckOptions
   readonly #off: () => void
   /**
-   * Each entry says that the records from `offset` onwards arrived at time `at` or later. Two entries are enough to
-   * cover the last `recentMs`.
+   * Checkpoints for finding the records that arrived recently. All records from `offset` onwards arrived at time `at`
+   * or later. We add at most one checkpoint every `recentMs`, and keep at most two.
    */
   #marks: { at: number; offset: number }[] = []
   #end: number
@@ -60,8 +61,8 @@ export class EmptyCheck {
   }
 
   /**
-   * Resolves when every record that recently became available has been delivered, acknowledged or offered for lending.
-   * Also resolves when `isOver` returns true.
+   * Waits for other members to offer the records that have recently become ready. The wait for a record ends when the
+   * record is delivered or acknowledged. The whole wait ends after `recentMs`, or as soon as `isOver` returns true.
    */
   async settled(isOver: () => boolean): Promise<void> {
     const { clock, open, returned, firstOfKeys, isBack, attemptsOf, isUnoffered } = this.#options
@@ -99,8 +100,8 @@ export class EmptyCheck {
   }
 
   /**
-   * Returns the entries of `#marks` whose records may have arrived within the last `recentMs`. An entry covers the
-   * records that arrive for `recentMs` after it is created, so an entry qualifies until it is twice that old.
+   * Returns the checkpoints that may cover records from the last `recentMs`. A checkpoint covers the records that
+   * arrive between `at` and `at + recentMs`. Its last record is therefore recent until `at + 2 * recentMs`.
    */
   #recentMarks(): { at: number; offset: number }[] {
     const since = this.#options.clock.now() - 2 * recentMs

@@ -102,7 +102,7 @@ export class MemberCore {
   readonly settlements: Settlements = new Settlements(this)
   readonly queue: QueueMember = new QueueMember(this)
   readonly parts: MemberParts
-  /** A steady (monotonic) clock. Events use the wall clock in `parts.clock` instead. */
+  /** A monotonic clock. The timestamps of events come from the wall clock, `parts.clock`, instead. */
   readonly clock: SteadyClock
   readonly roster: Roster
   readonly state: GroupState
@@ -219,8 +219,8 @@ export class MemberCore {
   }
 
   /**
-   * Whether `peer` may lend records of the slot under this term. Normally `peer` must hold the slot. We also accept the
-   * loans that this peer made before it restarted, if no member has taken over the slot since then.
+   * Whether `peer` may lend records of `slot` under the lease with this `term`. Normally `peer` must hold the slot. The
+   * exception is our own peer after a restart: its earlier loans stay valid until a member takes over the slot.
    */
   #mayLend(peer: PeerId, slot: number, term: number): boolean {
     const holder = this.roster.holderOf(slot)

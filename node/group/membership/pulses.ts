@@ -55,19 +55,19 @@ interface HeardPulse extends Pulse {
 
 const pulseMs = limits.groupBeatMs
 /**
- * A peer's pulse (its peer-wide heartbeat) is overdue after this time. From then on, an idle group resumes its own
- * heartbeats as soon as it gets a record. The value leaves other members enough time to claim the peer's slots before
- * its leases expire.
+ * A friend's pulse (its peer-wide heartbeat) is overdue after this time. While a pulse is overdue, our idle members
+ * resume their own heartbeats as soon as their group has a record to deliver. The time is short enough that, if the
+ * friend is dead, they can claim its slots before its leases expire.
  */
 const overdueMs = 2.2 * pulseMs
 /**
- * When a peer goes silent, groups without records wait this much longer before they react, because the peer is usually
- * only slow.
+ * When a friend's pulse is overdue, idle members that have no unacknowledged records wait this long before they resume
+ * their heartbeats. They wait because the friend is usually just slow, not dead.
  */
 const slowMs = pulseMs
 /**
- * After a call of `want`, we keep requesting pulses (peer-wide heartbeats) from our friends for this long. A group that
- * is about to suspend its own heartbeats calls `want` at least this often.
+ * After each call of `want()`, we keep asking our friends for pulses (peer-wide heartbeats) for this long. A member
+ * that is about to suspend its own heartbeats must call `want()` again within this time.
  */
 const wantedMs = 3 * pulseMs
 /**
@@ -84,9 +84,9 @@ const wokenAtOnce = 50
 const wakeMs = 100
 const wokenInTurn = 5
 /**
- * While one of this peer's members cannot write heartbeats, the peer stops its pulses (peer-wide heartbeats), so that
- * the member does not look alive. The pulses resume when the member has written nothing for this long. By then the
- * other members have noticed the silence, and they count that member's lease from the last pulse before the silence.
+ * How long a member that cannot write its heartbeats may block our pulses (peer-wide heartbeats). We stop the pulses at
+ * first, because they would make that member look alive. After this time, the other members have noticed that the
+ * member is silent, and later pulses no longer renew its leases. The pulses can then safely resume.
  */
 const forgetMs = 3 * stuckMs
 
@@ -110,9 +110,9 @@ export class Pulses {
   #silent: Set<PeerId> | undefined = new Set()
   #wakeTimer: Timer | undefined
   /**
-   * The active members whose last written heartbeat has the `rests` field. The value is the time of that write. That
-   * field makes other members accept our pulses (peer-wide heartbeats) as proof that the member is alive. So if such a
-   * member cannot write its next heartbeat, we must stop the pulses.
+   * The members that are writing heartbeats, but have announced that they may stop and rely on our pulses (peer-wide
+   * heartbeats). Each member maps to the time of its last heartbeat. Other peers take our pulses as proof that these
+   * members are alive. So we must stop the pulses if one of these members is unable to write its next heartbeat.
    */
   readonly #awake = new Map<RestingMember, number>()
   #wantedUntil = Number.NEGATIVE_INFINITY
@@ -158,7 +158,7 @@ export class Pulses {
     this.parking.onLate(this.#clock.now())
   }
 
-  /** Calls `Parking.park` with the peer's current time. */
+  /** Parks the idle member (suspends its heartbeats) if this peer's load requires it. Returns true if so. */
   park(member: IdleMember): boolean {
     return this.parking.park(member, this.#clock.now())
   }
@@ -245,8 +245,8 @@ export class Pulses {
 
   #tick(): void {
     const now = this.#clock.now()
-    // Check whether our process was paused before we send the next pulse. Sending updates `#sentAt`, which the members
-    // need in order to see how long the pause lasted.
+    // Detect a pause of our process. This must come before the next pulse is sent, because sending overwrites
+    // `#sentAt`, and the members use `#sentAt` to measure the pause.
     if (now - this.#sentAt > pausedMs && this.#resting.size > 0) {
       for (const member of this.#resting) member.onPause()
       this.onLate()
@@ -294,8 +294,8 @@ export class Pulses {
   }
 
   /**
-   * Called when a silent peer responds again, which shows that it was only slow or briefly disconnected. Once all
-   * silent peers are back, the idle groups in `#due` no longer need to resume their heartbeats.
+   * Called when a friend that had gone silent sends a pulse again. `#due` holds the idle members that were about to
+   * resume their heartbeats because of the silence. Once every silent friend is back, those members can stay idle.
    */
   #onBack(peer: PeerId): void {
     this.onLate()

@@ -1,12 +1,11 @@
 /**
  * Divides the capacity (room) of one consumer among several topics, so that a busy topic does not starve the others.
- * Pure.
+ * This file does no I/O and reads no clock.
  */
 
 /**
- * Topics take turns at using the consumer's capacity. Each turn gets at least this fraction of the capacity, provided
- * that so much is free. The minimum exists because many small turns cost more than a few large ones. The value is an
- * estimate.
+ * The minimum share of the consumer's capacity that a topic may fill in one turn. The topic gets less only if less is
+ * free. There is a minimum because many small turns cost more than a few large turns. The value is an estimate.
  */
 const turnShare = 1 / 8
 
@@ -41,18 +40,20 @@ export class SharedRoom<T> {
   }
 
   /**
-   * Call this when the topic still has ready records. Returns whether the caller should give the next waiting topic its
-   * turn.
+   * Call this when the topic has ready records that it could not assign to the consumer. If the result is true, the
+   * consumer has free capacity, and the caller should call `nextTurn`.
    */
   onReady(topic: T): boolean {
-    // Do not queue a topic that assigned nothing during its turn, because something other than capacity is blocking it.
+    // Put the topic in line for a turn, unless it has just had a turn and assigned no records. Such a topic is blocked
+    // by something other than the consumer's capacity, so another turn would not help.
     if (topic !== this.#turn || this.#hasTaken) this.#waiting.add(topic)
     return this.#used < this.size
   }
 
   /**
-   * Call this when a record of the topic is settled. Returns whether the caller should give the next waiting topic its
-   * turn. If no other topic is waiting, this topic's dispatcher uses the freed capacity by itself.
+   * Frees the capacity of one record of `topic`. Call this when the record is settled. Returns true if other topics are
+   * waiting for capacity, and the caller should then call `nextTurn`. Otherwise `topic` can use the freed capacity
+   * without waiting for a turn.
    */
   onReleased(topic: T): boolean {
     this.#used--

@@ -64,8 +64,9 @@ export class Progress {
   }
 
   /**
-   * Encodes the progress. `after` is the version of the stored progress that this value replaces. Including it makes
-   * each written value unique, so that a writer can recognise its own write.
+   * Encodes the progress for storage. `after` is the version of the stored value that the new value replaces. That
+   * version is encoded too, which makes every written value unique. A member that reads the value back can therefore
+   * tell whether its own write succeeded.
    */
   encode(after: number, holder: Holder | undefined): Uint8Array {
     const { time, redriven } = this
@@ -75,7 +76,10 @@ export class Progress {
     return Buffer.from(JSON.stringify({ after, holder, next, done: this.#doneRanges(), tries, missed, time, redriven }))
   }
 
-  /** The time at which the group starts reading. Undefined once `begin` has converted the time to an offset. */
+  /**
+   * The timestamp from which the group starts to read the partition. Undefined if the start is given as an offset, or
+   * once `begin` has converted the timestamp to an offset.
+   */
   get time(): number | undefined {
     return this.#time
   }
@@ -91,7 +95,7 @@ export class Progress {
     return this.#next
   }
 
-  /** The number of finished records after `next`. */
+  /** The number of records that were finished out of order, that is, after the first unfinished record. */
   get doneAfterNext(): number {
     return this.#done.size
   }
@@ -133,8 +137,8 @@ export class Progress {
   }
 
   /**
-   * Counts a redriven record as missed, because it was removed from the log before it could be read again. `number` is
-   * the record's position in the redrive list.
+   * Counts a redriven record as missed. Call this if the record was removed from the log before the group could read it
+   * again. `number` is the record's position in the group's list of redriven records.
    */
   missRedriven(number: number): void {
     this.redriven.finish(number)
@@ -142,8 +146,9 @@ export class Progress {
   }
 
   /**
-   * Adds one failed attempt to the record that is next in line for delivery, because that record may have crashed the
-   * previous holder. `end` is the partition's end offset.
+   * Adds one failed delivery attempt to the record that is next in line. Call this when taking over a partition that
+   * its previous holder did not release, because that record may have crashed the holder. `end` is the partition's end
+   * offset.
    */
   countFailure(end: number): void {
     const [first] = [...this.redriven].sort(([, a], [, b]) => a - b)

@@ -1,6 +1,6 @@
 /**
- * The memory budget that all temporary queues of a peer share. When the budget is used up, this class reports
- * `limit-reached`.
+ * The memory budget that all temporary queues of a peer share. When the budget is used up, the peer emits a
+ * `limit-reached` event.
  */
 import { limits } from '../../limits.ts'
 import type { OnLimit } from '../../topic/stall-alerts.ts'
@@ -33,8 +33,8 @@ export class SharedMemory {
 
   giveBack(bytes: number): void {
     this.#bytes -= bytes
-    // Withdraw the `limit-reached` report only when usage has fallen to half of the limit. Otherwise a queue that stays
-    // nearly full would be reported repeatedly.
+    // Clear the `limit-reached` warning only when memory use has fallen to half of the limit. Otherwise the warning
+    // would be raised again and again while memory use stays near the limit.
     if (this.#endReport === undefined || this.#bytes > max / 2) return
     this.#endReport()
     this.#endReport = undefined

@@ -1,13 +1,12 @@
 /**
- * The wire format of the messages that peers exchange about temporary queues. Headers travel as the record's headers.
- *
+ * The wire format of the messages that peers exchange about temporary queues. Each message is sent as one record.
+ * The record's headers are the message's headers, and the record's value is this protobuf:
  *   message Message { bytes value = 1; repeated string targets = 2; uint64 expiresMs = 3; string about = 4;
  *                     string run = 5; uint64 number = 6; }
- *
- * - `targets` names the queues and bindings on the receiving peer that get `value` as a message.
- * - `expiresMs` is the time to live of that message. If it is absent or 0, the message does not expire.
- * - `run` and `number` request a receipt. Version 0.1.0 sends no receipts.
- * - `about` is a consumer's request, or the reply, as JSON. Version 0.1.0 ignores the parts marked "Added after 0.1.0".
+ * - `targets` lists the receiving peer's queues and bindings to which the payload `value` is delivered.
+ * - `expiresMs` is the time to live of the message. If it is absent or 0, the message does not expire.
+ * - If `run` and `number` are set, the receiver confirms the message with a receipt. Version 0.1.0 sends no receipts.
+ * - `about` holds a request or a reply as JSON (see below). Version 0.1.0 ignores the parts marked "Added after 0.1.0".
  */
 import { z } from 'zod'
 import { propertyTypes, type TypedBindOptions } from '../../message/properties.ts'
@@ -25,8 +24,8 @@ const whole = z.int().min(0)
 const run = whole.optional()
 
 /**
- * `id` identifies the consumer or the request in later messages. `queue` is the id that the queue has on the peer that
- * hosts it.
+ * A request to the peer that hosts a temporary queue. `queue` is the id of the queue on that peer. `id` identifies the
+ * consumer or the request, so that replies and later requests can refer to it.
  */
 const request = z.discriminatedUnion('do', [
   z.object({
@@ -35,7 +34,8 @@ const request = z.discriminatedUnion('do', [
     queue,
     credit: whole,
     priority: z.number(),
-    // Added after 0.1.0. If this field is present, a `done` or `failed` reply says whether the consumer was admitted.
+    // Added after 0.1.0. If this field is present, the host replies with `done` if it accepts the consumer, and with
+    // `failed` if not.
     isExclusive: z.boolean().optional(),
     run,
   }),
