@@ -100,8 +100,8 @@ function nameOf({ topic, group }: Place): string {
 }
 
 /**
- * Returns the warning for control messages that were removed without a snapshot. `place` is undefined if the control
- * topic is named by a hash.
+ * Returns the warning that a group has lost control messages, because no snapshot covered them before they were
+ * removed. `place` has the names of the group and its topic, and is undefined if we do not know them.
  */
 export function lostMessagesReason(control: TopicName, place: Place | undefined): string {
   const name = place === undefined ? `The group with the control topic ${control}` : nameOf(place)

@@ -38,8 +38,8 @@ export class BaseMove {
   /** For each key, the offset of its newest record. Only the batches that the new snapshot replaces are considered. */
   readonly #newest = new Map<string, number>()
   /**
-   * The expired tombstones that were left out of the new snapshot, so that the snapshot has no record with their keys.
-   * The method `kept` fills this list.
+   * The key and offset of each expired tombstone that we left out of the new snapshot. The snapshot has no record for
+   * these keys. The method `kept` fills this list.
    */
   readonly forgotten: { key: string; offset: number }[] = []
   #endTime = 0
@@ -83,8 +83,8 @@ export class BaseMove {
       removal,
       openings,
       known: contents.known(),
-      // Leave out deleted registers, which have an empty value. Keep the last change even if it is a deletion, because
-      // the snapshot must preserve the highest version number used so far.
+      // Leave out deleted registers, which have an empty value. But always keep the last entry, because it has the
+      // highest version number, and the snapshot must preserve that number.
       registers: changes.filter(({ value }, at) => value.length > 0 || at === changes.length - 1),
     }
   }
@@ -125,7 +125,7 @@ export class BaseMove {
   }
 }
 
-/** Stores a change at the end of the map, which keeps the map ordered by version. */
+/** Moves the changed register to the end of the map, so that the map stays ordered by version. */
 function addChange(registers: Map<string, RegisterChange>, { name, version, value }: RegisterChange): void {
   registers.delete(name)
   // Copy the value, because it shares the batch's buffer and would keep the whole batch in memory.

@@ -166,8 +166,8 @@ export class Chain {
   }
 
   /**
-   * Checks whether a forced recovery discarded the batch at `position`, which can happen even to a committed batch. If
-   * so, returns the opening (first batch) of the feed that the recovery started.
+   * If a forced recovery discarded the batch at `position`, returns the opening that the recovery wrote. A forced
+   * recovery can discard even committed batches.
    */
   voidedBy(position: Position): Opening | undefined {
     let termMax = Number.POSITIVE_INFINITY
@@ -210,8 +210,8 @@ export class Chain {
   }
 
   /**
-   * Returns a `Stretch` (a range of offsets) for each feed that has just become part of the committed log. Also adjusts
-   * the last existing stretch, so that it ends where the first new stretch starts.
+   * Returns the range of offsets of each feed that has just become part of the committed log. Also updates the last
+   * entry of `#stretches`, so that it ends where the first new range starts.
    */
   #stretchesUpTo({ term }: Position, end: number): Stretch[] {
     const last = this.#stretches.at(-1)

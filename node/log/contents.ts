@@ -83,15 +83,15 @@ export class Contents {
     return this.#removal
   }
 
-  /** Returns the offset of the newest record with this key, committed or not. Ignores records that were removed. */
+  /** Returns the offset of the key's newest record, committed or not. Undefined if retention removed that record. */
   last(key: string): number | undefined {
     const offset = this.#keys.get(key)
     return offset !== undefined && offset >= this.#removal.start ? offset : undefined
   }
 
   /**
-   * Returns the offset of the key's newest record before the offset `end`. All records from `end` onwards must be
-   * uncommitted, because this index keeps a key's older offsets only for uncommitted records.
+   * Returns the offset of the key's newest record before the offset `end`. `end` must not be less than the end of the
+   * committed log. The index forgets a key's previous offset as soon as a newer record is committed.
    */
   lastBefore(key: string, end: number): number | undefined {
     let offset = this.#keys.get(key)
@@ -147,15 +147,15 @@ export class Contents {
   }
 
   /**
-   * Stores how far retention and compaction have advanced. Readers do not see the change until `settleRemoval` commits
-   * it.
+   * Stores how far retention and compaction have advanced. This is uncommitted until `settleRemoval` is called, so
+   * readers do not see it yet.
    */
   remove(removal: Removal): void {
     if (removesMore(removal, this.#removal)) this.#removal = removal
   }
 
   /**
-   * Commits an advance of retention or compaction. Also drops each key whose last record is before the log's new start.
+   * Commits the progress of retention and compaction. Also forgets each key that retention has left without records.
    */
   settleRemoval(removal: Removal): void {
     if (!removesMore(removal, this.#committedRemoval)) return

@@ -18,7 +18,7 @@ export interface SignedVote {
 export interface Opening {
   readonly term: number
   readonly leader: ReplicaId
-  /** The position of the log's last batch before this feed. The field `continues` names the feed of that batch. */
+  /** The position of the batch that precedes this feed in the log. That batch is in the feed `continues`. */
   readonly after: Position
   readonly continues: FeedId | undefined
   /** The offset of the feed's first record. */
@@ -61,7 +61,7 @@ export function isVoteSigned(topic: TopicName, term: number, candidate: ReplicaI
   return verifySignature(publicKeyOf(peerOf(voter)), voteBytes(topic, term, candidate, voter), signature)
 }
 
-/** Whether the leader of this opening is allowed to write the first feed of a partition. */
+/** Whether this leader may write a partition's first feed. Only the log's creator may, except in a forced recovery. */
 export function isFounder({ leader, isRecovery }: Opening, creator: ReplicaId): boolean {
   return leader === creator || isRecovery === true
 }
@@ -89,7 +89,7 @@ export function encodeOpening(opening: Opening): Uint8Array {
   return (opening.isRecovery ? out.bool(10, true) : out).finish()
 }
 
-/** Throws `WireError`. */
+/** Throws `WireError` if the bytes are not a valid opening. */
 export function decodeOpening(bytes: Uint8Array): Opening {
   const m = new MessageReader(bytes)
   const idsOf = (field: number) => m.all(field).map((each) => readReplicaId(Buffer.from(each).toString('latin1')))

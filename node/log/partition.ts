@@ -1,7 +1,7 @@
 /**
- * One replica of one partition. It reads the log from disk, and acts as the leader after `campaign.ts` wins an
- * election. All access to the disk, the network and the clock goes through `PartitionOptions`. Comments cite the rules
- * in docs/architecture/logs.md, "Electing a leader".
+ * One replica of one partition. The replica reads its log from disk, and acts as the leader if it wins an election.
+ * Elections are in `campaign.ts`. All access to the disk, the network and the clock goes through `PartitionOptions`.
+ * Rule numbers in this file refer to docs/architecture/logs.md, "Electing a leader".
  */
 import { isError } from '../errors.ts'
 import { FeedWriter } from '../feed/writer.ts'
@@ -65,14 +65,14 @@ export interface PartitionOptions {
   /** Returns the voters that the partition should have, given its current voters. */
   desiredVoters(voters: readonly ReplicaId[]): readonly ReplicaId[]
   /**
-   * Sends a batch to all peers that store the partition. The leader calls this before it writes the batch to its own
-   * disk. `Sync.sendToCarriers` describes the arguments.
+   * Sends a batch to the peers that store the partition, and returns the peers that it was sent to. The leader calls
+   * this before it writes the batch to its own disk. See `Sync.sendToCarriers` for the arguments.
    */
   sendBatch(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void
   /** Starts fetching missing batches from other replicas. */
   fetch(): void
-  /** Resolves when this replica has fetched the batches of all reachable replicas. Never rejects. */
+  /** Resolves when this replica has fetched its missing batches from all reachable replicas. Never rejects. */
   copiesFetched(): Promise<void>
   /** Called when records are committed or the leader changes. */
   onChange(): void
@@ -150,8 +150,9 @@ export class Partition {
   }
 
   /**
-   * Blocks elections until this replica has fetched the batches of the other replicas. Otherwise a sole voter that has
-   * lost data could elect itself, and overwrite records that another replica still has (rule 10).
+   * Blocks elections until this replica has fetched its missing batches from the other replicas. This matters if we are
+   * the only voter and have lost data. We could otherwise elect ourselves, and overwrite records that another replica
+   * still has. See docs/architecture/logs.md, "Electing a leader", rule 10.
    */
   async #awaitCopies(): Promise<void> {
     this.#campaign.awaitsCopies = true
@@ -209,9 +210,9 @@ export class Partition {
   }
 
   /**
-   * Whether this replica can stop without delaying the next election. A follower always can. A leader can stop once it
-   * has told the followers about all of its commits. Until then, they may not know that the latest change of voters has
-   * taken effect.
+   * Whether this replica can shut down without delaying the next election. This is always true for a follower. A leader
+   * must first announce its commit position. Otherwise the followers may not know that the latest change of voters is
+   * committed.
    */
   get isReplaceable(): boolean {
     return this.#lead === undefined || (this.#lead.isOpeningCommitted && !this.#lead.hasUnannouncedCommit)
@@ -264,8 +265,8 @@ export class Partition {
    * Adds records to the leader's write queue. Returns false if this replica is not the leader, or if the queue is full.
    * Throws `RecordTooLarge`.
    *
-   * `source` is the replica on the peer that published the records. The voter that publishes most of the records is
-   * preferred as leader.
+   * `source` is the replica on the publisher's peer. We count the records from each source, so that leadership can move
+   * to the voter that publishes the most.
    */
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
     if (this.#lead?.hasRoom !== true) return false
@@ -391,7 +392,7 @@ export class Partition {
     return leader !== me && term > this.#resignedTerm && isAlive(leader)
   }
 
-  /** A failed read is not retried until the stored log changes again. */
+  /** Starts `#read` without waiting for it. If it fails, it is not retried until the stored log changes again. */
   #readInBackground(): void {
     this.#read().catch(this.#onBackgroundError)
   }
@@ -457,8 +458,8 @@ export class Partition {
     const lead = this.#lead
     if (lead?.opening?.term !== held.term) return
     lead.onHeld(from, held.seq)
-    // An unsure replica may have lost data, so its vote is restricted. If it now has the leader's whole log, tell it
-    // that the restriction is lifted (docs/architecture/logs.md, "Electing a leader", rule 10).
+    // An unsure replica may have lost data, so its vote is restricted. Once it has our whole log, we send `level` to
+    // lift the restriction. See docs/architecture/logs.md, "Electing a leader", rule 10.
     if (isUnsure && held.seq === lead.length) this.#options.send(from, { type: 'level', held })
   }
 
@@ -496,7 +497,7 @@ export class Partition {
     })
   }
 
-  /** Returns a timestamp that never decreases, because an earlier time would make `FeedWriter` start a new feed. */
+  /** Returns a timestamp that never decreases. If the time went back, `FeedWriter` would start a new feed. */
   #stamp(): { time: number; tick: number } {
     const stamp = this.#options.stamp()
     this.#lastTime = Math.max(this.#lastTime, stamp.time)

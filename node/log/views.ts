@@ -19,7 +19,7 @@ export interface PartitionView {
   readonly isOpening?: boolean
   /** The names of the log's groups. Only the first partition has them. */
   readonly groups: readonly string[]
-  /** The end offset that each replica has acknowledged. Empty unless the view comes from the leader. */
+  /** For each replica, how much of the log it has confirmed. Empty unless this view comes from the leader. */
   readonly copies: readonly ReplicaCopy[]
 }
 

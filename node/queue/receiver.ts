@@ -23,9 +23,8 @@ const firstReadMs = 500
  */
 const handoverMs = 1_000
 /**
- * An idle receiver leaves the group after this time. The next `receive()` call is then slower, because the receiver has
- * to join again. A receiver never leaves while the group's heartbeats are suspended, because membership then costs
- * nothing.
+ * An idle receiver leaves the group after this time. The next `receive()` call is then slower, because the receiver
+ * must join again. Exception: the receiver stays while the group's heartbeats are suspended, because staying is free.
  */
 const standbyMs = 300_000
 
@@ -64,7 +63,7 @@ export class Receiver implements LocalConsumer {
    */
   #isRun = false
   #idleSince: number | undefined
-  /** The last time at which the receiver had a reason to stay in the group even when idle. See `#isNeeded`. */
+  /** The last time at which `#isNeeded` was true. While it is true, even an idle receiver stays in the group. */
   #neededAt = 0
   #joined: Promise<Dispatcher | undefined> | undefined
   #dispatcher: Dispatcher | undefined
@@ -88,7 +87,7 @@ export class Receiver implements LocalConsumer {
     this.#receiptsMax = Math.max(limits.queueReceiptsMax, 2 * this.#receipts.size)
   }
 
-  /** Counts the unsettled records of each client, and adds the counts to the map `into`. A `holder` is a client. */
+  /** Adds each client's number of in-flight records to the map `into`. In this method, `holder` means the client. */
   countHeld(into: Map<object, number>): void {
     for (const { delivery, holder } of this.#receipts.values())
       if (holder !== undefined && this.#isInFlight(delivery)) into.set(holder, (into.get(holder) ?? 0) + 1)
@@ -107,9 +106,9 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * The maximum number of records that the dispatcher may assign to this receiver. The limit is not raised while
-   * assigned records are still loading. Those records will end the waiting `receive()` calls, so there would be no call
-   * left to take any further records.
+   * The maximum number of records that the dispatcher may assign to this receiver. While assigned records are still
+   * loading, we accept no more. The waiting `receive()` calls will return as soon as the loading is done, so any extra
+   * records would have no caller.
    */
   get concurrency(): number {
     const given = this.#dispatcher?.assignedCount(this) ?? 0
@@ -129,8 +128,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Returns the waiting `receive()` calls that may share the next records. A call with the option `runs` accepts
-   * several consecutive records of one key. Such a call is served alone, so that those records stay in order.
+   * Returns the waiting `receive()` calls that may get the next records. A call with the option `runs` accepts several
+   * consecutive records of one key. It is served alone, because splitting those records among calls could reorder them.
    */
   #eligibleCalls(): PendingReceive[] {
     const [first] = this.#calls
@@ -138,8 +137,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Joins the group, and waits a limited time for every slot to have a holder. `leftMs` in the result is the unused
-   * part of that time. Rejects if `Member.join` rejects.
+   * Joins the group, and waits until every slot has a holder. The wait has a timeout, and `leftMs` in the result is how
+   * much of the timeout is left. Rejects if `Member.join` rejects.
    */
   async #joinGroup(): Promise<{ dispatcher: Dispatcher; leftMs: number }> {
     if (this.#failure !== undefined) throw this.#failure
@@ -158,8 +157,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Waits briefly until the member has read the records of its new slots. Otherwise the first call could get fewer
-   * records than it requested, or miss records with a higher priority.
+   * Waits briefly until the member has read the records of its new slots. Otherwise the first `receive()` call could
+   * get too few records, or miss records with a higher priority.
    */
   async #awaitFirstRead(): Promise<void> {
     for (const end = this.#clock.now() + firstReadMs; this.#member.isReading && this.#clock.now() < end; )
@@ -202,8 +201,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Called before `receive()` concludes that the queue is empty. Waits until the holders of all slots have had time to
-   * offer their records for lending. Stops waiting as soon as `isOver` returns true.
+   * Gives other members time to offer us their records, before `receive()` concludes that the queue is empty. The wait
+   * ends early if `isOver` returns true.
    */
   async #confirmEmpty(dispatcher: Dispatcher, leftMs: number, isOver: () => boolean): Promise<void> {
     let left = await this.#member.settled('there', leftMs)
@@ -291,10 +290,10 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Whether the receiver must stay in the group while it is idle. There are two reasons:
-   * - The queue has delayed records. `stats()` takes their number from the heartbeats of the group's members.
-   * - The queue has a quorum, so its members are its voters. If all of them left, each side of a network partition
-   *   could form its own majority.
+   * Whether the receiver must stay in the group even while it is idle. It must stay in either of these cases:
+   * - The queue has delayed records. `stats()` reads their number from heartbeats, so the group needs a member.
+   * - The queue has a quorum, whose voters are the group's members. If all members left, each side of a network
+   *   partition could form its own majority.
    */
   get #isNeeded(): boolean {
     return this.#member.queue.counts().delayed > 0 || this.#member.options.settings.quorum
@@ -309,8 +308,8 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Gives the records that the dispatcher has pushed to the waiting `receive()` calls. Any remaining records go back to
-   * the dispatcher, so that other peers can get them.
+   * Distributes newly arrived records among the waiting `receive()` calls. Surplus records go back to the dispatcher,
+   * so that other peers can get them.
    */
   #onPushed(): void {
     this.#serveCalls()

@@ -22,8 +22,8 @@ import { RecordBatcher } from './record-batcher.ts'
 import { type Suspects, suspectsOf } from './suspects.ts'
 
 /**
- * Serves one consumer. The client sets `batches` in the query if it accepts several records in one WebSocket message.
- * Older peers ignore that flag.
+ * Serves one consumer over a WebSocket. If the URL has the query parameter `batches`, one WebSocket message may contain
+ * several records. Older releases ignore that parameter.
  */
 export function serveConsume(socket: WebSocket, broker: ApiBroker, query: object, connection: Connection): void {
   const session = new ConsumerSession(socket, broker, 'batches' in query)
@@ -63,8 +63,8 @@ class ConsumerSession {
   #records: Deliveries | undefined
   #sent = 0
   /**
-   * The start of the current wait for the application to take a record. The wait restarts when the client sends a
-   * `taken` message, and when we send a record to a client that has no untaken records.
+   * When we began to wait for the client to pass a record to its application. Each `taken` message from the client
+   * resets this time. So does sending a record to a client that has no other records waiting.
    */
   #takenAt = 0
   /**
@@ -72,12 +72,11 @@ class ConsumerSession {
    */
   #aliveAt = 0
   /**
-   * Requeues a record that we sent to the client, but that the client has not reported as passed to its application.
-   * Normally, such a delivery does not count as an attempt.
+   * Requeues a record for which the client has sent no `taken` message. That message means that the application has
+   * received the record. Without it, the delivery normally does not count as an attempt.
    *
-   * Some clients never send those reports (`taken` messages), so their application may have seen the record. The
-   * delivery therefore counts as an attempt until the client has sent its first report. A client that accepts batches
-   * is known to send reports, and need not prove it.
+   * However, some clients never send `taken`. So the delivery does count, unless we know that this client sends
+   * `taken`. We know that if the client has sent `taken` before, or if it accepts batches.
    */
   #returnUntaken: (record: BrokerRecord) => void
   #settlingCount = 0
@@ -128,9 +127,11 @@ class ConsumerSession {
   }
 
   /**
-   * Sets the visibility timeout, and starts a timer that periodically extends the timeout of the records that wait at
-   * the client. This method is called again on each delivery, because the group's timeout can differ from the requested
-   * timeout and can change.
+   * Sets the visibility timeout, and starts the renewal timer. That timer extends the timeout of each record that the
+   * client has not yet passed to its application.
+   *
+   * Each delivery calls this method again, because the group's actual timeout can change. It can also differ from the
+   * timeout that the client requested.
    */
   #setVisibility(visibilityMs: number): void {
     if (this.#ending || (visibilityMs === this.#visibilityMs && this.#renewal !== undefined)) return
@@ -233,7 +234,8 @@ class ConsumerSession {
       const held = this.#held.get(number)
       if (held === undefined) continue
       held.taken = true
-      // Restart the visibility timeout now that the application has the record, unless 90% of the timeout is left.
+      // The application has the record now, so restart the visibility timeout. Skip this if the timeout has barely
+      // begun.
       if (held.until - now < 0.9 * this.#visibilityMs) this.#extend(held, this.#visibilityMs).catch(() => undefined)
     }
   }

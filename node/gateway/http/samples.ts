@@ -5,16 +5,16 @@ const samplesMax = limits.historyMs / limits.historyEveryMs
 
 interface Series {
   samples: Float32Array
-  /** The number of the last sample. A sample's number is the count of sampling intervals that had passed since 1970. */
+  /** The time of the newest sample, measured in sampling intervals since 1970. */
   last: number
 }
 
 export class Samples {
-  /** The series by subject, such as `topic/orders`, and then by the name of the value. */
+  /** All series. The outer key is the subject, such as `topic/orders`. The inner key is the name of the metric. */
   readonly #series = new Map<string, Map<string, Series>>()
   #count = 0
 
-  /** Stores a sample. Drops the sample if it would start a new series and `limits.historySeriesMax` series exist. */
+  /** Adds a sample to its series. A missing series is created, unless there are too many series already. */
   add(subject: string, name: string, value: number, now: number): void {
     const number = numberOf(now)
     const series = this.#series.get(subject)?.get(name) ?? this.#create(subject, name, number)

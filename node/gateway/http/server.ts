@@ -38,8 +38,8 @@ export interface Gateway extends AsyncDisposable {
 }
 
 /**
- * Security headers for the web console. They forbid content from other sites and inline scripts, and keep other pages
- * from embedding the console in a frame.
+ * Security headers for the web console. They forbid inline scripts, and any content from other sites. They also prevent
+ * other pages from embedding the console in a frame.
  */
 const policy = {
   'content-security-policy':
@@ -108,7 +108,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   })
 
   const served = new Served(broker, 'api')
-  // Track the clients that the peer's status lists. A GET request only reads data, so its sender is not tracked.
+  // Remember the client, so that it appears in the peer's status. Skip GET requests, because they only read data.
   app.addHook('preHandler', async ({ method, routeOptions: { url, config }, raw }) => {
     if (method === 'POST' && !config?.isPublic) served.connectionOf(raw).did(actionOf(url))
   })

@@ -1,4 +1,7 @@
-/** Accepts the TCP or TLS connections of a protocol, lists them in the status, and closes them gracefully. */
+/**
+ * Accepts the TCP or TLS connections for one protocol, and closes them gracefully. The connections appear in the peer's
+ * status.
+ */
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createSecureServer } from 'node:tls'
 import { limits } from '../../limits.ts'

@@ -16,8 +16,8 @@ export interface OutboxParts {
 /** Parts up to this size are copied into the buffer. For a larger part, a separate write is cheaper than a copy. */
 const copiedMax = 8_192
 /**
- * The approximate maximum size of one write to the socket. We limit the size because each completed write shows us that
- * a slow client is still reading. The limit also gives TLS less data to encrypt at once.
+ * The approximate maximum size of one socket write. Smaller writes complete more often, which lets us see that a slow
+ * client is still reading. They also give TLS less data to encrypt at once.
  */
 const writeBytes = limits.clientUnsentBytesMax
 

@@ -12,19 +12,19 @@ interface Surveyed {
   survey: SegmentSurvey
   /** How many of the records in `survey.samples` were found to be acknowledged during the last cleanup run. */
   doneSamples: number
-  /** The number of consecutive cleanup runs in which `doneSamples` has increased. */
+  /** The number of consecutive cleanup runs in which consumers have made progress in this segment. */
   busyRuns: number
 }
 
 /**
- * While consumers are working through a segment, the whole segment can probably be removed soon. So the removal of its
- * individual acknowledged batches (thinning) is postponed, for up to this many cleanup runs.
+ * The maximum number of cleanup runs for which we postpone thinning a segment. We postpone it while consumers are
+ * working through the segment, because we can probably remove the whole segment soon.
  */
 const busyRunsMax = 15
 
 export class DoneRemoval {
   readonly parts: SurveyParts
-  /** The most recent result of reading each segment. The key is the segment's first offset. */
+  /** Caches which batches of each segment are acknowledged. The key is the segment's first offset. */
   #surveyed = new Map<number, Surveyed>()
   /**
    * The offset at which the search for the next unacknowledged record resumes. The search covers only the part of the
@@ -84,8 +84,8 @@ export class DoneRemoval {
   }
 
   /**
-   * Returns the time spans of the records that may still need a check for duplicates. That includes every
-   * unacknowledged record with a deduplication id. It also includes every record in a segment that we have not read.
+   * Returns time spans that cover all unacknowledged records with a deduplication id. Those records may still need a
+   * check for duplicates. If we could not read a segment, we play safe and add an infinite span.
    */
   async #openIds(segments: readonly SegmentRange[]): Promise<TimeSpan[]> {
     if (![...this.#surveyed.values()].some(({ survey }) => survey.doneIds !== undefined)) return []

@@ -19,8 +19,8 @@ export class KnownControls {
   readonly #queues = new Set<TopicName>()
   readonly #groups = new Map<TopicName, TopicName[]>()
   /**
-   * The control topics that are named by a hash, because their full name would be too long. A hash does not reveal
-   * which topic the group reads, so each of these may belong to any topic with a long name.
+   * The control topics whose names are hashes. A hash is used if the usual name would be too long. We cannot tell from
+   * a hash which topic the group reads, so it may be any topic with a long name.
    */
   readonly #unreadable = new Set<TopicName>()
 
@@ -43,8 +43,8 @@ export class KnownControls {
   }
 
   /**
-   * Returns the control topics of the other readers of a queue's topic. These readers are consumer groups and named
-   * subscriptions.
+   * Finds the consumer groups and named subscriptions that also read a queue's topic. Returns the internal topics in
+   * which they store their progress.
    */
   othersOf(topic: TopicName): TopicName[] {
     const cursors = passingTopicOf('$cursors.', topic)
@@ -72,8 +72,8 @@ export class OpenSubscriptions {
   }
 
   /**
-   * Announces new, continuing and ended subscriptions. Call this in each sweep. `queues` are the queues whose topics
-   * have open subscriptions on this peer.
+   * Tells other peers which queues have a subscription on this peer. `queues` lists the topics of those queues. Call
+   * this in each sweep, so that announcements are renewed, and are withdrawn when a subscription ends.
    */
   announce(queues: ReadonlySet<TopicName>): void {
     for (const topic of this.#sweepsSinceAnnounced.keys()) if (!queues.has(topic)) this.#write(topic, false)
@@ -99,9 +99,10 @@ export class OpenSubscriptions {
     const control = controlOf(topic, queueGroup)
     if (isOpen) this.#sweepsSinceAnnounced.set(topic, 0)
     else this.#sweepsSinceAnnounced.delete(topic)
-    // Skip the announcement if the queue is deleted, because writing would create the queue again. Also skip it if the
-    // control topic is already large. Only a snapshot lets that topic shrink, and nobody writes snapshots while the
-    // queue's group has no members.
+    // Skip the announcement in two cases:
+    // - The queue is deleted. Writing to its control topic would create the queue again.
+    // - The control topic is already large. It shrinks only after a member writes a snapshot, and the queue's group may
+    //   have no members.
     if (registry.isDeleted(control) || (placement.openedLog(control)?.bytes ?? 0) > limits.groupNoticeBytesMax / 2)
       return
     const value = encodeMessage({ type: 'subscribed', isOpen })

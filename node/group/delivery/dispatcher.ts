@@ -1,7 +1,7 @@
 /**
- * Assigns records to this member's consumers. Each attempt is announced to the other members before the consumer
- * receives the record, so that the attempt counts even if the record crashes the consumer. See
- * docs/architecture/delivery.md, "Delivery to consumers".
+ * Assigns records to this member's consumers. We announce each delivery attempt to the other members before the
+ * consumer receives the record. The attempt is therefore counted even if the record crashes the consumer.
+ * See docs/architecture/delivery.md, "Delivery to consumers".
  */
 import type { SteadyClock } from '../../feed/steady.ts'
 import { limits } from '../../limits.ts'
@@ -55,14 +55,11 @@ export interface DispatcherOptions {
    * the announcement is replicated. Returns undefined if no announcement is made.
    */
   onDelayed(delivery: Delivery, ms: number): Promise<void> | undefined
-  /**
-   * Whether delivery must pause because no friend responds. Other members may then have taken over our slots without
-   * our knowledge.
-   */
+  /** Whether no friend responds. If so, we must pause delivery, because other members may have taken over our slots. */
   isCutOff(): boolean
   /**
-   * Whether the part of the log that has not been read yet may hold records with a higher priority than those in the
-   * backlog. The dispatcher assigns no records while this is true, so call `serve` when it becomes false.
+   * Whether the log may have unread records with a higher priority than the backlog's records. While this is true, the
+   * dispatcher assigns no records. Call `serve` when it becomes false.
    */
   awaitsUrgent?(): boolean
   onRoom(): void
@@ -105,8 +102,8 @@ export class Dispatcher implements AckHandler {
   readonly #attemptsOf = (slot: number, feed: FeedId, index: number) =>
     this.#options.progress.attempts(slot, feed, index)
   /**
-   * The dispatcher assigns no records until this time. It pauses when it fails to announce delivery attempts on the
-   * control topic. The affected records are requeued during the pause, so that later records do not overtake them.
+   * The dispatcher assigns no records until this time. It pauses after it has failed to announce delivery attempts. The
+   * pause gives it time to requeue the records of those attempts, so that later records do not overtake them.
    */
   #pausedUntil = 0
   #pauses = 0
@@ -145,8 +142,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Removes a recipient. `unused` lists the records that were assigned to the recipient but never reached the
-   * application, and these records are requeued. The application may still settle the records that it did receive.
+   * Removes a recipient, and requeues the records in `unused`. Those were assigned to the recipient, but never reached
+   * the application. The application can still settle its in-flight records.
    */
   leave(target: DeliveryTarget, unused: readonly LoadedRecord[]): void {
     this.#recipients.delete(target)
@@ -176,9 +173,9 @@ export class Dispatcher implements AckHandler {
     this.#isServing = true
     queueMicrotask(() => {
       this.#isServing = false
-      // If a delayed write to the control topic is pending, do not assign records now. `#onChange` has scheduled an
-      // assignment just before that write, so that the write also announces the new attempts. But do not wait for the
-      // write if a consumer is running out of records.
+      // If acknowledgements are waiting to be written, postpone the assignment until just before that write. One
+      // control message can then carry the new attempts too. `#onChange` has already scheduled that assignment.
+      // However, assign now if a consumer is running out of records.
       if (this.#hasChanged && this.#options.deliveryLog.isPatient && !this.#recipients.isAnyLow) return
       this.#serve()
     })
@@ -215,8 +212,8 @@ export class Dispatcher implements AckHandler {
     if (delivery.isPurged) return Promise.resolve()
     const { assignedTo } = delivery
     setLate(delivery, 0)
-    // A polling client will request its next record soon. Delay its acknowledgement, so that one control message
-    // carries both the acknowledgement and the next delivery attempt. That saves one write on every peer.
+    // A polling client will request its next record soon. Delay writing the acknowledgement, so that it shares a
+    // control message with the next delivery attempt. That saves one write on every peer.
     const lingers = isPatient && assignedTo?.target.polls === true
     if (lingers) this.#options.deliveryLog.linger()
     const written = this.#finish(delivery, isPatient)
@@ -240,9 +237,7 @@ export class Dispatcher implements AckHandler {
     await this.requeue(delivery, 0, 'rejected')
   }
 
-  /**
-   * Puts a record back into the backlog. If the delivery has already ended, this does nothing, whereas `nack` throws.
-   */
+  /** Puts a record back into the backlog. Unlike `nack`, this does not throw if the delivery has already ended. */
   requeue(delivery: Delivery, delayMs = 0, reason: ReturnReason = 'gone'): Promise<unknown> | undefined {
     const { backlog, clock, settings, onDelayed } = this.#options
     const isLast = reason === 'refused' && delivery.attempt >= receivesMaxOf(settings)
@@ -258,8 +253,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Requeues the later records that are assigned but not yet in flight, so that they do not overtake this record. This
-   * applies only if the group delivers strictly in log order.
+   * Prevents later records from overtaking this record, if the group delivers strictly in log order. Requeues each
+   * later record that is assigned but not yet in flight.
    */
   #requeueBehind(delivery: Delivery): void {
     const { backlog } = this.#options
@@ -289,8 +284,7 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Prevents the delivery of these records until the time `until`. The member `by` delivered them while it held their
-   * slots.
+   * Called when the slots' previous holder, `by`, has delivered these records. We must not deliver them before `until`.
    */
   holdBack(feeds: readonly FeedDeliveries[], until: number, by: PeerId): void {
     const { backlog, clock } = this.#options
@@ -305,17 +299,16 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Sets the earliest time at which we may deliver a record to `at`. Called when another member (`by`) has delivered
-   * the record, and later announces a new visibility timeout or redelivery delay for it.
+   * Prevents us from delivering a record before the time `at`. The member `by` delivered the record earlier, and has
+   * now announced a new visibility timeout or redelivery delay.
    */
   holdBackUntil(feed: FeedId, index: number, at: number, by: PeerId): void {
     if (this.#options.backlog.holdBackUntil(feed, index, at, by)) this.#timer.wakeAt(at)
   }
 
   /**
-   * Nacks a record if `isRefused` is true, and otherwise extends its visibility timeout. The application has identified
-   * the delivery by its receipt. That is necessary if the application is on another member, or if the visibility
-   * timeout has already ended.
+   * Handles a nack or a timeout extension that an application requested with a receipt. `isRefused` is true for a nack.
+   * A receipt is needed if the application is on another member, or if the visibility timeout has expired.
    */
   onReceipt({ slot, feed, index, ms }: PostponedRecord, attempt: number, isRefused: boolean): void {
     const { backlog, clock, progress } = this.#options
@@ -346,8 +339,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Handles a seek. Applications keep their in-flight records. All other records are dropped and later read again from
-   * the log.
+   * Handles a seek. In-flight records stay with their applications. We drop all other records from the backlog, which
+   * is then refilled from the log.
    */
   onSeek(isWanted: (entry: BacklogEntry) => boolean): void {
     const { backlog } = this.#options
@@ -411,7 +404,7 @@ export class Dispatcher implements AckHandler {
     return this.#options.backlog.isBusy(slot) || this.#deadLetters.isMoving(slot)
   }
 
-  /** Assigns ready records to recipients. Resolves when the new attempts have been passed to the delivery log. */
+  /** Assigns ready records to recipients. Resolves when the announcement of the new attempts is queued for writing. */
   #serve(): Promise<unknown> | undefined {
     if (this.#closed) return undefined
     const logged: Promise<void>[] = []
@@ -461,8 +454,9 @@ export class Dispatcher implements AckHandler {
 
   /**
    * Loads the records, announces the delivery attempts, and passes the records to `target`. If the announcement fails,
-   * all records are requeued. `previous` is the promise of the previous call for this target. Waiting for it keeps the
-   * records in order.
+   * all of the records are requeued.
+   *
+   * `previous` is the result of the previous call for this target. We await it so that the records arrive in order.
    */
   async #loadAndPush(
     target: DeliveryTarget,
@@ -473,8 +467,8 @@ export class Dispatcher implements AckHandler {
     const pauses = this.#pauses
     const loaded: LoadedRecord[] = []
     /**
-     * The lanes (ordered sequences, such as the records of one key) in which a record was requeued. Later records of
-     * these lanes are requeued too, to keep their order.
+     * If we requeue a record, we add its lane to this set. We then also requeue the lane's later records, so that they
+     * stay in order.
      */
     const returned = new Set<unknown>()
     for (const delivery of taken) {
@@ -521,8 +515,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Removes an expired or duplicate record. An expired record is requeued with the reason `expired`, which sends it to
-   * the `DeadLetterMover`. A duplicate is acknowledged.
+   * Removes an expired or duplicate record. A duplicate is simply acknowledged. For an expired record, `requeue` does
+   * not cause a redelivery, but passes the record to the `DeadLetterMover`.
    */
   #remove(delivery: Delivery): void {
     if (this.#check.isExpired(delivery)) void this.requeue(delivery, 0, 'expired')
@@ -562,8 +556,7 @@ export class Dispatcher implements AckHandler {
     const now = clock.now()
     const isOurs = ackTermOf(delivery.slot, now) === delivery.term
     if (!delivery.isSettled && isOurs && backlog.isInTime(delivery, now)) return
-    // Accept the settlement of a purged record. The application cannot know of the purge, and the settlement has no
-    // effect.
+    // Do not throw if the record was purged, because the application cannot know that. Settling it has no effect.
     if (!delivery.isSettled && delivery.isPurged) return
     const reason = delivery.isSettled ? 'settled' : isOurs ? 'expired' : 'taken'
     throw leaseLost(group, delivery, reason, holderOf(delivery.slot))

@@ -1,6 +1,7 @@
 /**
- * Hides duplicates when a queue is counted or browsed. A duplicate stays unacknowledged in the log until its turn for
- * delivery comes, but it must not appear as a record of the queue. Use a new filter for each pass over the log.
+ * Hides duplicates from code that counts or browses a queue's records. This is needed because a duplicate is dropped
+ * only when it comes up for delivery. Until then, it is an unacknowledged record in the log.
+ * Use a new filter for each pass over the log.
  */
 import { limits } from '../../limits.ts'
 import type { FeedId } from '../../types.ts'
@@ -11,8 +12,8 @@ export interface DuplicateFilterOptions {
   progress: Progress
   byKey: boolean
   /**
-   * The deduplication ids that this peer has collected as a member of the group. Undefined if the peer is not a member.
-   * The filter then cannot detect a duplicate whose original is already acknowledged.
+   * The deduplication state of this peer's member. Undefined if this peer has not joined the group. Without this state,
+   * the filter misses a duplicate whose original is already acknowledged.
    */
   duplicates?: Duplicates | undefined
 }
@@ -24,7 +25,7 @@ export class DuplicateFilter {
    * (`feed/index`) to true if the record is a duplicate.
    */
   readonly #verdicts = new Map<string, ReadonlyMap<string, boolean>>()
-  /** For each id, the send time of the last record that passed the filter. */
+  /** For each deduplication id, the send time of the last record that was not a duplicate. */
   readonly #passedAt = new Map<string, number>()
 
   constructor(options: DuplicateFilterOptions) {

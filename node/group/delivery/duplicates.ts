@@ -1,24 +1,24 @@
 /**
- * Detects records that were sent more than once with the same deduplication id. The records of an id are divided into
- * time windows, and one record of each window is delivered. Pure. See docs/architecture/delivery.md, "Deduplication".
+ * Detects duplicates. Records with the same deduplication id are grouped into deduplication windows by their send time.
+ * Only one record of each window is delivered.
+ * This file does no I/O. See docs/architecture/delivery.md, "Deduplication".
  */
 import { limits } from '../../limits.ts'
 import type { FeedId } from '../../types.ts'
 import type { SendAttributes } from './send-attributes.ts'
 
 /**
- * How long a deduplication id is remembered: two deduplication windows, plus the maximum clock skew. Two windows are
- * needed because the start of a window depends on where the previous window ended.
+ * How long we remember a deduplication id. The current deduplication window is not enough, because its start depends on
+ * the end of the previous window. So we allow for two windows, plus the maximum clock skew.
  */
 export const rememberedMs = 2 * limits.queueDedupMs + limits.clockAheadMsMax
 
-/** `scopedId` puts this prefix on deduplication ids that apply across all keys. Its other ids start with a digit. */
+/** Marks a deduplication id that applies across all keys. Any other result of `scopedId` starts with a digit. */
 export const forAllKeys = '/'
 
 /**
  * Combines a deduplication id with the record's key, so that records with different keys are never duplicates. The
- * result starts with the key's length, which shows where the key ends. If the sender requested deduplication across all
- * keys, the key is left out.
+ * format is `KEY_LENGTH/KEY/ID`. If the sender requested deduplication across all keys, the format is `/ID`.
  */
 export function scopedId(key: string, { isForAllKeys, dedupId }: SendAttributes): string {
   return `${isForAllKeys ? forAllKeys : `${key.length}/${key}/`}${dedupId}`
@@ -40,7 +40,7 @@ interface KnownSent extends Sent {
    * The number never changes, even if a record that was sent earlier arrives after this record.
    */
   lane: number
-  /** True if this record must start a new deduplication window, even if older records reach us after it. */
+  /** True if a deduplication window must start at this record, even if we later receive records that are older. */
   isFirst: boolean
   /** True if this record starts a new deduplication window because the records before it were purged. */
   isAfterPurge: boolean
@@ -48,8 +48,8 @@ interface KnownSent extends Sent {
 
 export class Duplicates {
   /**
-   * The records of each id, in send order. Ids are kept in two generations, so that the older generation can be dropped
-   * in one step.
+   * Maps each deduplication id to its records, in send order. Recently used ids are in `#young`, and the rest are in
+   * `#old`. This lets us forget all old ids at once.
    */
   #young = new Map<string, KnownSent[]>()
   #old = new Map<string, KnownSent[]>()
@@ -68,16 +68,18 @@ export class Duplicates {
   }
 
   /**
-   * Call this after taking over slots, and then add their unacknowledged records again. The time of the takeover
-   * matters because the previous holder may have chosen different boundaries for the deduplication windows.
+   * Call this after taking over slots. Then call `add` again for each unacknowledged record in those slots. We store
+   * the time because, up to then, the previous holder may have computed different deduplication windows.
    */
   onTakeover(now: number): void {
     this.#takeoverAt = now
   }
 
   /**
-   * Adds a record, and returns its lane number. Records with the same id and lane number must be delivered one after
-   * another. A purged record never shares a deduplication window with records that were sent after the purge.
+   * Adds a record with the deduplication id `id`, and returns the record's lane number. Records with the same
+   * deduplication id and lane number must be delivered one after another.
+   *
+   * The first record that is sent after a purge always starts a new deduplication window.
    */
   add(
     id: string,
@@ -147,11 +149,11 @@ export class Duplicates {
   }
 
   /**
-   * Returns a map from `feed/index` to whether that record is a duplicate, for all records with this deduplication id.
-   * Returns undefined if there are fewer than two such records.
+   * Determines which records with this deduplication id are duplicates. The result maps `feed/index` to true for a
+   * duplicate. Returns undefined if the id has fewer than two records.
    *
-   * The first record of a deduplication window is not a duplicate, unless the window has an acknowledged record. If
-   * `isFirstOnly` is true, the first record is never a duplicate. All later records of the window are duplicates.
+   * In each deduplication window, all records after the first are duplicates. If the window has an acknowledged record,
+   * the first record counts as a duplicate too. `isFirstOnly` turns that second rule off.
    */
   verdictsOn(id: string, isDone: RecordPredicate, isFirstOnly: boolean): Map<string, boolean> | undefined {
     const sent = this.#sentUnder(id)
@@ -165,11 +167,11 @@ export class Duplicates {
   }
 
   /**
-   * Protects the unacknowledged record `sent[at]` from being wrongly dropped as a duplicate. If we are not sure where
-   * its deduplication window began, a new window begins at this record.
+   * Starts a new deduplication window at the unacknowledged record `sent[at]`, if dropping it might lose a message.
    *
-   * Normally, an acknowledged record in the same window makes this record a duplicate. But a dropped duplicate also
-   * counts as acknowledged. If our window boundaries are wrong, no record of the window may have been delivered.
+   * Normally, we drop a record if another record in its window is acknowledged. But the previous holder of the slot may
+   * have computed different windows. It may then have acknowledged that other record as a duplicate, without delivering
+   * it. If we dropped `sent[at]` too, neither record would be delivered.
    */
   #beginWhereUnsure(sent: readonly KnownSent[], at: number, isDone: RecordPredicate): void {
     const one = sent[at] as KnownSent
@@ -181,9 +183,9 @@ export class Duplicates {
   }
 
   /**
-   * Whether we know for certain where the deduplication window of `sent[at]` starts. Each window starts after the
-   * previous window has ended. So if a deduplication id is in constant use, a member that lacks the oldest records may
-   * compute the wrong start.
+   * Whether we are certain where the deduplication window of `sent[at]` starts. The start of each window depends on the
+   * end of the previous window. If an id is in constant use, this dependency reaches far back. We may no longer have
+   * the records from that time.
    */
   #isSure(sent: readonly KnownSent[], at: number): boolean {
     const since = Math.min(this.#takeoverAt, (sent[at] as KnownSent).time) - rememberedMs + limits.queueDedupMs
@@ -199,8 +201,8 @@ export class Duplicates {
 }
 
 /**
- * Forgets the old records of an id. Only whole deduplication windows are forgotten, so that the start of the next
- * window does not move. Unacknowledged records are kept, because they have yet to be delivered.
+ * Forgets the old records of one deduplication id. We forget only whole deduplication windows, so that the remaining
+ * windows do not move. We keep unacknowledged records, unless `sent` has grown too long.
  */
 function forgetOld(sent: KnownSent[], isDone: RecordPredicate): void {
   const oldest = (sent.at(-1) as Sent).time - 2 * limits.queueDedupMs
@@ -212,10 +214,7 @@ function forgetOld(sent: KnownSent[], isDone: RecordPredicate): void {
   ;(sent[0] as KnownSent).isFirst = true
 }
 
-/**
- * Whether another record in the deduplication window of `sent[at]` satisfies `isDone`. `own` is the position in `sent`
- * of the record that is being checked, which does not count.
- */
+/** Whether the deduplication window of `sent[at]` has a record that satisfies `isDone`. Ignores `sent[own]`. */
 function hasOther(sent: readonly KnownSent[], at: number, own: number, isDone: RecordPredicate): boolean {
   const { from, end } = windowOf(sent, at)
   return sent.some((other, i) => i >= from && other.time < end && i !== own && matches(isDone, other))

@@ -17,8 +17,8 @@ export interface VisibilityOptions {
 export type IsInvisible = (slot: number, feed: FeedId, index: number) => boolean | undefined
 
 /**
- * Creates the visibility check. The holder of a slot always knows the answer for that slot's records. Other members
- * know it only if `keepInFlight` is set, because only then are visibility timeouts announced.
+ * Returns a function that checks whether a record is invisible. The holder of the record's slot can always tell. Other
+ * members can tell only if the group has `keepInFlight`, which makes the holder announce visibility timeouts.
  */
 export function visibilityOf({ backlog, progress, clock, loans, settings }: VisibilityOptions): IsInvisible {
   return (slot, feed, index) => {

@@ -51,16 +51,16 @@ export class Isolation {
   }
 
   /**
-   * Call this when no friend has confirmed one of our control messages in time. We count as cut off only if no friend
-   * has sent us any data since we sent the message. A friend that still sends data is reachable, and may have failed to
-   * confirm only because its disk is full.
+   * Call this when a control message has timed out without a confirmation from any friend. We count as cut off only if
+   * we have received no data at all since we sent it. A friend that still sends data is reachable. Its disk may just be
+   * too full to store the message.
    */
   onTimeout({ at, received }: Sent, now: number): void {
     const isHeard = [...received].some(([peer, bytes]) => this.#sync.receivedFrom(peer) !== bytes)
     if (!isHeard) this.#silence = { endedAt: undefined }
-    // A friend is sending data again, so note when contact resumed. We still count as cut off, because other members
-    // may have taken over our slots. If a message that we sent after contact resumed times out as well, the friend is
-    // reachable but cannot store messages, so we no longer count as cut off.
+    // Otherwise a friend is reachable. If we were cut off, there are two cases:
+    // - This is the first sign of contact. Note the time, but stay cut off, because we may have lost our slots.
+    // - We sent this message after contact resumed. The friend just cannot store it, so we are no longer cut off.
     else if (this.#silence?.endedAt === undefined) this.#silence &&= { endedAt: now }
     else if (at >= this.#silence.endedAt) this.#silence = undefined
   }

@@ -1,7 +1,8 @@
 /**
- * Encodes and validates the messages on the control topic. See docs/architecture.md, "Messages on the wire". Nearly all
- * messages have the type `work`, so that type is encoded compactly (see `Indexes`) and validated by hand instead of by
- * zod.
+ * Encodes and validates the messages on the control topic. See docs/architecture.md, "Messages on the wire".
+ *
+ * Nearly all messages have the type `work`. That type therefore has a compact encoding, and is validated by hand
+ * instead of by zod.
  */
 import { z } from 'zod'
 import { limits } from '../../limits.ts'
@@ -26,8 +27,8 @@ const peer = z
   .transform((text) => text as PeerId)
 const range = z.tuple([count, count]).refine(([from, to]) => from < to)
 /**
- * The maximum number of recent deliveries in a snapshot. The factor is 2 because the class `DoubleDeliveries` remembers
- * deliveries in two maps: the map that it is filling, and the previous full map.
+ * The maximum number of recent deliveries in a snapshot. They come from `DoubleDeliveries`, which has two maps of
+ * deliveries, hence the factor 2.
  */
 const recentDeliveriesMax = 2 * (limits.groupDeliveriesMax + limits.groupWorkMax)
 /**
@@ -38,7 +39,7 @@ const leasedSlot = count.max(sharedSlots)
 const leasedSlotsMax = sharedSlots + 1
 const slotTerms = z.array(z.tuple([leasedSlot, count])).max(leasedSlotsMax)
 
-/** This limit is higher than the number of existing settings, so that newer releases can add settings. */
+/** The maximum length of a snapshot's `laterChanges` list. It leaves room for settings that newer releases add. */
 const laterSettingsMax = 32
 const changeable = {
   visibilityMs: z.number().min(limits.queueVisibilityMsMin).max(limits.groupExtendMsMax),
@@ -54,8 +55,8 @@ const changeable = {
   /** An unknown value is ignored, because newer releases may add overflow policies. */
   overflow: z.enum(['drop-head', 'reject-publish']).optional().catch(undefined),
   /**
-   * True if there is no delivery limit. This stands for `maxReceives: 0`, which older releases do not accept. They
-   * ignore this field, and apply the `maxReceives` that is sent with it.
+   * True if there is no delivery limit. We cannot send `maxReceives: 0` for this, because older releases reject that
+   * value. Older releases ignore `unlimited`, and use `maxReceives` as the limit.
    */
   unlimited: z.boolean().optional(),
 }
@@ -68,9 +69,10 @@ const settings = z
   })
   .transform(withReceives)
 /**
- * The start position of a group. For each feed in `skip`, the group starts after the given batch number. For any other
- * feed, the group starts at the time `since`. The flag `latest` means that `since` was read from a peer's clock instead
- * of being chosen by the user, so readers must allow for clock skew.
+ * The start position of a group.
+ * - `skip`: for each listed feed, the group starts after this batch number.
+ * - `since`: in all other feeds, the group starts at this time.
+ * - `latest`: set if `since` came from a peer's clock, and not from the user. We must then allow for clock skew.
  */
 const start = z.object({ since: count, skip: z.record(feed, count), latest: z.literal(true).optional() })
 const opening = z.object({ settings, start, created: count })
@@ -173,9 +175,9 @@ const message = z.discriminatedUnion('type', [
     /** [slot, feed, index, delay or extension in ms] */
     records: z.array(z.tuple([slot, feed, count, delay])).max(limits.groupWorkMax),
     /**
-     * Present only if an application used receipts to delay the records. The list has one `[attempt, isNack]` pair for
-     * each record. `isNack` is true for a nack, and false for an extension of the visibility timeout. Older releases
-     * ignore this field, and treat the message as a plain delay.
+     * Present only if an application identified the records by their receipts. Each record then has one pair `[attempt,
+     * isNack]` here. If `isNack` is false, the application extended the visibility timeout. Older releases ignore this
+     * field, and simply delay the records.
      */
     receipts: z
       .array(z.tuple([count, z.boolean()]))
@@ -198,8 +200,8 @@ const message = z.discriminatedUnion('type', [
     id: count,
     visibilityMs: z.number().positive().max(limits.groupExtendMsMax),
     /**
-     * Each entry is [slot, feed, batch number, index, from, attempt, term]. `from` is 1 more than the index of the
-     * previous record in the same slot and feed.
+     * Each entry is [slot, feed, batch number, index, from, attempt, term]. Acknowledging the record covers the feed's
+     * indexes from `from` to `index`. The slot has no other record in that range.
      */
     records: z.array(z.tuple([slot, feed, count, count, count, count, count])).max(limits.groupConcurrencyMax),
   }),
@@ -238,18 +240,19 @@ const message = z.discriminatedUnion('type', [
     progress,
     voters: voters.optional(),
     /**
-     * The position of this message in its snapshot: [index of this part, number of parts]. If the field is absent, the
-     * message is not a complete snapshot, and allows no other messages to be removed.
+     * A snapshot consists of one or more parts. This field is [index of this part, number of parts].
+     *
+     * A purge also writes `sum` messages, but omits this field. Those messages are not snapshots.
      */
     part: z.tuple([count, count]).optional(),
     /**
-     * For each feed, the number of the last message that the snapshot covers. If a snapshot is split into several
-     * messages, only the last message has this field and the fields below.
+     * For each feed of the control topic, the number of the last message that the snapshot covers. This field and the
+     * fields below appear only in the snapshot's last part.
      */
     covers: z.record(feed, count.min(1)).optional(),
     /**
-     * Present only in a group with a quorum. It maps each member to the number of one of its heartbeats. The snapshot
-     * includes all of that member's messages up to that heartbeat.
+     * For each member, a heartbeat number. The snapshot includes all of the member's messages up to that heartbeat.
+     * Only a group with a quorum uses this field.
      */
     heard: z.record(peer, count).optional(),
     had: recentDeliveries.optional(),
@@ -272,8 +275,8 @@ export type FeedDeliveries = [
   /** The records that are about to be delivered. `attempt` is the number of the delivery attempt. */
   attempts: [slot: number, attempt: number, indexes: Indexes][],
   /**
-   * The acknowledged records. Each entry acknowledges all of the slot's records from index `from` up to the last index
-   * in `indexes`.
+   * The acknowledged records. Each entry covers a range of the feed, starting at index `from` and ending at the last of
+   * `indexes`. All of the slot's records in that range are acknowledged.
    */
   acks: [slot: number, from: number, indexes: Indexes][],
 ]
@@ -284,11 +287,11 @@ export interface DeliveriesMessage {
   feeds: FeedDeliveries[]
   era?: Era
   ready?: number
-  /** The delivered records stay invisible for this long, even if the author dies. */
+  /** The visibility timeout of the delivered records. It stays in force even if the author of this message dies. */
   visibilityMs?: number
   /**
-   * Set if an application used receipts to acknowledge the records. The author of this message is then not the member
-   * that delivered them.
+   * Set if an application acknowledged the records by their receipts. In that case, the records were not delivered by
+   * the author of this message.
    */
   byReceipt?: true
 }

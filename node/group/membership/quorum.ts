@@ -8,9 +8,8 @@ import { remember } from './remember.ts'
 
 export interface Voters {
   /**
-   * The term of the editor that wrote this list, or 0 for the first list of a group. The editor is the one member that
-   * may change the list. It becomes the editor by taking the lease on a special slot, and gets its term from that
-   * lease.
+   * Identifies the editor that wrote this list. A member becomes the editor by leasing a special slot, and this is the
+   * term number of that lease. It is 0 in the group's first list.
    */
   term: number
   epoch: number
@@ -52,9 +51,10 @@ export class Quorum {
   }
 
   /**
-   * Adopts a received list of voters if it has a higher term, or the same term and a higher epoch. Two different lists
-   * tie if the group was created on both sides of a network partition. The list whose first voter has the lower peer id
-   * then wins.
+   * Adopts a received list of voters if it is newer than ours. We compare `term` first, and then `epoch`.
+   *
+   * Both numbers can be equal if the group was created on both sides of a network partition. We then compare the first
+   * peer id of each list, and the lower id wins.
    */
   onVoters(voters: Voters): void {
     const { term, epoch, peers } = this.#voters
@@ -114,8 +114,8 @@ export class Quorum {
     const [gone] = [...without(this.#me), this.#me].filter((peer) => isGone(peer) && hasLiveMajority(without(peer)))
     const newcomer = view.active.find((peer) => !peers.includes(peer) && view.isOnTime(peer))
     if (gone !== undefined) change(without(gone))
-    // The last voter removes itself only after it has released all of its slots. Its leases need confirmation by a
-    // majority of the voters, which is impossible with an empty list.
+    // The last voter removes itself only after it has released all of its slots. With no voters left, there would be no
+    // majority to confirm its leases.
     else if (peers.length === 1 && view.isLeaving && newcomer === undefined && !view.holdsSlots) change([])
     else if (newcomer !== undefined && peers.length < limits.groupVotersMax) change([...peers, newcomer])
   }

@@ -47,8 +47,8 @@ export class Slots {
   }
 
   /**
-   * Returns the slot of a record. In a `key-shared` group, the slot depends on the key. Otherwise it depends on the
-   * deduplication id. Records with neither are spread over the slots round robin.
+   * Returns the slot of a record. A `key-shared` group hashes the record's key, if there is one. The next choice is to
+   * hash the deduplication id. All remaining records are spread over the slots round robin.
    */
   of(feed: FeedId, index: number, key: string | undefined, dedupId?: string): number {
     if (this.count === 1) return 0
@@ -103,10 +103,7 @@ interface Quota {
   assigned: number
 }
 
-/**
- * Caches the latest assignment of slots to members. Most groups have the same members, so they get the same assignment
- * and can share one `holders` array.
- */
+/** Caches the last result of `spread`. Most of a peer's groups have the same members, and can share that result. */
 let last: { input: string; holders: readonly PeerId[] } = { input: '', holders: [] }
 
 function spread(members: readonly PeerId[], count: number, sharesOf: (peer: PeerId) => number): readonly PeerId[] {
@@ -140,8 +137,8 @@ function spreadAnew(members: readonly PeerId[], count: number, sharesOf: (peer: 
 
 /**
  * Computes how many slots each member gets, by the largest remainder method (Hamilton 1792). Each member gets its
- * proportional share, rounded down. The members with the largest remainders may get one of the leftover slots. Ties
- * between equal remainders are left to the caller.
+ * proportional share, rounded down. The leftover slots go to the members with the largest remainders. If remainders are
+ * equal, the caller decides which member gets the slot.
  */
 function quotasOf(
   members: readonly PeerId[],

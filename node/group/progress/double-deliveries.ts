@@ -9,7 +9,7 @@ import { Indexes } from './indexes.ts'
 interface RecentRun {
   indexes: Indexes
   by: PeerId
-  /** True if we combined several short lists of indexes into this one, so that there are fewer lists to search. */
+  /** True if `indexes` was built by merging several short lists. Merging leaves fewer lists to search. */
   isCollected: boolean
 }
 
@@ -51,8 +51,8 @@ export class DoubleDeliveries {
   }
 
   /**
-   * Remembers that the member `by` delivered these records. Returns the records that turn out to have been delivered
-   * twice, each with the other member that delivered it. A record that was returned by an earlier call is left out.
+   * Remembers that a member has delivered these records. `by` is that member. Returns each record that another member
+   * has delivered too, together with that other member. Each double delivery is returned only once.
    */
   add(slot: number, feed: FeedId, indexes: Indexes, by: PeerId): [index: number, other: PeerId][] {
     const young = this.#youngOf(slot, feed)
@@ -73,7 +73,7 @@ export class DoubleDeliveries {
     return doubles
   }
 
-  /** Returns the records that no member has delivered before, and adds newly found double deliveries to `doubles`. */
+  /** Returns the indexes that have no known earlier delivery. Also appends new double deliveries to `doubles`. */
   #freshOf(near: RecentRun[], feed: FeedId, indexes: Indexes, by: PeerId, doubles: [number, PeerId][]): number[] {
     const known = new Map<number, PeerId>()
     for (const run of near) for (const index of run.indexes) if (!known.has(index)) known.set(index, run.by)

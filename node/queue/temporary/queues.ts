@@ -29,8 +29,8 @@ export interface TemporaryBindings {
   bind(queue: TemporaryQueue, exchange: string, options?: TypedBindOptions): Promise<void>
   unbind(queue: TemporaryQueue, exchange: string, options?: TypedBindOptions): Promise<void>
   /**
-   * Returns the queues on this peer that have a given binding. `target` is the id by which a publisher on another peer
-   * addressed that binding.
+   * Returns this peer's queues that have a given binding. `target` is the binding's id, as it appears in messages from
+   * other peers.
    */
   boundTo(target: string): Iterable<TemporaryQueue>
   onDeleted(queue: TemporaryQueue): void
@@ -65,8 +65,8 @@ export interface TemporaryOptions {
   /** The prefix of a generated name. */
   prefix?: string
   /**
-   * If true, only one client may use the queue. Two queues that were created with the same name during a network
-   * partition are normally merged afterwards, but an exclusive queue is never merged into the other queue.
+   * If true, only one client may use the queue, and its messages are never moved to another queue. Other queues are
+   * merged if both sides of a network partition created the same name.
    */
   isExclusive?: boolean
 }
@@ -98,9 +98,9 @@ export class TemporaryQueues {
   /** The consumers and requests that await replies from other peers, keyed by id. */
   readonly #listeners = new Map<string, { peer: PeerId; run: number | undefined; onReply: OnReply }>()
   /**
-   * For each peer that may have restarted, a timer that checks later whether it did. A peer's requests and its presence
-   * card both contain its `run` number, which changes at each restart. If the two numbers differ, we cannot tell yet
-   * which one is current, so we start this timer.
+   * For each peer that may have restarted, a timer that checks this again later. We suspect a restart when the `run`
+   * number in a peer's request differs from the one in its presence card. At that moment, we cannot tell which of the
+   * two numbers is current.
    */
   readonly #runChecks = new Map<PeerId, Timer>()
   readonly #byName = new Map<string, TemporaryQueue>()
@@ -126,9 +126,11 @@ export class TemporaryQueues {
   }
 
   /**
-   * Creates a queue on this peer. If `name` is undefined, the queue gets a generated name that begins with `prefix`.
-   * Any peer can locate the queue from such a name, without a lookup. Resolves with the queue once other peers can send
-   * to it, or with undefined if the name is taken. Rejects with `QueueFull`.
+   * Creates a queue on this peer, and resolves when other peers can send to the queue. Resolves with undefined if the
+   * name is taken. Rejects with `QueueFull` if there is not enough memory for another queue.
+   *
+   * If `name` is undefined, a name is generated. It contains this peer's id, so other peers need no lookup to find the
+   * queue.
    */
   async declare(name: string | undefined, options: TemporaryOptions = {}): Promise<TemporaryQueue | undefined> {
     const { me, random, registry, race, tell } = this.#options
@@ -181,10 +183,7 @@ export class TemporaryQueues {
     return new RemoteQueue({ ...place, name, admitsConsumers, run, clock, random, isDeleted, listen, request })
   }
 
-  /**
-   * Lists the names of all queues on this peer. A queue on another peer is included only if an application chose its
-   * name.
-   */
+  /** Lists the names of the temporary queues in the cluster. Generated names are listed only for this peer's queues. */
   names(): string[] {
     const chosen = [...this.#options.registry.names(temporaryEntries)].map((entry) =>
       entry.slice(temporaryEntries.length),
@@ -199,7 +198,7 @@ export class TemporaryQueues {
 
   /**
    * Sends a message to a temporary queue on any peer. Returns undefined if no queue has this name, and false if the
-   * queue is full. For a queue on another peer, the result is a promise, which rejects if publishing the message fails.
+   * queue is full. If the queue is on another peer, the result is a promise. That promise rejects if sending fails.
    */
   send(
     name: string,
@@ -214,9 +213,9 @@ export class TemporaryQueues {
   }
 
   /**
-   * Sends a message to temporary queues on another peer. Each of `targets` is the id of a queue or of a binding there.
-   * Resolves with the number of peers that have stored the message. Rejects with `QueueFull` if a queue does not accept
-   * the message, and with the usual errors of publishing if the message cannot be sent.
+   * Sends a message to temporary queues on another peer. `targets` has the ids of queues or bindings on that peer.
+   * Resolves with the number of peers that have stored the message. Rejects with `QueueFull` if a queue refuses the
+   * message. Also rejects if the message cannot be published.
    */
   async sendTo(peer: PeerId, targets: readonly string[], value: Uint8Array, options: SendingOptions): Promise<number> {
     const { copies, isTaken } = await this.#sendTo(peer, targets, value, options)
@@ -241,7 +240,10 @@ export class TemporaryQueues {
     for (const queue of [...this.#byName.values()]) queue.onRules()
   }
 
-  /** Call this when a peer's presence card has arrived or has been forgotten. */
+  /**
+   * Call this when a peer's presence card arrives or is dropped. If the peer will no longer confirm our messages, we
+   * stop waiting for its receipts.
+   */
   onCard(peer: PeerId): void {
     if (!this.#options.givesReceipts(peer)) this.#receipts.giveUpOn((each) => each === peer)
   }
@@ -285,8 +287,9 @@ export class TemporaryQueues {
   }
 
   /**
-   * Called when a registry entry has changed. If another peer wrote the entry, its name may conflict with one of our
-   * queues. If this peer wrote the entry but has no such queue, for example after a restart, the entry is cleared.
+   * Called when a registry entry has changed. If another peer wrote the entry, we check whether one of our queues has
+   * the same name. If we wrote the entry but no longer have the queue, we clear the entry. That happens after a
+   * restart, for example.
    */
   onEntry({ name: entry, value, author }: Entry): void {
     if (!entry.startsWith(temporaryEntries)) return
@@ -310,8 +313,8 @@ export class TemporaryQueues {
         .then(tell)
         .catch(() => undefined)
     else if (this.#placeOf(name) !== undefined)
-      // Move our messages to the other peer's queue, which has won the name. Errors from sending are ignored: if that
-      // peer has stopped, all other messages of its temporary queue are lost as well.
+      // The other peer's queue has won the name, so move our messages there. Ignore send errors. If that peer has
+      // stopped, its queue is gone, and our messages would have been lost with it anyway.
       queue.mergeInto(
         ({ value, headers }) => void Promise.resolve(this.send(name, value, { headers })).catch(() => undefined),
       )
@@ -393,8 +396,8 @@ export class TemporaryQueues {
     if (reply.re === 'taken') this.#receipts.onReceipt(from, reply)
     else if (listener?.peer === from) listener.onReply(reply, message)
     else if (reply.re === 'record') {
-      // No consumer has this id any more. It may have ended when this peer restarted. Cancel it on the other peer, and
-      // requeue the record.
+      // The record is for a consumer that no longer exists, perhaps because this peer restarted. Tell the queue's peer
+      // to cancel the consumer and to requeue the record.
       this.#sendControl(from, { do: 'end', id: reply.id })
       this.#sendControl(from, { do: 'settle', id: reply.id, how: 'nack', isUnused: true, numbers: [reply.number] })
     }
