@@ -1,7 +1,10 @@
 /**
- * Manages a replica's base snapshot, which stands in for the batches that retention has removed. This class advances
- * the snapshot before the store deletes old batches, serves the snapshot to lagging replicas, and fetches a snapshot
- * when this replica lags (like Raft's InstallSnapshot). See docs/architecture/logs.md, "Removing records".
+ * Manages a replica's base snapshot, which replaces the batches that retention has removed. The class has three tasks:
+ * - It writes a newer snapshot before the store deletes old batches.
+ * - It sends the snapshot to replicas that lag behind.
+ * - It downloads a snapshot if this replica lags behind, like Raft's InstallSnapshot.
+ *
+ * See docs/architecture/logs.md, "Removing records".
  */
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
@@ -101,12 +104,14 @@ export class BaseKeeper {
     await this.#working
   }
 
-  /** Deletes the records that the leader has marked as removed. The store deletes only whole segments. */
+  /** Frees the disk space of the records that the leader has marked as removed. Only whole segments can be deleted. */
   removeFrom(stored: StoredChain, rule: RetentionRule, now: number): void {
     if (this.#fetching?.writer === undefined) this.#work(() => this.#remove(stored, rule, now))
   }
 
-  /** Starts `act` unless another write is in progress. Returns whether `act` was started. */
+  /**
+   * Starts the disk operation `act`, unless an earlier operation is still running. Returns whether `act` was started.
+   */
   #work(act: () => Promise<void>): boolean {
     if (this.#working !== undefined) return false
     this.#working = act()
@@ -124,8 +129,9 @@ export class BaseKeeper {
     const { start, compacted } = stored.contents.removal
     const removed = endBefore(stored, start)
     const isWorthwhile = removed !== undefined && this.#canRemove(stored.neededFrom(removed), now)
-    // For retention, advance the snapshot only if that frees a segment. For compaction, always advance it, because all
-    // replicas must compact up to the same offset so that readers get the same records everywhere.
+    // Choose the position at which the next snapshot ends. Retention advances that position only if a segment can then
+    // be deleted. Compaction always advances it. All replicas must compact up to the same offset, so that readers get
+    // the same records from every replica.
     const to = latest((isWorthwhile && removed) || beginning, endBefore(stored, compacted) ?? beginning)
     if (to.term > 0) await this.#move(stored, to)
     const needed = stored.neededFrom(stored.chain.base)
@@ -133,8 +139,8 @@ export class BaseKeeper {
   }
 
   /**
-   * Whether the store could delete at least one whole segment before the offset `needed`. That offset counts records in
-   * the order in which they arrived in the store, so it differs from the offsets that applications see.
+   * Whether the store could delete at least one whole segment before the offset `needed`. `needed` is an offset in this
+   * peer's arrival log. It is not one of the partition offsets that applications see.
    */
   #canRemove(needed: number, now: number): boolean {
     const { log } = this.#options
@@ -168,8 +174,8 @@ export class BaseKeeper {
   }
 
   /**
-   * Starts a snapshot download if this replica cannot catch up in any other way. Each attempt asks a different replica.
-   * Call this on every tick.
+   * Starts a snapshot download if this replica lacks batches that the other replicas may already have removed. Each
+   * attempt asks a different replica. Call this on every tick.
    */
   tick({ lacksRemoved, chain }: StoredChain): void {
     const { clock, others, send } = this.#options
@@ -236,9 +242,10 @@ export class BaseKeeper {
 }
 
 /**
- * Returns the position of the last batch that the next base snapshot should cover: the batch just before the batch that
- * contains `offset`. Returns undefined if the snapshot cannot advance. The snapshot never covers the newest committed
- * batch, because new replicas learn the term from that batch.
+ * Returns the position at which the next base snapshot should end. The snapshot ends just before the batch that
+ * contains `offset`. Returns undefined if that position is not later than the end of the current snapshot.
+ *
+ * A snapshot never includes the newest committed batch, because new replicas learn the term from that batch.
  */
 function endBefore({ chain }: StoredChain, offset: number): Position | undefined {
   const first = chain.find(offset)?.position ?? chain.committed

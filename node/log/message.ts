@@ -30,20 +30,22 @@ export interface AppendItem {
    */
   readonly number: number
   /**
-   * The condition for the append: the key's last record must have this offset. If the new record has no key, the
-   * partition's last record must have this offset. Null means that there must be no such record yet.
+   * The condition for the append. The last record with the same key must have this offset. If the new record has no
+   * key, the partition's last record must have this offset. Null means that no such last record may exist.
    */
   readonly expect?: number | null
   /**
-   * If set, this record is the first of a set that must be appended atomically, and the value is the size of that set.
-   * Older versions ignore the field.
+   * Set only on the first record of an atomic group. The value is the number of records in that group. Older versions
+   * ignore the field.
    */
   readonly together?: number
 }
 
 /**
- * The result of appending one record. On success, `offset` is the record's offset. If the condition `expect` failed,
- * `conflict` is the actual offset of the last record of the key (or partition), or null if no such record exists.
+ * The result of appending one record. On success, `offset` is the record's offset.
+ *
+ * `conflict` is set instead if the record's condition (`AppendItem.expect`) was not met. Its value is the offset that
+ * the leader found in place of the expected offset, or null if the leader found no record.
  */
 export type AppendOutcome =
   | { readonly number: number; readonly offset: number }
@@ -53,8 +55,9 @@ export type AppendOutcome =
 export interface RegisterRequest {
   readonly name: string
   /**
-   * The change applies only if the stored value has this version. 0 means that the value must not exist yet. If
-   * `expect` is undefined, the request is a read, which returns the last value that the leader knows to be committed.
+   * The version that the register must have for the change to apply. 0 means that the register must not exist yet. If
+   * this field is undefined, the request only reads the register. The leader then returns the last value that it knows
+   * to be committed.
    */
   readonly expect?: number | undefined
   /** The new value. An empty value deletes the stored value. */
@@ -79,8 +82,8 @@ export type LogMessage =
   | { type: 'invite'; term: number }
   | { type: 'copy' }
   /**
-   * Requests one piece of the snapshot that replaces the oldest part of the receiver's log. When requesting any piece
-   * but the first, the sender sets `base` to the position of the snapshot that it is fetching.
+   * Requests one piece of the receiver's base snapshot. In a request for any piece after the first, `base` is the
+   * position of the snapshot that is being downloaded.
    */
   | { type: 'behind'; held: Position; base: Position; piece: number }
   | { type: 'base'; base: Position; piece: number; count: number; bytes: Uint8Array }
@@ -101,7 +104,7 @@ export interface Beat {
   readonly hasDisk: boolean
 }
 
-/** A part of a message that is too large for one frame. */
+/** One part of a split message. A message is split if it is too large for one frame. */
 export interface Piece {
   readonly type: 'piece'
   readonly bytes: Uint8Array

@@ -14,12 +14,12 @@ export class Waits {
   }
 
   /**
-   * Resolves with true as soon as `isDone` returns true. Resolves with false if `timeoutMs` passes first, or if the
-   * peer closes.
+   * Resolves with true as soon as `isDone` returns true. Resolves with false after `timeoutMs`, or when the peer
+   * closes.
    */
   async until(isDone: () => boolean, timeoutMs: number): Promise<boolean> {
-    // Add up the sleep intervals instead of reading the clock. Otherwise a process pause or a clock change could cause
-    // a timeout.
+    // Measure the elapsed time by adding up the sleep intervals. If we read the clock instead, a pause of the process
+    // or a jump of the clock could use up the whole timeout.
     for (let waitedMs = 0; !isDone(); ) {
       if (waitedMs >= timeoutMs || this.isClosed) return false
       const ms = Math.min(lookMsMax, lookMs + waitedMs / 10)

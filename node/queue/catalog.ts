@@ -129,12 +129,13 @@ export class Catalog {
   }
 
   /**
-   * Creates the queue, or replaces its rules. `settings` is stored for the gateway of `protocol`, and only that gateway
-   * interprets it. Rejects with `RegistryFull`.
+   * Creates the queue, or replaces its rules. `settings` holds the queue's protocol-specific settings, which only the
+   * gateway for `protocol` interprets. Rejects with `RegistryFull` if the registry has no room.
    */
   async declare(queue: TopicName, rules: Rules, protocol: string, settings: string): Promise<void> {
-    // Write the rules last. If the protocol's settings were newer than the rules, other peers would assume that a 0.1.0
-    // peer had written the settings. They would then replace the rules with rules derived from the settings.
+    // Write the rules after the settings. A peer of version 0.1.0 writes only the settings. So if the settings are
+    // newer than the rules, other peers assume that such a peer changed the queue. They then overwrite the rules with
+    // rules derived from the settings.
     await this.#options.registry.set(queue, protocol, settings, [rulesEntry, JSON.stringify(rules)])
   }
 
@@ -155,9 +156,9 @@ export class Catalog {
   }
 
   /**
-   * Adds support for queues that a 0.1.0 peer has declared through `protocol`. Such a peer writes the protocol's
-   * settings but no rules. The catalog uses `reader` to derive the rules from those settings, both for existing queues
-   * and for later changes.
+   * Adds support for queues that a peer of version 0.1.0 has declared through `protocol`. Such a peer writes the
+   * protocol's settings but no rules. The catalog calls `reader` to derive the rules from those settings. It does so
+   * now for the existing queues, and again whenever such a peer writes settings.
    */
   async adopt(protocol: string, shape: z.ZodType, reader: RulesReader): Promise<void> {
     if (this.#readers.has(protocol)) return
@@ -172,7 +173,7 @@ export class Catalog {
    */
   async addRules(queue: TopicName): Promise<void> {
     if (this.#missingRules(queue) === undefined) return
-    // Sync first, because the queue may have been deleted while this peer was offline.
+    // Fetch the latest registry entries first, because the queue may have been deleted while this peer was offline.
     await this.refresh()
     await this.changeRules(queue, () => this.#missingRules(queue))
   }

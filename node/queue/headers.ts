@@ -29,8 +29,8 @@ export interface RequestedAttributes {
 }
 
 /**
- * Encodes the attributes as headers. Delays and expiries become absolute times. So if the sender's clock is ahead,
- * which it can be by up to a minute, records are delayed longer and expire later.
+ * Encodes the attributes as headers. Delays and expiries are converted to absolute times, using the sender's clock.
+ * That clock can be up to a minute ahead. In that case, records are delayed longer and expire later.
  */
 export function headersOf(requested: RequestedAttributes, now: number): Headers {
   const { delayMs = 0, priority: urgency = limits.queuePriority, expiresMs, dedupId, dedupScope: scope } = requested
@@ -48,8 +48,8 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
 }
 
 /**
- * Decodes the send attributes of a record, and ignores invalid values. A dead letter is never delayed or deduplicated.
- * It expires only if it has the `expiresDead` header.
+ * Decodes the send attributes of a record, and ignores invalid values. If the record is a dead letter, its delay and
+ * deduplication id are ignored too. A dead letter expires only if it has the `expiresDead` header.
  */
 export function attributesOf(records: RecordBatch, at: number): SendAttributes {
   const headers = records.headers(at, 'grapevine-')
@@ -94,8 +94,8 @@ export function headersToResend(headers: Headers): Headers {
 }
 
 /**
- * Returns the headers for resending a dead letter, as `headersToResend` does. If the record was dead-lettered twice,
- * this also restores the dead-letter headers from the first time.
+ * Returns the headers for resending a dead letter. A record that was dead-lettered twice keeps its first dead-letter
+ * headers under the prefix `earlierPrefix`. This function restores those headers to their original names.
  */
 export function headersBeforeDeath(headers: Headers): Headers {
   const had = Object.entries(headers).filter(([name]) => name.startsWith(earlierPrefix))

@@ -108,7 +108,8 @@ export class Requests {
     const over = Promise.withResolvers<never>()
     over.promise.catch(() => undefined)
     this.#aborts.add(over.reject)
-    // One timer covers all steps. Computing the remaining time for each step would fail if the wall clock jumped.
+    // A single timer enforces the timeout of the whole request. A timer for each step would need the remaining time,
+    // and a jump of the wall clock would make that value wrong.
     const timer = clock.after(timeoutMs, () => over.reject(timedOut(topic, timeoutMs)))
     const id = Buffer.from(random.bytes(8)).toString('hex')
     try {
@@ -189,8 +190,8 @@ export class Requests {
       const given = await handler(codec.decode(record.value) as never, { headers, publisher, time, attempt })
       await replies.publish(codec.encode(given ?? null), { headers: about, confirm: 0 })
     } catch (error) {
-      // If we are shutting down, a `PeerClosed` error is caused by our own peer and not by the request. Release the
-      // request, so that another responder answers it.
+      // A `PeerClosed` error during our own shutdown is not the fault of the request. Requeue the request, so that
+      // another responder answers it.
       const isEnding = stopped.aborted || groups.isDraining || this.#closed
       if (isEnding && isError(error, 'PeerClosed')) return await record.release().catch(() => undefined)
       await replies
@@ -252,8 +253,8 @@ export class Requests {
 
 const respondConcurrency = 32
 /**
- * The reply subscription stays open this long after the last request, because resubscribing takes time. The value is an
- * estimate.
+ * How long the subscription for replies stays open after the last request. Keeping it open saves the time to subscribe
+ * again. The value is an estimate.
  */
 const idleMs = 5 * 60_000
 

@@ -60,8 +60,8 @@ async function declare(channel: Channel, fields: Fields<'queue.declare'>): Promi
   const { queue: name, passive, durable, exclusive, autoDelete, arguments: given } = fields
   const { scope } = channel.session
   if (passive) {
-    // A direct reply-to queue is exclusive to the requester's connection. Allow other connections to declare it
-    // passively, because a responder may use that to check whether the requester is still connected.
+    // A direct reply-to queue is exclusive to the requester's connection, but any connection may declare it passively.
+    // A responder can use a passive declaration to check whether the requester is still connected.
     const queue = await (name.startsWith(`${replyTo}-`) ? existingQueue(scope, name) : channel.queue(name))
     queue.touch()
     return { queue, isNew: false }

@@ -20,8 +20,8 @@ const serverNamePrefix = 'amq.gen-'
 export const replyTo = 'amq.rabbitmq.reply-to'
 
 /**
- * Tells the core how to derive queue rules from AMQP settings. This is needed for queues that a peer of version 0.1.0
- * has declared, because that version stored only the AMQP settings.
+ * Tells the core how to derive queue rules from AMQP settings. The core needs this for queues that were declared by a
+ * peer of version 0.1.0. That version stored the AMQP settings but no rules.
  */
 export function adoptQueues(broker: Broker): void {
   broker.adopt(protocol, storedSettings, rulesOf)
@@ -57,7 +57,7 @@ export async function declareQueue(scope: Scope, name: string, settings: QueueSe
   return declared
 }
 
-/** Creates the queue behind direct reply-to, which clients use without declaring it. */
+/** Creates the queue that receives a client's replies in RabbitMQ's direct reply-to. The client never declares it. */
 export function createReplies(scope: Scope): Promise<BrokerQueue> {
   const settings = { durable: false, exclusive: true, autoDelete: false, arguments: {} }
   return scope.queues.generate(`${replyTo}-`, declarationOf(scope, settings), { needsRight: false })

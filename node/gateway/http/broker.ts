@@ -78,13 +78,16 @@ export interface BrokerGroup<T = Uint8Array> extends Group<T> {
 }
 
 export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
-  /** `holder` is any object that identifies the receiving client. `ApiBroker.held` counts records by that object. */
+  /**
+   * `holder` is any object that identifies the receiving client. `ApiBroker.held()` uses it to report how many records
+   * each client has in flight.
+   */
   receive(options?: ReceiveOptions, holder?: object): Promise<BrokerRecord<T>[]>
   consume(options?: ConsumeOptions): AsyncIterable<BrokerRecord<T>>
   browsePart(part: QueuePart): Promise<Message<T>[]>
   /**
-   * Resolves with false if the queue is full and is configured to reject new messages. `send` makes this check itself.
-   * A publish directly to the queue's topic bypasses the check.
+   * Resolves with false if the queue is full and is configured to reject new messages. `send` already includes this
+   * check. Publishing directly to the queue's topic does not include it.
    */
   hasRoom(): Promise<boolean>
   /**
@@ -119,7 +122,9 @@ export interface Kept {
   queues: QueueSummary[]
 }
 
-/** The peer as the routes of the local API see it. All record values are raw bytes. */
+/**
+ * The interface through which the HTTP routes of the local API use the peer. The value of every record is raw bytes.
+ */
 export interface ApiBroker {
   /** The peer itself, for calls that involve no record values, such as status, friends, events and metrics. */
   readonly peer: Peer
@@ -137,26 +142,24 @@ export interface ApiBroker {
   /** Lists the named subscriptions of a topic. */
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   /**
-   * Binds queues to exchanges. This avoids opening the queue, which would require the caller to know the queue's
-   * settings.
+   * Binds queues to exchanges without opening the queues. To open a queue, the caller would have to know its settings.
    */
   readonly bindings: Bindings
-  /** If the topic stores a queue, returns the records with the queue's default delay and time to live applied. */
+  /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
   withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
   /**
-   * Returns a function to call before each publish to the topic. That function rejects with `QueueTooLong` if the
-   * topic's queue is full. There is such a function only for a queue that is configured to reject new messages when
-   * full.
+   * Returns a capacity check to call before each publish to a queue's topic. The check rejects with `QueueTooLong` if
+   * the queue is full. Returns undefined unless the queue is configured to reject new messages when it is full.
    */
   roomCheckOf(topic: TopicName): ((record: Outgoing<Uint8Array>) => Promise<void>) | undefined
   /**
-   * One function for each protocol that the peer serves. The function describes the protocol's server for `status()`.
-   * The class `Served` in `served.ts` adds and removes these functions.
+   * One function for each protocol that the peer serves. `status()` calls each function to get a description of that
+   * protocol's server. The class `Served` in `served.ts` maintains this set.
    */
   readonly serving: Set<() => ServedProtocol>
   /**
-   * Returns the number of in-flight records for each client. A key is the object that identified the client in
-   * `BrokerQueue.receive`.
+   * Returns the number of in-flight records for each client. The map's keys are the `holder` objects that were passed
+   * to `BrokerQueue.receive`.
    */
   held(): ReadonlyMap<object, number>
 }

@@ -43,8 +43,8 @@ export class Channel {
   }
 
   /**
-   * Sends a JSON message that can be as large as a record. Such messages are sent in order, and each waits until the
-   * socket's send buffer has room.
+   * Sends a JSON message that may be large because it contains a record's value. Each such message waits for the
+   * previous one, and for room in the socket's send buffer.
    */
   sendValue(message: object): void {
     this.#value = this.#value.then(() => this.sendFrame(JSON.stringify(message)))

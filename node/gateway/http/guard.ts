@@ -16,7 +16,7 @@ export interface ListenAddress {
   exclusive: true
 }
 
-/** Parses `HOST:PORT`. Throws `InvalidOption` if the text is malformed. `option` is the option name for that error. */
+/** Parses `HOST:PORT`. If the text is malformed, throws an `InvalidOption` error that names `option` as the cause. */
 export function parseHostPort(listen: string, option: string): ListenAddress {
   const match = /^(?:\[(?<six>[^\]]+)\]|(?<host>[^:]+)):(?<port>\d{1,5})$/.exec(listen)
   const host = match?.groups?.six ?? match?.groups?.host
@@ -51,8 +51,8 @@ export interface RequestHeaders {
 }
 
 /**
- * The WebSocket subprotocol that browsers request. A browser cannot set headers on a WebSocket, so it sends the API
- * token as the name of a second subprotocol.
+ * The WebSocket subprotocol that browsers request. A browser cannot set an `Authorization` header on a WebSocket. It
+ * therefore also requests a second subprotocol, whose name contains the API token.
  */
 export const socketProtocol = 'grapevine'
 const tokenProtocol = 'token.'
@@ -78,7 +78,7 @@ export function refusalOf(
 
 type Authority = { name: string; whole: string } | undefined
 
-/** Caches the last parsed URL, because most requests name the same host. */
+/** The last URL that was parsed, and the result. They are cached because most requests have the same host. */
 let lastRead: { url: string; authority: Authority } | undefined
 
 function authorityOf(url: string): Authority {

@@ -15,7 +15,9 @@ export interface HealthJson {
   shortfalls: Shortfall[]
 }
 
-/** A consumer group on a log. Only `log` and `name` are set if the log's leaders did not report the status in time. */
+/**
+ * A consumer group on a log. If the group's status did not arrive in time, only the fields `log` and `name` are set.
+ */
 export type LogGroupJson = Pick<LogGroupStatus, 'log' | 'name'> & Partial<LogGroupStatus>
 
 export interface LogsJson {

@@ -62,8 +62,8 @@ export class History {
     const rateOf = this.#logRates.next(now)
     let [appended, logLag] = [0, 0]
     for (const { name, state } of logs) {
-      // Skip the log if all replicas of one of its partitions are unreachable, because that partition reports 0 as its
-      // end offset.
+      // A partition shows no voters if all of its replicas are unreachable. Its end offset then shows as 0, which would
+      // make the sum wrong. Skip such a log.
       if (state.some(({ voters }) => voters.length === 0)) continue
       const end = state.reduce((sum, partition) => sum + partition.end, 0)
       appended += this.#add(`log/${name}`, 'appended', rateOf(name, end), now)

@@ -1,4 +1,6 @@
-/** Collects the records of one turn of the event loop, so that they reach a client in one message. */
+/**
+ * Collects the records that are delivered in one turn of the event loop, and sends them to the client in one message.
+ */
 import { limits } from '../../limits.ts'
 import type { BrokerRecord } from './broker.ts'
 

@@ -90,7 +90,10 @@ export function QueueSettings({ queue, rules }: { queue: QueueSummary; rules: Ru
   )
 }
 
-/** Sends only the changed settings, so that a value from a policy does not become a setting of the queue. */
+/**
+ * Saves only the settings that the user has changed. An unchanged value may come from a policy, and saving it would
+ * turn it into the queue's own setting.
+ */
 async function saveSettings(queue: QueueSummary, form: FormData): Promise<void> {
   const current = { maxLength: 0, maxBytes: 0, overflow: 'drop-head', ...queue.settings }
   const changes = changesOf(current, {
@@ -103,9 +106,9 @@ async function saveSettings(queue: QueueSummary, form: FormData): Promise<void> 
   const before = Object.entries(current).filter(([name]) => name in changes)
   if (before.length === 0) return
   const { options, ...ref } = refOf(queue)
-  // A stats request also applies the settings in its `options`. But the peer ignores them if it got the same settings
-  // in the previous request, even if another peer has changed the queue since. To prevent that, send two requests:
-  // first the current values, then the new values.
+  // A request to `/v1/queue/stats` also applies the settings in `options`. The peer ignores settings that are the same
+  // as in its previous request, even if another peer has changed the queue since then. So send the current values
+  // first, to make sure that the request with the new values is not a repeat.
   for (const values of [Object.fromEntries(before), changes])
     await post('/v1/queue/stats', { ...ref, options: { ...options, ...values } })
 }

@@ -39,9 +39,10 @@ export interface RemoteImporter {
 }
 
 /**
- * Imports definitions, and resolves when all connected peers have them. If the definitions are invalid, or an object
- * exists with different settings, rejects with `InvalidOption` before changing anything. If the import fails later, it
- * rolls back its changes.
+ * Imports the definitions, and resolves when all friends have received them.
+ *
+ * Rejects with `InvalidOption` if the definitions are invalid, or conflict with the settings of an existing object. In
+ * both cases, nothing is changed. If the import fails after it has made changes, it rolls them back.
  */
 export async function importDefinitions({ peer, definitions }: ImportOptions): Promise<Imported> {
   const remote = peer as Peer & Partial<RemoteImporter>
@@ -67,9 +68,9 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
     const { vhost, source, destination, destination_type: to, routing_key: routingKey, arguments: given } = defined
     const [scope, binding] = [scopeOf(vhost), { source, routingKey, arguments: given }]
     const options = await bindOptionsOf(scope, binding)
-    // The command line converts a number to a string if the number is too long to be parsed exactly. So we cannot tell
-    // whether a long string of digits was originally a number. If an argument is such a string, make the binding
-    // compare headers as text and ignore their types.
+    // When the command-line tool reads the definitions, it turns very long numbers into strings to preserve their
+    // digits. A long string of digits may therefore have been a number in the file. If the binding has such an
+    // argument, make the binding compare headers as text, regardless of their types.
     if (Object.values(given).some((value) => typeof value === 'string' && longNumber.test(value)))
       options.types = undefined
     if (to === 'exchange') await provideExchange(scope, destination)

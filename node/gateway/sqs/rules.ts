@@ -1,7 +1,9 @@
 /**
- * Converts SQS attributes to queue rules. A rule applies to all messages, whichever protocol they were sent through. If
- * no retention period is set, the SQS default of four days does not become a rule. That default therefore applies only
- * to messages that are sent through SQS.
+ * Converts SQS attributes to queue rules. A rule applies to all messages of the queue, including messages that are sent
+ * through other protocols.
+ *
+ * The default retention period of SQS, four days, is not converted to a rule. That default therefore applies only to
+ * messages that are sent through SQS.
  */
 import type { Rules } from '../../broker/queue-catalog.ts'
 import type { Attributes } from './attributes.ts'

@@ -55,9 +55,9 @@ export async function sendMessageBatch(call: Call): Promise<object> {
 }
 
 /**
- * Checks that each entry of a FIFO batch has the required group id and deduplication id. One missing id fails the whole
- * batch. A missing group id is reported as an invalid parameter here, although `SendMessage` reports it as a missing
- * parameter.
+ * Checks that each entry of a FIFO batch has the required group id and deduplication id. If one id is missing, the
+ * whole batch fails. The error for a missing group id is "invalid parameter" here, but "missing parameter" in
+ * `SendMessage`.
  */
 function checkIds(queue: SqsQueue, entries: readonly Input[]): void {
   const needsId = attributesOf(queue).ContentBasedDeduplication !== 'true'

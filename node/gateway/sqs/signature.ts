@@ -10,7 +10,7 @@ import { splitUrl } from './name.ts'
 
 type Signed = Pick<IncomingMessage, 'headersDistinct' | 'method' | 'url'>
 
-/** The allowed clock skew, as in AWS. This is also the time within which a request can be replayed. */
+/** The allowed clock skew, as in AWS. A captured request can be replayed for this long. */
 const skewMs = 15 * 60_000
 /** A presigned URL is valid for at most a week. */
 const expiresSecondsMax = 604_800

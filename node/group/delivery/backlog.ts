@@ -1,9 +1,9 @@
 /**
- * Holds the unacknowledged records of this member's slots, and the state of each record. Pure. `delivery-order.ts`
- * decides which record is delivered next.
+ * Holds the unacknowledged records of this member's slots, and the state of each record. The file is pure.
+ * `delivery-order.ts` decides which record is delivered next.
  *
- * A record moves from waiting to assigned to in flight, and leaves the backlog when it is acknowledged. It returns to
- * waiting if it is withdrawn, is nacked, or is not settled in time.
+ * A record is first waiting, then assigned to a consumer, and then in flight. The record leaves the backlog when it is
+ * acknowledged. It becomes waiting again after a nack, after a visibility timeout, or if its assignment is cancelled.
  */
 import type { DeadReason, FeedId, PeerId } from '../../types.ts'
 import { Delivery, type UnusedAttempt } from './delivery.ts'
@@ -70,8 +70,8 @@ export class Backlog {
   }
 
   /**
-   * The earliest time at which the delay of a newly added record ends. The dispatcher sets its timer to this time. Each
-   * call of `expire` resets the value to undefined.
+   * The earliest time at which a delay ends, among the records that were added since the last call of `expire`. The
+   * dispatcher sets its timer to this time.
    */
   get soonest(): number | undefined {
     return this.#soonest
@@ -111,16 +111,16 @@ export class Backlog {
   }
 
   /**
-   * Returns when the record's delay or visibility timeout ends (0 if it has neither), or undefined if the record is not
-   * in the backlog.
+   * Returns the time at which the record's delay or visibility timeout ends. Returns 0 if the record has neither.
+   * Returns undefined if the record is not in the backlog.
    */
   dueAtOf(feed: FeedId, index: number): number | undefined {
     return this.#index.get(feed, index)?.dueAt
   }
 
   /**
-   * Whether an application has any of the slot's records in flight. A record that is assigned to a consumer but not yet
-   * delivered is ignored, because it can move to another member with the slot.
+   * Whether any record of the slot is in flight. Records that are only assigned are ignored. No application has
+   * received them yet, so they can still move to the slot's next holder.
    */
   isBusy(slot: number): boolean {
     return (this.#inFlightBySlot[slot] ?? 0) > 0
@@ -134,7 +134,7 @@ export class Backlog {
     const { feed, index, offset, notBefore = 0 } = entry
     const known = this.#index.get(feed, index)
     if (known !== undefined) {
-      // A known record has a new offset if it was damaged on disk and then stored again.
+      // The record's offset changes if its batch was damaged on disk and then stored again.
       if (known.entry.offset !== offset) known.entry = { ...known.entry, offset }
       return
     }
@@ -150,12 +150,13 @@ export class Backlog {
   }
 
   /**
-   * Assigns up to `max` records to one consumer, and returns the deliveries. Each record is the first of its lane (a
-   * sequence of records that must stay in order, such as those of one key).
-   * - If `runMax` is set, later records of the same key are assigned too, up to `runMax` records in total.
-   * - `isLate` means that this consumer recently failed to settle a record in time. The consumer then gets no record
-   *   that has already timed out once.
-   * - Assignment stops at a large record if `admit` cannot reserve memory for it.
+   * Assigns up to `max` records to one consumer, and returns the deliveries. Normally only the first record of each
+   * lane is assigned.
+   * - If `runMax` is above 0, later records of the same key are assigned too. The call then assigns up to `runMax`
+   *   records in total.
+   * - `isLate` is true if this consumer recently failed to settle a record in time. Such a consumer gets no record that
+   *   has already timed out once.
+   * - The method stops at a large record if `admit` cannot reserve memory for that record.
    */
   take(
     max: number,
@@ -193,8 +194,8 @@ export class Backlog {
     const ids = new Set<string>()
     for (const record of lane.records) {
       const { dedupId } = record.entry
-      // Stop at a record that repeats a deduplication id. We know whether it is a duplicate only after the earlier
-      // record with that id is acknowledged.
+      // Stop at the second record with the same deduplication id. That record may be a duplicate, which we can decide
+      // only after the first record is acknowledged.
       if (dedupId !== undefined && ids.has(dedupId)) return
       if (dedupId !== undefined) ids.add(dedupId)
       // The caller has already assigned the first record.
@@ -238,8 +239,8 @@ export class Backlog {
   }
 
   /**
-   * Takes the records that must become dead letters, and returns a delivery for each. This works even if no consumer
-   * has spare capacity.
+   * Assigns the records that must become dead letters, and returns a delivery for each record. These deliveries need no
+   * spare capacity in any consumer.
    */
   takeDead(attemptsMax: number, termOf: TermOf, attemptsOf: AttemptsOf): Delivery[] {
     const { deadLetterCandidates } = this.#order
@@ -313,23 +314,27 @@ export class Backlog {
   }
 
   /**
-   * Whether the record was assigned before the latest seek. An acknowledgement normally covers a range of indexes that
-   * ends at the record. But a seek can make earlier records unacknowledged again, so the acknowledgement of such a
-   * delivery must cover only its own record.
+   * Whether the delivery was assigned before the latest seek.
+   *
+   * An acknowledgement normally covers earlier records too, but a seek may have made those records unacknowledged
+   * again. So if the result is true, the caller must acknowledge only the delivered record.
    */
   isFromBeforeSeek({ seekCount }: Delivery): boolean {
     return seekCount !== this.#seekCount
   }
 
-  /** Removes all records except those in flight. The reader then reads the log again from the new position. */
+  /**
+   * Called after a seek. Removes all records that are not in flight. The reader then refills the backlog from the
+   * group's new position.
+   */
   onSeek(isWanted: (entry: BacklogEntry) => boolean): void {
     this.#seekCount++
     for (const record of this.#index.latestFirst()) {
       const { entry } = record
       if (record.state === 'in-flight') {
         record.isSkipped = !isWanted(entry)
-        // An acknowledgement covers the indexes from `from` to `index`. Narrow that range to this record, because the
-        // seek may have made earlier records unacknowledged again.
+        // This record's acknowledgement would cover all indexes from `entry.from` to `entry.index`. The seek may have
+        // made the earlier records unacknowledged again, so remove them from that range.
         record.entry = { ...entry, from: entry.index }
       } else this.done(entry.feed, entry.index)
     }
@@ -356,8 +361,8 @@ export class Backlog {
   }
 
   /**
-   * Returns the deliveries of later records that are assigned but not yet in flight. When the given delivery is
-   * requeued, these deliveries must be requeued too, or they would overtake it. The list is empty unless the group
+   * Returns the deliveries that are later in the log than the given delivery, and are not yet in flight. A caller that
+   * requeues the given delivery must requeue these too, to preserve the order. The list is empty unless the group
    * delivers strictly in log order.
    */
   assignedBehind({ offset }: Delivery): Delivery[] {
@@ -381,11 +386,11 @@ export class Backlog {
   }
 
   /**
-   * Call this when another member, `by`, has delivered one of our records. It prevents a second delivery here until the
-   * time `until`. Does nothing if the record is already in flight here.
+   * Delays a record until the time `until`, so that we do not deliver it a second time. Call this when another member
+   * has delivered one of our records. `by` is that member. Does nothing if the record is already in flight here.
    *
-   * If the record is assigned to a local consumer, that delivery is withdrawn. Later records that must stay in order
-   * with this record are withdrawn too. Returns the withdrawn deliveries.
+   * If the record is assigned to a local consumer, that delivery is cancelled. So are the deliveries of the later
+   * records in its lane. Returns the cancelled deliveries.
    */
   holdBack(feed: FeedId, index: number, until: number, by: PeerId): Delivery[] {
     const record = this.#index.get(feed, index)
@@ -401,8 +406,8 @@ export class Backlog {
   }
 
   /**
-   * Sets a new end time, `at`, for a delay that `holdBack` started because member `by` had delivered the record.
-   * Returns false if the record has no such delay.
+   * Changes the end of a record's delay to the time `at`. The delay must come from a call of `holdBack` with the same
+   * member in `by`. Returns false if the record has no such delay.
    */
   holdBackUntil(feed: FeedId, index: number, at: number, by: PeerId): boolean {
     const record = this.#index.get(feed, index)
@@ -461,9 +466,8 @@ export class Backlog {
   }
 
   /**
-   * Evicts the newest waiting records from memory until at most `max` records remain. Evicted records are read from the
-   * log again later. If several records must stay in order, such as those of one key, the last of them is evicted
-   * first.
+   * Evicts the newest waiting records from memory until at most `max` records remain. The reader later reads the
+   * evicted records from the log again. Records are evicted only from the end of a lane.
    */
   shrink(max: number): void {
     for (const record of this.#index.latestFirst()) {
@@ -525,8 +529,8 @@ export class Backlog {
   }
 
   /**
-   * Lowers `#nextExpiry` if this record expires sooner. Delayed and in-flight records are skipped, because this method
-   * is called again when they become ready.
+   * Moves `#nextExpiry` to this record's expiry time, if that time is earlier. Ignores a record that is delayed or in
+   * flight. The method is called again when such a record becomes ready.
    */
   #noteExpiry({ entry: { expires }, state, dueAt, deadReason }: QueuedRecord): void {
     if (expires === undefined || state !== 'waiting' || dueAt > 0 || deadReason !== undefined) return

@@ -9,9 +9,9 @@ import { isKeyLane, Lane, QueuedRecord } from './queued-record.ts'
 import { ReadyQueue } from './ready-queue.ts'
 
 /**
- * The settings that affect delivery order. With `strictPriority`, a record is never delivered while a more urgent
- * record is ready. With `keepInFlight`, a record can be redelivered while later records of its key are in flight, as in
- * SQS.
+ * The settings that affect delivery order:
+ * - `strictPriority`: a record is never delivered while a record with a higher priority is ready.
+ * - `keepInFlight`: a record can be redelivered while later records of its key are in flight, as in SQS.
  */
 export type OrderSettings = Readonly<Pick<GroupSettings, 'strictPriority' | 'keepInFlight'>>
 
@@ -36,8 +36,8 @@ export class DeliveryOrder {
   }
 
   /**
-   * The number of ready lanes that are queued behind another lane of the same tenant. A lane is a sequence of ordered
-   * records. A tenant is a label, such as a customer id, that senders put on records.
+   * The number of ready lanes that are queued behind another lane of the same tenant. For example, a tenant with three
+   * ready lanes of equal priority adds 2 to this number.
    */
   get crowdedCount(): number {
     return this.#ready.crowded
@@ -76,7 +76,8 @@ export class DeliveryOrder {
     // The record may have used its last attempt. If so, it must become a dead letter now, without waiting for the other
     // in-flight records of its key.
     if (lane.out > 0 && isDeadLetterCandidate(record)) this.deadLetterCandidates.push(record)
-    // If a key's record timed out, the key goes to the back of the queue, so that it does not block other keys again.
+    // With the SQS-style setting `keepInFlight`, a lane goes behind the other ready lanes if its record has timed out.
+    // This keeps the lane from holding up the other lanes again.
     this.#wake(lane, record.hasExpired && this.#isAsInSqs(lane) ? true : undefined)
   }
 
@@ -93,8 +94,8 @@ export class DeliveryOrder {
     if (first === undefined) this.#removeLane(lane)
     if (first === undefined) return
     if (at === 0) this.#ready.delete(lane)
-    // The lane has just had its turn, so move it behind the other ready lanes. As an exception, the lane keeps its
-    // place if its next record has come back for redelivery without a nack.
+    // The lane has just had its turn, so move it behind the other ready lanes. The exception is a lane whose next
+    // record was requeued without a nack, for example after a timeout. That lane keeps its place.
     this.#wake(lane, first.placement !== 'returned')
   }
 
@@ -122,8 +123,8 @@ export class DeliveryOrder {
   #wake(lane: Lane, goesLast?: boolean): void {
     const [first] = lane.records
     if (first?.state !== 'waiting' || first.dueAt > 0) return
-    // As in SQS, a record that an application received is redelivered even while later records of its key are still in
-    // flight.
+    // A lane normally waits until none of its records is with a consumer. With the SQS-style setting `keepInFlight`, a
+    // redelivery need not wait for the later records of its key.
     const mayPass = first.wasDelivered && first.unusedAttempt === undefined && this.#isAsInSqs(lane)
     if (lane.out === 0 || mayPass) this.#setReady(first, goesLast)
   }

@@ -9,8 +9,9 @@ export interface LocalConsumer extends DeliveryTarget {
   fail(error: unknown): void
   end(): void
   /**
-   * Whether the consumer has requested no record since the time `since`, although records were waiting for it. The
-   * internal consumer that serves a queue's `receive()` may return true even if no records were waiting.
+   * Whether the consumer has stopped requesting records. This is true if records were waiting for the consumer, but its
+   * last request was before the time `since`. The internal consumer behind a queue's `receive()` can also be stalled
+   * when no records are waiting.
    */
   isStalled(since: number): boolean
   takeBack(): LoadedRecord[]

@@ -1,10 +1,12 @@
 /**
- * Decides how many extra records are assigned to a consumer in advance, beyond its concurrency. Pure.
+ * Decides how many extra records are assigned to a consumer in advance, beyond its concurrency. The file is pure.
  *
- * Each delivery attempt must first be written to the control topic. Without prefetching, a fast consumer would keep
- * waiting for those writes. The drawback is that a crash uses up one delivery attempt of every prefetched record.
- * Consumers with a low concurrency therefore get no prefetch, because the user may have chosen that concurrency to
- * limit how many records a crash affects.
+ * Each delivery attempt is written to the control topic before the consumer gets the record. Without prefetching, a
+ * fast consumer would keep waiting for those writes. The drawback is that a crash costs every prefetched record one
+ * delivery attempt.
+ *
+ * A consumer with a low concurrency gets no prefetch. The user may have chosen a low concurrency so that a crash
+ * affects few records.
  */
 import { limits } from '../../limits.ts'
 

@@ -35,8 +35,8 @@ export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions, 
 }
 
 /**
- * The maximum number of records that `firstOfKeys` examines, counted from the first unacknowledged batch. This bounds
- * the cost of a `receive()` call that finds no record. The value is an estimate.
+ * The maximum number of records that one call of `firstOfKeys` examines. The limit keeps a `receive()` call cheap when
+ * no record is available. The value is an estimate.
  */
 const keySearchMax = 5_000
 
@@ -48,7 +48,7 @@ export interface SlotRecord {
 
 interface FeedScan {
   next: number
-  /** For each slot, the index after its last record in this feed. */
+  /** For each slot, the index just after the slot's last record that we have read from this feed. */
   ends: Float64Array
 }
 
@@ -123,7 +123,7 @@ export class Reader {
 
   /**
    * Reads the log again from the first unacknowledged batch, to find the records of newly acquired slots. If the
-   * backlog is full, half of it is evicted first, because there would otherwise be no room for those records.
+   * backlog is full, the method first makes room by shrinking the backlog to half of its size limit.
    */
   restart(): void {
     if (!this.#limit.hasRoom) this.#options.backlog.shrink(limits.groupBacklogMax / 2)
@@ -224,7 +224,7 @@ export class Reader {
     return this.#lag.bySlot(this.#low.offset)
   }
 
-  /** The counts from the last call of `lag`. */
+  /** The numbers of delayed and in-flight records that the last call of `lag()` found. */
   get tally(): Tally {
     return this.#lag.tally
   }
@@ -251,8 +251,8 @@ export class Reader {
         this.#isFull = !this.#limit.hasRoom
       }
     } finally {
-      // There must be no `await` between the loop and this line. If the log changed during such a wait, `read` would
-      // find the flag still set, and the new records would never be read.
+      // Do not add an `await` between the loop and this line. During that wait, `read()` would do nothing because
+      // `#isReading` is still true. Records that arrived in the meantime would stay unread.
       this.#isReading = false
       const hasCaughtUp = this.#isCatchingUp
       this.#isCatchingUp = false
@@ -260,7 +260,10 @@ export class Reader {
     }
   }
 
-  /** Finds the offset at which reading starts. The log may begin with gigabytes of acknowledged records to skip. */
+  /**
+   * Finds the offset at which reading starts. This avoids reading the acknowledged records at the start of the log,
+   * which may amount to gigabytes.
+   */
   async #begin(): Promise<void> {
     while (!this.#hasBegun) {
       const { rewinds } = this.#open
@@ -274,8 +277,8 @@ export class Reader {
   }
 
   /**
-   * Returns the offset of the first unacknowledged record. A queue starts somewhat earlier, because it needs the
-   * preceding deduplication ids to detect duplicates.
+   * Returns the offset at which reading must start. This is normally the offset of the first unacknowledged record. For
+   * a queue the offset is earlier, because detecting duplicates requires the deduplication ids of earlier records.
    */
   async #firstNeeded(): Promise<number> {
     const { log, attributesOf, clock } = this.#options
@@ -283,8 +286,9 @@ export class Reader {
     if (attributesOf === undefined) return first
     const now = clock.now()
     const at = await log.at(first)
-    // Go back far enough to read every deduplication id that still matters. If the first unacknowledged batch has such
-    // ids, go back from the time of that batch instead of from now, because the batch may be old.
+    // Start `rememberedMs` before now, in order to read every deduplication id that still matters. The first
+    // unacknowledged batch may be old. If that batch has deduplication ids, start `rememberedMs` before the batch's
+    // time.
     const hasIds = at !== undefined && !('damaged' in at) && this.#open.hasIds(at.batch)
     return Math.min(first, log.offsetAt((hasIds ? Math.min(now, at.batch.head.fields.time) : now) - rememberedMs))
   }
@@ -307,8 +311,8 @@ export class Reader {
   }
 
   /**
-   * Adds the records of a batch to the backlog. Keep the loop as the last statement of this method: if other statements
-   * follow the loop, V8 discards its optimised code.
+   * Adds the records of a batch to the backlog. The loop must remain the last statement of this method. Otherwise V8
+   * discards the optimised code of the method.
    */
   #takeAll(at: StoredBatch, records: RecordBatch, ends: Float64Array, since: number): void {
     const ours = new Array<boolean | undefined>(this.#options.slots.count).fill(undefined)
@@ -331,8 +335,9 @@ export class Reader {
     const inKey = byKey && key !== undefined && attributes?.dedupId !== undefined
     const dedupId = inKey ? scopedId(key, attributes) : attributes?.dedupId
     const slot = slots.of(feed, index, key, dedupId)
-    // Skip records that are addressed to other groups, and compaction copies of records that this group does not need.
-    // A skipped record is never acknowledged by itself. The acknowledgement of the slot's next record covers it.
+    // Skip a record that is addressed to other groups. Also skip a compaction copy if this group does not need the
+    // original record. A skipped record gets no acknowledgement of its own. It is included in the acknowledgement of
+    // the next record in its slot.
     if (isForOthers(records, i, group) || this.#open.isRepeated(records, i, key)) return
     const window =
       dedupId === undefined ? 0 : this.#windowOf(dedupId, { feed, index, slot, time: head.time + records.timeDelta(i) })
@@ -352,8 +357,10 @@ export class Reader {
   }
 
   /**
-   * Registers a record's deduplication id, and returns the number of the record's lane among the records with that id.
-   * This is a separate method so that its closures are allocated only for records that have a deduplication id.
+   * Registers a record's deduplication id, and returns a lane number. Records with the same id and the same lane number
+   * are delivered one after another.
+   *
+   * This code is in a separate method so that records without a deduplication id do not allocate the closures.
    */
   #windowOf(dedupId: string, sent: Sent): number {
     const { duplicates, progress } = this.#options
@@ -367,9 +374,11 @@ export class Reader {
   }
 
   /**
-   * Returns the object that tracks how far we have read the batch's feed. If the feed has a gap before this batch,
-   * `ends` is moved past the gap. Otherwise the next acknowledgement in each slot would also cover the missing records,
-   * which may still arrive.
+   * Returns our read position in the batch's feed.
+   *
+   * An acknowledgement covers all records of its slot from the index `ends[slot]` up to the acknowledged record. If the
+   * feed has a gap before this batch, the method moves `ends` past the gap. Otherwise an acknowledgement would cover
+   * the missing records, which may still arrive.
    */
   #scanOf(batch: Batch): FeedScan {
     const { feed, fields: head } = batch.head
@@ -384,8 +393,9 @@ export class Reader {
   }
 
   /**
-   * Forgets how far we have read a feed once all of its records are acknowledged. That saves memory, because most such
-   * feeds get no more records. If more records do arrive, `#scanOf` rebuilds the entry from the group's progress.
+   * Called when all records of a feed are acknowledged. Most such feeds get no more records, so the method saves memory
+   * by deleting our read position in the feed. If more records do arrive, `#scanOf` restores the position from the
+   * group's progress.
    */
   #onFeedDone(feed: FeedId, next: number): void {
     if (this.#scans.get(feed)?.next === next) this.#scans.delete(feed)

@@ -1,6 +1,6 @@
 /**
- * Keeps a member's settings in sync with the settings of its group. When an application on this peer requests other
- * settings, this file computes the change to publish to the group.
+ * Keeps a member's settings equal to the settings of its group. An application on this peer may request different
+ * settings. This file then computes the change that the member publishes to the group.
  */
 import type { GrapevineError } from '../../errors.ts'
 import type { GroupSettings, TopicName } from '../../types.ts'
@@ -32,8 +32,9 @@ export class SharedSettings {
   }
 
   /**
-   * Remembers the requested settings. Returns true if they differ from the previous request on this peer. The caller
-   * ignores a repeated request, because applying it again could undo another member's later change.
+   * Remembers the requested settings. Returns true if they differ from the settings that were last requested on this
+   * peer. The caller ignores a request that is only a repeat. Applying a repeat could undo a change that another member
+   * has made in the meantime.
    */
   request(asked: GroupChange): boolean {
     const isNew = this.isNew(asked)
@@ -58,14 +59,15 @@ export class SharedSettings {
   }
 
   /**
-   * Adopts the settings of the group. Returns an error instead if a fixed setting, such as `type`, differs from ours.
+   * Copies the group's settings into this member's settings. Some settings, such as `type`, can never change. If the
+   * group and the member disagree on such a setting, the method copies nothing and returns an error.
    */
   adopt(): GrapevineError<'GroupConflict'> | undefined {
     const { topic, settings } = this.#options
     const shared = this.#state.settings
     const conflict = shared && conflictOf(this.#options, settings, shared)
-    // Ignore the `deadLetter` setting if it names the group's own topic, because the dead letters would then be
-    // redelivered for ever.
+    // Do not copy the group's `deadLetter` setting if its value is the topic that the group reads. The group would
+    // otherwise receive its own dead letters in an endless loop.
     if (conflict === undefined)
       Object.assign(settings, shared, shared?.deadLetter === topic && { deadLetter: settings.deadLetter })
     return conflict

@@ -19,7 +19,8 @@ export interface QuorumCommitOptions {
 
 interface PendingCommit {
   /**
-   * The number of our first heartbeat after the message. A voter that has received this heartbeat also has the message.
+   * The sequence number of the first heartbeat that we write after the message. A voter that has received this
+   * heartbeat has also received the message.
    */
   beat: number
   until: number
@@ -36,8 +37,8 @@ export class QuorumCommit {
   }
 
   /**
-   * Writes the message, and resolves with true once it is committed. Resolves with false if our lease expires first,
-   * because another member may then have taken over without seeing the message.
+   * Writes the message, and resolves with true once the message is committed. Resolves with false if our lease expires
+   * first. In that case, another member may have taken over our slots without seeing the message.
    */
   async commit(message: GroupMessage): Promise<boolean> {
     const { leaseMs, controlLog, roster, clock } = this.#options
@@ -45,8 +46,8 @@ export class QuorumCommit {
     const confirm = this.#majority()
     const committed = Promise.withResolvers<boolean>()
     this.#pending.add({ beat: roster.nextBeat, until: clock.now() + leaseMs, resolve: committed.resolve })
-    // Voters that are directly connected to us confirm this write. The heartbeats of the other voters show whether they
-    // have the message, and `update` checks those heartbeats.
+    // Only voters that are our friends can confirm this write directly. For the other voters, `update()` learns from
+    // their heartbeats whether they have the message.
     controlLog.write(message, { confirm, timeoutMs: leaseMs, among }).then(
       () => committed.resolve(true),
       (error) => {
@@ -56,7 +57,10 @@ export class QuorumCommit {
     return (await committed.promise) && roster.isLeaseValid(clock.now())
   }
 
-  /** Writes the message, and resolves with whether a majority has stored it. Unlike `commit`, this needs no lease. */
+  /**
+   * Writes the message. Resolves with true if a majority of the voters stores it in time. Unlike `commit`, this method
+   * does not check that our lease is still valid.
+   */
   async store(message: GroupMessage): Promise<boolean> {
     const { leaseMs, controlLog } = this.#options
     try {
@@ -96,8 +100,9 @@ export class QuorumCommit {
   }
 
   /**
-   * Returns the voters other than this member. The same array object is returned while the voters stay the same.
-   * Otherwise messages could not share a batch, because the publisher compares their lists of voters with `===`.
+   * Returns the voters other than this member. The method returns the same array object until the voters change. This
+   * lets control messages share a batch, because the publisher batches two messages only if their voter arrays are
+   * identical (`===`).
    */
   #otherVoters(): PeerId[] {
     const voters = this.#options.roster.voters?.peers ?? []

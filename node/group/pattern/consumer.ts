@@ -131,9 +131,9 @@ export class PatternConsumer<T>
   onTurnDue(): void {
     if (this.#isServing || this.#ended) return
     this.#isServing = true
-    // The matching topics take turns at assigning records to this consumer, and each turn writes a control message. If
-    // the concurrency is high, wait briefly before the next turn. The application settles more records in the meantime,
-    // so the turn can assign more records with one control message.
+    // The matching topics take turns at assigning records to this consumer. Each turn costs one control message. If the
+    // concurrency is high, wait briefly before the next turn, so that the application settles more records first. One
+    // turn can then assign more records.
     if (this.#concurrency < limits.groupBusyRecords) queueMicrotask(() => this.#giveTurns())
     else this.#clock.after(limits.groupCollectSoonMs, () => this.#giveTurns())
   }
@@ -143,8 +143,8 @@ export class PatternConsumer<T>
     this.#isServing = topic !== undefined
     if (topic === undefined) return
     topic.dispatcher?.serve()
-    // The topic's dispatcher assigns its records in a microtask. Give the next topic its turn in the microtask after
-    // that.
+    // `serve()` only queues a microtask, which assigns the topic's records. Queue the next topic's turn behind that
+    // microtask.
     queueMicrotask(() => this.#giveTurns())
   }
 

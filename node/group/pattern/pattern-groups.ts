@@ -41,8 +41,8 @@ export class PatternGroups {
   }
 
   /**
-   * Ends the consumers of all groups on patterns. This does not drain the underlying group on each matching topic,
-   * because the peer drains those groups together with its ordinary groups.
+   * Ends the consumers of all groups on patterns. Each such group consists of one ordinary group for each matching
+   * topic. This method does not drain those ordinary groups, because the peer drains them separately.
    */
   end(): void {
     for (const member of this.#members.values()) member.end()

@@ -1,9 +1,9 @@
 /**
- * Keeps the delivery count of each unacknowledged record in one slot. Pure.
+ * Keeps the delivery count of each unacknowledged record in one slot. The file is pure.
  *
- * Records that were delivered together are usually acknowledged together too. They are therefore stored as one entry,
- * called a run, which takes about as much memory as a single record. When part of a run changes, its records are stored
- * individually.
+ * Records that were delivered together are usually acknowledged together too. They therefore share one entry, called a
+ * run. A run takes about as much memory as the entry of a single record. If a change affects only part of a run, the
+ * run may be split into one entry for each record.
  */
 import type { Indexes } from './indexes.ts'
 
@@ -43,8 +43,8 @@ export class DeliveryCounts {
   }
 
   /**
-   * Raises the delivery count of the records to `count`. `firstAt` is the time of their first delivery, or 0. The
-   * caller must not modify `indexes` afterwards.
+   * Raises the delivery count of the records to `count`. `firstAt` is the time of their first delivery, or 0 if that
+   * time is unknown. This object may keep `indexes`, so the caller must not modify it afterwards.
    */
   add(indexes: Indexes, count: number, firstAt = 0): void {
     const at = this.#placeOf(indexes.first)
@@ -81,8 +81,9 @@ export class DeliveryCounts {
   }
 
   /**
-   * Forgets the oldest delivery counts. If most records are stored individually, forgets the oldest individual record.
-   * Otherwise forgets the oldest `Run`, which is a set of records that were delivered together.
+   * Evicts one entry. An entry holds the delivery count of either a single record or a `Run` (records that were
+   * delivered together). If most records have an entry of their own, the oldest such entry is evicted. Otherwise the
+   * oldest `Run` is evicted.
    */
   shift(): void {
     const [index] = this.#single.keys()

@@ -9,9 +9,10 @@ import { DeliveryCounts } from './delivery-counts.ts'
 import { bySlot, Indexes } from './indexes.ts'
 
 /**
- * The wire format of one feed's progress. In every slot, all records before the index `all` are acknowledged. `slots`
- * has an entry for each slot with further acknowledgements. That slot's records are also acknowledged if their index is
- * below `low` or within one of the `ranges`.
+ * The wire format of one feed's progress. A record is acknowledged in any of these cases:
+ * - Its index is below `all`.
+ * - Its index is below the value `low` of its slot.
+ * - Its index is within one of the `ranges` of its slot.
  */
 export interface FeedProgress {
   all: number
@@ -52,8 +53,8 @@ export class Progress {
   #hasForgotten = false
   #unused = 0
   /**
-   * The acknowledgements that have not been applied yet. They are applied together just before the progress is next
-   * read, because many acknowledgements can then be merged into a few ranges.
+   * The acknowledgements that have not been applied yet. They are collected until the progress is next read. Applying
+   * them together merges many acknowledgements into a few ranges.
    */
   #acks: Ack[] = []
 
@@ -111,8 +112,8 @@ export class Progress {
   }
 
   /**
-   * Returns the index up to which the feed's records are acknowledged in every slot, starting at the index `from`.
-   * `slots` is the number of slots in the group.
+   * Returns an index such that the feed's records from the index `from` up to that index are all acknowledged, whatever
+   * their slot. `slots` is the number of slots in the group.
    */
   doneInAllSlots(feed: FeedId, slots: number, from = 0): number {
     const known = this.#feeds.get(feed)
@@ -148,8 +149,8 @@ export class Progress {
   }
 
   /**
-   * Whether delivery counts may soon be evicted, or are being evicted already. One count is stored for each delivered
-   * but unacknowledged record, and at most `limits.groupAttemptsMax` counts are kept.
+   * Whether the number of stored delivery counts is near or at its limit, `limits.groupAttemptsMax`. Each record that
+   * is delivered but not acknowledged has one delivery count. Beyond the limit, the oldest delivery counts are evicted.
    */
   get isForgetting(): boolean {
     const enough = 0.9 * limits.groupAttemptsMax
@@ -185,9 +186,8 @@ export class Progress {
   }
 
   /**
-   * Sets the record's number of unused attempts, which were announced but never reached an application. The number is
-   * stored for at most `limits.groupAttemptsMax` records. For any further record, unused attempts count as real
-   * deliveries.
+   * Sets the number of unused attempts of a record. This number is stored for at most `limits.groupAttemptsMax`
+   * records. Beyond that limit, a record's unused attempts are treated as real deliveries.
    */
   setUnused(slot: number, feed: FeedId, index: number, times: number): void {
     const known = this.#feedOf(feed)
@@ -200,9 +200,9 @@ export class Progress {
   }
 
   /**
-   * Raises the delivery count of these records to `count`. Counts are kept for at most `limits.groupAttemptsMax`
-   * records. Beyond that limit the oldest counts are evicted, so their records may be delivered more often than
-   * `maxReceives` allows.
+   * Raises the delivery count of these records to `count`. At most `limits.groupAttemptsMax` records have a stored
+   * delivery count. Beyond that limit, the oldest delivery counts are evicted. A record that loses its delivery count
+   * may be delivered more often than `maxReceives` allows.
    */
   addAttempts(slot: number, feed: FeedId, indexes: Indexes, count: number, firstAt = 0): void {
     const known = this.#feedOf(feed)
@@ -302,8 +302,8 @@ export class Progress {
   }
 
   /**
-   * Returns the state of a feed, and creates it if needed. Returns undefined if there are too many feeds, in which case
-   * the feed's records may be redelivered.
+   * Returns the state of a feed, and creates the state if needed. Returns undefined for a new feed if there are too
+   * many feeds already. The acknowledgements of such a feed are not stored, so its records may be redelivered.
    */
   #feedOf(feed: FeedId): Feed | undefined {
     let known = this.#feeds.get(feed)
@@ -315,8 +315,8 @@ export class Progress {
   }
 
   /**
-   * Forgets the unused attempts in [from, to). The loop runs over the range or over the map, whichever is smaller. That
-   * matters because the map may have thousands of entries, while each acknowledgement may cover only one record.
+   * Forgets the unused attempts of the records with indexes in [from, to). The map `unused` may have thousands of
+   * entries, while the range may have only one index. The method therefore loops over the smaller of the two.
    */
   #forgetUnused({ unused }: Feed, from: number, to: number, slot?: number): void {
     if (unused.size === 0) return

@@ -16,8 +16,8 @@ export interface TemporaryConsumer {
   /** Called with each record. It may be called synchronously while a message is being sent, and must not throw. */
   onRecord(record: TemporaryRecord): void
   /**
-   * Whether the consumer can take a record now. When the answer changes, the consumer must call `queue.deliver()`,
-   * unless the change comes from settling a record.
+   * Whether the consumer can take a record now. Whenever the result changes, the consumer must call `queue.deliver()`.
+   * That call is unnecessary after settling a record, because settling triggers delivery automatically.
    */
   hasRoom(): boolean
   /** Consumers with a lower priority get records only while all higher-priority consumers are full. Default 0. */
@@ -30,8 +30,8 @@ export interface TemporaryConsumer {
   /** If true, the queue allows no other consumer. */
   readonly isExclusive?: boolean | undefined
   /**
-   * Called once, before the first record. If `isAdmitted` is false, the consumer has been ended because of a conflict
-   * with an exclusive consumer.
+   * Called once, before the first record, to report whether the queue has accepted the consumer. The queue refuses and
+   * ends a consumer if accepting it would violate exclusive access.
    */
   onAdmitted?(isAdmitted: boolean): void
   /** Called when the queue is deleted or its peer is gone. Not called after the consumer has ended. */
@@ -44,11 +44,14 @@ export interface TemporaryRecord extends TemporaryMessage {
   readonly attempt: number
   readonly redelivered: boolean
   /**
-   * The object that has the methods `ack`, `nack` and `reject`. For a temporary queue, this is the record itself. Until
-   * the record is settled, its bytes count against the memory budget of temporary queues.
+   * The object that has the methods `ack`, `nack` and `reject`. For a temporary queue, this is the record itself.
+   *
+   * An unsettled record still uses part of the memory budget of temporary queues.
    */
   readonly settlement: this
-  /** Temporary queues have no visibility timeout, so `extend` does nothing. */
+  /**
+   * Always undefined, because temporary queues have no visibility timeout. For the same reason, `extend` does nothing.
+   */
   readonly visibilityMs: undefined
   extend(): void
   ack(): void

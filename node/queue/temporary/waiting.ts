@@ -12,7 +12,7 @@ const compactAt = 1_024
 
 /** The messages of one priority level. */
 class PriorityLevel<M extends WaitingMessage> {
-  /** The messages that have never been delivered. The first of them is at index `#first`. */
+  /** The messages that have never been delivered. The array entries before the index `#first` are empty. */
   #fresh: (M | undefined)[] = []
   #first = 0
   /** The requeued messages, which are all older than those in `#fresh`. After sorting, the oldest message is last. */
