@@ -1,7 +1,7 @@
 /**
- * The publisher side of appending: sends one application's records to the leader of one partition. Each record gets a
- * sequence number and is resent to every new leader until a response arrives. Leaders deduplicate by sequence number,
- * so a retry does not append a record twice. See docs/architecture/logs.md, "Appending".
+ * Sends one application's records to the leader of one partition. Each record gets a sequence number. Until a response
+ * arrives, the record is resent to every new leader. Leaders deduplicate by sequence number, so a resent record is not
+ * appended twice. See docs/architecture/logs.md, "Appending".
  */
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
@@ -33,8 +33,8 @@ interface Pending {
   readonly record: Omit<RecordInput, 'time'>
   readonly expect: Expect
   /**
-   * Several records can form a set that must be appended atomically. This is the sequence number of the last record in
-   * this record's set.
+   * The sequence number of the last record in this record's atomic group. For a record that is appended alone, this is
+   * the record's own sequence number.
    */
   readonly last: number
   readonly endsAt: number
@@ -45,7 +45,7 @@ interface Pending {
   reject(error: unknown): void
 }
 
-/** The maximum number of records in one message. The value is an estimate. */
+/** The maximum number of records in one request to the leader. The value is an estimate. */
 const partMax = 5_000
 
 export class Appender {
@@ -80,8 +80,8 @@ export class Appender {
   }
 
   /**
-   * Appends the records atomically. They must fit into one batch. Waits first if too many earlier records await a
-   * response.
+   * Appends the records atomically. The records must fit into one batch. If too many earlier records are still pending,
+   * this method first waits for room.
    */
   async appendAll(
     records: readonly (Omit<RecordInput, 'time'> & { expect?: Expect })[],
@@ -135,8 +135,8 @@ export class Appender {
   }
 
   /**
-   * Call this after a commit. If the last send failed, tries again. The send may have failed because the leader's write
-   * queue was full, and a commit frees space in that queue.
+   * Retries sending if the last attempt failed. Call this after each commit. Sending fails while the leader's write
+   * queue is full, and a commit frees space in that queue.
    */
   onCommit(): void {
     if (this.#leaderlessSince !== undefined) this.#flushSoon()
@@ -179,7 +179,7 @@ export class Appender {
   #flushSoon(): void {
     if (this.#isFlushing) return
     this.#isFlushing = true
-    // Defer the flush, so that records appended by the same synchronous code share a message.
+    // Defer the flush, so that consecutive synchronous `append` calls share one request to the leader.
     queueMicrotask(() => {
       this.#isFlushing = false
       this.#flush()
@@ -207,10 +207,7 @@ export class Appender {
     }
   }
 
-  /**
-   * Returns as many unsent records as fit into one message. Records that must be appended atomically are never split
-   * across messages.
-   */
+  /** Returns as many unsent records as fit into one request to the leader. An atomic group is never split. */
   #nextPart(): Append['items'] {
     const items: Append['items'][number][] = []
     let bytes = 0
@@ -221,8 +218,8 @@ export class Appender {
       bytes += recordSize(record)
       const together = number > last ? pending.last - number + 1 : 0
       const isFull = bytes > limits.batchBytesMax || items.length >= partMax
-      // An atomic group of several records always starts a new message. The group must not be split, and we do not know
-      // yet whether it would fit into the current message.
+      // An atomic group of several records always starts a new request. The group must not be split, and we do not know
+      // yet whether it would fit into the current request.
       if (items.length > 0 && (together > 1 || (together === 1 && isFull))) break
       last = pending.last
       items.push({ number, record, ...(expect !== undefined && { expect }), ...(together > 1 && { together }) })

@@ -1,6 +1,6 @@
 /**
- * A common interface for records that are stored together, either in a batch or in a piece of the base snapshot. In a
- * snapshot, offsets can have gaps, because compaction has removed records.
+ * A common interface for reading the records of a batch and the records of a snapshot piece. The offsets in a snapshot
+ * can have gaps where compaction has removed records.
  */
 import { limits } from '../limits.ts'
 import { recordsOf } from '../topic/message.ts'

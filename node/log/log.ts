@@ -124,8 +124,8 @@ export class PublicLog<T> implements Log<T> {
   }
 
   #writable(entry: LogEntry): LogEntry {
-    // If two logs were created with the same name, the older log keeps the name. The newer log becomes read-only, and
-    // can be addressed only as `name@id`.
+    // If two logs were created with the same name, the older log keeps the name. The newer log becomes read-only. An
+    // application can reach the newer log only as `name@id`.
     if (this.name !== entry.name && this.#logs.entries.summaryOf(entry).isReadOnly)
       throw this.#noLog(
         `${this.name} is read-only because another log now owns the name. Append to ${entry.name} instead`,
@@ -156,17 +156,19 @@ export class PublicLog<T> implements Log<T> {
       const found = await partition.read(offset)
       const record = found && recordsIn<T>(found, number, this.#codec, offset).next().value
       if (record?.offset === offset) return record
-      // We could not read the record. Check whether it is still the key's last record. If so, retention has not removed
-      // it, which means that it is damaged on this replica and has yet to be repaired.
+      // We could not read the record. If retention has just removed it, `lastOffset()` has changed, and the loop tries
+      // again. Otherwise the record is damaged on this replica and has not been repaired yet.
       if (lastOffset() === offset) throw reads.failure(partition)
     }
     return undefined
   }
 
   /**
-   * Returns the offset of a key's last record, as confirmed by a majority of the voters. To get it, we send a
-   * conditional append whose expected offset can never match. The leader rejects the append, and the rejection contains
-   * the actual offset. Leaders of every Grapevine version support this.
+   * Returns the offset of a key's last record, as confirmed by a majority of the voters.
+   *
+   * To get the offset, we send a conditional append with an expected offset that can never match. The leader rejects
+   * the append with an error that contains the actual offset. This technique works with leaders of every Grapevine
+   * version.
    */
   async #askLeader(entry: LogEntry, partition: Partition, key: string, timeoutMs: number): Promise<number | null> {
     const appender = this.#appenderOf(entry, this.#partitionOf(entry, undefined, key))
@@ -215,9 +217,10 @@ export class PublicLog<T> implements Log<T> {
   }
 
   /**
-   * Remembers `entry` as the log that this object uses. Two logs can be created with the same name during a network
-   * partition, and only one of them keeps the name. Throws `LogSuperseded` if this object has been using the log that
-   * lost the name. Throws `PeerClosed` if the peer is closed.
+   * Remembers `entry` as the log that this object uses. Throws `PeerClosed` if the peer is closed.
+   *
+   * Throws `LogSuperseded` if the log that this object used before has lost its name to another log. That can happen
+   * when both sides of a network partition create a log with the same name.
    */
   #use<E extends LogEntry | undefined>(entry: E): E {
     const { naming, isClosed } = this.#logs
@@ -232,7 +235,7 @@ export class PublicLog<T> implements Log<T> {
     return entry
   }
 
-  /** Looks up the log. Concurrent appends share one lookup, which keeps them in order. */
+  /** Looks up the log's registry entry. Concurrent appends share one lookup, so that they stay in order. */
   #findInTurn(): Promise<LogEntry> {
     this.#finding ??= this.#find().finally(() => {
       this.#finding = undefined
@@ -299,8 +302,8 @@ export class PublicLog<T> implements Log<T> {
       numbers.map(async (number) => {
         const partition = await this.#copyOf(entry, number)
         const known = next.find(([read]) => read === number)?.[1]
-        // Retention may remove the first records before we read them. `isFirst` lets the reader skip ahead in that
-        // case, instead of failing. This is allowed only if the caller did not request a specific offset.
+        // Retention may remove the first records before we read them. If the reader starts or resumes at a specific
+        // offset, it then fails. Otherwise `isFirst` is true, and the reader skips the removed records.
         const isFirst = known === undefined && typeof from !== 'number'
         const start = known ?? (await this.#logs.reads.startOf(partition, from))
         return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }

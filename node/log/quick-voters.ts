@@ -1,8 +1,9 @@
 /**
- * Chooses the voters that receive a batch immediately. During a rapid stream of small batches, the leader sends each
- * batch only to as many voters as a quorum needs. It picks the voters that acknowledged an earlier batch fastest. The
- * other replicas receive several batches at a time, which saves most of the work on both sides. This file does no IO.
- * See docs/architecture/logs.md, "Appending".
+ * Chooses the voters to which the leader sends a batch immediately. During a rapid stream of small batches, the leader
+ * chooses only enough voters for a quorum. It prefers the voters that acknowledged an earlier batch fastest.
+ *
+ * The other replicas receive the batches later, several at a time. That is much cheaper for both the leader and those
+ * replicas. This file does no I/O. See docs/architecture/logs.md, "Appending".
  */
 import { limits } from '../limits.ts'
 import type { PeerId } from '../types.ts'
@@ -13,7 +14,10 @@ export class QuickVoters {
   /** The voters other than the leader. */
   readonly #voters: readonly ReplicaId[]
   readonly #needed: number
-  /** The numbers of the last two batches that were sent to all replicas immediately. */
+  /**
+   * `#last` is the number of the latest batch that was sent to all replicas immediately. `#before` is the previous
+   * value of `#last`.
+   */
   #last = 0
   #before = 0
   #sentAt = Number.NEGATIVE_INFINITY
@@ -46,7 +50,7 @@ export class QuickVoters {
     if (seq >= this.#last && this.#voters.includes(replica) && !this.#quick.includes(replica)) this.#quick.push(replica)
   }
 
-  /** The number of the batch that a replica must have acknowledged in order to count as caught up. */
+  /** A replica is considered caught up if it has acknowledged the batch with this number. */
   get caughtUpSeq(): number {
     return this.#before
   }

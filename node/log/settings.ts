@@ -79,7 +79,7 @@ export interface CheckedLogOptions {
   readonly change: LogChange
 }
 
-/** Throws `InvalidOption` or `InvalidTopic`. */
+/** Throws `InvalidTopic` if the name is invalid, and `InvalidOption` if an option is invalid. */
 export function checkLogOptions(name: string, options: object): CheckedLogOptions {
   const [base = ''] = String(name).split('@')
   parseTopic(base)
@@ -91,7 +91,7 @@ export function checkLogOptions(name: string, options: object): CheckedLogOption
   return { settings, isGiven, codec, change }
 }
 
-/** Throws `InvalidOption`. */
+/** Applies `change` to a log's retention and compaction settings. Throws `InvalidOption` if `change` is invalid. */
 export function changedKeeping(stored: StoredSettings, change: LogChange, codec: CodecName): StoredSettings {
   checkObject('settings', change)
   if ('keep' in change)
@@ -108,7 +108,7 @@ export function keepingOf(stored: StoredSettings): LogKeeping {
 
 const noOptions = checkOptions(appendOptions, {})
 
-/** Throws `InvalidOption`. */
+/** Throws `InvalidOption` if an option is invalid. */
 export function checkAppendOptions(options: AppendOptions | undefined): CheckedAppendOptions {
   if (options === undefined) return noOptions
   const checked = checkOptions(appendOptions, options)
@@ -116,23 +116,23 @@ export function checkAppendOptions(options: AppendOptions | undefined): CheckedA
   return checked
 }
 
-/** Throws `InvalidOption`. */
+/** Throws `InvalidOption` if an option is invalid. */
 export function checkAppendManyOptions(options: AppendManyOptions = {}): z.output<typeof appendManyOptions> {
   return checkOptions(appendManyOptions, options)
 }
 
-/** Throws `InvalidOption`. */
+/** Throws `InvalidOption` if the key or an option is invalid. */
 export function checkLatestOptions(key: string, options: LatestOptions = {}): z.output<typeof latestOptions> {
   checkTexts({ key })
   return checkOptions(latestOptions, options)
 }
 
-/** Throws `InvalidOption`. */
+/** Throws `InvalidOption` if an option is invalid. */
 export function checkRecoverOptions(options: RecoverOptions = {}): z.output<typeof recoverOptions> {
   return checkOptions(recoverOptions, options)
 }
 
-/** Throws `InvalidOption`. */
+/** Throws `InvalidOption` if an option is invalid. */
 export function checkReadOptions(options: LogReadOptions): CheckedReadOptions {
   return checkOptions(readOptions, options)
 }

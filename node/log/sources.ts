@@ -1,12 +1,12 @@
 /**
- * Finds the replica through which most of the recent appends entered the cluster. That replica is the preferred leader,
- * because its appends would then save the round trip to a leader on another peer.
+ * Finds the replica whose peer published most of the recent records. That replica is the preferred leader, because
+ * appending through a leader on the same peer saves a network round trip.
  */
 import type { ReplicaId } from './replica-id.ts'
 
 /**
- * `main` names no replica until at least `recordsMin` records have been counted. When the total exceeds `recordsMax`,
- * all counts are halved, so that recent traffic weighs more than old traffic. Neither value has been tuned.
+ * No replica is preferred until at least `recordsMin` records have been counted. When the total exceeds `recordsMax`,
+ * every replica's count is halved, so that recent records matter more than old records. Neither value has been tuned.
  */
 const [recordsMin, recordsMax] = [200, 2_000]
 

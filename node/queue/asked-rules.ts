@@ -1,15 +1,15 @@
 /**
  * When an application opens a queue with explicit settings, this file copies those settings into the queue's rules.
- * That is necessary because the settings are derived from the rules again whenever a rule changes. The old rules would
- * then overwrite the application's settings.
+ * Whenever a rule changes, the queue recomputes its settings from the rules. Without the copy, that step would discard
+ * the application's settings.
  */
 import type { GroupChange } from '../group/settings.ts'
 import { parseTopic } from '../wire/topic.ts'
 import type { Rules } from './rules.ts'
 
 /**
- * Returns the rules with the requested settings (`asked`) merged in, or undefined if the rules need no change.
- * `current` holds the settings that result from `rules` and the defaults.
+ * Returns `rules` with the requested settings (`asked`) merged in, or undefined if no rule needs to change. `current`
+ * holds the settings that the existing rules produce, including defaults.
  */
 export function rulesWith(rules: Rules, current: GroupChange, asked: GroupChange): Rules | undefined {
   const changed = <N extends keyof GroupChange>(name: N) => (asked[name] === current[name] ? undefined : asked[name])
@@ -18,7 +18,8 @@ export function rulesWith(rules: Rules, current: GroupChange, asked: GroupChange
   const hasTarget = (rules.deadLetter ?? rules.deadLetterQueue) !== undefined
   const [deadLetterQueue, dropDead] = hasTarget ? [changed('deadLetter'), changed('dropDead')] : []
   const changes: Rules = {
-    // In the settings, 0 means "no limit". In the rules, 0 would be a real limit, so remove the rule instead.
+    // A setting of 0 means "no limit", but a rule of 0 is a real limit. So convert 0 to undefined, which removes the
+    // rule.
     ...(maxLength !== undefined && { maxLength: maxLength || undefined }),
     ...(maxBytes !== undefined && { maxBytes: maxBytes || undefined }),
     ...(overflow !== undefined && { overflow }),

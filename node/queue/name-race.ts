@@ -21,11 +21,11 @@ export interface NameRaceOptions {
 /** The interval at which a peer that lost the claim checks for the winner's registry entry. */
 const lookMs = 25
 /**
- * A peer that failed to get the claim pauses and then retries. These two values set how fast its pauses grow, and their
- * maximum.
+ * A peer that loses the claim pauses and then retries. Each pause is `pauseFactor` times as long as the previous pause,
+ * up to `pauseMsMax`.
  *
- * A retry can interrupt the winner while the winner is releasing the claim. The winner then backs off and tries the
- * release again. The loser's pauses must outgrow the winner's back-off, so that a release eventually succeeds.
+ * The loser's retry can collide with the winner's attempt to release the claim. The winner then backs off and tries
+ * again. The loser's pauses must become longer than the winner's back-off, so that the release eventually succeeds.
  */
 const pauseFactor = 4
 const pauseMsMax = 2 * limits.claimRetryMsMax
@@ -39,9 +39,11 @@ export class NameRace {
   }
 
   /**
-   * Competes for the name of a registry entry. If this peer wins, the caller must write the entry. The claim is
-   * released after `limits.nameHeldMs`, or earlier if the caller calls the returned function. The result is undefined
-   * if `isTaken` reports that the name is already in use. Rejects with `PeerClosed` if this peer closes.
+   * Competes with other peers for the right to write the registry entry named `entry`.
+   * - If this peer wins, the result is a function that releases the claim. The caller must then write the entry. The
+   *   claim is released automatically after `limits.nameHeldMs`.
+   * - If `isTaken` returns true, the name is already in use, and the result is undefined.
+   * - If this peer closes, the call rejects with `PeerClosed`.
    */
   async enter(entry: string, isTaken: () => boolean): Promise<(() => void) | undefined> {
     const { claims, members } = this.#options

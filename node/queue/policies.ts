@@ -79,8 +79,8 @@ export class Policies {
   }
 
   /**
-   * Returns the queue's own rules merged with the matching policy, or `own` itself if no policy matches. Returns the
-   * same object until the policies change.
+   * Returns the queue's own rules merged with the matching policy, or `own` itself if no policy matches. The result is
+   * cached until a policy changes, so repeated calls return the same object.
    */
   applyTo(queue: string, own: Rules): Rules {
     const all = this.#compiled()

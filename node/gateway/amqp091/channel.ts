@@ -55,8 +55,8 @@ export class Channel {
   /** The last `basic.publish` frame and its parsed form, cached because most publishes are identical. */
   #lastPublish: { bytes: Buffer; method: Method } | undefined
   /**
-   * A cache for publishers that send many messages that differ only in their body. It holds the bytes that precede the
-   * body, and the routing keys and headers parsed from those bytes. `#publishMatching` uses the cache to skip parsing.
+   * A cache that lets `#publishMatching` skip parsing when consecutive messages differ only in their body. `pattern`
+   * holds the bytes that precede the body. The cache also holds the parsed routing keys and headers.
    */
   #alike: (Alike & { readonly pattern: PublishPattern }) | undefined
   /**
@@ -120,8 +120,8 @@ export class Channel {
   }
 
   /**
-   * If the last two messages had the same method and properties, remembers the bytes that precede the body, so that
-   * `#publishMatching` can recognise further such messages. `body` is the offset of the last message's body.
+   * Caches the bytes that precede a message's body, if the last two messages had the same method and properties.
+   * `#publishMatching` compares later messages with the cached bytes. `body` is the offset of the body in `bytes`.
    */
   #rememberPattern(bytes: Buffer, body: number): void {
     const { repeated } = this.publisher
@@ -133,9 +133,9 @@ export class Channel {
   }
 
   /**
-   * The fast path for publishing. Starting at offset `at`, publishes each complete message whose frames match the
-   * pattern that `#rememberPattern` has stored, without parsing the frames. Returns the offset after the last of these
-   * messages, or undefined if no message matches.
+   * The fast path for publishing, which does not parse frames. Publishes the consecutive messages in `bytes` that match
+   * the cached pattern, starting at offset `at`. Returns the offset after the last match, or undefined if there is no
+   * match.
    */
   #publishMatching(bytes: Buffer, at: number): number | undefined {
     const alike = this.#alike
@@ -157,8 +157,8 @@ export class Channel {
   }
 
   /**
-   * Passes the messages that the client has published on to the core, which stores them. Call this after reading all
-   * frames of an input chunk.
+   * Passes the client's newly published messages to the core, which stores them. Call this after reading all frames of
+   * an input chunk.
    */
   flush(): void {
     this.#publishAt = undefined
@@ -250,8 +250,8 @@ export class Channel {
   }
 
   settle(...settled: Parameters<Deliveries['settle']>): void {
-    // Settling frees room under the channel-wide prefetch limit. Pause deliveries meanwhile, because otherwise the
-    // consumer of the settled message would always get that room before the other consumers.
+    // Settling a message frees room under the channel-wide prefetch limit. Pause deliveries while settling. Otherwise
+    // the consumer that settled the message would always take the free room, and starve the other consumers.
     this.#isSettling = true
     this.deliveries.settle(...settled)
     this.#isSettling = false

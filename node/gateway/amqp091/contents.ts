@@ -78,8 +78,8 @@ export class Contents {
   }
 
   /**
-   * If a message is only partly received, copies its properties out of the input chunk, so that the chunk can be freed.
-   * Call this after each chunk. Throws `AmqpError`.
+   * Call this after each input chunk. If a message is still incomplete, this method copies the message's properties out
+   * of the chunk, so that the chunk can be freed. Throws `AmqpError`.
    */
   park(): void {
     if (this.#properties === undefined || this.#isParked) return

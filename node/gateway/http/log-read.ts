@@ -47,7 +47,8 @@ class ReadSession {
   #open(text: string): void {
     this.#isOpen = true
     void this.#deliver(parseJson(text, readOpening)).then(
-      // The read has ended without a failure. Close the socket without an error message, so that the client reconnects.
+      // The stream of records has ended without a failure. Close the socket without sending an error. The client then
+      // reconnects.
       () => this.#channel.close(),
       (error) => {
         this.#channel.send({ type: 'error', ...failureOf(error) })

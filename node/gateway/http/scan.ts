@@ -1,6 +1,6 @@
 /**
- * Finds the records that match a filter in a topic or in a partition of a log. One scan is limited in time and in the
- * number of records, and reports where the next scan should continue.
+ * Scans a topic, or one partition of a log, for records that match a filter. A scan stops at a time limit or a record
+ * limit. The result says where the next scan should continue.
  */
 import { isUtf8 } from 'node:buffer'
 import { z } from 'zod'
@@ -11,7 +11,10 @@ import { base64Of } from './respond.ts'
 export const whole = z.coerce.number().int().min(0)
 
 export const scanQuery = z.strictObject({
-  /** The scan starts at `offset`, or else at `time` (in ms). By default, it starts at the earliest record. */
+  /**
+   * Where a scan with the order `oldest` starts. `offset` takes precedence over `time` (in ms). Without either, the
+   * scan starts at the earliest record.
+   */
   offset: whole.optional(),
   time: whole.optional(),
   order: z.enum(['oldest', 'newest']).default('oldest'),
@@ -139,7 +142,8 @@ async function scanBackwards<R extends Scanned, Shown extends Pick<Scanned, 'off
     end = isCut ? (found.records.at(-1)?.offset ?? start) : start
     const lookedTo = isCut ? found.records.at(-1)?.time : oldest
     if (lookedTo !== undefined) found.lookedTo = lookedTo
-    // This range of offsets had no records. Scan twice as many offsets next, because compaction can leave long gaps.
+    // The scanned range had no records. Double the size of the next range, because compaction can leave long gaps
+    // between offsets.
     else window = Math.min(2 * window, limits.apiLookedMax)
   }
   return { ...found, next: end }

@@ -33,16 +33,16 @@ export async function searchRecords(broker: ApiBroker, query: ScanQuery & { topi
   // Return early for an unknown topic, because subscribing would create the topic.
   if (before === undefined) return { records: [], looked: 0, startOffset: 0, endOffset: 0 }
   const isArriving = before.held !== 'carry'
-  // This peer may not normally store the topic. If so, keep a subscription open until the search ends, because the peer
-  // stores the topic only while it is in use.
+  // If this peer is not a permanent carrier, it stores the topic only while the topic is in use. In that case, keep a
+  // subscription open until the search ends.
   const holding = isArriving ? topic.subscribe({ from: 'latest', keepsOffsets: false }) : undefined
   try {
     const deadline = Date.now() + limits.apiSearchMs
     await holding?.ready
     let found = await find({ topic, query, status, isArriving }, deadline)
     if (isArriving && found.looked === 0) {
-      // The topic may seem empty only because its records have not arrived yet. `fill` waits for the records from the
-      // peers that store the topic, or throws `ReadTimeout`.
+      // The topic may seem empty only because its records have not arrived from other peers yet. `fill` waits until the
+      // records arrive, or throws `ReadTimeout`.
       await fill(topic)
       found = await find({ topic, query, status, isArriving: false }, Date.now() + limits.apiSearchMs)
     }
@@ -95,8 +95,8 @@ async function read(topic: BrokerTopic, from: StartPosition, visit: (message: By
   let idle: NodeJS.Timeout | undefined
   try {
     await subscription.ready
-    // Stop when records no longer arrive. That happens at the end of the topic, and while the peer repairs damaged
-    // data.
+    // Stop if no record arrives for a while. Either we have reached the end of the topic, or this peer is repairing
+    // damaged data.
     idle = setTimeout(() => stop.abort(), limits.apiIdleMs)
     for await (const batch of subscription.batches()) {
       idle.refresh()

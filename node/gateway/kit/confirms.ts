@@ -1,6 +1,6 @@
 /**
- * Sends publisher confirms, covering as many messages as possible with each reply. Messages go to different queues, so
- * they may be stored in a different order than they were published.
+ * Sends publisher confirms. Each confirm covers as many messages as possible. Messages can be stored out of publish
+ * order, because they go to different queues.
  */
 
 export interface ConfirmsOptions {
@@ -66,8 +66,8 @@ export class Confirms {
 
   /**
    * Removes `count` tags, starting at `from`, from the unconfirmed ranges. Returns false if the tags were already
-   * removed. That happens when a message was routed to several queues, and was nacked because one of those queues
-   * failed to store it.
+   * removed. For example, a message is routed to two queues. The first queue fails, so we nack the message and remove
+   * its tag. When the second queue stores the message, the tag is already gone.
    */
   #removeUnconfirmed(from: number, count: number): boolean {
     const to = from + count

@@ -98,8 +98,8 @@ export function Chart({ title, lines: given, history, show = count, isBytes = fa
 }
 
 /**
- * Returns a round number for the top of the vertical axis. Half of that number is an integer, because the axis also has
- * a tick in the middle.
+ * Returns a round number for the top of the vertical axis. The number is even, so that the label in the middle of the
+ * axis is also an integer.
  */
 function axisTop(highest: number, isBytes: boolean): number {
   const unit = isBytes && highest > 1 ? 1_024 ** Math.floor(Math.log2(highest) / 10) : 1

@@ -1,4 +1,4 @@
-/** Lists and redrives the dead letters of a group on a topic or a log. */
+/** Shows the dead letters of a consumer group, and lets the user redrive them. The group may read a topic or a log. */
 import { useEffect, useState } from 'preact/hooks'
 import type { DeadLettersJson } from '../http/group.ts'
 import type { ShownRecord } from '../http/search.ts'
@@ -11,7 +11,6 @@ import { useTopics } from './topics.tsx'
 const lettersMax = 100
 
 export interface DeadLettersProps {
-  /** The name of the group. */
   name: string
   /** The topic or log that the group reads. */
   from: string
@@ -25,7 +24,8 @@ export interface DeadLettersProps {
 export function DeadLetters({ name, from, to, api, group }: DeadLettersProps) {
   const [letters, setLetters] = useState<ShownRecord[]>([])
   const [failure, setFailure] = useState('')
-  // Request the dead letters only once the dead-letter queue has records. An earlier request would create that queue.
+  // Do not request the dead letters while `end` is 0. The dead-letter queue may not exist yet, and the request would
+  // create it.
   const end = useTopics()?.find((topic) => topic.name === to)?.endOffset ?? 0
   const look = async () => {
     if (end === 0) return

@@ -23,8 +23,8 @@ const dropsMax = 6
 /** If the cluster has more peers than this, their names appear only after zooming in. */
 const namedMax = 60
 /**
- * The line between two peers has the length `lineSum` divided by the number of peers, limited to the range from
- * `lineMin` to `lineMax`. Shorter lines let a large cluster fit the canvas.
+ * The length of the line between two peers is `lineSum` divided by the number of peers, so that a large cluster fits
+ * the canvas. The length is at least `lineMin` and at most `lineMax`.
  */
 const lineMax = 170
 const lineMin = 60

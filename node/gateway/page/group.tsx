@@ -156,8 +156,8 @@ function Change({ group }: { group: GroupSummary }) {
   const change = async (form: FormData) => {
     const { options, ...ref } = refOf(group)
     const wanted = { maxReceives: numberIn(form, 'receives'), deadLetter: textIn(form, 'dead') }
-    // The peer ignores a request that repeats the settings of the previous request, even if another peer has changed
-    // the settings in between. To make sure that the new values are not ignored, send the current values first.
+    // The peer ignores a request that repeats the previous request, even if another peer has changed the settings
+    // since. So send the current settings first. The new settings then cannot be mistaken for a repeat.
     for (const values of [{ maxReceives, deadLetter }, wanted])
       await post('/v1/group', { ...ref, options: { ...options, ...values } })
     return `The settings of ${group.name} were changed.`

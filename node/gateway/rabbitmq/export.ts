@@ -5,7 +5,7 @@ import { brokerOf } from '../contract.ts'
 import { Objects } from './objects.ts'
 import { parametersOf } from './quotas.ts'
 
-/** A client object for a peer that runs in another process. That process performs the export. */
+/** A client that is connected to a peer in another process. The client asks that peer to perform the export. */
 export interface RemoteExporter {
   exportDefinitions(): Promise<object>
 }

@@ -59,8 +59,8 @@ export class Objects {
       for (const name of await queues.names()) {
         const queue = await queues.find(name)
         const { ready, inFlight, members = [] } = summaries.get(storedNameOf(namespace, name)) ?? {}
-        // A queue whose group has no members has no consumers. Otherwise ask for the number of consumers, because a
-        // peer may have joined the group without a consumer, only to expire messages.
+        // If the queue's group has no members, the queue has no consumers. Otherwise we must ask the queue, because not
+        // every member has a consumer. A peer may join the group only to expire messages.
         const consumers = members.length === 0 ? 0 : await queue?.consumers()
         if (queue !== undefined) described.push(describeQueue(namespace, queue, { ready, inFlight, consumers }))
       }
@@ -116,7 +116,7 @@ export class Objects {
         return { name, vhost, durable, auto_delete, arguments: given }
       }),
       policies: await this.policies(vhost),
-      // Omit the bindings of temporary queues, because they are deleted with their queues.
+      // Omit the bindings of temporary queues, because such a binding is deleted together with its queue.
       bindings: bindings
         .filter((each) => each.source !== '' && (each.destination_type === 'exchange' || isDurable(each)))
         .map(({ properties_key, ...binding }) => binding),

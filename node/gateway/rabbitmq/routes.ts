@@ -59,8 +59,8 @@ export function addRoutes(app: FastifyInstance, peer: Peer): void {
       url: `/api${url}`,
       handler: async (request, reply) => {
         const { params, body, query } = request as Pick<Asked, 'params' | 'body' | 'query'>
-        // As in RabbitMQ, an administrator can view all vhosts, so a GET request runs as `anybody`, a user with all
-        // permissions. Any other request needs the administrator's own permissions in the vhost.
+        // As in RabbitMQ, an administrator can view all vhosts. A GET request therefore runs as `anybody`, a user with
+        // all permissions. Other requests run with the administrator's own permissions.
         const user = method === 'GET' ? anybody : request.user
         const answer = await act({ params, query, body, reply, objects: new Objects({ peer, broker, user }) })
         if (answer === undefined) return reply.code(reply.statusCode === 200 ? 204 : reply.statusCode).send()

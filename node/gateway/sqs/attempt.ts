@@ -1,4 +1,7 @@
-/** Implements `ReceiveRequestAttemptId`: a receive that is retried after a lost response returns the same messages. */
+/**
+ * Implements `ReceiveRequestAttemptId`. A client that lost the response to a receive request can repeat the request
+ * with the same id. The client then gets the same messages.
+ */
 import type { Call } from './call.ts'
 import type { SqsQueue } from './queues.ts'
 
@@ -10,8 +13,11 @@ export interface Attempt {
 }
 
 /**
- * Returns the messages of the earlier receive with this id, and restarts their visibility timeout. Returns undefined if
- * there was no such receive, if one of its messages has been settled since, or if the timeout has ended.
+ * Repeats the response to the earlier receive request with this `id`, and restarts the visibility timeout of its
+ * messages. Returns undefined in these cases:
+ * - There was no such request.
+ * - One of the messages has since been settled.
+ * - The visibility timeout has expired.
  */
 export async function repeated(
   { queues }: Call,

@@ -19,14 +19,14 @@ export class BodyReader {
   /** The total size of the requests that are still being received. */
   #pendingBytes = 0
   /**
-   * One callback for each request whose body was completed in this turn of the event loop. The callback resolves the
-   * promise that `read` has returned.
+   * One callback for each request whose body finished arriving in this turn of the event loop. Each callback resolves
+   * the promise that `read` returned for its request.
    */
   #complete: (() => void)[] = []
 
   /**
-   * Reads a request body, and stops reading if a limit is exceeded. This method uses stream events, because an async
-   * iterator would make a small request 10% more expensive.
+   * Reads a request body, and stops if a size limit is exceeded. This method uses stream events rather than an async
+   * iterator. An iterator would raise the cost of a small request by 10%.
    */
   read(request: IncomingMessage): Promise<Buffer> {
     const { promise, resolve, reject } = Promise.withResolvers<Buffer>()
@@ -60,8 +60,8 @@ export class BodyReader {
   }
 
   /**
-   * Resolves the promises of all completely received requests at once. The messages that these requests send or delete
-   * are then written in one batch, with one disk sync.
+   * Resolves the pending `read` calls of all fully received requests together. These requests are then handled
+   * together, so that their writes share one batch and one disk sync.
    */
   #resolveComplete(): void {
     const complete = this.#complete

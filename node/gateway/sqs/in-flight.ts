@@ -7,9 +7,10 @@ import type { SqsQueue } from './queues.ts'
 const pollMs = 250
 
 /**
- * Returns how many messages a receive request may take (`room`), and how much of its wait time is left. If the queue is
- * at the in-flight limit, a short poll of a standard queue fails with `OverLimit`. Any other request waits until the
- * queue is below the limit, and gets a `room` of 0 if the wait time ends first.
+ * Returns `room`, the number of messages that a receive request may take, and `leftMs`, the request's remaining wait
+ * time. If the queue is at its limit of messages in flight:
+ * - A short poll of a standard queue fails with `OverLimit`.
+ * - Any other request waits until the queue is below the limit. If the wait times out, `room` is 0.
  */
 export async function roomIn(
   { queues: { clock }, signal }: Call,

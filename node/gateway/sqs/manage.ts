@@ -109,7 +109,7 @@ async function describe(queue: SqsQueue, { place }: Call): Promise<Record<string
     CreatedTimestamp: String(Math.floor(createdMs / 1_000)),
     LastModifiedTimestamp: String(Math.floor(changedMs / 1_000)),
     QueueArn: arnOf(queue.name, place),
-    // Report the core's value, because an application can change the timeout without going through SQS.
+    // Take the timeout from the queue's current settings, because an application can change it without using SQS.
     VisibilityTimeout: String(Math.round(settings.visibilityMs / 1_000)),
   }
 }

@@ -51,8 +51,8 @@ export class QueueCleanup {
   }
 
   /**
-   * Starts the cleanup of large queues. Call this every `limits.groupSweepMs`. If `isThorough` is true, small queues
-   * are also checked, to find any other groups or subscriptions that read their topics.
+   * Starts the cleanup of large queues. Call this every `limits.groupSweepMs`. A sweep also looks for other groups and
+   * subscriptions that read a queue's topic. If `isThorough` is true, that search includes small queues.
    */
   sweep(isThorough: boolean): void {
     const { placement, topics } = this.#parts
@@ -72,8 +72,8 @@ export class QueueCleanup {
   }
 
   /**
-   * Starts removing answered requests from the request topic `topic`. The responders consume that topic as the consumer
-   * group `group`, which must be open on this peer.
+   * Starts removing answered requests from the request topic `topic`. `group` is the consumer group of the responders.
+   * The group must be open on this peer.
    */
   sweepRequests({ topic, group }: GroupPlace): void {
     const log = this.#parts.placement.openedLog(topic)
@@ -86,9 +86,9 @@ export class QueueCleanup {
   }
 
   /**
-   * Starts storing the given control topics. Each belongs to an additional reader of a queue's topic: another group or
-   * a subscription. A stored control topic lets this peer remember the reader after a restart or during a network
-   * partition.
+   * Starts storing the given control topics on this peer. Each control topic shows that another group or a subscription
+   * reads a queue's topic. By storing the control topic, this peer still knows about that reader after a restart or
+   * during a network partition.
    */
   #remember(controls: readonly TopicName[]): void {
     const { placement, registry } = this.#parts
@@ -112,7 +112,7 @@ export class QueueCleanup {
     watched.endOffset = log.endOffset
     if (++watched.sweeps <= settleSweeps || watched.isRunning) return
     watched.isRunning = true
-    // Ignore errors, because the next sweep retries. If the disk is failing, writes of new records report that.
+    // Ignore errors, because the next sweep retries. A failing disk is still noticed, because publishing fails too.
     this.#clean(log, watched, endOffset)
       .catch(() => undefined)
       .finally(() => {
@@ -121,8 +121,8 @@ export class QueueCleanup {
   }
 
   /**
-   * Removes acknowledged records before `endOffset`, which was the end of the log at the previous sweep. Newer records
-   * are kept, because a new subscriber that we do not know of yet may need them.
+   * Removes the acknowledged records before `endOffset`, which was the end of the log at the previous sweep. Newer
+   * records stay, because they may be needed by a subscriber that we have not discovered yet.
    */
   async #clean(log: TopicLog, watched: Watched, endOffset: number): Promise<void> {
     const { group } = watched

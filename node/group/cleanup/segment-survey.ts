@@ -27,8 +27,8 @@ export interface SegmentSurvey {
   done: DoneRanges
   openBytes: number
   /**
-   * Unacknowledged records, sampled evenly across the unacknowledged bytes. When many of these records have been
-   * acknowledged, it is worth reading the segment again.
+   * A sample of the segment's unacknowledged records, evenly spaced by bytes. Once many of the sampled records are
+   * acknowledged, the segment is worth reading again.
    */
   samples: SlotRecord[]
   /** The time span of the acknowledged batches that have deduplication ids, or undefined if there are none. */
@@ -83,9 +83,10 @@ function widened(span: TimeSpan | undefined, time: number): TimeSpan {
 }
 
 /**
- * Updates the group's progress before a fully acknowledged batch is removed. The progress is a set of ranges of record
- * indexes for each slot, and this class adds all indexes of the batch to every slot. Without this step, the removed
- * batch would leave a permanent gap in those ranges, because no later acknowledgement covers its indexes.
+ * Marks the records of fully acknowledged batches as acknowledged in every slot, before the batches are removed.
+ *
+ * Each slot stores its acknowledged record indexes as ranges. No later acknowledgement covers the indexes of a removed
+ * batch. Without this class, those indexes would remain as a permanent gap between the ranges.
  */
 class DoneIndexes {
   readonly #parts: SurveyParts

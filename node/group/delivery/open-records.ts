@@ -52,9 +52,9 @@ export interface OpenRecord {
 export class OpenRecords {
   readonly #options: OpenRecordsOptions
   /**
-   * For each feed, the group's start time, adjusted for the clock skew of the feed's author. The adjusted time is
-   * cached, because this peer eventually forgets the skew. Without the skew, the start time could move forward, and the
-   * group would skip records that it should consume.
+   * For each feed, the group's start time, corrected for the clock skew of the feed's author. We cache the corrected
+   * time, because this peer eventually forgets the skew. The uncorrected time may be later, and the group would then
+   * skip records that it should consume.
    */
   readonly #latest = new Map<FeedId, number>()
   #rewinds = 0
@@ -77,8 +77,8 @@ export class OpenRecords {
   }
 
   /**
-   * Returns the time from which the group consumes the records of this batch. Records that were sent earlier are
-   * skipped. Returns `Infinity` if the whole batch is before the group's start position.
+   * Returns a cut-off time for this batch. The group skips any record of the batch that was sent before that time.
+   * Returns `Infinity` if the whole batch is before the group's start position.
    */
   wantedSince({ feed, author, fields: head }: SignedHead): number {
     const { start, latestBy } = this.#options
@@ -189,8 +189,8 @@ export class OpenRecords {
         if (head.firstIndex + head.count <= done) from = middle + 1
         else to = middle
       }
-      // Find the lowest offset among all remaining batches of the feed. The first of them need not have the lowest
-      // offset, because a batch that was lost and fetched again is stored after newer batches.
+      // Check the offset of every remaining batch of the feed, not only the first. Batches can be out of order in the
+      // log, because a lost batch that is fetched again is stored after newer batches.
       for (; from <= last && first > log.startOffset; from++) {
         const pause = clock.breathe()
         if (pause !== undefined) await pause

@@ -14,9 +14,9 @@ export interface ReceiptsOptions {
   group: string
   progress: Progress
   /**
-   * Returns the object that writes acknowledgements to the control topic. Pass true for `isOurs` if this member
-   * delivered the record. Otherwise the acknowledgement gets the flag `byReceipt`, which tells the other members that
-   * we did not deliver the record.
+   * Returns the object that writes acknowledgements to the control topic. `isOurs` says whether this member delivered
+   * the record. If not, the acknowledgement gets the flag `byReceipt`. The flag tells the other members that we only
+   * acknowledged the record, and did not deliver it.
    */
   logOf(isOurs: boolean): DeliveryLog
   open(): Promise<void>
@@ -47,8 +47,8 @@ export class Receipts implements Settler<DeliveryId> {
     const { group, logOf, onAcked, holderOf } = this.#options
     const slot = await this.#slotOf(delivery)
     const { feed, index } = delivery
-    // An acknowledgement can cover a range of indexes that starts at `from`. Here the range is just this record,
-    // because only the slot's holder knows how far back the range could safely start.
+    // An acknowledgement covers the indexes from `from` to `index`. Cover only this record, because only the slot's
+    // holder knows whether earlier indexes can safely be included.
     const { confirmed, written } = logOf(isOurs).logAck({ slot, feed, index, from: index })
     onAcked({ slot, feed, index })
     if (!(await confirmed)) throw leaseLost(group, delivery, 'unheard', holderOf(slot))
@@ -71,8 +71,8 @@ export class Receipts implements Settler<DeliveryId> {
   }
 
   /**
-   * Looks up the latest delivery of the record that `delivery` refers to. Returns undefined if the record is
-   * acknowledged. `isOver` is true if we know that the visibility timeout of the latest delivery has expired.
+   * Looks up the latest delivery of a record, which may be newer than `delivery`. Returns undefined if the record is
+   * acknowledged. `isOver` is true if the latest delivery's visibility timeout is known to have expired.
    */
   async latestOf(delivery: DeliveryId): Promise<{ latest: DeliveryId; isOver: boolean } | undefined> {
     const { progress, catchUp, isInvisible } = this.#options
@@ -114,8 +114,8 @@ export class Receipts implements Settler<DeliveryId> {
       // record, so fetch the latest control messages.
       await catchUp()
       slot = progress.slotOf(feed, index)
-      // `progress` tracks a limited number of delivered records, and may have evicted this record. In that case, find
-      // the slot by reading the record from the log, and assume that the receipt is for the latest delivery.
+      // `progress` remembers only a limited number of deliveries, and may have forgotten this one. In that case, read
+      // the record from the log to find its slot. We must then assume that the receipt is for the latest delivery.
       if (slot === undefined && progress.hasForgotten) slot = await this.#options.openSlotOf(feed, index)
     }
     return slot

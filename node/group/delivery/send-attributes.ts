@@ -16,8 +16,8 @@ export interface SendAttributes
 export type AttributesOf = (records: RecordBatch, at: number) => SendAttributes
 
 /**
- * A record's delay and expiry times are corrected for a slow sender clock only if that clock seems to be at least this
- * far behind ours. A smaller difference may just be network delay. This threshold is an estimate.
+ * If a sender's clock seems to be at least this far behind ours, we correct the delay and expiry times of the sender's
+ * records. A smaller difference may just be network latency. The threshold is an estimate.
  */
 const behindMsMin = 1_000
 
@@ -52,10 +52,12 @@ export function correctedAttributes(
 
 /**
  * Returns how far the sender's wall clock is ahead of ours, or 0 if there is no clear evidence that it is ahead.
- * - `futureMs` is how far the record's timestamp is in the future. Up to `limits.clockAheadMsMax` is normal, because
- *   timestamps come from a hybrid logical clock, which other peers can push ahead.
- * - `leftMs` is the time until the record's delay ends or the record expires. The sender computed that deadline from
- *   its wall clock. So if that clock is really ahead by `futureMs`, then `leftMs` is at least `futureMs`.
+ * `futureMs` is how far the record's timestamp is in the future. `leftMs` is the time until the record's delay ends or
+ * the record expires. Both values must point to a fast clock:
+ * - `futureMs` must exceed `limits.clockAheadMsMax`. A smaller value is normal, because other peers can advance the
+ *   hybrid logical clock that produces the timestamps.
+ * - `leftMs` must be at least `futureMs`. The sender computed the deadline from its wall clock, so a fast wall clock
+ *   would have moved the deadline by the same amount.
  */
 function aheadMs(futureMs: number, leftMs: number): number {
   return futureMs > limits.clockAheadMsMax && leftMs >= futureMs ? futureMs : 0

@@ -25,8 +25,8 @@ interface MemberCounts extends Counts {
   ready: number
   run?: number | undefined
   /**
-   * Describes the period in which the member has had records in flight. The period began at `since`. It ends at
-   * `until`, which is one lease duration after the member last reported records in flight.
+   * The latest period in which the member had records in flight. `until` is the time of the member's last report of
+   * such records, plus one lease duration.
    */
   busy?: { since: number; until: number } | undefined
 }
@@ -101,9 +101,10 @@ export class WorkSharing {
   }
 
   /**
-   * Handles a `work` message, in which a member announces delivery attempts and its number of ready records. If
-   * `isServing` is true, the member has just delivered records, and we mark it as busy. We cannot rely on heartbeats
-   * for that, because the records may be acknowledged before the member's next heartbeat.
+   * Handles a `work` message, in which member `by` announces delivery attempts and its number of ready records.
+   *
+   * `isServing` is true if the member has just delivered records. We then mark the member as busy. Heartbeats alone
+   * would miss records that are delivered and acknowledged between two heartbeats.
    */
   onDeliveries(by: PeerId, ready: number, isServing: boolean): void {
     const known = this.#counts.get(by)
@@ -144,8 +145,8 @@ export class WorkSharing {
   }
 
   /**
-   * Handles a `wait` message that contains receipts. For each receipt, an application has either nacked the record or
-   * extended the record's visibility timeout.
+   * Handles a `wait` control message, which reports that applications have used receipts. Each receipt was used either
+   * to nack a record or to extend the record's visibility timeout.
    */
   onReceipts({ records, receipts = [] }: WaitMessage, since: number): void {
     const now = this.#options.clock.now()
@@ -163,8 +164,8 @@ export class WorkSharing {
 
   forgetDead(isDead: (peer: PeerId) => boolean): void {
     for (const peer of this.#counts.keys()) if (isDead(peer)) this.#counts.delete(peer)
-    // With `keepInFlight`, a record stays in flight until its visibility timeout ends, even if its consumer has died.
-    // So in that case, do not take lent records back from a dead borrower.
+    // Take lent records back from dead borrowers, unless `keepInFlight` is set. With that setting, a record stays in
+    // flight until its visibility timeout expires, even if its consumer has died.
     const isOver = this.#options.settings.keepInFlight ? () => false : isDead
     this.#lent?.takeBackFromDead(isOver)
     this.loans.expire(isOver)
@@ -185,8 +186,8 @@ export class WorkSharing {
   onServed(): void {
     const { backlog, clock, isQueue } = this.#options
     if (!isQueue || this.#isAnnounced || backlog.ready === 0 || this.#timer !== undefined) return
-    // Wait longer if we are about to announce delivery attempts. That announcement includes the number of ready
-    // records, so a separate message may be unnecessary.
+    // Use the longer delay if we are about to announce delivery attempts. That announcement also contains the number of
+    // ready records, so a separate offer may become unnecessary.
     const wait = this.#deliveryLog?.isCollecting ? limits.groupStockMs : limits.groupStockSoonMs
     const at = Math.max(clock.now() + wait, this.#announcedAt + limits.groupStockMs)
     this.#timer = clock.after(at - clock.now(), () => this.#writeReady(at))
@@ -240,7 +241,7 @@ export class WorkSharing {
     const lenders = [...this.#counts].filter(([peer, { ready }]) => ready > 0 && peer !== me && live.includes(peer))
     const [peer, counts] = lenders[Math.floor(random.float() * lenders.length)] ?? []
     if (peer === undefined || counts === undefined) return undefined
-    // Assume that the lender gives us `max` records. Its next message replaces this estimate with the real number.
+    // Assume that the lender gives us all `max` records. The lender's next control message corrects this estimate.
     counts.ready = Math.max(0, counts.ready - max)
     return this.#borrowed?.ask(peer, max, runs)
   }

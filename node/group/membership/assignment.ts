@@ -50,7 +50,7 @@ export class Assignment {
   }
 
   /**
-   * For each slot, the member that will take it over if its holder turns out to be dead. This matters once the holder's
+   * For each slot, the member that will take over the slot if the current holder dies. The list is used when a holder's
    * heartbeat is overdue.
    */
   get heirs(): readonly PeerId[] {
@@ -76,16 +76,17 @@ export class Assignment {
     const hasSuspects = onTime.length < claimants.length
     const sharesOf = (peer: PeerId) => (peer === me ? own.consumers : liveness.consumersOf(peer))
     const shares = claimants.map(sharesOf)
-    // The result of `assign` also depends on the current holders if the group has a single slot, or if a member is
-    // suspected of being dead. In those cases, recompute it even if the members are unchanged.
+    // Normally the assignment changes only when the members or their numbers of consumers change. It also depends on
+    // the current holders if the group has a single slot, or if a member is suspected. Always recompute it in those two
+    // cases.
     const mayDiffer = slotCount === 1 || hasSuspects || this.#hadSuspects
     if (mayDiffer || !areEqual(claimants, this.#claimants) || !areEqual(shares, this.#shares))
       this.#now = assign(claimants, slotCount, { onTime, sharesOf, holderOf })
     const coming = active.filter((peer) => claimants.includes(peer) || liveness.isNewcomer(peer, now))
     const hasNewcomers = slotCount > 1 && coming.length > claimants.length
     this.#withNewcomers = hasNewcomers ? assign(coming, slotCount, { sharesOf }) : this.#now
-    // Heirs are the members that would take over a dead member's slots. They are needed even if `hasSuspects` is false.
-    // That flag ignores members that are leaving, and such a member may die before it has handed over its slots.
+    // Set the heirs even if `hasSuspects` is false. `hasSuspects` ignores members that are leaving the group. Such a
+    // member may die before it has handed over its slots, and those slots then need heirs.
     const heirs = hasSuspects ? assign(onTime, slotCount, { sharesOf }) : this.#now
     this.#heirs = hasHeirs ? heirs : []
     this.#claimants = claimants

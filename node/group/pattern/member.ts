@@ -147,7 +147,8 @@ export class PatternMember {
   }
 
   #join(topic: TopicName, from: () => Promise<GroupPosition>): void {
-    // Skip a topic that already has an open member. A closed member belongs to a deleted topic, and is replaced.
+    // Do nothing if we are already a member of this topic's group. If that member is closed, the topic was deleted, so
+    // join again with a new member.
     if (this.#members.get(topic)?.isClosed === false) return
     const { name, options } = this.#options
     try {

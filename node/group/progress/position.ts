@@ -10,8 +10,8 @@ interface BatchPlace {
 type LatestBy = (since: number) => number
 
 /**
- * Computes where a group starts to consume, from the requested position. For the position `'latest'`, the callback
- * `latest` must move the cursor past all existing records, as it does for a new subscription.
+ * Converts the requested `position` into the point at which a group starts to consume. The callback `latest` is used
+ * only for the position `'latest'`. The callback must move the given cursor past all existing records.
  */
 export async function startAt(position: GroupPosition, latest: (cursor: Cursor) => Promise<void>): Promise<Start> {
   if (position === 'earliest') return { since: 0, skip: {} }
@@ -24,10 +24,11 @@ export async function startAt(position: GroupPosition, latest: (cursor: Cursor) 
 }
 
 /**
- * Returns a cut-off time for a batch. The group consumes the batch's records that were sent at or after that time.
+ * Returns a cut-off time for a batch. The group skips any record of the batch that was sent before that time.
  *
- * `skip` has the last batch to skip in each feed that existed when the group started. For such a feed, the result is
- * `Infinity` (consume nothing) or 0 (consume everything). For any other feed, it is the group's start time.
+ * `skip` lists the feeds that existed when the group started, each with the number of the last batch to skip. For a
+ * batch of such a feed, the result is `Infinity` (skip all records) or 0 (skip none). For any other batch, the result
+ * is the group's start time.
  */
 export function wantedSince({ since, skip, latest }: Start, { feed, seq }: BatchPlace, latestBy: LatestBy): number {
   const place = skip[feed]

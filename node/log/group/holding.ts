@@ -1,8 +1,9 @@
 /**
- * Consumes one partition that a group member holds. This class reads ahead, delivers records, and saves the group's
- * progress. The progress is stored in a register, which is a small named value that the partition replicates. Every
- * write is a compare-and-set on the previous version. So if a paused member has been replaced, it cannot acknowledge
- * any more records.
+ * Consumes one partition for the group member that holds it. This class reads ahead, delivers records, and saves the
+ * group's progress in a register of the partition.
+ *
+ * Every write of the progress is a compare-and-set. If another member has taken over the partition, for example while
+ * our process was paused, our writes fail. So a replaced member cannot acknowledge any more records.
  */
 
 import type { Settler } from '../../group/delivery/delivery.ts'
@@ -27,7 +28,7 @@ export interface LogDelivery {
   readonly feed: FeedId
   readonly index: number
   readonly attempt: number
-  /** The fencing token: the version that the group's stored progress had when this member took the partition. */
+  /** The fencing token. It is the version number of the group's stored progress when this member took the partition. */
   readonly term: number
   /** The deadline. The record is redelivered unless the consumer settles or extends the delivery before this time. */
   until: number
@@ -43,7 +44,7 @@ export interface HoldingOptions {
   readonly number: number
   readonly group: string
   readonly register: string
-  /** The name under which the partition stores the list of dead letters to deliver again. */
+  /** The name of the register that lists the group's redriven records. */
   readonly redrivenRegister: string
   readonly copy: Partition
   readonly clock: Clock
@@ -53,7 +54,7 @@ export interface HoldingOptions {
   readonly progress: Progress
   /** The version of the group's stored progress after this member took the partition. */
   readonly version: number
-  /** True if the previous holder did not hand the partition over, possibly because a record crashed its process. */
+  /** True if the previous holder stopped without a handover. One of the records may have crashed that holder. */
   readonly isAfterFailure: boolean
   write(value: Uint8Array, expect: number, isNews: boolean): Promise<RegisterAnswer>
   sendToDeadLetters(record: OpenRecord, reason: DeadReason, attempts: number): Promise<void>
@@ -98,8 +99,9 @@ export class Holding implements Settler<LogDelivery> {
     this.#options = options
     this.#token = options.version
     this.#version = options.version
-    // After a crash, start with one record in flight, and raise the limit by one for each finished record. If a record
-    // crashes its consumer, it is then the only record in flight, and only its attempts are used up.
+    // If the previous holder may have crashed, allow only one record in flight at first. Each finished record raises
+    // the limit by one. If a record crashes every consumer, it then uses up only its own delivery attempts, and not
+    // those of other records.
     this.#inFlightMax = options.isAfterFailure ? 1 : Number.POSITIVE_INFINITY
     const { copy, progress, redrivenRegister, onReady } = options
     const onSkipped = () => {
@@ -184,8 +186,9 @@ export class Holding implements Settler<LogDelivery> {
   }
 
   /**
-   * Suspends delivery and writes the progress. A successful write proves that no other member has taken the partition,
-   * and delivery then resumes. The member calls this after it has been out of contact with the coordinator.
+   * Checks that this member still holds the partition. Call this after losing contact with the coordinator for a while.
+   * Delivery is suspended until a write of the progress succeeds. That write would fail if another member had taken the
+   * partition.
    */
   confirm(): void {
     this.#isUnsure = true
@@ -194,15 +197,15 @@ export class Holding implements Settler<LogDelivery> {
   }
 
   /**
-   * Called after each commit of the partition. A commit can add records, and can change the register (a small named
-   * value) that stores the group's progress.
+   * Called after each commit in the partition. The commit may contain new records, or a new version of the group's
+   * stored progress.
    */
   onCommitted(): void {
     if (this.#isOver) return
     const { copy, register } = this.#options
     const known = copy.stored.registers.committed(register)
-    // A newer version normally means that another member has written the progress. But while our own write is in
-    // flight, the newer version may be ours, because we can see a commit before we get the response.
+    // A newer version of the progress means that another member has taken the partition, unless our own write is
+    // pending. In that case the version may be ours, because we can see the commit before the response to our write.
     if (this.#writing === undefined && known !== undefined && known.version > this.#version) this.#lose('taken')
     else void this.#reader.load()
   }
@@ -216,7 +219,7 @@ export class Holding implements Settler<LogDelivery> {
       void this.#onFailedDelivery(delivery, 0).catch(() => undefined)
     }
     if (this.#reader.takeRedriven()) void this.#reader.load()
-    // The redelivery delay of a nacked record may have passed.
+    // Check for deliverable records on every tick, because a nacked record's redelivery delay may have ended.
     if (this.#window.waiting > 0) this.#options.onReady()
   }
 
@@ -261,7 +264,7 @@ export class Holding implements Settler<LogDelivery> {
     this.#lose('taken')
   }
 
-  /** Throws `LeaseLost`. */
+  /** Throws `LeaseLost` if the delivery has ended or its deadline has passed. */
   #assertOpen(delivery: LogDelivery): void {
     const { group, clock } = this.#options
     if (delivery.end === undefined && clock.now() < delivery.until) return
@@ -338,10 +341,10 @@ export class Holding implements Settler<LogDelivery> {
   }
 
   /**
-   * Schedules a write of the group's progress. The write is delayed to collect more acknowledgements, and the delay
-   * grows with the number of acknowledgements in the previous write. There is no delay in two cases:
-   * - No other record is in flight.
-   * - The previous write had at most one acknowledgement, as happens when the application awaits each `ack()`.
+   * Schedules a write of the group's progress. The write is delayed, so that it can include more acknowledgements. The
+   * more acknowledgements the previous write had, the longer the delay. There is no delay in two cases:
+   * - No record is in flight.
+   * - The previous write had at most one acknowledgement. This happens when the application awaits each `ack()`.
    */
   #writeSoon(): void {
     queueMicrotask(() => {

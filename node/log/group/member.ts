@@ -1,8 +1,9 @@
 /**
- * This peer's membership in a consumer group on a log. The member sends heartbeats (reports) to the coordinator, and
- * takes the partitions that the member list assigns to it. It stops delivering records when the coordinator has not
- * responded for most of a lease. So a member on the minority side of a network partition stops before another member
- * takes over. See docs/architecture/log-groups.md.
+ * This peer's member of a consumer group on a log. The member sends heartbeats to the coordinator, and takes the
+ * partitions that the member list assigns to it. The code calls a heartbeat a report.
+ *
+ * The member stops delivering records if the coordinator has not responded for most of the lease duration. So a member
+ * that is cut off by a network partition stops before another member takes over. See docs/architecture/log-groups.md.
  */
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
@@ -109,13 +110,13 @@ export class LogMember {
   }
 
   /**
-   * Sends a heartbeat immediately, because the coordinator's response contains the new member list. Does nothing unless
-   * `topic` is the first partition, which stores the list.
+   * Fetches the new member list by sending a heartbeat immediately. The coordinator's response contains the list. Only
+   * the first partition stores the list, so a call for any other partition is ignored.
    */
   onMembersChanged(topic: TopicName): void {
     if (topic !== this.#options.topics[0] || this.isLeaving) return
-    // `#report` does nothing while a heartbeat is in flight. Reset `#reportAt`, so that the next tick then sends a new
-    // heartbeat.
+    // If a heartbeat is already in flight, `#report` sends nothing. Resetting `#reportAt` makes the next tick send the
+    // new heartbeat instead.
     this.#reportAt = Number.NEGATIVE_INFINITY
     this.#report()
   }
@@ -198,7 +199,8 @@ export class LogMember {
       this.#heardAt = now
       this.#evaluate()
     } catch {
-      // If the log still exists, the partition only lacks a leader at the moment, and the next heartbeat retries.
+      // If the log still exists, assume that the coordinator is temporarily unavailable. The next heartbeat tries
+      // again.
       if (logs.entries.ofTopic(topics[0] as TopicName) !== undefined) return
       this.fail(new GrapevineError('NoLog', `log ${log} was deleted`, { log }))
     }
@@ -273,8 +275,8 @@ export class LogMember {
     const name = `${progressPrefix}${group}`
     const here = copy.stored.registers.committed(name)
     if (here !== undefined && this.#isHeld(Progress.decode(here))) return
-    // Read the stored progress from the leader, because the local replica may be out of date. Without `expect`,
-    // `setRegister` only reads.
+    // Read the stored progress from the leader, because the local replica may be out of date. Despite its name,
+    // `setRegister` only reads the register if the request has no `expect` field.
     let { register } = await logs.setRegister(copy.topic, { name, value: new Uint8Array(0) })
     while (register !== undefined && !this.isLeaving) {
       const progress = Progress.decode(register)
@@ -334,9 +336,9 @@ export class LogMember {
   }
 
   /**
-   * Whether another member still holds the partition. A holder that is missing from our member list has left the group,
-   * unless our list is out of date. Our list is out of date if it is older than the list that assigned the partition to
-   * the holder.
+   * Whether another member still holds the partition. A holder that is missing from our member list has normally left
+   * the group. But if the holder got the partition from a newer version of the list (`holder.list`), our list is out of
+   * date. We then assume that the holder is still a member.
    */
   #isHeld({ holder }: Progress): boolean {
     if (holder === undefined || holder.member === this.id) return false

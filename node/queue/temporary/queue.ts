@@ -1,7 +1,7 @@
 /**
  * A queue in the memory of this peer. The queue enforces all of its rules itself. A delivery takes only microseconds,
- * because the queue uses neither disk nor network, allocates no `Promise`, and calls its consumers synchronously from
- * `send`.
+ * because `send` calls the consumer synchronously. A delivery uses neither disk nor network, and allocates no
+ * `Promise`.
  */
 import { isCycle } from '../../message/deaths.ts'
 import { deathsHeader, sendHeaders } from '../../message/headers.ts'
@@ -289,8 +289,8 @@ export class TemporaryQueue implements SharedQueue {
   }
 
   /**
-   * Defers delivery to a microtask. A consumer may requeue several records at once, and all of them must be back in
-   * order before the first is redelivered.
+   * Defers delivery to a microtask, because a consumer may requeue several records at once. All of those records must
+   * be back in the queue before any is redelivered, so that they keep their order.
    */
   #deliverSoon(): void {
     if (this.#willDeliver) return

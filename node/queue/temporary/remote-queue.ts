@@ -21,7 +21,7 @@ export interface RemoteQueueParts {
   target: string
   /** Whether the other peer replies to a `consume` request. A 0.1.0 peer admits every consumer without a reply. */
   admitsConsumers: boolean
-  /** A number that identifies this peer's process, and changes with each restart. */
+  /** A number that changes each time this peer restarts. We send it to the other peer with our requests for records. */
   run: number | undefined
   clock: Clock
   random: Random
@@ -250,14 +250,14 @@ class RemoteConsumer {
   }
 
   /**
-   * The maximum number of unsettled records that the other peer may have sent to us at one time. A peer of version
-   * 0.1.0 uses only the initial credit and ignores updates. Its credit is therefore at least 1, or it would never send
-   * a record.
+   * The maximum number of unsettled records that the other peer may send to this consumer. If the other peer runs
+   * version 0.1.0, the credit is at least 1. That version ignores credit updates, so after an initial credit of 0 it
+   * would never send a record.
    */
   get credit(): number {
     const least = this.#parts.admitsConsumers ? 0 : 1
-    // Allow for the records that the consumer has not settled, and for up to `temporaryCreditMax` more as a prefetch.
-    // The credit changes in large steps, because each change must be sent to the other peer.
+    // The upper limit is the number of unsettled records plus a prefetch of up to `temporaryCreditMax` records. The
+    // limit moves in large steps, because we must send every new credit to the other peer.
     const step = limits.temporaryCreditMax / 2
     const most = limits.temporaryCreditMax + Math.floor(this.#unsettled / step) * step
     return Math.max(least, Math.min(this.#consumer.credit ?? most, most))

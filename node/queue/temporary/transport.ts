@@ -1,7 +1,7 @@
 /**
- * Carries the messages that peers exchange about temporary queues. Each peer that uses temporary queues has an inbox, a
- * transient topic to which the other peers publish. Because there is only one such topic per peer, the messages from
- * each sender stay in order.
+ * Sends and receives the messages that peers exchange about temporary queues. Each peer that uses temporary queues has
+ * an inbox, which is a transient topic. Other peers publish all of their messages for that peer to this one topic, so
+ * the messages from each sender stay in order.
  */
 import { isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
@@ -26,8 +26,9 @@ export interface QueueTransportOptions {
 }
 
 /**
- * The prefix of inbox topics. It begins with `$replies.` because release a641435 already stores such topics as
- * transient. The rest of the prefix is unlikely to collide with the name of a request topic.
+ * The prefix of the names of inbox topics. The first release (a641435) already treats topics that begin with
+ * `$replies.` as transient, so inboxes begin with that too. The second part is chosen so that it is unlikely to match
+ * the name of an application's request topic.
  */
 const inboxes = passingTopicOf('$replies.', '-temporary-queues-')
 
@@ -59,9 +60,9 @@ export class QueueTransport {
     const again = (error?: unknown) => {
       this.#inbox = undefined
       if (this.#isClosed) return
-      // If this peer is unreachable for a long time, other peers delete its inbox. In that case, read the new inbox
-      // from its start. After any other failure, read only new messages, because most of the inbox has already been
-      // read.
+      // Other peers delete our inbox if we are unreachable for a long time. After such a deletion, read the new inbox
+      // from the start. After any other failure, read only new messages, because we have already read most of the old
+      // messages.
       const next = isError(error, 'TopicDeleted') ? 'earliest' : 'latest'
       this.#options.clock.after(limits.groupRetryMs, () => this.open(next))
     }
@@ -91,8 +92,8 @@ export class QueueTransport {
   }
 
   /**
-   * Deletes the inbox topics of peers that are gone. They would otherwise pile up, because an in-memory peer gets a new
-   * id, and so a new inbox, at each start.
+   * Deletes the inbox topics of peers that are gone. Unused inboxes would otherwise pile up, because an in-memory peer
+   * gets a new id and a new inbox at each start.
    */
   #deleteUnread(): void {
     const { placement, topicRegistry, isHere } = this.#options
