@@ -33,8 +33,8 @@ export function brokerOf(peer: Peer, protocol: string): Broker {
 }
 
 /**
- * Opens a queue through the peer's public API. The broker is not used, because messages would then not be traced when
- * the peer has the `tracing` option.
+ * Opens a queue through the peer's public API. A queue that is opened through the broker would ignore the peer's
+ * `tracing` option.
  */
 export function polledQueueOf(peer: Peer, name: string, options: Omit<QueueOptions, 'codec'>): PolledQueue {
   return peer.queue<Uint8Array>(name, { ...options, codec: 'bytes' }) as PolledQueue

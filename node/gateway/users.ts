@@ -35,8 +35,8 @@ function entriesIn(text: string, path: string): [name: string, password: string]
 function checked(entries: [name: string, password: string][]): Passwords {
   const passwords = new Map<string, string>()
   for (const [name, password] of entries) {
-    // These characters are not allowed, because SQS clients send the user name in a header that uses them as
-    // separators.
+    // A name must not contain whitespace, `:`, `,` or `=`. SQS clients send the name in a header that uses these
+    // characters as separators.
     if (!/^[^\s:,=]{1,128}$/.test(name)) throw refusal(`${JSON.stringify(name)} is not a valid user name`)
     if (typeof password !== 'string' || password === '') throw refusal(`${name} has no password`)
     if (passwords.has(name)) throw refusal(`${name} is listed twice`)

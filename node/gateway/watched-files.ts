@@ -19,8 +19,8 @@ export interface WatchedFilesOptions<T> {
 export interface Watching<T> {
   onChange?(value: T): void
   /**
-   * Reports that the changed files are invalid, and that the previous value stays in use. Returns a function that
-   * clears the report.
+   * Called when the files have changed and are now invalid. The previous value stays in use. The callback raises a
+   * warning, and returns a function that clears the warning.
    */
   onRefused(reason: string): () => void
 }
@@ -50,7 +50,7 @@ export class WatchedFiles<T> {
     this.#seen = texts.join('\0')
   }
 
-  /** Reads and parses the files. Throws `InvalidOption` if a file cannot be read, and any error from `parse`. */
+  /** Reads and parses the files. Throws `InvalidOption` if a file cannot be read. Errors from `parse` propagate. */
   static async read<T>(options: WatchedFilesOptions<T>): Promise<WatchedFiles<T>> {
     return new WatchedFiles(options, await contentOf(options))
   }
@@ -71,8 +71,8 @@ export class WatchedFiles<T> {
   }
 
   /**
-   * Reads the files again. Invalid contents are reported only when they are read twice in a row, because related files,
-   * such as a certificate and its key, are not replaced at the same instant.
+   * Reads the files again. A certificate and its key are not replaced at the same instant, so the files may be invalid
+   * for a moment. `onRefused` is therefore called only after the same invalid contents have been read twice in a row.
    */
   async refresh({ onChange, onRefused }: Watching<T>): Promise<void> {
     const content = await contentOf(this.#options).catch((error: Error) => error)
@@ -111,7 +111,7 @@ async function fileOf(path: string, option: string, isPrivate: boolean): Promise
   })
   try {
     const stat = await file.stat()
-    // If root owns the file, allow the file's group to read it, because container platforms mount secrets that way.
+    // Allow group permissions on a file that root owns, because container platforms mount secrets that way.
     const others = stat.uid === 0 ? 0o007 : 0o077
     if (isPrivate && process.platform !== 'win32' && (stat.mode & others) !== 0)
       throw refusal(`${option}: others can read the passwords in ${path}: run \`chmod 600 ${path}\``)

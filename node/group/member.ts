@@ -28,9 +28,8 @@ export type { MemberOptions, MemberParts }
 
 const catchUpMs = 500
 /**
- * A group counts as idle once it has had no activity for this long and its heartbeats are suspended. The periodic sweep
- * visits idle groups less often. So this time must be long enough for the sweep to bring the low watermark up to date
- * first.
+ * A group with suspended heartbeats counts as idle after this long without activity. The periodic sweep visits idle
+ * groups less often. This delay gives the sweep time to update the group's low watermark before the group becomes idle.
  */
 const tidyMs = 30_000
 
@@ -79,8 +78,8 @@ export class Member {
   }
 
   /**
-   * Whether the group was deleted before any application had used this `Member` object. If so, the `Group` and `Queue`
-   * objects that refer to it switch to a new `Member` object.
+   * True if the group was deleted before any application used this `Member`. Each `Group` or `Queue` that refers to
+   * this `Member` then switches to a new `Member`.
    */
   get isReleased(): boolean {
     return this.#core.failure !== undefined && this.#firstUsedAt === undefined
@@ -91,10 +90,7 @@ export class Member {
     this.#core.goneListeners = this.#core.goneListeners.concat(act)
   }
 
-  /**
-   * True once the group has had no activity for `tidyMs`, and this member has suspended its heartbeats. The group's low
-   * watermark is up to date by then.
-   */
+  /** True if this member has suspended its heartbeats and the group has had no activity for `tidyMs`. */
   get isIdle(): boolean {
     return this.#core.rest.restingMs > tidyMs
   }
@@ -106,11 +102,11 @@ export class Member {
   }
 
   /**
-   * Opens the group. Rejects with `GroupConflict` if the group exists with other fixed settings. Also rejects if this
-   * peer cannot store the group's topics.
+   * Opens the group. Rejects with `GroupConflict` if the group exists and differs in a setting that cannot be changed.
+   * Also rejects if this peer cannot store the group's topics.
    *
-   * `asOf` is when the caller began to use the group, in ms since the epoch (default: now). If the group is deleted
-   * after that time, this member fails.
+   * `asOf` is when the caller began to use the group, in ms since the epoch (default: now). A deletion of the group
+   * after that time stops this member with an error. An earlier deletion does not.
    */
   open(asOf?: number): Promise<void> {
     this.#usedAt = this.#core.clock.now()
@@ -163,8 +159,8 @@ export class Member {
   }
 
   /**
-   * Ends all consumers. Resolves when their records are settled and the slots are handed over. If a new consumer joins
-   * on this peer in the meantime, this member keeps its slots, and the method waits only for the records.
+   * Stops all local consumers. Resolves when their records are settled and our slots are handed over. If a new local
+   * consumer joins in the meantime, we keep our slots and wait only until the records are settled.
    */
   async drain(): Promise<void> {
     this.#core.consumers.end()
@@ -266,8 +262,8 @@ export class Member {
     const { parts, state, controlLog } = this.#core
     const { topics, clock, me } = parts
     const to = checkPosition(position)
-    // Note the current end of the topic before the first await. After a seek to `latest`, the group then still receives
-    // every record that this peer publishes after this call.
+    // Read the topic's end before the first `await`. Otherwise a seek to `latest` could skip records that the
+    // application publishes right after calling `seek()`.
     const latest = topics.latest(this.options.topic)
     await this.open()
     const log = this.#core.opened?.log
@@ -281,8 +277,8 @@ export class Member {
   }
 
   /**
-   * Whether the group has any member. If none is known, this first catches up with friends, because a member may have
-   * just joined. Rejects if the group cannot be opened.
+   * Whether the group has any member. If we know of no member, we first catch up with our friends, because a member may
+   * have just joined. Rejects if the group cannot be opened.
    */
   async hasAnyMember(): Promise<boolean> {
     await this.open()
@@ -327,8 +323,8 @@ export class Member {
   }
 
   /**
-   * Waits until every slot has a holder, for at most `maxMs`. Resolves with the unused part of `maxMs`. If the argument
-   * `holder` is `'there'`, this also waits until a heartbeat from each holder proves that the holder is alive.
+   * Waits up to `maxMs` until every slot has a holder, and resolves with the time that is left. Pass `'there'` to wait
+   * also until each holder is confirmed to be alive. Pass `'named'` to skip that check.
    */
   async settled(holder: 'named' | 'there', maxMs = 2 * this.options.settings.leaseMs): Promise<number> {
     const { roster, rest, settling } = this.#core

@@ -62,8 +62,8 @@ export async function appendMany<T>(
 }
 
 /**
- * Returns a function that validates and encodes one record. The first record that it encodes gets `first` as its
- * `expect` option (the condition of a conditional append), unless the record specifies `expect` itself.
+ * Returns a function that validates and encodes one record. `expect` is the condition of a conditional append. The
+ * argument `first` is the default `expect` for the first record only.
  */
 function encoder<T>(codec: Codec, first: AppendOptions['expect']): (record: OutgoingLogRecord<T>) => EncodedRecord {
   let usual = first
@@ -104,7 +104,7 @@ async function stream<R>(
     const { value, key, headers, expect } = encode(each)
     pending++
     target.append(value, { ...options, key, headers, expect }).then(onAppended, onFailed)
-    // Wait for the result of a conditional append, because no later record may be appended if it is rejected.
+    // If a conditional append is rejected, no later record may be appended. So wait for its result.
     if (expect !== undefined) await fallBelow(1)
     // Wait until only half of `windowMax` records are in flight. The next records are then appended in quick
     // succession, and travel to the leader in one request instead of one by one.

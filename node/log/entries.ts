@@ -64,7 +64,7 @@ export class LogEntries {
     return id === undefined ? all[0] : all.find((entry) => entry.id === id)
   }
 
-  /** If several logs have the same name, all except the oldest are read-only. */
+  /** Returns the summary of a log. If several logs have the same name, all except the oldest are read-only. */
   summaryOf({ name, id, partitions, replicas }: LogEntry): LogSummary {
     const isReadOnly = this.#named(name)[0]?.id !== id
     return { name: isReadOnly ? `${name}@${id}` : name, partitions, replicas, isReadOnly }
@@ -93,7 +93,7 @@ export class LogEntries {
     )
   }
 
-  /** Decodes the result of `draft`. Returns undefined if the text is malformed. */
+  /** Decodes a signed entry that `draft()` returned. Returns undefined if the text is malformed. */
   read(signed: string): LogEntry | undefined {
     try {
       return parse(openEntry(Buffer.from(signed, 'base64')))
@@ -103,8 +103,8 @@ export class LogEntries {
   }
 
   /**
-   * Adds a signed entry from `draft` to the registry. The entry keeps its original timestamp, so it cannot bring back a
-   * log that has been deleted since.
+   * Adds a signed entry that `draft()` returned to the registry. The entry keeps its original timestamp. If the log has
+   * been deleted in the meantime, the deletion is newer and therefore wins.
    */
   async publish(signed: string): Promise<void> {
     const { news, fault } = await this.#registry.accept([Buffer.from(signed, 'base64')], 'live')

@@ -1,7 +1,7 @@
 /**
  * Prevents stale reads. A read waits in two cases:
- * - The local replica lacks records that this peer has appended.
- * - The local replica has been opened, but has not yet learned from the leader where the log ends.
+ * - This peer has appended records through the leader, but the local replica has not received them yet.
+ * - The local replica has just been opened, and has not yet learned from the leader where the log ends.
  *
  * See docs/architecture/logs.md, "Reading".
  */
@@ -33,8 +33,8 @@ export interface ReadsOptions {
 export class Reads {
   readonly #options: ReadsOptions
   /**
-   * For each partition, the offset before which all records are known to be committed. A later forced recovery
-   * invalidates the offset.
+   * For each partition, all records before the offset `end` are known to be committed. A forced recovery changes the
+   * partition's `recoveryEpoch`, which invalidates `end`.
    */
   readonly #known = new Map<TopicName, { end: number; recoveryEpoch: number }>()
   /** The replicas that have already learned where the log ends. Each replica asks only once after it is opened. */

@@ -66,8 +66,8 @@ export class Intake {
   }
 
   /**
-   * Returns the headers for a dead letter that is being added to `queue`. The dead letter gets the time to live of
-   * `queue`, unless the original sender specified when the message should expire as a dead letter.
+   * Returns the headers for a dead letter that is being added to `queue`. By default, the dead letter gets that queue's
+   * time to live. The original sender can override this with the header `expiresDead`.
    */
   headersOfDead(queue: TopicName, headers: Headers): Headers {
     const { catalog, clock } = this.#options
@@ -90,9 +90,10 @@ export class Intake {
   }
 
   /**
-   * Decides whether a message may be stored, and applies the length limit. If a time to live or the length limit is 0,
-   * the message cannot wait in the queue, so it is admitted only if the queue has a consumer. The promise rejects if
-   * the queue cannot be opened.
+   * Decides whether a message may be stored, and applies the length limit. Rejects if the queue cannot be opened.
+   *
+   * A message cannot wait in the queue if its time to live or the length limit is 0. Such a message is admitted only if
+   * the queue has a consumer.
    */
   async admit(queue: TopicName, letter: Letter, expiresMs: number | undefined): Promise<Admission> {
     const { catalog, hasRoom, hasConsumers, onDead } = this.#options

@@ -157,14 +157,14 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Requeues the records that were prefetched for local consumers that have reached their concurrency limit. Call this
-   * before a `receive` that must get the oldest record.
+   * Requeues the prefetched records of each local consumer that is at its concurrency limit. Call this before a
+   * `receive()` that must get the oldest record.
    */
   releasePrefetched(): void {
     this.#parts.member.queue.releasePrefetched()
   }
 
-  /** Receives records. `holder` identifies the calling client, so that records in flight can be counted per client. */
+  /** Receives records. `holder` identifies the calling client, so that we can count each client's records in flight. */
   async receive(options: ReceiveOptions = {}, holder?: object): Promise<DeliveredRecord<T>[]> {
     const checked = checkReceiveOptions(options)
     const endUse = this.#parts.rules.usage.addReceiver(this.name)
@@ -247,17 +247,18 @@ export class PublicQueue<T> implements Queue<T> {
     const { member, clock } = this.#parts
     const { removed, left, end } = await member.queue.purge(options.keepInFlight)
     if (left === 0) return removed
-    // Create a temporary receiver for the rest of the purge. The regular receiver would stay in the group afterwards
-    // and take slots away from the real consumers. Those consumers would then get their records out of order.
+    // The rest of the purge must receive records, so it joins the group with a temporary `Receiver`. The queue's
+    // regular `Receiver` would stay in the group afterwards, and take slots away from the application's consumers.
+    // Those consumers would then get their records out of order.
     const receiver = new Receiver(member, clock)
     const queue = new PublicQueue<T>({ ...this.#parts, open: () => ({ member, receiver }) })
     return removed + (await queue.#removeReturned(left, end).finally(() => receiver.end()))
   }
 
   /**
-   * Finishes a purge that kept the records in flight. Some of the kept records were delivered by other members, and may
-   * in fact be back in the queue. Only the holder of each slot knows which ones. So this method receives whatever is
-   * ready, and acknowledges the records before offset `end`.
+   * Finishes a purge with `keepInFlight`. The purge skipped `left` records that seemed to be in flight on other
+   * members. Those members may have requeued some of the records without our knowledge. To remove the requeued records,
+   * this method receives the ready records and acknowledges those before offset `end`.
    */
   async #removeReturned(left: number, end: number): Promise<number> {
     const { clock } = this.#parts
@@ -275,9 +276,10 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Whether the queue has ready records. If so, it is worth retrying a `receive` that returned nothing, because a busy
-   * member may not have offered its records yet. Always false for a FIFO queue, because its records may be waiting for
-   * earlier records with the same key.
+   * Whether the queue has ready records. A `receive()` can return nothing despite ready records, if the member that has
+   * them is slow to offer them. The caller can then retry.
+   *
+   * Always false for a FIFO queue, where a record may be blocked by an earlier record with the same key.
    */
   async hasReady(): Promise<boolean> {
     const { records, settings } = await this.counts()
@@ -350,14 +352,15 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Counts the ready records and the records in flight. Unlike `counts()`, this includes the most recent activity of
-   * other peers. `unsettled` is the number of unacknowledged messages that the peers have just reported, if known.
+   * Returns the numbers of ready and in-flight records. Unlike `counts()`, this first fetches the latest state from
+   * other peers. `unsettled` is the number of records that the consumers on all peers have now, or undefined if
+   * unknown.
    */
   async currentCounts(unsettled: number | undefined): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
     await this.#parts.member.level()
     const counts = await this.counts()
-    // `unsettled` includes only the records that consumers have. It is too low with `keepInFlight`, because a record
-    // then stays in flight until its visibility timeout ends, even if its consumer has left.
+    // With `keepInFlight`, a record stays in flight after its consumer has left, until its visibility timeout ends.
+    // `unsettled` does not include such records, so it cannot be used in that case.
     if (unsettled === undefined || counts.settings.keepInFlight) return counts
     return sharesOf(counts.records, unsettled, counts.delayed)
   }
@@ -373,8 +376,7 @@ export class PublicQueue<T> implements Queue<T> {
   async configure(change: QueueRulesChange = {}): Promise<QueueRules> {
     const { member, rules } = this.#parts
     const { catalog } = rules
-    // Open the queue first. Changed rules must be turned into new settings for the queue's group, and that happens only
-    // on a peer that has the queue open.
+    // Open the queue first. Only a peer that has the queue open applies the new rules to the queue's group.
     await Promise.all([member.open(), catalog.refresh()])
     await catalog.changeRules(this.name, (own = noRules) => changedRules(own, change))
     return publicRulesOf(catalog.rulesOf(this.name) ?? noRules)
@@ -422,9 +424,8 @@ export async function countsOf(name: TopicName, member: Member, status?: GroupSt
 }
 
 /**
- * Splits the total, `records`, into ready, in-flight and delayed records. `out` is the number in flight. Both `out` and
- * `delayed` come from the members' last reports, and a purge may have reduced the total since then. They are therefore
- * capped at the total.
+ * Splits the total number of records, `records`, into ready, in-flight and delayed records. `out` is the number in
+ * flight. `out` and `delayed` are capped at the total, because the members may have reported them before a purge.
  */
 export function sharesOf(records: number, out: number, delayed: number) {
   const inFlight = Math.min(out, records)

@@ -22,9 +22,9 @@ import { Outbox } from './outbox.ts'
 const greeting = Buffer.from('AMQP\0\0\x09\x01', 'latin1')
 
 /**
- * The server presents itself as RabbitMQ 3.13, because client libraries check the product and its version. For example,
- * Celery uses a channel-wide prefetch limit only with versions 3.3 to 3.13. Celery needs that kind of limit, so that
- * tasks that are scheduled for later do not block a worker's other tasks.
+ * The server presents itself as RabbitMQ 3.13, because client libraries check the product and its version.
+ * For example, Celery uses a channel-wide prefetch limit only with RabbitMQ 3.3 to 3.13. With a per-consumer limit,
+ * tasks that are scheduled for later would block the other tasks of a Celery worker.
  */
 const product = { product: 'RabbitMQ', version: '3.13.7', platform: 'Node.js', information: `Grapevine ${version}` }
 
@@ -80,9 +80,7 @@ export class Connection implements Session, Conversation {
     client.served.holds(() => this.#sum(({ deliveries }) => deliveries.heldCount))
   }
 
-  /**
-   * The client's access to its vhost. `connection.open` sets the scope, so it is always set when a channel reads it.
-   */
+  /** The client's access to its vhost. It is always set here, because channels exist only after `connection.open`. */
   get scope(): Scope {
     assert(this.#scope !== undefined)
     return this.#scope
@@ -228,8 +226,8 @@ export class Connection implements Session, Conversation {
     const known = (clientProperties.capabilities ?? {}) as Record<string, unknown>
     if (login === undefined) {
       if (known.authentication_failure_close === true) throw loginRefusal(mechanism)
-      // A client that lacks `authentication_failure_close` does not expect `connection.close` at this point of the
-      // handshake, so just disconnect.
+      // This client lacks the capability `authentication_failure_close`, so it does not expect `connection.close` after
+      // a failed login. Just disconnect.
       this.#state = 'closed'
       this.#client.end()
       return

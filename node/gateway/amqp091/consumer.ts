@@ -23,8 +23,8 @@ export interface ConsumerParts extends Omit<ConsumeOptions, 'credit'> {
 }
 
 /**
- * The encoded frames of a delivery (`template`), and the values from which they were built. `from` is the exchange's
- * internal name, which includes its namespace.
+ * A cached delivery. `template` holds the encoded frames, which were built from the other three fields. `from` is the
+ * exchange's name, including its namespace.
  */
 interface LastDelivery {
   readonly properties: Uint8Array
@@ -108,8 +108,8 @@ export class Consumer implements Sink {
   }
 
   get #credit(): number {
-    // Messages of a no-ack consumer do not count towards the channel-wide prefetch limit. The consumer still pauses
-    // while other consumers have used up that limit.
+    // A no-ack consumer uses none of the channel-wide prefetch limit. However, it pauses while the channel's other
+    // consumers are at that limit.
     if (this.noAck) return this.#parts.sharedRoom() > 0 ? limits.groupConcurrencyMax : 0
     return Math.min(this.#parts.prefetch || Number.POSITIVE_INFINITY, this.held + this.#parts.sharedRoom())
   }

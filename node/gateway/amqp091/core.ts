@@ -15,7 +15,7 @@ export interface Session {
   readonly consumerCount: number
   /** Whether the client supports consumer cancel notifications. */
   readonly takesCancels: boolean
-  /** Counts published bytes that the peer has not stored yet, so that a fast publisher is throttled. */
+  /** Adds `bytes` to the total of published bytes that are not stored yet. A high total throttles the client. */
   hold(bytes: number): void
   /** Adds one request to the client's statistics. */
   did(action: string): void

@@ -185,7 +185,7 @@ function eight(write: (bytes: Buffer) => void): Buffer {
 /** New values by field name. The value undefined removes a field. */
 export type FieldChanges = Readonly<Record<string, FieldValue | undefined>>
 
-/** Changes, adds or removes fields of an encoded table, and preserves all other fields byte for byte. */
+/** Applies `changes` to an encoded table. All other fields are preserved byte for byte. */
 export function withFields(from: ByteReader, changes: FieldChanges): Buffer {
   const end = endOf(from)
   const to = new ByteWriter()

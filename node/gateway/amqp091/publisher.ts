@@ -19,10 +19,7 @@ export type Publish = Fields<'basic.publish'>
 
 export interface PublisherParts {
   scope: Scope
-  /**
-   * The name of the authenticated user. A message's `user_id` must match this name. If undefined, any `user_id` is
-   * accepted.
-   */
+  /** The name of the authenticated user. If this field is set, a message with a different `user_id` is rejected. */
   user?: string
   /**
    * Adds `bytes`, which may be negative, to the number of published bytes that are waiting to be stored. The connection
@@ -47,8 +44,9 @@ export class Publisher {
   readonly #parts: PublisherParts
   readonly #properties = new PropertiesReader()
   /**
-   * Parses the properties of a message again after the gateway has rewritten them, for example to remove the `BCC`
-   * header. Each reader has a cache, so rewritten properties get a reader of their own.
+   * A second reader, for properties that the gateway has rewritten, for example to remove the `BCC` header. A reader
+   * caches only its last result. With a single reader, the original and the rewritten properties would evict each
+   * other.
    */
   readonly #changed = new PropertiesReader()
   #last: Alike | undefined
@@ -120,7 +118,10 @@ export class Publisher {
     }
   }
 
-  /** Removes the `BCC` header, and replaces the direct reply-to name with the name of the channel's reply queue. */
+  /**
+   * Returns the properties without the `BCC` header. If `replyTo` is `amq.rabbitmq.reply-to` (direct reply-to), it is
+   * replaced with the name of the channel's reply queue.
+   */
   #changedProperties({ exact, properties }: ReadProperties): ReadProperties {
     const changes = {
       ...(properties.headers?.BCC !== undefined && { headers: { BCC: undefined } }),

@@ -9,9 +9,8 @@ const whole = z.int().min(0)
 const offsets = z.array(z.tuple([whole, whole])).max(limits.logPartitionsMax)
 
 /**
- * The header of a WebSocket message that contains records to append. If `log` is omitted, the log is the one named in
- * the connection's first message. The client numbers its records consecutively, and `id` is the number of the first
- * record in this message.
+ * The header of a WebSocket message that contains records to append. `log` defaults to the log in the connection's
+ * first message. The client numbers its records consecutively. `id` is the number of this message's first record.
  */
 export const appendHead = z.strictObject({
   log: z.string().optional(),
@@ -35,7 +34,7 @@ export const readOpening = z.strictObject({
 /** Reports how many bytes the client has processed. */
 export const readerMessage = z.strictObject({ type: z.literal('taken'), bytes: whole })
 
-/** `start` reports the offset at which reading begins in each partition. */
+/** The messages that the peer sends to a reader. In `start`, `next` lists the first offset of each partition. */
 export const logMessage = z.discriminatedUnion('type', [
   z.object({ type: z.literal('start'), next: offsets }),
   z.object({ type: z.literal('error'), code: z.string(), message: z.string(), data: z.unknown() }),

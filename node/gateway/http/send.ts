@@ -58,8 +58,8 @@ export function sendRoutes(broker: ApiBroker): Route[] {
 }
 
 /**
- * Moves messages to the queue `to`, and returns their number. Each message is first sent to `to` and then acknowledged
- * in the source queue, so a crash between the two steps leaves the message in both queues.
+ * Moves messages to the queue `to`, and returns how many were moved. Each message is sent to the destination before it
+ * is acknowledged in the source queue. A crash between the two steps leaves the message in both queues.
  */
 async function move(broker: ApiBroker, { queue, options, to, max }: z.infer<typeof moveBody>): Promise<number> {
   if (to === queue) throw badRequest('a queue cannot be moved to itself')

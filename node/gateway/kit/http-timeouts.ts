@@ -1,4 +1,4 @@
-/** Timeout options for Node's HTTP servers. The timeouts end silent connections, and requests that never complete. */
+/** Timeout options for Node's HTTP servers, so that a silent or very slow client is disconnected. */
 import { limits } from '../../limits.ts'
 
 export const httpTimeouts = {

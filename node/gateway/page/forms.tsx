@@ -100,8 +100,8 @@ export function NameField() {
 }
 
 /**
- * Returns the name that was entered in the form, and throws if `existing` already has that name. The API would not
- * reject the duplicate, but would overwrite the settings of the existing object.
+ * Returns the name that was entered in the form. Throws if `existing` already has that name. The console must check
+ * this itself, because the API would overwrite the settings of the existing object.
  */
 export function newNameIn(form: FormData, existing: readonly { name: string }[] = []): string {
   const name = textIn(form, 'name')
@@ -176,8 +176,8 @@ export function changesOf<T extends object>(current: Record<keyof T, unknown>, w
 const partMax = 1_000
 
 /**
- * Calls `part` repeatedly, until no records are left or `total` records have been processed. Each call processes up to
- * `max` records. Returns the number of processed records.
+ * Calls `part` repeatedly, until no records are left or `total` records have been processed. `part(max)` must process
+ * at most `max` records. Returns the number of processed records.
  */
 export async function repeat(part: (max: number) => Promise<{ count: number }>, total = Infinity): Promise<number> {
   let done = 0

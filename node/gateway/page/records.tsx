@@ -126,7 +126,7 @@ export const reasonColumn: Column<ListedRecord> = {
   },
 }
 
-/** Decodes a message of a queue, whose value the API returns in full as base64. */
+/** Converts a queue's message for display. Its base64 value is shown as text if the bytes are valid UTF-8. */
 export function shownOf({ value, ...rest }: QueueRecordJson): ShownRecord {
   const raw = Uint8Array.from(atob(value), (char) => char.charCodeAt(0))
   const about = { ...rest, id: `${rest.feed}/${rest.index}`, bytes: raw.length }

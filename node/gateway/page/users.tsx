@@ -1,4 +1,4 @@
-/** The list of the users that AMQP and SQS clients log in as. */
+/** Lists the user accounts for AMQP and SQS clients. */
 import type { UserSummary } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'

@@ -10,7 +10,7 @@ export interface BatchResult {
   Failed?: { Id: string; SenderFault: boolean; Code: string; Message: string }[]
 }
 
-/** Returns the entries of a batch request. Throws the errors that fail the whole batch. */
+/** Returns the entries of a batch request. Throws if the batch as a whole is invalid. */
 export function entriesIn(input: Input): Input[] {
   const entries = input.Entries
   if (!Array.isArray(entries) || entries.length === 0)

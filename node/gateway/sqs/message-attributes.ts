@@ -106,8 +106,8 @@ export function headersOf(attributes: MessageAttributes): Record<string, string>
 }
 
 /**
- * Converts headers into attributes. Headers set through another protocol become `String` attributes. Headers whose name
- * or value SQS does not allow are omitted.
+ * Converts headers into attributes. A header that was written through another protocol becomes a `String` attribute. A
+ * header is omitted if SQS does not allow its name or its value.
  */
 export function attributesOf(headers: Headers): MessageAttributes {
   const types = typesIn(headers[typesHeader])
@@ -123,7 +123,7 @@ export function attributesOf(headers: Headers): MessageAttributes {
   return Object.fromEntries(attributes)
 }
 
-/** Creates an object without a prototype, because clients choose the keys. */
+/** Creates an object without a prototype, so that a client can safely use a key such as `__proto__`. */
 const textMap = (): Record<string, string> => Object.create(null)
 
 function typesIn(text: string | undefined): ReadonlyMap<string, string> {

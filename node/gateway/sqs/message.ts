@@ -72,8 +72,8 @@ function bodyOf(value: Uint8Array): string {
 }
 
 /**
- * Returns the feed, index and time of a record. For a dead letter, returns those of the original record, because in SQS
- * a dead letter keeps its message id and its sent time.
+ * Returns the feed, index and time of a record. For a dead letter, they are taken from the original record. In SQS, a
+ * dead letter keeps its message id and its `SentTimestamp`.
  */
 function originOf({ headers, feed, index, time }: PolledRecord): { feed: FeedId; index: number; time: number } {
   const from = headers[deadLetterHeaders.feed]

@@ -1,6 +1,6 @@
 /**
- * Caches responses for five minutes. As in SQS, a client that retries a `SendMessage` or `ReceiveMessage` request with
- * the same deduplication id or attempt id gets the original response.
+ * Caches responses for five minutes, so that a retried request gets the original response, as in SQS. A retry of
+ * `SendMessage` is recognised by its deduplication id, and a retry of `ReceiveMessage` by its attempt id.
  */
 import { limits } from '../../limits.ts'
 import type { Clock } from '../contract.ts'

@@ -33,12 +33,12 @@ async function remove(queue: SqsQueue, input: Input): Promise<object> {
   if (queue.isFifo) await checkInTime(queue, receipt, handle)
   const lost = await leaseLostReasonOf(queue.core.byReceipt(receipt).ack())
   if (lost === undefined) return {}
-  // If `lost` is `'settled'`, the message may already be deleted, and a repeated delete succeeds. Any other value means
-  // that the handle has expired. A FIFO queue then reports an error. A standard queue reports success, but still
-  // redelivers the message.
+  // The acknowledgement failed, and `lost` is the reason. `'settled'` is not an error, because SQS allows a message to
+  // be deleted twice. Any other reason means that the handle has expired. A FIFO queue then reports an error. A
+  // standard queue reports success, but still redelivers the message.
   if (queue.isFifo && lost !== 'settled') throw expired(handle)
-  // `lost` is also `'settled'` if the client has used this handle to make the message visible again. In that case,
-  // delete the message now, unless it has already been redelivered.
+  // `'settled'` does not prove that the message is deleted. The client may instead have set its visibility timeout to 0
+  // with this handle. So delete the message now, unless it has already been redelivered.
   const latest = lost === 'settled' ? await queue.core.latestDelivery(receipt) : undefined
   if (latest?.isSame) await leaseLostReasonOf(latest.settling.ack())
   return {}
@@ -49,7 +49,8 @@ async function extend(queue: SqsQueue, input: Input, now: number): Promise<objec
   const seconds = integerIn(input, 'VisibilityTimeout', visibility)
   if (seconds === undefined) throw missing('VisibilityTimeout')
   const { receipt, receivedAt = now } = openHandle(queue.name, handle)
-  // Round the elapsed time down to seconds, so that a message just received can get the maximum timeout.
+  // The maximum counts from when the message was received. Round the elapsed time down to seconds, so that a client can
+  // still request the full maximum during the first second.
   if (seconds + Math.floor((now - receivedAt) / 1_000) > visibility.max) {
     const reason = `Total VisibilityTimeout for the message is beyond the limit [${visibility.max} seconds].`
     throw invalid('VisibilityTimeout', seconds, reason)
@@ -78,8 +79,8 @@ function expired(handle: string): SqsError {
 }
 
 /**
- * Waits for an acknowledgement or a visibility change. Resolves with undefined if that succeeds, or with the error's
- * `reason` if it fails with `LeaseLost`.
+ * Awaits `settling`, which is an acknowledgement or a change of the visibility timeout. Resolves with undefined on
+ * success. If `settling` fails with `LeaseLost`, resolves with that error's `reason`.
  */
 async function leaseLostReasonOf(settling: Promise<void>): Promise<string | undefined> {
   try {

@@ -5,7 +5,9 @@ import { isObject } from './input.ts'
 
 const usualReuseSeconds = '300'
 
-/** Returns the attributes of a queue after `changes`, without the defaults. An empty string removes an attribute. */
+/**
+ * Applies `changes` to a queue's stored attributes, which exclude the defaults. An empty string removes an attribute.
+ */
 export function withChanges(stored: Attributes, changes: Attributes): Attributes {
   const all = { ...stored, ...changes }
   // Enabling one kind of encryption disables the other kind.

@@ -5,8 +5,8 @@ import type { LoadBudget } from './load-budget.ts'
 import type { BacklogEntry, QueuedRecord } from './queued-record.ts'
 
 /**
- * One attempt to deliver a record. Each mutable field is written by only one component. This is a class so that all
- * instances have the same shape in V8.
+ * One attempt to deliver a record. Each mutable field is written by only one component. `Delivery` is a class rather
+ * than an interface, so that V8 gives all instances the same memory layout.
  */
 export class Delivery {
   readonly slot: number
@@ -28,7 +28,7 @@ export class Delivery {
   announcedAttempt = 0
   /** When the attempt was announced to other members. Set by `DeliveryLog`. */
   announcedAt = 0
-  /** Whether the record is in the consumer's buffer or with the application. Set by the consumer. */
+  /** Where the record is: in the consumer's buffer, or with the application. Set by the consumer. */
   heldBy: 'consumer' | 'application' | undefined = undefined
   /** Whether the application has acknowledged, nacked or rejected the record. Set by the `AckHandler`. */
   isSettled = false
@@ -93,7 +93,7 @@ export interface DeliveryTarget {
    * dispatcher takes it back first.
    */
   onTaken?(count: number): void
-  /** Called when records are still ready after the dispatcher has assigned all that it could. */
+  /** Called when the dispatcher has finished assigning records, if some ready records remain unassigned. */
   onReady?(): void
   push(loaded: LoadedRecord, now: number): void
   onRevoked(delivery: Delivery): void
@@ -103,22 +103,19 @@ export interface Recipient {
   readonly target: DeliveryTarget
   count: number
   /**
-   * The recipient is running low on records when `count`, the number of records that it has, falls to this value. After
-   * each assignment, the dispatcher sets this value to half of `count`.
+   * Half of the number of records that the recipient had after its last assignment. When `count` falls to this value,
+   * the recipient will soon need more records.
    */
   lowAt?: number
   /**
-   * Set when this recipient fails to settle a record within the visibility timeout. Until the time in this field, the
-   * dispatcher gives timed-out records to other recipients.
+   * Until this time, the dispatcher prefers other recipients for records whose visibility timeout has expired. It is
+   * set when this recipient fails to settle a record in time.
    */
   lateUntil: number
   last?: Promise<void>
 }
 
-/**
- * Settles deliveries. Unless stated otherwise, each method throws or rejects with `LeaseLost` if the delivery has
- * ended.
- */
+/** Settles deliveries. Unless stated otherwise, each method fails with `LeaseLost` if the delivery has ended. */
 export interface Settler<D> {
   /**
    * Acknowledges the record. `isPatient` means that the caller does not await the result, so the acknowledgement may be

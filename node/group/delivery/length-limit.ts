@@ -20,8 +20,8 @@ export interface LengthLimitOptions {
   settings: Readonly<Pick<GroupSettings, 'maxLength' | 'maxBytes' | 'overflow'>>
   log: Pick<TopicLog, 'endOffset' | 'onChange'>
   /**
-   * Yields the records that are known to be waiting, in log order and in chunks. For every record that may be in flight
-   * instead, it calls `onOut`.
+   * Yields the records that are known to be waiting, in log order and in chunks. A record that may be in flight is
+   * skipped, and `onOut` is called for it.
    */
   waiting(onOut?: (isHere: boolean) => void): AsyncIterable<WaitingRecord[]>
   /** Drops the given records if they are in our slots. */
@@ -35,7 +35,7 @@ export class LengthLimit {
   #bytes = 0
   /** The number of records that were in flight when the queue was last measured. They may be requeued. */
   #out = 0
-  /** `end` is the log's end offset when the queue was last measured. `againAt` is when it may be measured again. */
+  /** The last measurement of the queue. `end` was the log's end offset. `againAt` is when we may measure again. */
   #measured = { end: -1, againAt: Number.NEGATIVE_INFINITY }
   #isChecking = false
   #again = false
@@ -47,8 +47,8 @@ export class LengthLimit {
   }
 
   /**
-   * Schedules a check that counts the waiting records, and drops the oldest records if the queue is over its limit.
-   * Checks are spaced out, so that counting takes at most a fifth of the time.
+   * Schedules a check of the queue's length. The check drops the oldest records if the queue is over its limit. There
+   * is a pause after each check, so that the peer spends at most 20% of its time on counting records.
    */
   check(): void {
     const { maxLength = 0, maxBytes = 0, overflow } = this.#options.settings
@@ -64,17 +64,17 @@ export class LengthLimit {
   }
 
   /**
-   * Whether one more record of this size fits in the queue. Rejects if reading the log fails.
+   * Whether the queue has room for one more record of this size. Rejects if reading the log fails.
    *
-   * `countReady` asks the other peers how many records are waiting. Our own total can be too low, because a delivered
-   * record may have been requeued, and only the holder of its slot knows that.
+   * `countReady` asks the other peers how many records are waiting. Our own count can be too low, because we may not
+   * know that another member has requeued a record.
    */
   async hasRoom(bytes: number, countReady?: () => Promise<number>): Promise<boolean> {
     const { clock, log, settings } = this.#options
     const { end, againAt } = this.#measured
     const { maxBytes = 0 } = settings
-    // Measuring the queue is unnecessary if the queue has room even at its greatest possible length, `lengthMax`. That
-    // estimate assumes that no record has been consumed since the last measurement.
+    // `lengthMax` is the length that the queue would have if no record had been consumed since the last measurement. If
+    // even that length is below the limit, skip the measurement.
     const lengthMax = this.#length + log.endOffset - end + (clock.now() < againAt ? 0 : this.#out)
     if (maxBytes === 0 && end >= 0 && !this.#isFull(lengthMax)) return true
     const fits = () => !this.#isFull() && (maxBytes === 0 || this.#bytes + bytes <= maxBytes)

@@ -26,8 +26,8 @@ export class MissedRecords {
   }
 
   /**
-   * Call this before reading the log at `offset`. It checks whether retention has removed records that this member has
-   * not read yet. `low` is the low watermark. Records before `low` are ignored, because they are all acknowledged.
+   * Checks whether retention has removed records that this member has not read yet. Call this before reading the log at
+   * `offset`. Records before `low`, the low watermark, are ignored because they are all acknowledged.
    */
   beforeRead(offset: number, low: number): void {
     const { log, slots, isOurs } = this.#options

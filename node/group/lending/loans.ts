@@ -1,7 +1,7 @@
 /**
  * Tracks the records that must not be delivered yet, because they are lent or were nacked with a delay. Every member
- * tracks these records for all slots, because any member may take over a slot. A member that has restarted must also
- * respect the loans that it made before the restart.
+ * tracks these records for all slots, because any member may take over a slot. A member also tracks its own loans from
+ * before a restart, because the borrowers may still have those records.
  */
 import { limits } from '../../limits.ts'
 import type { Clock } from '../../ports.ts'
@@ -11,8 +11,8 @@ import type { Indexes } from '../progress/indexes.ts'
 
 const returnedMs = 1_000
 /**
- * How long we keep a borrower's report (a nack or an extension) that arrives before the `lend` message that starts the
- * loan. The value is an estimate.
+ * A borrower's nack or extension can reach us before the lender's `lend` message. We keep it for this long, to apply it
+ * when the `lend` message arrives. The value is an estimate.
  */
 const earlyMs = 10_000
 
@@ -50,12 +50,11 @@ interface HeldRecord {
   by: PeerId | undefined
   until: number
   attempts?: number
-  /** How many times the record is currently on loan to this borrower under this attempt number. Default: 1. */
+  /** The number of open loans of this record with the same borrower and the same attempt number. Default: 1. */
   loans?: number
   /**
-   * The members that may end this delivery early, by announcing that the record is no longer in flight. The record can
-   * then be redelivered before `until`. The list has the member that delivered the record, followed by the record's
-   * borrower, if any.
+   * The member that delivered the record, followed by the record's borrower, if any. Only these members can announce
+   * that the delivery has ended. Such an announcement allows redelivery before `until`.
    */
   witnesses?: readonly (PeerId | undefined)[]
   /**
@@ -81,8 +80,8 @@ export class Loans {
   }
 
   /**
-   * The last time at which we failed to track a record, because its entry was skipped or evicted. A record that was
-   * delivered before this time may be in flight although we have no entry for it.
+   * The last time at which we failed to track a record, for example because `#held` was full. A record that was
+   * delivered before this time may be in flight without our knowledge.
    */
   get missedAt(): number {
     return this.#missedAt
@@ -104,8 +103,8 @@ export class Loans {
       this.#hold({ slot, feed, index, by: to, until, attempts, loans })
       const key = keyOf(to, { feed, index, attempts })
       const early = this.#early.get(key)
-      // The borrower may have nacked or extended this loan before the `lend` message reached us. Apply that report now.
-      // Then delete the report, so that it does not also affect the next loan.
+      // The borrower's nack or extension may have reached us before this `lend` message. Apply it now. Then delete it,
+      // so that it does not also affect the record's next loan.
       if (early !== undefined && this.#apply(to, early)) this.#early.delete(key)
     }
     return lent
@@ -137,8 +136,8 @@ export class Loans {
       const until = since + ms
       const id = `${feed}/${index}`
       if (ms > 0 && until <= now) {
-        // This message announces a delay that is already over, so another member may have redelivered the record by
-        // now. Remove the record's entry only if it stands for a delivery by `from`, the member that sent the message.
+        // The announced delay is already over, so another member may have redelivered the record by now. We must keep
+        // tracking such a redelivery. So end the tracked delivery only if it belongs to the message's author, `from`.
         if (from !== undefined && this.#held.get(id)?.witnesses?.includes(from)) this.#end(feed, index, from)
         continue
       }
@@ -146,7 +145,7 @@ export class Loans {
       const known = this.#held.get(id)
       const isOutElsewhere = known?.witnesses !== undefined
       if (ms === 0 || isOutElsewhere) continue
-      // Keep the borrower in the entry, so that it can still extend the loan or return the record.
+      // If the record is on loan, keep the loan, so that the borrower can still extend it or give the record back.
       if (known?.by !== undefined && known.until > now) known.until = Math.max(known.until, until)
       // If `#held` is full, do not track this delay. Making room could evict a loan, and the lent record would then be
       // delivered twice.
@@ -183,7 +182,7 @@ export class Loans {
    */
   onReceipt([slot, feed, index, ms]: WaitMessage['records'][number], [attempts, isRefused]: ReceiptUse, since: number) {
     const known = this.#held.get(`${feed}/${index}`)
-    // Ignore the receipt if the record has since been lent under a later attempt.
+    // The receipt is outdated if the record is now on loan with a higher attempt number.
     if (known?.by !== undefined && (known.attempts ?? attempts) > attempts) return
     const by = isRefused ? undefined : known?.by
     this.#hold({ slot, feed, index, by, until: since + ms, attempts, loans: known?.loans ?? 1 })
@@ -215,8 +214,8 @@ export class Loans {
   }
 
   /**
-   * Adds the loans and delays from a snapshot, except for records that we already track. If the snapshot is old
-   * (`isOld`), its loans may have ended, so only its delays are added.
+   * Adds the loans and delays from a snapshot. Records that we already track are skipped. If `isOld` is true, the
+   * snapshot was written long ago. Its loans may have ended since, so only its delays are added.
    */
   merge(lent: Lent, since: number, isOld: boolean): void {
     const now = this.#options.clock.now()
@@ -266,9 +265,10 @@ export class Loans {
   }
 
   /**
-   * Call this when the member `from` no longer has the record in flight. The record can then be delivered again, with
-   * two exceptions. It must still wait if another member has also delivered it. It must also wait if it is lent,
-   * because only the borrower can end a loan.
+   * Call this when the member `from` no longer has the record in flight. The record normally becomes deliverable again.
+   * However, it must still wait in two cases:
+   * - Another member also has the record in flight.
+   * - The record is on loan. Only the borrower can end a loan.
    */
   #end(feed: FeedId, index: number, from: PeerId | undefined): void {
     if (this.#held.size === 0) return
@@ -276,8 +276,8 @@ export class Loans {
     const held = this.#held.get(id)
     if (held === undefined || held.by !== undefined) return
     const { witnesses, rival } = held
-    // The time `until` has passed, so the entry no longer prevents delivery. Keep the entry, so that `returned()` lists
-    // the record. A `receive()` call checks that list before it concludes that the queue is empty.
+    // An expired entry no longer prevents delivery, but keep it so that `returned()` still lists the record. A
+    // `receive()` call checks that list before it concludes that the queue is empty.
     if (held.attempts !== undefined && held.until <= this.#options.clock.now()) return
     if (witnesses !== undefined && !witnesses.includes(from)) {
       if (rival?.witnesses?.includes(from)) held.rival = undefined

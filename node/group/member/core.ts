@@ -102,7 +102,7 @@ export class MemberCore {
   readonly settlements: Settlements = new Settlements(this)
   readonly queue: QueueMember = new QueueMember(this)
   readonly parts: MemberParts
-  /** A monotonic clock. The timestamps of events come from the wall clock, `parts.clock`, instead. */
+  /** A monotonic clock. For the timestamps of events, use the wall clock `parts.clock` instead. */
   readonly clock: SteadyClock
   readonly roster: Roster
   readonly state: GroupState
@@ -219,8 +219,8 @@ export class MemberCore {
   }
 
   /**
-   * Whether `peer` may lend records of `slot` under the lease with this `term`. Normally `peer` must hold the slot. The
-   * exception is our own peer after a restart: its earlier loans stay valid until a member takes over the slot.
+   * Whether `peer` may lend records of `slot`. `term` must be the slot's current term, and `peer` must hold the slot.
+   * There is one exception: after our peer restarts, its earlier loans stay valid until a member takes over the slot.
    */
   #mayLend(peer: PeerId, slot: number, term: number): boolean {
     const holder = this.roster.holderOf(slot)

@@ -95,8 +95,9 @@ export class Settlements {
     return new Receipts({
       group: options.group,
       progress: state.progress,
-      // `deliveryLog` can write only while our lease is valid, but `receiptLog` needs no lease. In a group with a
-      // quorum we may have lost the lease, so always use `receiptLog` there.
+      // Choose the writer of the control message. `deliveryLog` works only while our lease is valid, whereas
+      // `receiptLog` needs no lease. A group with a quorum always uses `receiptLog`, because our lease may have
+      // expired.
       logOf: (isOurs) => (isOurs && !options.settings.quorum && this.#core.opened?.deliveryLog) || receiptLog,
       open: () => this.#core.member.open(),
       catchUp: () => this.#core.member.level(),

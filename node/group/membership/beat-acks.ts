@@ -1,7 +1,8 @@
 /**
- * Tracks which members have received this member's heartbeats, in groups without a quorum. Pure. Each heartbeat
- * acknowledges the latest heartbeat of every member that claims slots or has just joined. See
- * docs/architecture/groups.md, "Leases".
+ * Tracks which members have received our heartbeats. This is used only in groups without a quorum.
+ *
+ * When a member claims slots or has just joined, the other members acknowledge its latest heartbeat in their own
+ * heartbeats. See docs/architecture/groups.md, "Leases". This file does no I/O and reads no clock.
  */
 import { limits } from '../../limits.ts'
 import type { PeerId } from '../../types.ts'
@@ -9,8 +10,8 @@ import type { HeardBeats, LeaseState, SlotTerm } from './leases.ts'
 import { remember } from './remember.ts'
 
 /**
- * The maximum number of other members' heartbeats that one of our heartbeats acknowledges. The rest are acknowledged in
- * our next heartbeat. The limit is rarely reached, because normally no more members claim slots than there are slots.
+ * Each of our heartbeats acknowledges the heartbeats of at most this many members. The remaining members must wait for
+ * our next heartbeat. That is rare, because a group normally has at most one claimant per slot.
  */
 const acksMax = 100
 

@@ -1,7 +1,8 @@
 /**
- * Decides how long a member only listens before it may claim slots. A member that has just joined or was paused does
- * not yet know which slots the other members hold. Pure. Rule numbers refer to docs/architecture/groups.md, "Joining a
- * group".
+ * Decides how long a member must wait before it may claim slots. A member that has just joined or was paused does not
+ * know which slots the other members hold. So it first listens to their heartbeats.
+ *
+ * This file does no I/O and reads no clock. Rule numbers refer to docs/architecture/groups.md, "Joining a group".
  */
 import { limits } from '../../limits.ts'
 import type { PeerId } from '../../types.ts'
@@ -20,8 +21,8 @@ export class Listening {
   /** The number of the first heartbeat that we wrote in the current listening period. */
   #firstBeat = Number.POSITIVE_INFINITY
   /**
-   * The number of our latest known heartbeat. "Known" means that every other member is certain to see the heartbeat
-   * before that member is granted a slot (rule 9 of "Leases").
+   * The number of our latest heartbeat that every other member is certain to see before it takes a slot. See
+   * docs/architecture/groups.md, "Known claims".
    */
   #knownBeat = 0
 
@@ -49,8 +50,8 @@ export class Listening {
   }
 
   /**
-   * False while a connected peer could be a member that we do not know of, because its messages have not reached us yet
-   * (rule 3).
+   * False while we wait for the control messages of a peer that may be a member. See rule 3 in
+   * docs/architecture/groups.md, "Joining a group".
    */
   isEveryoneKnown(now: number): boolean {
     return now >= Math.min(this.#strangersUntil, this.#strangersUntilMax)
@@ -65,8 +66,8 @@ export class Listening {
     this.#firstBeat = nextBeat
     this.#strangersUntilMax = now + this.#leaseMs
     this.#listenToMembers(now)
-    // Rule 4: wait briefly before claiming slots, so that other members can see our first heartbeat. Members that start
-    // together then each claim their share, instead of all slots.
+    // Wait briefly before claiming slots, so that members that start together see each other's first heartbeat. Each
+    // member then claims only its share of the slots (rule 4 of "Joining a group").
     if (hasPeers) this.#until = Math.max(this.#until, now + limits.groupMeetBeats * this.#beatMs)
   }
 
@@ -128,9 +129,11 @@ export class Listening {
   }
 
   /**
-   * Whether we have been unable to write heartbeats for so long that the disk is probably full. A full disk cannot
-   * store the heartbeats of other members either, so those members would soon look dead. Their last stored heartbeats
-   * may be one interval older than ours. This method therefore returns true one interval before our own lease expires.
+   * Whether we have been unable to write heartbeats for so long that the disk is probably full.
+   *
+   * With a full disk, we cannot store other members' heartbeats either, and would wrongly consider those members dead.
+   * Their leases may appear to expire up to one interval before ours. So this returns true one interval before our own
+   * lease expires.
    */
   #isDiskFull(now: number, writtenAt: number): boolean {
     const since = Math.max(writtenAt, this.#enteredAt)

@@ -19,8 +19,8 @@ export interface RivalsOptions {
 
 const pollMs = 20
 /**
- * The longest time that `confirmKnown` waits for the set of peers to stop changing. Waiting longer would gain nothing,
- * because by then a claim on a slot has completed its normal wait for rivals.
+ * The longest time that `confirmKnown` waits for the set of peers to stop changing. `confirmKnown` lets a claimant skip
+ * the normal wait for rivals. After this long, that wait is over anyway.
  */
 const readyMs = 1_500
 const answerMs = 1_000
@@ -66,15 +66,15 @@ export class Rivals {
       this.#ready = undefined
     })
     await this.#ready
-    // A friend's answer includes every claim that the friend has written so far. A later claim is no danger either: the
-    // friend must fetch our messages before it takes the slot, and will then see our claim.
+    // Fetch the control messages of every friend, so that we see all claims that were written so far. A friend that
+    // writes a claim later must fetch our messages before it takes the slot. That friend then sees our claim.
     const haveAnswered = this.#isReady && (await sync.settled(control, answerMs, 'level'))
     return haveAnswered && this.#isReady && sync.unanswered(control).length === 0
   }
 
   /**
-   * Whether we are connected to all known peers, and no peer has joined or left recently. Just after a peer has joined
-   * or left, our list of peers may be incomplete, because more presence cards may be on their way.
+   * True if we are connected to all known peers and no peer has joined or left recently. After a recent change, we may
+   * not know all peers yet, because more presence cards may be on their way.
    */
   get #isReady(): boolean {
     return this.#clock.now() - this.#changedAt >= limits.groupCalmMs && this.areLinked

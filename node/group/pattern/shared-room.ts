@@ -1,11 +1,11 @@
 /**
- * Divides the capacity (room) of one consumer among several topics, so that a busy topic does not starve the others.
- * This file does no I/O and reads no clock.
+ * Divides the capacity (room) of one consumer among several topics. The topics take turns at assigning records to the
+ * consumer, so that a busy topic does not starve the other topics. This file does no I/O and reads no clock.
  */
 
 /**
- * The minimum share of the consumer's capacity that a topic may fill in one turn. The topic gets less only if less is
- * free. There is a minimum because many small turns cost more than a few large turns. The value is an estimate.
+ * In its turn, a topic may fill at least this fraction of the consumer's capacity, if that much is free. Without a
+ * minimum there would be many small turns, which are less efficient. The value is an estimate.
  */
 const turnShare = 1 / 8
 
@@ -44,16 +44,16 @@ export class SharedRoom<T> {
    * consumer has free capacity, and the caller should call `nextTurn`.
    */
   onReady(topic: T): boolean {
-    // Put the topic in line for a turn, unless it has just had a turn and assigned no records. Such a topic is blocked
-    // by something other than the consumer's capacity, so another turn would not help.
+    // Make the topic wait for a turn. The exception is a topic that assigned no records during its current turn. That
+    // topic is not limited by the consumer's capacity, so another turn would not help.
     if (topic !== this.#turn || this.#hasTaken) this.#waiting.add(topic)
     return this.#used < this.size
   }
 
   /**
-   * Frees the capacity of one record of `topic`. Call this when the record is settled. Returns true if other topics are
-   * waiting for capacity, and the caller should then call `nextTurn`. Otherwise `topic` can use the freed capacity
-   * without waiting for a turn.
+   * Call this when a record of `topic` is settled, to free the capacity that the record used. Returns true if other
+   * topics are waiting for capacity. The caller should then call `nextTurn`. If the result is false, `topic` can reuse
+   * the capacity immediately.
    */
   onReleased(topic: T): boolean {
     this.#used--

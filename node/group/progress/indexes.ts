@@ -6,8 +6,8 @@
 import type { FeedId } from '../../types.ts'
 
 /**
- * A step of n between two indexes is encoded as the character code `noStep + n`. Starting above 0x22 avoids the control
- * characters and the double quote, which JSON would escape.
+ * The difference `n` between two consecutive indexes is encoded as the character code `noStep + n`. This offset skips
+ * the control characters and the double quote (0x22), which JSON would escape.
  */
 const noStep = 0x22
 /**
@@ -41,8 +41,8 @@ export class Indexes {
   }
 
   /**
-   * Appends an index. Returns false if its distance from the previous index is too large to encode. Must not be called
-   * after this list has been sent.
+   * Appends `index` to the list. Returns false if the gap after the previous index is too large to encode. Do not call
+   * this after the list has been sent to other members.
    */
   grow(index: number): boolean {
     const step = index - this.last

@@ -1,7 +1,8 @@
 /**
- * The group coordinator runs on the leader of a log's first partition, and maintains the member list of each group. It
- * tracks heartbeats only in memory, and uses them only to decide when to change a list. The change itself is a
- * compare-and-set that the partition must commit, so a deposed leader cannot change a list.
+ * The group coordinator maintains the member list of each group. It runs on the leader of the log's first partition.
+ *
+ * Heartbeats are tracked only in memory, and only determine when a member list must change. Each change is a
+ * compare-and-set that the partition must commit. A deposed leader therefore cannot change a member list.
  */
 import { limits } from '../../limits.ts'
 import type { Clock } from '../../ports.ts'
@@ -40,8 +41,8 @@ interface Pause {
 }
 
 /**
- * How many `Pause` entries the coordinator keeps. The time in which this process was paused does not count against the
- * members' leases. Once an old entry is dropped, its time counts again, so a lease may expire sooner.
+ * How many pauses of this process the coordinator remembers. Each member's lease is extended by the remembered pauses
+ * since its last heartbeat. If there are more pauses than this, a lease may expire too early.
  */
 const pausesMax = 100
 
@@ -135,9 +136,9 @@ export class Coordinator {
     const { clock, silentMs } = this.#options
     const now = clock.now()
     const staying = members.filter(({ id, leaseMs }) => {
-      // If we have received no heartbeat from a member yet, the member may have sent its heartbeats to the previous
-      // leader. Measure its lease from when we began to track the group. If the member's peer has been silent for
-      // longer than that, measure from the peer's last message instead.
+      // A member that we have not heard from yet may have sent its heartbeats to the previous leader. So its lease
+      // starts at `since`, when we began to track the group. If the member's peer fell silent before `since`, the lease
+      // starts at that peer's last message.
       const at = heard.get(id)?.at ?? Math.min(since, now - (silentMs(peerOfMember(id)) ?? 0))
       return now - at - this.#pausedSince(at) < leaseMs
     })

@@ -34,8 +34,8 @@ const request = z.discriminatedUnion('do', [
     queue,
     credit: whole,
     priority: z.number(),
-    // Added after 0.1.0. If this field is present, the host replies with `done` if it accepts the consumer, and with
-    // `failed` if not.
+    // Added after 0.1.0. If this field is present, the host replies to the request. The reply is `done` if the consumer
+    // is accepted, and `failed` otherwise.
     isExclusive: z.boolean().optional(),
     run,
   }),
