@@ -16,15 +16,15 @@ import type { ReplicaId } from './replica-id.ts'
 
 export interface Base extends Omit<ChainBase, 'opening'>, ContentBase {
   /**
-   * The proof that the last leader was elected. An opening is a leader's first batch. It lists the voters, and contains
-   * the votes that elected the leader. In this list, the voters of each opening elected the leader of the next opening.
-   * The first opening is from the log's creator, and the last opening is from the last leader.
+   * The openings that prove that the last leader was elected. An opening is a leader's first batch.
+   *
+   * The list starts with the log's creator and ends with the last leader. Each opening lists voters, and the next
+   * opening contains the votes of those voters.
    */
   readonly openings: readonly Opening[]
   /**
-   * The partition's registers (small named values, such as a group's progress), ordered by version. All registers share
-   * one version counter. If the latest change was a deletion, the list ends with that deletion, so that the snapshot
-   * preserves the counter.
+   * The partition's registers, ordered by version. All registers take their versions from one counter. If the latest
+   * change deleted a register, the list ends with that deletion. Otherwise the counter's value would be lost.
    */
   readonly registers: readonly RegisterChange[]
 }
@@ -39,8 +39,8 @@ export function openingOf({ openings }: Pick<Base, 'openings'>): Opening {
 }
 
 /**
- * Returns the list with `next` appended. An opening is a leader's first batch, and `next` is the opening of a new
- * leader. Of the earlier openings, the result keeps only those that are needed to prove the new leader's election.
+ * Appends `next`, the opening (first batch) of a new leader. Drops the earlier openings that are not needed to prove
+ * that this leader was elected.
  */
 export function withOpening(topic: TopicName, openings: readonly Opening[], next: Opening): Opening[] {
   const elector = openings.findIndex((opening) => isElected(topic, next, opening))

@@ -53,8 +53,8 @@ export class Naming {
       const signed = await this.#decide(name, settings)
       const entry = signed === undefined ? undefined : entries.read(signed)
       if (signed === undefined || entry === undefined) continue
-      // The peer that created the log publishes the registry entry after opening the partitions. If that is another
-      // peer, wait up to `logLeaseMs` for the entry. After that, our caller publishes the entry instead.
+      // The log's creator publishes the registry entry after it has opened the partitions. If another peer is the
+      // creator, give that peer some time to do so. If the entry is still missing, our caller publishes it.
       const isSettled = () => entries.isDeleted(entry) || entries.find(name) !== undefined
       if (entry.creator !== me()) await waits.until(isSettled, limits.logLeaseMs)
       if (!isSettled()) return { entry, unpublished: signed }
@@ -80,8 +80,8 @@ export class Naming {
   }
 
   /**
-   * Remembers which log the applications on this peer mean by the name `entry.name`. Throws `LogSuperseded` if they
-   * previously used a different log with that name, and that log still exists but has lost the name.
+   * Remembers that applications on this peer use the log `entry` under its name. If they previously used a different
+   * log under that name, and that log still exists, throws `LogSuperseded`.
    */
   use(entry: LogEntry): void {
     const used = this.#used.get(entry.name)
@@ -117,8 +117,8 @@ export class Naming {
   }
 
   /**
-   * Tries to claim the name, and returns the signed entry of the log that won the claim. Returns undefined if the claim
-   * was not decided, but a log with this name has appeared in the registry.
+   * Claims the name for a new log. Returns the winner's signed registry entry, which may come from another peer.
+   * Returns undefined if no winner was decided, but the registry now has a log with this name.
    */
   async #decide(name: TopicName, settings: LogSettings): Promise<string | undefined> {
     const { entries, claims, me, newId, now } = this.#options

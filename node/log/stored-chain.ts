@@ -93,9 +93,9 @@ export class StoredChain {
    * by fetching a base snapshot.
    */
   get lacksRemoved(): boolean {
-    // The second condition is true if we have the feed of a newer term, but not the whole log before that feed. The
-    // last batches of an older feed may then be missing. The store does not see them as a gap, because it has no later
-    // batch of that feed.
+    // The second condition means that we have a newer leader's feed, but lack part of the log before it. The missing
+    // part may be the end of an older feed. The store cannot detect that, because it notices a gap only when it has a
+    // later batch of the same feed.
     return this.#lacksRemoved || (this.chain.newest?.term ?? 0) > this.chain.held.term
   }
 
@@ -114,9 +114,9 @@ export class StoredChain {
   }
 
   /**
-   * Returns the offset from which the store must keep its data once a base snapshot covers the log up to `position`.
-   * The result is an offset in the store's arrival order, not an offset in the ordered log. Returns 0 (keep everything)
-   * if a needed batch is missing.
+   * Returns the lowest store offset that is still needed once a base snapshot covers the log up to `position`. Store
+   * offsets follow the order of arrival, and differ from the offsets of the ordered log. If a needed batch is missing,
+   * returns 0, so that nothing is removed.
    */
   neededFrom(position: Position): number {
     const { log } = this.#options
@@ -167,9 +167,11 @@ export class StoredChain {
   }
 
   /**
-   * Whether this replica may still need the missing batches of a feed. That is the case if the feed belongs to the term
-   * at the end of our log, or to a later term. If we do not know the feed's term yet, it is read from batch `seq`. A
-   * feed that thereby turns out to be obsolete is ignored from now on.
+   * Whether this replica may still need the missing batches of a feed. It may need them if the feed is our log's last
+   * feed, or belongs to a later term.
+   *
+   * If the feed's term is unknown, this method reads the term from batch `seq`. If the term shows that the feed is
+   * obsolete, we ignore the feed from now on.
    */
   async #isAhead(feed: FeedId, seq: number): Promise<boolean> {
     const { term: held } = this.chain.held
@@ -209,7 +211,7 @@ export class StoredChain {
       this.#terms.set(feed, opening.term)
     }
     const term = this.#terms.get(feed)
-    // A base snapshot replaced this feed while the batch was being read.
+    // The term is missing if a base snapshot replaced this feed while we were reading the batch.
     if (term === undefined) return false
     const records = fields.count - 1
     if (fields.seq > 1) {

@@ -62,8 +62,8 @@ export class Queues {
   }
 
   /**
-   * Updates the group's settings after the rules of a queue have changed. If the queue was not open on this peer at the
-   * time of the change, pass the previous rules as `earlier`.
+   * Updates the settings of a queue's group after the queue's rules have changed. `earlier` holds the rules from before
+   * the change. It is needed only if the queue was not open on this peer at that time.
    */
   onRules(name: TopicName, earlier?: Rules): void {
     const member = this.memberOf(name)
@@ -86,16 +86,16 @@ export class Queues {
     if (!this.rules.catalog.has(name) && this.#options.isTemporary(name)) throw inMemoryError(name)
     const isNews = this.memberOf(name)?.isNews(checked.asked) ?? true
     const queue = this.#queue<T>(name, checked, codecOf(codec))
-    // If the merge fails, the requested settings still take effect, so the error is ignored. They then last only until
-    // the queue's rules next change.
+    // Ignore a failure to store the requested settings in the queue's rules. The settings still take effect, but only
+    // until the next change to the rules.
     if (isNews) this.#mergeIntoRules(name, checked.asked).catch(() => undefined)
     return queue
   }
 
   async #mergeIntoRules(name: TopicName, asked: GroupChange): Promise<void> {
     const { catalog } = this.rules
-    // The setting `reject-publish` must be stored in the queue's rules, even if the queue has no rules yet. The reason
-    // is that senders do not open the queue, so they cannot see the settings of its group.
+    // Senders do not open the queue, so they see its rules but not its group's settings. Senders need to know about
+    // `reject-publish`. So that setting is stored as a rule, even if the queue has no rules yet.
     const needsRules = asked.overflow === 'reject-publish' && catalog.ownRulesOf(name) === undefined
     if (needsRules) await Promise.all([this.memberOf(name)?.open(), catalog.refresh()])
     const hasRules = needsRules ? catalog.has(name) : catalog.ownRulesOf(name) !== undefined
@@ -113,7 +113,10 @@ export class Queues {
     return found.filter((counts) => counts !== undefined)
   }
 
-  /** Returns the number of unsettled records of each client. The keys are the `holder` objects passed to `receive`. */
+  /**
+   * Returns how many unsettled records each client has. A client is identified by the `holder` object that it passed to
+   * `receive`.
+   */
   held(): Map<object, number> {
     const held = new Map<object, number>()
     for (const { receiver } of this.#open.values()) receiver.countHeld(held)
@@ -121,8 +124,10 @@ export class Queues {
   }
 
   /**
-   * Lists the queues. These are the queues among the `known` topics, the queues that are open on this peer, and the
-   * queues that were declared but never opened.
+   * Lists these queues:
+   * - The topics in `known` that are queues.
+   * - The queues that are open on this peer.
+   * - The queues that were declared but never opened.
    */
   async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
     const { groups } = this.#options
@@ -259,7 +264,7 @@ export class Queues {
     const settings = rules && { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
     const member = groups.member(name, queueGroup, settings ? { ...checked, settings } : checked, attributesOf)
     if (rules !== undefined) this.#rules.set(member, rules)
-    // We can ignore a failure here, because the caller calls `member.open()` again and gets the same error.
+    // Ignore a failure here. Our caller also calls `member.open()`, and gets the same error.
     if (asOf !== undefined) member.open(asOf).catch(() => undefined)
     member.queue.attend()
     const known = this.#open.get(name)
@@ -306,7 +311,10 @@ const settingsWithoutRules: GroupChange = {
   overflow: 'drop-head',
 }
 
-/** The default dead-letter queue is `NAME.dead`. If that name is too long, `forwardingQueue` is used instead. */
+/**
+ * Returns a queue's default settings. The dead-letter queue is `NAME.dead`. If that name would be too long, dead
+ * letters go to the forwarding queue, `amqp-dead-letters`.
+ */
 function defaultSettingsOf(name: TopicName): GroupSettings {
   return checkQueueOptions(name, isTopicName(`${name}.dead`) ? {} : { deadLetter: forwardingQueue }).settings
 }

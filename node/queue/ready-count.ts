@@ -1,7 +1,7 @@
 /**
- * Caches the number of ready records. That number is reported each time a client receives a single record. Counting
- * reads the whole backlog, which is too slow to repeat for each record. So a count is reused for a while, and is
- * reduced by one for each record that is received in the meantime.
+ * Caches the number of ready records in a queue. A client that fetches records one at a time gets this number with each
+ * record. Counting scans the whole backlog, which is too slow to repeat so often. So we reuse the result for a while,
+ * and subtract one for each received record.
  */
 import type { Clock } from '../ports.ts'
 

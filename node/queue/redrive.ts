@@ -1,6 +1,6 @@
 /**
- * Sends dead letters back to their source. A dead letter from an earlier version may lack its value or headers, and
- * `recordIn` then restores them from the original record.
+ * Sends dead letters back to their source. An earlier version of Grapevine may have stored a dead letter without its
+ * value or headers. The missing parts are then restored from the original record.
  */
 import { GrapevineError, isError } from '../errors.ts'
 import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
@@ -114,8 +114,9 @@ export function isFrom({ name, group }: Place, headers: Headers): boolean {
 }
 
 /**
- * Resends one dead letter and then acknowledges it. Each dead letter is acknowledged separately, so that one failure
- * does not cause the other dead letters to be sent twice. Returns false if the record's value is lost.
+ * Resends one dead letter and then acknowledges it. Returns false if the record's value is lost.
+ *
+ * Dead letters are acknowledged one by one. Otherwise one failure would cause a whole batch to be sent twice.
  */
 async function resend(parts: RedriveParts, letter: Letter, target: Target | Resend): Promise<boolean> {
   try {
@@ -146,9 +147,9 @@ async function publish(parts: RedriveParts, letter: Letter, target: Target): Pro
 }
 
 /**
- * Returns the record to resend. If a dead letter was too large, earlier versions dropped its value or its headers. This
- * function then uses the original record instead. Returns undefined if the value was dropped and the original record
- * has been removed.
+ * Returns the record to resend. An oversized dead letter may have been stored without its headers or, by earlier
+ * versions, without its value. This function then uses the original record. Returns undefined if the value is missing
+ * and the original record has been removed.
  */
 async function recordIn({ original }: RedriveParts, { value, key, headers }: Letter): Promise<RecordInput | undefined> {
   const letter = { value, key, headers: headersBeforeDeath(headers) }

@@ -20,8 +20,8 @@ const modeRequests: Requests = {
   },
 
   async 'channel.close'(channel) {
-    // Wait until the published messages are stored. Skip the wait in confirm mode, because publisher confirms already
-    // tell the client what is stored. The wait could be long, because storing is slow while other peers are down.
+    // Wait until the published messages are stored. In confirm mode, the client learns that from publisher confirms
+    // instead. We then skip the wait, which can be long while other peers are down.
     if (!channel.isConfirming) await channel.publisher.stored()
     await channel.answerClose()
   },

@@ -19,8 +19,8 @@ class AppendSession {
   readonly #channel: Channel
   readonly #broker: ApiBroker
   /**
-   * Caches one `Log` object for each log name. Each `Log` object picks a random partition for records without a key.
-   * Reusing the object therefore keeps those records in one partition.
+   * One cached `Log` object for each log name. A `Log` object sends all keyless records to one randomly chosen
+   * partition. Reusing the object therefore keeps this session's keyless records together.
    */
   readonly #logs = new Map<string, BrokerLog>()
   #answers: (Taken<LogPlace> | Untaken)[] = []

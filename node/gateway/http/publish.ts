@@ -86,7 +86,7 @@ class PublishSession {
   #fail(error: unknown): void {
     this.#channel.send({ type: 'error', ...failureOf(error) })
     this.#channel.close()
-    // Ignore records that are still in transit, because the client counts them as not published.
+    // Clear the topic, so that we publish no records that arrive later. The client treats those records as failed.
     this.#topic = undefined
     this.#parts.fail(error)
   }
@@ -120,8 +120,8 @@ class PublishSession {
         const id = this.#takesBatches && head.id !== undefined ? head.id + at : head.id
         const admitted = checkRoom && this.#lastAdmitted.then(() => checkRoom(record))
         const published = this.#publishOne(topic, record, { ...head, id, admitted }, each)
-        // A record counts towards the queue's length only once it is stored, so the length check for the next record
-        // waits until this record is published.
+        // Delay the next record's check of the queue length until this record is stored. Before then, the length does
+        // not include this record.
         if (admitted !== undefined) this.#lastAdmitted = published
       }
   }

@@ -1,6 +1,7 @@
 /**
  * Authenticates clients by name and password, or by the name in a client certificate. Users from `--users` take
- * precedence over the users of the cluster. If neither kind exists, a port on loopback accepts anybody.
+ * precedence over the users that are stored in the cluster. If there are no users at all, a gateway that listens on
+ * loopback accepts any client.
  */
 import type { Account, Accounts } from '../../broker/accounts.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
@@ -84,7 +85,7 @@ export class Logins {
     return account && loginOf(account)
   }
 
-  /** Reports a failed login as an event, which the peer also logs. */
+  /** Emits a `login-refused` event, which the peer also logs. The number of these events per second is limited. */
   reportRefusal(name: string, address: string, reason: string): void {
     const { broker, protocol } = this.#parts
     const time = broker.clock.now()

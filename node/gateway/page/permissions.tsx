@@ -1,4 +1,4 @@
-/** Lists and changes permissions, for the views of a user and of a namespace. */
+/** The components that show and edit permissions. The user view and the namespace view both use them. */
 import type { Rights } from '../../types.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'

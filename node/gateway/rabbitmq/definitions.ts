@@ -102,7 +102,10 @@ const known = [
   'policies',
 ]
 
-/** Validates definitions, and gives each entry its vhost. Throws `InvalidOption`. */
+/**
+ * Parses the definitions. If an entry omits its vhost, the vhost of the export is filled in. Throws `InvalidOption` if
+ * the definitions are invalid.
+ */
 export function readDefinitions(given: unknown): Definitions {
   const isObject = typeof given === 'object' && given !== null
   if (!isObject || !known.some((field) => field in given))

@@ -18,9 +18,10 @@ interface Deduplication {
 const sentBytes = 500
 
 /**
- * Returns the ids of the first message that was sent with this deduplication id. This function looks in the queue
- * first, because only the queue knows whether a purge has made the deduplication id reusable. If the queue has not
- * processed the first message yet, the ids come from `sends`, the cache of recent responses.
+ * Returns the ids of the first message that was sent with this deduplication id.
+ *
+ * Recent responses are cached in `sends`. The cache can be out of date, because a purge makes a deduplication id
+ * reusable. So we ask the queue first. We use the cache only if the queue has not processed the first message yet.
  */
 export async function firstSent(
   { sends }: Queues,

@@ -13,7 +13,10 @@ export interface RedrivePolicy {
 
 const receivesMax = 1_000
 
-/** Parses the redrive policy of the queue `source`, if any. As in SQS, the dead-letter queue is in the same account. */
+/**
+ * Parses the redrive policy of the queue `source`. Returns undefined if there is no policy. As in SQS, the dead-letter
+ * queue belongs to the same AWS account as `source`.
+ */
 export function redrivePolicyOf(source: string, text: string | undefined): RedrivePolicy | undefined {
   if (text === undefined || text === '') return undefined
   const policy = objectOf('RedrivePolicy', text)

@@ -22,8 +22,8 @@ export interface DeadLetterMoverOptions {
   attemptsOf(slot: number, feed: FeedId, index: number): number
   moveToDeadLetters(dead: LoadedRecord, reason: DeadReason, attempts: number): Promise<void>
   /**
-   * Whether the loaded record can still be used. Before this function returns false, it removes or requeues the record
-   * if necessary, so the caller has nothing left to do.
+   * Whether the loaded record can still be used. If not, this function also does any cleanup, such as removing or
+   * requeuing the record.
    */
   isDeliverable(delivery: Delivery, loaded: LoadedRecord | 'gone' | undefined): loaded is LoadedRecord
   finish(delivery: Delivery): Promise<void>
@@ -53,8 +53,8 @@ export class DeadLetterMover {
   }
 
   /**
-   * Turns records into dead letters if they have reached the delivery limit, were rejected, or have expired. The
-   * promise resolves when they are moved. Returns undefined instead of a promise if there are no such records.
+   * Turns rejected and expired records into dead letters, as well as records that have reached the delivery limit.
+   * Returns a promise for the end of that work, or undefined if there are no such records.
    */
   moveDead(): Promise<unknown> | undefined {
     const { backlog, settings, clock, ackTermOf, attemptsOf } = this.#options
@@ -81,9 +81,9 @@ export class DeadLetterMover {
     try {
       await moveToDeadLetters(loaded, reason, attempts).finally(() => this.#moving.delete(delivery))
       if (delivery.assignedTo !== undefined && ackTermOf(delivery.slot) === delivery.term) await finish(delivery)
-      // In this branch, we have lost the slot. Write the acknowledgement anyway, so that the new holder does not move
-      // the record again. The exception is a seek since the delivery. An acknowledgement can also cover earlier
-      // records, and the seek may require those records to be redelivered.
+      // Otherwise we have lost the slot. Write the acknowledgement anyway, so that the new holder does not create a
+      // second dead letter. But skip the write if a seek has happened since the delivery. The acknowledgement may
+      // include earlier records, which the group must receive again after the seek.
       else if (!backlog.isFromBeforeSeek(delivery)) await deliveryLog.logAck(delivery).written
     } catch {
       requeue(delivery, limits.groupRetryMs)

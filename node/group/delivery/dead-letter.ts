@@ -22,8 +22,8 @@ export interface DeadLetterCause {
   send(letter: RecordInput): Promise<void>
   topic: TopicName
   /**
-   * True if `topic` names an ordered log. A log and a topic can have the same name, and so can their groups, so the
-   * names alone do not identify where the dead letter came from.
+   * True if `topic` is the name of an ordered log. The name alone does not show this, because a log and a topic can
+   * have the same name.
    */
   isLog?: boolean
   group: string

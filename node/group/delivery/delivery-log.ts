@@ -118,8 +118,8 @@ export class DeliveryLog {
   }
 
   /**
-   * Adds an acknowledgement to the next message. If `isPatient` is true, no caller waits for the write, so a busy
-   * member batches for longer.
+   * Adds an acknowledgement to the next control message. Pass true for `isPatient` if no caller waits for the write. A
+   * busy member then delays the write for longer, to batch more entries.
    */
   logAck(ack: Ack, isPatient = false): LogWrite {
     this.#options.progress.addAck(ack)
@@ -195,8 +195,8 @@ export class DeliveryLog {
     const onWritten = () => {
       this.#writesInFlight--
       if (this.#writesInFlight > 0 || this.#timer === undefined || (this.#isBusy && this.#isPatient)) return
-      // If the member is busy, wait briefly before the next write. Consumers usually acknowledge their records quickly,
-      // so the next message can then include those acknowledgements.
+      // A busy member delays the next write briefly. Consumers usually acknowledge records within that time, so the
+      // write can include their acknowledgements.
       if (this.#isBusy) this.#finishIn(limits.groupCollectSoonMs)
       else this.#finish()
     }
@@ -247,8 +247,10 @@ export class DeliveryLog {
 }
 
 /**
- * Groups the attempts and acknowledgements by feed, and encodes them. Also stores the announced attempt number in each
- * delivery. The number must be stored now, because we need it if we withdraw the attempt during the write.
+ * Encodes the attempts and acknowledgements, grouped by feed.
+ *
+ * Also sets `announcedAttempt` on each delivery. This cannot wait until the write ends. An attempt may be withdrawn
+ * during the write, and the withdrawal must state the announced number.
  */
 function feedsOf(attempts: readonly Delivery[], acks: readonly Ack[], progress: Progress): FeedDeliveries[] {
   const feeds = new Map<FeedId, FeedDeliveries>()

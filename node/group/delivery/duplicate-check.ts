@@ -12,9 +12,9 @@ export interface DuplicateCheckOptions {
   progress: Progress
   duplicates: Duplicates
   /**
-   * Whether this deduplication id applies across all keys. If so, the first record with the id is delivered, and the
-   * later records are dropped without waiting for its acknowledgement. They cannot wait, because they may be in
-   * different slots.
+   * Whether records with this deduplication id are duplicates even if their keys differ. Such records may be in
+   * different slots, so a duplicate cannot wait until the first record is acknowledged. The duplicate is dropped
+   * immediately instead.
    */
   isForAllKeys(dedupId: string): boolean
 }
@@ -36,16 +36,16 @@ export class DuplicateCheck {
   }
 
   /**
-   * Whether another record of the same deduplication window is in flight. That is rare, because the records of a window
-   * are normally delivered one after another. But a record that arrives late can shift the window boundaries, so that
-   * records from two windows end up in one.
+   * Whether a duplicate of this record is in flight. That is rare, because duplicates are normally delivered one at a
+   * time. It can happen when a late record shifts the start of a deduplication window. Two records that were in
+   * separate windows may then become duplicates of each other.
    */
   isDuplicateInFlight(delivery: Delivery): boolean {
     return delivery.dedupId !== undefined && this.#hasDuplicateInFlight(delivery, delivery.dedupId)
   }
 
-  // The next two methods allocate closures. They are kept apart from their callers, so that checking a record without a
-  // deduplication id allocates nothing.
+  // The next two methods are separate from their callers because they allocate closures. This way, checking a record
+  // that has no deduplication id allocates nothing.
 
   #isDuplicate({ feed, index }: Delivery, dedupId: string): boolean {
     const { progress, duplicates, isForAllKeys } = this.#options

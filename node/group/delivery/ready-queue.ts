@@ -18,8 +18,8 @@ export interface QueueNode {
    */
   tenant: string | undefined
   /**
-   * Determines the order of the nodes of one tenant. The value is normally the log offset of the node's first record. A
-   * node that is added with `goesLast` gets a value that is high enough to put it behind the other nodes.
+   * The sort key among the nodes of one tenant. It is normally the log offset of the node's first record. If `add` must
+   * put the node at the back of the list, it uses a higher value.
    */
   place: number
   /**
@@ -142,8 +142,8 @@ export class ReadyQueue<Node extends QueueNode> {
   }
 
   /**
-   * Yields the nodes in delivery order. The caller may take the node that was just yielded, but must not remove any
-   * other node during the iteration.
+   * Yields the nodes in delivery order. During the iteration, the caller may call `take` on the node that was just
+   * yielded. The caller must not remove any other node.
    */
   *inOrder(): Iterable<Node> {
     const heads: QueueNode[] = []
@@ -175,9 +175,9 @@ function isTenantQueue(list: List): list is TenantQueue {
 }
 
 /**
- * Replaces the tenant's current node in the main queue with `node`. The replaced node goes back to the tenant's own
- * list. This is needed when a requeued node is earlier in the log than the current node, and so must be delivered
- * first.
+ * Each tenant has only one node in the main queue, its `active` node. This function makes `node` the active node, and
+ * moves the previous one back to `tenantQueue`. It is called when a requeued node must be delivered before the active
+ * node.
  */
 function swap(node: QueueNode, tenantQueue: TenantQueue): void {
   const { level, active } = tenantQueue

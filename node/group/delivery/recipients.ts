@@ -44,8 +44,8 @@ export class Recipients {
   }
 
   /**
-   * Returns the recipients with spare capacity, in the order in which to serve them. Recipients that recently failed to
-   * settle a record in time come last, and share the records that are left.
+   * Returns the recipients that have spare capacity, in the order in which to serve them. A recipient comes last if it
+   * recently let a record time out. Such recipients get only the records that the other recipients have no room for.
    */
   turns(now: number): Turn[] {
     const all = [...this.#present.values()]

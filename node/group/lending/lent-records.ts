@@ -1,6 +1,6 @@
 /**
- * The lender's side of lending. The dispatcher treats a loan like a local consumer. The lender's timeout for a loan is
- * slightly longer than the borrower's, so that the loan ends at the borrower first.
+ * Lends records to other members. The dispatcher treats each loan like a local consumer. The visibility timeout of a
+ * lent record is slightly longer here than at the borrower. The borrower's timeout therefore expires first.
  */
 import { limits } from '../../limits.ts'
 import type { FeedId, GroupSettings, PeerId } from '../../types.ts'
@@ -62,7 +62,7 @@ export class LentRecords {
     this.#loans.add(loan)
     dispatcher.join(loan)
     queueMicrotask(() => {
-      // Accept no more records for this loan, because they would be too late to be included in our answer.
+      // Stop the dispatcher from adding records to this loan. They would be too late for our answer to the borrower.
       loan.concurrency = 0
       if (dispatcher.assignedCount(loan) === 0) onNothingLeft()
     })

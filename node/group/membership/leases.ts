@@ -60,7 +60,7 @@ export interface LeaseView {
   heirs: readonly PeerId[]
   isSuspect(peer: PeerId): boolean
   isLive(peer: PeerId): boolean
-  /** Whether consumers have records of the slot in flight. */
+  /** Whether any record of the slot is in flight. */
   isBusy(slot: number): boolean
   isLeaseValid: boolean
   mayClaim: boolean
@@ -78,8 +78,8 @@ export interface LeaseView {
    */
   isBeatHeard(beat: number): boolean
   /**
-   * Whether every other member is certain to see our heartbeat number `beat` before that member can get a free slot.
-   * Never true in a group with a quorum.
+   * Whether our heartbeat number `beat` is a known heartbeat. That means that no other member can get a free slot
+   * without first seeing this heartbeat. Always false in a group with a quorum.
    */
   isBeatKnown(beat: number): boolean
 }
@@ -93,8 +93,8 @@ interface Claim {
   beatCount: number
   wasFree: boolean
   /**
-   * The votes for this claim, by voter. A voter votes by listing the claim in its heartbeats. We keep the vote from the
-   * first such heartbeat.
+   * The votes for this claim, keyed by voter. A voter casts its vote by listing the claim in a heartbeat. If later
+   * heartbeats repeat the vote, we keep the first vote.
    */
   votes: ReadonlyMap<PeerId, Vote>
 }
@@ -113,8 +113,8 @@ interface Slot {
   /** True if the holder is known only from another member's report, and not from the holder's own heartbeat. */
   isSecondHand: boolean
   /**
-   * The member that last released the slot, and its term. We use this to ignore outdated reports that still name that
-   * member as the holder.
+   * The member that last released the slot, and the term under which it held the slot. If another member still reports
+   * that member as the holder, this field shows that the report is outdated.
    */
   released: { peer: PeerId; term: number } | undefined
   /**
@@ -251,8 +251,8 @@ export class Leases {
   }
 
   /**
-   * Applies a heartbeat of another member. `isLive` reports whether a member still counts as holding its slots.
-   * `mayTake` is true if we accept slots that are handed over to us.
+   * Applies a heartbeat from another member. `isLive` returns true for a member that is still considered alive.
+   * `mayTake` is true if we currently accept handovers of slots.
    */
   onBeat(peer: PeerId, state: LeaseState, isLive = noneIsLive, mayTake = false): LeaseEffect[] {
     const { held, claims, heirs = [], passed = [] } = state
@@ -276,9 +276,8 @@ export class Leases {
         effects.push(...this.#onAnnounced(number, { term, peer, stage }, isLive))
       }
     }
-    // `passed` lists the slots that the sender has handed over. The sender may have held such a slot so briefly that no
-    // heartbeat listed it as held. So adopt the terms in `passed` too, or another member could reuse one of these
-    // terms.
+    // `passed` lists the slots that `peer` has handed over. Adopt their terms too, so that no term is used twice.
+    // `peer` may have held such a slot so briefly that the term never appeared in `held`.
     for (const [number, term] of passed) {
       if (!isNew(number, term)) continue
       const slot = this.#slots[number] as Slot
@@ -374,8 +373,8 @@ export class Leases {
   }
 
   /**
-   * Prepares a provisional claim while the holder's heartbeat is overdue, and activates that claim once the holder is
-   * dead (rule 6).
+   * Prepares the takeover of a slot (rule 6). While the holder's heartbeat is overdue, the slot's heir keeps a
+   * provisional claim in `heirClaim`. When the holder is dead, the provisional claim becomes a real claim.
    */
   #inherit(number: number, slot: Slot, view: LeaseView): void {
     const { heirClaim, holder } = slot
@@ -414,8 +413,8 @@ export class Leases {
   }
 
   /**
-   * Whether we may vote for the claim. In a group with a quorum, a voter votes for at most one claim in each term. It
-   * does not vote for any claim while the slot has a live holder (rule 5).
+   * Whether we may vote for the claim (rule 5). In a group with a quorum, we vote for at most one claim in each term.
+   * We also do not vote while the slot has a live holder.
    */
   #mayVote({ holder, term, stage, isSecondHand }: Slot, claim: Announced, isLive: IsLive): boolean {
     if (!this.#hasQuorum || holder === undefined || holder === this.#me || holder === claim.peer) return true

@@ -20,8 +20,9 @@ export interface BeatHeader {
   listening?: boolean | undefined
   consumers?: number | undefined
   /**
-   * Set if the member may stop writing heartbeats because the group is idle. The member then counts as alive while its
-   * peer sends pulses (peer-wide heartbeats) that contain this same number. The peer picks a new number at each start.
+   * Set if the member may stop writing heartbeats because the group is idle. The value is a random number that the
+   * member's peer picks at each start. The member counts as alive for as long as that peer sends pulses with this
+   * number.
    */
   rests?: number | undefined
 }
@@ -44,8 +45,8 @@ const overdueBeats = 1.2
 interface HeardMember extends BeatHeader {
   heardAt: number
   /**
-   * True once a second heartbeat has arrived at the normal pace. Heartbeats that arrive in a burst come from the stored
-   * log, and their author may be dead by now.
+   * True once two of the member's heartbeats have arrived a normal time apart. A burst of heartbeats does not prove
+   * that the member is running, because they may be old messages from the control topic.
    */
   isConfirmed: boolean
   /**
@@ -75,9 +76,13 @@ export class Liveness {
   }
 
   /**
-   * Applies a heartbeat, and returns `'taken'`. The result is `'old'` instead if the heartbeat is outdated, or `'full'`
-   * if the group has too many members. `isLate` is true if we are behind in reading the control topic, so that the
-   * heartbeat may have arrived long before `now`.
+   * Applies a heartbeat. Returns one of:
+   * - `'taken'`: the heartbeat was applied.
+   * - `'old'`: the heartbeat is outdated.
+   * - `'full'`: the group has too many members.
+   *
+   * `isLate` is true if we are behind in reading the control topic. The heartbeat may then have arrived long before
+   * `now`.
    */
   onBeat(peer: PeerId, header: BeatHeader, now: number, isLate = false): 'taken' | 'old' | 'full' {
     const known = this.#heard.get(peer)
@@ -113,9 +118,9 @@ export class Liveness {
   }
 
   /**
-   * Called when another member reports that `peer` is silent. That member last received heartbeat number `n` from
-   * `peer`, at the time `at`. Unless we have a newer heartbeat, we measure the silence from `at` or from our own time
-   * of receipt, whichever is earlier.
+   * Called when another member reports that `peer` is silent. According to the report, the last heartbeat of `peer` had
+   * the number `n` and arrived at the time `at`. If we received that heartbeat later or never, we measure the silence
+   * from `at` too. We ignore the report if we have a newer heartbeat.
    */
   onReportedSilent(peer: PeerId, n: number, at: number): void {
     const known = this.#heard.get(peer)
@@ -188,8 +193,8 @@ export class Liveness {
   }
 
   /**
-   * Whether a known member has been silent for one lease duration. This also applies to a member that is leaving,
-   * because such a member keeps writing heartbeats while it has borrowed records.
+   * Whether a known member has been silent for one lease duration. A member that is leaving gets no special treatment.
+   * It may still have borrowed records, and it keeps writing heartbeats while it does.
    */
   isDead(peer: PeerId, now: number): boolean {
     return this.#heard.has(peer) && !this.isLive(peer, now)
@@ -242,8 +247,8 @@ export class Liveness {
   }
 
   /**
-   * Marks the member as confirmed to be running. Call this when the member acknowledges one of our heartbeats, which
-   * proves that its own latest heartbeat is recent.
+   * Marks the member as certainly running. Call this when the member acknowledges one of our heartbeats. The
+   * acknowledgement proves that the member was running recently.
    */
   confirm(peer: PeerId): void {
     const heard = this.#heard.get(peer)

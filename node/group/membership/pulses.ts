@@ -42,8 +42,8 @@ export interface RestingMember {
   onPause(): void
   wakeUp(): void
   /**
-   * Resumes the member's heartbeats, unless every peer that stores the control topic sends pulses (peer-wide
-   * heartbeats) that can replace them. Called when a presence card changes.
+   * Called when a presence card changes. Wakes the member if any peer that stores the control topic is not sending
+   * pulses.
    */
   wakeUnlessAllPulse(): void
 }
@@ -55,24 +55,24 @@ interface HeardPulse extends Pulse {
 
 const pulseMs = limits.groupBeatMs
 /**
- * A friend's pulse (its peer-wide heartbeat) is overdue after this time. While a pulse is overdue, our idle members
- * resume their own heartbeats as soon as their group has a record to deliver. The time is short enough that, if the
- * friend is dead, they can claim its slots before its leases expire.
+ * A friend's pulse is overdue after this time. The friend may then be dead, so our resting members wake if their groups
+ * have records to deliver. The time is shorter than a lease, so that our members can prepare a takeover before the
+ * friend's leases expire.
  */
 const overdueMs = 2.2 * pulseMs
 /**
- * When a friend's pulse is overdue, idle members that have no unacknowledged records wait this long before they resume
- * their heartbeats. They wait because the friend is usually just slow, not dead.
+ * When a friend's pulse is overdue, a resting member waits this long before it wakes. Usually the friend is just slow,
+ * not dead. A member does not wait if its group has unacknowledged records.
  */
 const slowMs = pulseMs
 /**
- * After each call of `want()`, we keep asking our friends for pulses (peer-wide heartbeats) for this long. A member
- * that is about to suspend its own heartbeats must call `want()` again within this time.
+ * After each call of `want()`, we keep asking our friends for pulses for this long. A member that is preparing to rest
+ * must repeat the call within this time.
  */
 const wantedMs = 3 * pulseMs
 /**
- * If we send no pulse (peer-wide heartbeat) for longer than this, our process counts as having been paused. A shorter
- * gap is harmless, because the leases that depend on pulses last at least five heartbeat intervals.
+ * If we send no pulse for longer than this, we assume that our process was paused. A shorter gap is harmless, because a
+ * resting member's lease lasts at least five heartbeat intervals.
  */
 const pausedMs = 4 * pulseMs
 const stuckMs = 2.5 * pulseMs
@@ -84,9 +84,9 @@ const wokenAtOnce = 50
 const wakeMs = 100
 const wokenInTurn = 5
 /**
- * How long a member that cannot write its heartbeats may block our pulses (peer-wide heartbeats). We stop the pulses at
- * first, because they would make that member look alive. After this time, the other members have noticed that the
- * member is silent, and later pulses no longer renew its leases. The pulses can then safely resume.
+ * The longest time for which one stuck member can stop our pulses. A member is stuck if it cannot write its heartbeats.
+ * We send no pulses then, because they would make the member look alive. After this time, the other members have
+ * noticed the silence, and pulses no longer renew the stuck member's leases.
  */
 const forgetMs = 3 * stuckMs
 
@@ -110,9 +110,9 @@ export class Pulses {
   #silent: Set<PeerId> | undefined = new Set()
   #wakeTimer: Timer | undefined
   /**
-   * The members that are writing heartbeats, but have announced that they may stop and rely on our pulses (peer-wide
-   * heartbeats). Each member maps to the time of its last heartbeat. Other peers take our pulses as proof that these
-   * members are alive. So we must stop the pulses if one of these members is unable to write its next heartbeat.
+   * The members that have announced that they may rest, but are still writing heartbeats. The value is the time of the
+   * member's last heartbeat. Other peers already treat our pulses as proof that these members are alive. So we must
+   * stop sending pulses if one of these members cannot write its next heartbeat.
    */
   readonly #awake = new Map<RestingMember, number>()
   #wantedUntil = Number.NEGATIVE_INFINITY
@@ -142,8 +142,8 @@ export class Pulses {
   }
 
   /**
-   * Whether the peer has restarted since it used the number `run`. False if we have received no pulse (peer-wide
-   * heartbeat) from the peer.
+   * Whether the peer's latest pulse has a different `run` number, which means that the peer has restarted. False if the
+   * peer has sent us no pulse.
    */
   isOtherRun(peer: PeerId, run: number): boolean {
     const heard = this.#heard.get(peer)
@@ -196,7 +196,7 @@ export class Pulses {
     else this.#awake.delete(member)
   }
 
-  /** Whether this idle member is queued to resume its heartbeats. */
+  /** Whether this resting member is scheduled to wake. */
   isDue(member: RestingMember): boolean {
     return this.#due.has(member)
   }
@@ -294,8 +294,8 @@ export class Pulses {
   }
 
   /**
-   * Called when a friend that had gone silent sends a pulse again. `#due` holds the idle members that were about to
-   * resume their heartbeats because of the silence. Once every silent friend is back, those members can stay idle.
+   * Called when a silent friend sends a pulse again. The silence caused us to schedule resting members to wake. If no
+   * friend is silent any longer, this method cancels those wake-ups.
    */
   #onBack(peer: PeerId): void {
     this.onLate()

@@ -37,11 +37,9 @@ export interface RestOptions {
 
 export class Rest implements RestingMember, IdleMember {
   readonly #options: RestOptions
-  /**
-   * `#changedAt` is when an event on this peer last made this member resume its heartbeats. `#lastActivityAt` is the
-   * time of the last activity in the group, whether on this peer or by another member.
-   */
+  /** When an event on this peer last woke this member. */
   #changedAt = Number.NEGATIVE_INFINITY
+  /** The time of the last activity in the group, by any member. */
   #lastActivityAt = Number.NEGATIVE_INFINITY
   #lastBeat: WrittenBeat | undefined
   /**
@@ -49,8 +47,8 @@ export class Rest implements RestingMember, IdleMember {
    */
   #restingBeat: string | undefined
   /**
-   * The creation time of our last heartbeat, if that heartbeat announced that we may suspend our heartbeats (the
-   * `rests` field). Undefined otherwise, and also while that heartbeat is still being written.
+   * The creation time of our last heartbeat. Set only if that heartbeat announces that we may rest, and only after the
+   * heartbeat has been written.
    */
   #since: number | undefined
   /** When this member became idle. Undefined if the member has work, or has stopped or is resting. */
@@ -69,9 +67,11 @@ export class Rest implements RestingMember, IdleMember {
   }
 
   /**
-   * Whether this member is parked: its heartbeats are suspended because our peer is overloaded. Other members see the
-   * same silence as from a paused process. An overloaded peer lets its idle members take turns at writing heartbeats,
-   * so the member resumes when its turn comes, or when it gets a record.
+   * Whether this member is parked, which means that its heartbeats are suspended because our peer is overloaded. To
+   * other members, it looks like a paused process.
+   *
+   * The idle members of an overloaded peer take turns at writing heartbeats. A parked member resumes when its turn
+   * comes, or when it gets a record.
    */
   get isParked(): boolean {
     return this.#options.pulses.parking.isParked(this)
@@ -89,8 +89,8 @@ export class Rest implements RestingMember, IdleMember {
     }
     this.#idleSince ??= clock.now()
     pulses.parking.onIdleBeat(this)
-    // Do not park if our last heartbeat has the `rests` field. That field makes other members treat us as alive for as
-    // long as our peer runs, whereas the leases of a parked member must expire.
+    // The leases of a parked member must expire. So do not park if our last heartbeat has the `rests` field. That field
+    // makes other members treat us as alive for as long as our peer runs.
     const isRestless = clock.now() - this.#idleSince >= limits.groupRestlessMs && this.#lastBeat?.rests === undefined
     if (!isRestless || !pulses.park(this)) return false
     heartbeat.rest()
@@ -153,10 +153,7 @@ export class Rest implements RestingMember, IdleMember {
     if (!rivals.arePulsing(control)) this.wakeUp()
   }
 
-  /**
-   * Whether this member could stop writing heartbeats, and rely on the pulses (peer-wide heartbeats) of our peer
-   * instead.
-   */
+  /** Whether this member may rest. A resting member writes no heartbeats, and relies on its peer's pulses. */
   mayRest(beat: Beat, now: number): boolean {
     const { beatMs, roster, pulses, rivals, control, hasRecords } = this.#options
     if (hasRecords() || beatMs < limits.groupBeatMs || now - this.#changedAt < beatMs / 2) return false

@@ -68,8 +68,8 @@ export class Roster {
   readonly #acks: BeatAcks
   readonly #quorum: Quorum | undefined
   /**
-   * The number of slots that contain records. A group with a quorum has one extra slot. The member that holds the extra
-   * slot edits the list of voters.
+   * The number of slots for records. A group with a quorum has one extra slot, which is not counted here. Holding the
+   * extra slot allows a member to edit the list of voters.
    */
   readonly #slotCount: number
   #consumers = 1
@@ -133,8 +133,9 @@ export class Roster {
     const { settings, isLinked } = this.#options
     const from = this.#quorum ? (this.#quorum.majorityHeardAt() ?? Number.NEGATIVE_INFINITY) : this.#renewedAt(now)
     if (now - from <= settings.leaseMs - limits.groupGuardBeats * this.#beatMs) return true
-    // If our peer has long had no connections, no other member can take over, so our lease lasts longer. This exception
-    // ends when a peer connects, because that peer may have taken over our slots.
+    // Our lease lasts longer if our peer has been alone for a long time, because no member is there to take over. This
+    // exception ends as soon as another peer connects. That peer may have taken over our slots while it was
+    // disconnected.
     return this.#wasAlone && now - from <= limits.groupAloneMs && isLinked?.() === false
   }
 
@@ -179,8 +180,8 @@ export class Roster {
   }
 
   /**
-   * Whether we know of a claim to the slot with a term higher than `term`. Only a group with a quorum makes this check,
-   * because only there are we certain to learn of such a claim. In other groups, the result is always false.
+   * Whether the slot has been claimed under a term higher than `term`. Always false in a group without a quorum,
+   * because there we cannot rely on learning of such a claim.
    */
   isOutranked(slot: number, term: number): boolean {
     return this.#quorum !== undefined && this.#leases.highestTermOf(slot) > term
@@ -191,8 +192,8 @@ export class Roster {
   }
 
   /**
-   * Whether every slot has a holder. If `wanted` is `'there'`, each holder must also be known to be live. If our
-   * process was paused, that requires a heartbeat that arrived after the pause.
+   * Whether every slot has a holder. If `wanted` is `'there'`, each holder must also be live. After a pause of our
+   * process, a holder counts as live only once a new heartbeat from it has arrived.
    */
   isSettled(now: number, wanted: 'named' | 'there'): boolean {
     const isThere = (peer: PeerId) =>
@@ -268,9 +269,10 @@ export class Roster {
   }
 
   /**
-   * Whether this member has finished leaving, which requires that it holds no slots. In a group with a quorum, the
-   * member must also no longer be a voter. All live voters must know that it is leaving, so that they do not make it a
-   * voter again.
+   * Whether this member has finished leaving. The conditions are:
+   * - It holds and claims no slots.
+   * - In a group with a quorum, it is no longer a voter. Every live voter must also know that it is leaving, so that it
+   *   is not made a voter again.
    */
   hasLeft(now: number): boolean {
     if (!this.#isLeaving || this.#hasSlots) return false
@@ -285,10 +287,10 @@ export class Roster {
     if (beat.voters !== undefined) this.#quorum?.onVoters(beat.voters)
     if (peer === this.#options.me || isExpired) return this.onTerms(termsIn(beat))
     this.#lastConnectedAt = now
-    // If this heartbeat is late, assume that the other members' heartbeats are also delayed for the next interval.
+    // One late heartbeat suggests that other heartbeats are delayed too. So distrust them for one interval.
     if (this.#liveness.isLate(peer, beat, now)) this.#staleUntil = now + this.#beatMs
     const taken = this.#liveness.onBeat(peer, beat, now, isBehind)
-    // Take the terms even from an outdated heartbeat, because no other heartbeat may mention those terms.
+    // Adopt the slots' terms even from an outdated heartbeat. It may be the only heartbeat that mentions those terms.
     if (taken !== 'taken') return taken === 'old' ? this.onTerms(termsIn(beat)) : []
     if (!beat.leaving && beat.listening !== true) this.#assignment.onClaimant(peer)
     for (const [other, n, ms] of beat.silent ?? []) this.#liveness.onReportedSilent(other, n, now - ms)
@@ -361,7 +363,7 @@ export class Roster {
   urgentBeatAt(now: number): number | undefined {
     const hasQuorum = this.#quorum !== undefined
     if (this.#isLeaving || !this.#listening.isOver(now) || (hasQuorum && !this.isLeaseValid(now))) return undefined
-    // One of our claims can be granted now, and the next heartbeat grants it, so that heartbeat is due immediately.
+    // Claims are granted only when we create a heartbeat. So if a claim is ready to be granted, a heartbeat is due now.
     // This cannot cause a flood of heartbeats, because each claim is granted only once.
     if (!hasQuorum && this.#leases.mayGrant({ now, ...this.#claimView(now) })) return now
     const hasLessToClaim = this.#assignment.hasNewClaimant && this.#leases.isClaimingFree
@@ -370,17 +372,18 @@ export class Roster {
   }
 
   /**
-   * Returns when to write an extra heartbeat, or undefined if none is needed. A member that has just joined or has made
-   * new claims waits for our heartbeat, which confirms that we have received that member's heartbeat.
+   * Returns when to write an extra heartbeat, or undefined if none is needed. Our heartbeats confirm that we have
+   * received the heartbeats of other members. A member waits for this confirmation after it joins or claims a slot.
    */
   ackBeatAt(now: number): number | undefined {
     return !this.#isLeaving && this.#acks.isAwaited ? this.#soon(now) : undefined
   }
 
   /**
-   * The number of our last written heartbeat, or undefined if we are not waiting for slots. The caller should check
-   * with every peer that it will see this heartbeat, and then call `onBeatKnown`. Our claims can then be granted
-   * without the usual wait for rivals.
+   * The number of the last heartbeat that we wrote. Undefined unless we are waiting to get slots.
+   *
+   * The caller should make sure that every peer will see this heartbeat, and then call `onBeatKnown`. Our claims can
+   * then be granted without the usual wait for rivals.
    */
   get beatToConfirm(): number | undefined {
     const isWaiting = this.#saidListening || this.#leases.isClaimingFree
@@ -388,8 +391,9 @@ export class Roster {
   }
 
   /**
-   * Call this when two things are certain. Every member that could compete for slots will see our heartbeat number
-   * `beat`, and we have read all earlier messages of those members.
+   * Call this when both of these are certain:
+   * - Every possible rival will see our heartbeat number `beat`.
+   * - We have read all earlier messages of those rivals.
    */
   onBeatKnown(beat: number, now: number): void {
     if (this.#quorum !== undefined || beat <= this.#knownBeat) return
@@ -440,8 +444,8 @@ export class Roster {
       heirs: this.#assignment.heirs,
       isLive: (peer) => this.#isLiveToAnyone(peer, now),
       isSuspect: (peer) => !this.#liveness.isOnTime(peer, now),
-      // The holder of the extra slot edits the list of voters. Report that slot as busy while we are a voter, so that
-      // we remove ourselves from the list before we give up the slot.
+      // A slot beyond the record slots exists only to choose the editor of the voter list. Treat that slot as busy
+      // while we are a voter. We then cannot release it before we have removed ourselves from the list.
       isBusy: (slot) =>
         slot < this.#slotCount ? isBusy(slot) : quorum?.voters.peers.includes(this.#options.me) === true,
       isLeaseValid,
@@ -477,8 +481,8 @@ export class Roster {
     if (this.#consumers > 1) beat.consumers = this.#consumers
     this.#saidListening = this.#isListening(now)
     if (this.#saidListening) beat.listening = true
-    // Report the members whose heartbeats are overdue. A member that has been silent for longer than this limit is left
-    // out, because its last heartbeat is so old that all members ignore it anyway.
+    // Report the members whose heartbeats are overdue. Omit members that have been silent for very long, because every
+    // member already ignores heartbeats that are so old.
     const silent = this.#liveness.silentMembers(now, limits.clockAheadMsMax + settings.leaseMs)
     if (silent.length > 0) beat.silent = silent
     if (this.#quorum === undefined) {
@@ -487,8 +491,9 @@ export class Roster {
     }
     beat.voters = this.#quorum.voters
     beat.known = this.#leases.reportedSlots().filter(([, , holder]) => holder !== me)
-    // Include the heartbeats of dead members. The next holder of a dead member's slot must first read that member's
-    // messages up to this heartbeat, to learn which records are acknowledged.
+    // List the number of each member's last heartbeat, even if the member is dead. Before a new holder takes over a
+    // dead member's slot, it must read the dead member's messages up to that heartbeat. Those messages say which
+    // records are acknowledged.
     const lastBeats = this.#liveness.lastBeats(now, limits.groupVoterMs)
     beat.heard = Object.fromEntries(lastBeats.filter(([peer]) => peer !== me))
     return beat
@@ -542,8 +547,8 @@ export class Roster {
   }
 
   /**
-   * Whether we or any other member still receive heartbeats from `peer`. If so, we must not claim the slots of `peer`.
-   * Our claim could not be granted, but would still make `peer` give up those slots.
+   * Whether any member, including us, still receives heartbeats from `peer`. If so, we must not claim the slots of
+   * `peer`. Our claim would fail, but `peer` would still release the slots when it saw the claim.
    */
   #isLiveToAnyone(peer: PeerId, now: number): boolean {
     return this.#liveness.isLive(peer, now) || this.#liveness.isLiveToOthers(peer, now)
@@ -559,9 +564,9 @@ export class Roster {
   }
 
   /**
-   * Returns only the effects on slots that contain records. A group with a quorum also has an extra slot without
-   * records, and the member that holds that slot edits the list of voters. If an effect grants us the extra slot, this
-   * method tells `#quorum` that we are now the editor.
+   * Filters out the effects on the editor's slot. That slot exists only in a group with a quorum, and has no records.
+   * Its holder may edit the list of voters. If we have just been granted that slot, this method also notifies
+   * `#quorum`.
    */
   #ofRecords(effects: LeaseEffect[]): LeaseEffect[] {
     const elected = effects.find(({ type, slot }) => type === 'granted' && slot === this.#slotCount)
@@ -570,9 +575,11 @@ export class Roster {
   }
 
   /**
-   * Returns the term under which we may edit the list of voters, or undefined if we may not. Normally we must hold the
-   * extra slot that is reserved for the editor. If we are the only voter, it is enough that no member has claimed that
-   * slot, because no member can win the slot without our vote.
+   * Returns the term under which we may edit the list of voters, or undefined if we may not edit it. Normally we must
+   * hold the extra slot that is reserved for the editor.
+   *
+   * If we are the only voter, we may also edit the list while that slot is unclaimed. This is safe because no member
+   * can win the slot without our vote.
    */
   #editorTerm({ term, peers }: Voters): number | undefined {
     const isOnlyVoter = peers.length === 1 && peers[0] === this.#options.me

@@ -18,10 +18,7 @@ export interface TopicConsumerOwner {
   pass(delivery: Delivery, to: Delivery['heldBy']): void
   onBeat(now: number): void
   onStalled(topic: TopicConsumer): void
-  /**
-   * Topics take turns at using the consumer's capacity. Called when the next waiting topic may be able to take its
-   * turn.
-   */
+  /** Called when the consumer may have free capacity for a topic that is waiting for its turn. */
   onTurnDue(): void
   leave(topic: TopicConsumer): void
   fail(error: unknown): void
@@ -35,8 +32,8 @@ export class TopicConsumer implements LocalConsumer {
   dispatcher: Dispatcher | undefined
   #hasLeft = false
   /**
-   * Used to detect a stalled consumer. Set while this object has buffered records. `asked` is the number of records
-   * that the application has requested so far, and `since` is when we first saw that number.
+   * Detects a stalled consumer. `asked` is the number of records that the application has requested so far. `since` is
+   * the time at which we first saw that number. The field is undefined while no records are buffered.
    */
   #unasked: { since: number; asked: number } | undefined
 

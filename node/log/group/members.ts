@@ -43,8 +43,8 @@ export function peerOfMember(id: string): PeerId {
 }
 
 /**
- * Encodes a member list. `after` is the version of the stored list that this list replaces. That version makes the
- * encoded value unique, so that a writer can later tell whether the stored value is the one that it wrote.
+ * Encodes a member list. `after` is the version of the stored list that is being replaced. Including that version makes
+ * each encoded value unique. A writer can therefore recognise its own value when it reads the list back.
  */
 export function encodeMembers(members: readonly GroupMemberEntry[], after: number): Uint8Array {
   return Buffer.from(JSON.stringify({ after, members }))

@@ -24,15 +24,9 @@ export class ReadAhead {
   readonly #options: ReadAheadOptions
   /** The offset after the last record in the window. */
   #readTo: number
-  /**
-   * Each redriven record has a sequence number in the redrive list. This is the highest of those numbers that has been
-   * read into the window.
-   */
+  /** The position in the redrive list up to which we have read the redriven records into the window. */
   #redrivenTo = 0
-  /**
-   * The version of the redrive list (the partition's list of dead letters to deliver again) that we last copied
-   * completely into the group's progress.
-   */
+  /** The latest version of the redrive list whose entries have all been copied into the group's progress. */
   #redrivenVersion = 0
   /** The first unfinished offset according to the committed progress. */
   #committedNext: number
@@ -122,9 +116,10 @@ export class ReadAhead {
   }
 
   /**
-   * Marks the offsets from `#readTo` up to `to` as finished, because compaction has removed their records. If an
-   * earlier record is still unfinished, the progress must store each of these offsets separately. If there are too many
-   * offsets for that, the method does nothing and returns false.
+   * Marks the offsets from `#readTo` up to `to` as finished, because compaction has removed their records.
+   *
+   * While an earlier record is unfinished, the group's progress must list these offsets one by one. If that list would
+   * be too long, the method does nothing and returns false.
    */
   #skipCompacted(to: number): boolean {
     const { progress } = this.#options

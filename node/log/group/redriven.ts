@@ -1,8 +1,9 @@
 /**
- * Redriven records are dead letters that a group receives again, at their original offsets. `redrive()` adds the
- * offsets to the redrive list. The partition stores that list in a register (a small named value) called
- * `redriven/GROUP`. The member that holds the partition copies the offsets into the group's progress, so that the next
- * holder also knows which records are unfinished. This file does no IO.
+ * Tracks redriven records. These are dead letters that a group receives again, at their original offsets.
+ *
+ * A redrive adds the offsets to the redrive list, which the partition stores in the register `redriven/GROUP`. The
+ * partition's holder copies the offsets into the group's progress. From that progress, the next holder learns which
+ * redriven records are unfinished. This file does no IO.
  */
 import { z } from 'zod'
 import type { Register } from '../registers.ts'
@@ -53,7 +54,7 @@ export const storedRedriven = z.object({
  * part of the group's progress. In this class, `number` is a record's position in the redrive list.
  */
 export class Redriven {
-  /** The position in the redrive list up to which records have been copied. */
+  /** The position of the last entry that was copied from the redrive list into this object. */
   #taken: number
   readonly #open = new Map<number, { readonly offset: number; tries: number }>()
 
@@ -74,7 +75,7 @@ export class Redriven {
     return this.#open.size
   }
 
-  /** Yields a pair for each unfinished record: its position in the redrive list, and its offset in the log. */
+  /** Yields `[position in the redrive list, offset in the log]` for each unfinished record. */
   *[Symbol.iterator](): Generator<[number: number, offset: number]> {
     for (const [number, { offset }] of this.#open) yield [number, offset]
   }

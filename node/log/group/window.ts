@@ -50,10 +50,7 @@ export class Window {
     return this.#bytes
   }
 
-  /**
-   * The number of records that are next in line for delivery, including records that must first wait for a redelivery
-   * delay.
-   */
+  /** The number of records that are next in line for delivery. This includes records with a redelivery delay. */
   get waiting(): number {
     return this.#keyed.length + this.#keyless.length
   }

@@ -1,7 +1,9 @@
 /**
- * Decides when a peer counts as gone from the cluster. When a connection is lost, this peer forgets the other peer's
- * presence card. The other peer may still be reachable indirectly, in which case a new card soon arrives. So the other
- * peer gets a grace period, during which its temporary queues do not count as deleted.
+ * Decides when a peer counts as gone from the cluster.
+ *
+ * When we lose the connection to a peer, we forget its presence card. But the peer may still be reachable through other
+ * peers, and a new card then arrives soon. So we wait for a grace period before we treat the peer's temporary queues as
+ * deleted.
  */
 import { limits } from '../../limits.ts'
 import type { Clock, Timer } from '../../ports.ts'
@@ -12,7 +14,7 @@ export interface AbsencesOptions {
   me: PeerId
   clock: Clock
   cardOf(peer: PeerId): Pick<Card, 'run'> | undefined
-  /** Called when a peer begins to count as gone, and when such a peer comes back. */
+  /** Called when a peer's grace period ends, so that it counts as gone. Also called when that peer returns. */
   onChange(peer: PeerId): void
   /** Called when a peer has restarted so quickly that it never counted as gone. */
   onRestart(peer: PeerId): void

@@ -39,9 +39,10 @@ export class Receipts {
   }
 
   /**
-   * Starts waiting for a receipt from `peer`. Send the returned `request` with the message. The returned promise
-   * `isTaken` resolves with whether the peer accepted the message, or rejects with `RequestTimeout` if no receipt
-   * arrives.
+   * Starts waiting for a receipt from `peer`. The result has two fields:
+   * - `request` must be sent with the message.
+   * - `isTaken` resolves with true if the peer accepted the message, and with false if not. It rejects with
+   *   `RequestTimeout` if no receipt arrives.
    */
   expect(peer: PeerId): { request: ReceiptRequest; isTaken: Promise<boolean> } {
     const { clock, random } = this.#options
@@ -59,9 +60,8 @@ export class Receipts {
   }
 
   /**
-   * Stops waiting for receipts from each peer for which `isMeant` returns true. Call this when a peer becomes
-   * unreachable. The messages that we sent to such a peer count as accepted, because the cluster stores them until the
-   * peer is back.
+   * Stops waiting for receipts from the peers that `isMeant` selects. Call this when a peer becomes unreachable. Our
+   * messages to that peer count as accepted, because the cluster stores them until the peer returns.
    */
   giveUpOn(isMeant: (peer: PeerId) => boolean): void {
     for (const [number, { peer }] of this.#awaited) if (isMeant(peer)) this.#settle(number, true)
