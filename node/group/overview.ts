@@ -19,7 +19,9 @@ import type { Member, MemberParts } from './member.ts'
 import { Slots, slotCount } from './membership/slots.ts'
 
 export interface OverviewPlace extends GroupPlace {
-  /** Reads a record's send attributes. Set only for queues, where the deduplication id can decide a record's slot. */
+  /**
+   * Reads a record's send attributes. Set only for queues, where a record's slot can depend on its deduplication id.
+   */
   attributesOf?: AttributesOf | undefined
 }
 
@@ -57,8 +59,9 @@ export class Overviews {
     if (observed !== undefined) return observed
     const log = await placement.openLog(control)
     const known = this.#followed.get(control)
-    // Discard the cached state if this peer has stopped storing the control topic, because the cached log then gets no
-    // new messages. If the peer has since started storing the topic again, `log` is a different object.
+    // The cached state is out of date if this peer has stopped storing the control topic, because no new messages
+    // arrive then. That also holds if the peer has since started storing the topic again. In that case, `log` is no
+    // longer the same object as `known.log`.
     const isCurrent = known?.log === log && (known.isFetched || placement.isCarried(control))
     const followed = isCurrent ? known : new Followed(control, log, this.#parts)
     if (followed !== known) {
@@ -75,7 +78,7 @@ export class Overviews {
     return followed
   }
 
-  /** Whether this peer stores the group's control topic anyway, and has not fetched it just to describe the group. */
+  /** Whether this peer stores the control topic. A topic that was fetched only to describe the group is excluded. */
   isKept(control: TopicName): boolean {
     return this.#parts.placement.isCarried(control) && this.#followed.get(control)?.isFetched !== true
   }
@@ -87,7 +90,7 @@ export class Overviews {
 
   /**
    * Drops the cached state of groups that have not been queried for a while. Also drops the state of deleted groups,
-   * which a query after the deletion may have cached again.
+   * because a query may have put a group back into the cache after its deletion.
    */
   sweep(): void {
     const { clock, registry } = this.#parts
@@ -235,8 +238,8 @@ function membersOf(
   const members: GroupSummary['members'] = []
   let [inFlight, delayed] = [0, 0]
   for (const [peer, beat] of [...beats].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    // `beat.time` comes from the peer's clock, which may be behind ours. Correct for that only if the peer is present.
-    // For an absent peer, the correction would make an old heartbeat look recent.
+    // `beat.time` comes from the other peer's clock, which may be behind ours. Subtract the clock difference only if
+    // that peer is present. For an absent peer, the subtraction would make an old heartbeat look recent.
     const behindMs = topics.isHere(peer) ? topics.behindMs(peer) : 0
     const restedMs = beat.rests === undefined ? Number.POSITIVE_INFINITY : pulses.ageMs(peer, beat.rests)
     const silentMs = Math.min(Math.max(0, now - beat.time - behindMs), restedMs)

@@ -35,8 +35,8 @@ export interface Removal {
   /** Before this offset, only the newest record of each key is kept. */
   readonly compacted: number
   /**
-   * Whether the log uses the `json` codec. If so, a tombstone is the value `null` instead of an empty value. Compaction
-   * must be able to recognise tombstones, because it removes them after a day.
+   * Whether the log uses the `json` codec. Compaction needs to know this in order to recognise tombstones, which it
+   * removes after a day. A tombstone has the value `null` with that codec, and an empty value otherwise.
    */
   readonly isJson: boolean
 }
@@ -45,8 +45,8 @@ export const nothingRemoved: Removal = { start: 0, keylessStart: 0, compacted: 0
 
 export interface BatchNotes {
   /**
-   * The term of the feed's leader. Every batch repeats the term, because retention may have removed the feed's first
-   * batch.
+   * The term of the leader that wrote this batch. The term is stored in every batch, not just the feed's first, because
+   * retention may remove the first batch.
    */
   readonly term: number
   /** The leader's commit position when it wrote this batch. */

@@ -74,8 +74,8 @@ export class Election {
   }
 
   /**
-   * Moves on to `term`, after which this replica acknowledges no batches of earlier terms. Also ends this replica's own
-   * candidacy (rules 3 and 5).
+   * Adopts `term` as the current term, and ends this replica's own candidacy. From then on, the replica acknowledges no
+   * batches of earlier terms (rules 3 and 5).
    */
   follow(term: number, candidate?: ReplicaId): Ballot {
     if (term > this.#ballot.term) this.#ballot = { term, candidate }
@@ -88,8 +88,8 @@ export class Election {
   }
 
   /**
-   * The latest position that any voter has reported. The candidate must fetch the log up to a voter's position before
-   * it counts that vote (rule 3).
+   * The furthest log position among the votes received. A vote is valid only once the candidate has fetched the log up
+   * to the position in that vote (rule 3).
    */
   get furthest(): Position | undefined {
     let furthest: Position | undefined
@@ -99,13 +99,12 @@ export class Election {
   }
 
   /**
-   * Checks whether this candidate has won. Returns the voters and the signed votes to put in its first batch, or
-   * undefined if it has too few votes.
-   * - `held`: the end of the candidate's log.
-   * - The second parameter is the opening (the first batch) of the term that contains `held`. It lists the current and
-   *   the previous voters.
+   * Checks whether this candidate has won. If so, returns the voters and the signed votes for the candidate's first
+   * batch. Otherwise returns undefined.
+   * - `held`: the position at which the candidate's log ends.
+   * - `voters`, `before`: the current and the previous voters, from the opening of the last term in that log.
    * - `isOpeningCommitted`: whether that opening is committed.
-   * - `desiredVoters`: the new set of voters, if the leader is re-electing itself to change the voters.
+   * - `desiredVoters`: the new voters. Given only if a leader is running for re-election in order to change the voters.
    */
   mandate(
     held: Position,
@@ -115,8 +114,8 @@ export class Election {
   ): Mandate | undefined {
     const counted = [...(this.#votes?.values() ?? [])].filter((vote) => !isLater(vote.held, held))
     const votes = new Map(counted.map((vote) => [vote.voter, vote]))
-    // The candidate needs a majority without the replicas that may have lost data, or else the votes of all voters
-    // (rule 10).
+    // A vote from a replica that may have lost data (`isUnsure`) does not count towards the majority. But the candidate
+    // also wins if every voter has voted for it (rule 10).
     const has = (list: readonly ReplicaId[]) =>
       isMajority(list, (voter) => votes.get(voter)?.isUnsure === false) || list.every((voter) => votes.has(voter))
     if (!has(voters)) return undefined

@@ -1,8 +1,10 @@
 /**
- * The leader's write path for one partition. It checks the conditions of appends (`expect`), seals records into
- * batches, and responds to publishers when their records are committed. A leader changes the voters by starting a new
- * term, and its queued records carry over into that term. "Rule N" in the comments refers to the numbered list in
- * docs/architecture/logs.md, "Electing a leader".
+ * The leader's write path for one partition. It checks each append's `expect` condition and seals records into batches.
+ * It responds to a publisher when the publisher's records are committed.
+ *
+ * To change the voters, a leader starts a new term. Records that are still queued are then written in the new term.
+ *
+ * "Rule N" in the comments refers to the numbered list in docs/architecture/logs.md, "Electing a leader".
  */
 import type { FeedWriter } from '../feed/writer.ts'
 import { limits } from '../limits.ts'
@@ -101,7 +103,7 @@ export class Lead {
   #committed = 0
   /** The commit position that the leader announced to the replicas in its latest batch. */
   #announced: Position | undefined
-  /** The retention offsets that were committed when the leader sealed its latest batch. */
+  /** How far retention and compaction had been committed when the leader sealed its latest batch. */
   #announcedRemoval = nothingRemoved
   #writing: Promise<void> | undefined
   #announceTimer: Timer | undefined
@@ -140,10 +142,7 @@ export class Lead {
     return this.#held.get(replica) ?? 0
   }
 
-  /**
-   * Whether the replica is keeping up with the leader. A replica that has yet to acknowledge only the most recent
-   * batches still counts as caught up.
-   */
+  /** Whether the replica is keeping up with the leader. The replica may lag behind by the most recent batches. */
   isCaughtUp(replica: ReplicaId): boolean {
     return this.heldBy(replica) >= Math.max(1, Math.min(this.#sealed - 1, this.#quickVoters?.caughtUpSeq ?? 0))
   }
@@ -217,9 +216,8 @@ export class Lead {
   }
 
   /**
-   * Checks the `expect` conditions of a set of records that must be appended atomically. Each record is checked as if
-   * the records before it were already appended. If any condition fails, the whole set is rejected and the result is
-   * true.
+   * Checks the `expect` conditions of an atomic group of records. Each check assumes that the group's earlier records
+   * are already appended. If a condition fails, this method rejects the whole group and returns true.
    */
   #rejectIfConflict(items: Append['items'], from: number, to: number, onOutcomes: OnOutcomes): boolean {
     const { contents } = this.#options.stored
@@ -231,14 +229,14 @@ export class Lead {
       const expected = expect === undefined ? before : (expect ?? -1)
       offsets?.set(record.key, contents.end + at - from).set(undefined, contents.end + at - from)
       if (expected === before) continue
-      // Put the record whose condition failed first in the response, because the publisher passes only the first
-      // rejection on to the application.
+      // Start the response with the record whose condition failed. The publisher shows only the first rejection to the
+      // application.
       const numbers = new Set([number, ...items.slice(from, to).map((item) => item.number)])
       const outcomes = [...numbers].map((each) => ({ number: each, conflict: last < 0 ? null : last }))
       // Respond only when the conflicting record is committed, because a new leader could still discard that record.
       if (last > expected) for (const outcome of outcomes) this.#answer({ end: last + 1, outcome, onOutcomes })
-      // Otherwise the publisher expects a record that this replica lacks. A newer leader may have appended that record,
-      // so confirm that we are still the leader before we reject the append.
+      // In this branch, the publisher expects a record that this replica lacks. A newer leader may have appended that
+      // record. So confirm that we are still the leader before we reject the append.
       else this.confirm(() => onOutcomes(outcomes))
       return true
     }
@@ -262,9 +260,8 @@ export class Lead {
   }
 
   /**
-   * Performs a compare-and-set on a register (a named value of the partition). After the next commit, `onCommitted`
-   * receives the register's new value. If the register's version differs from `expect`, the register stays unchanged,
-   * and `onCommitted` receives the existing value.
+   * Performs a compare-and-set on a register. The register is changed only if its version equals `expect`. After the
+   * next commit, `onCommitted` receives the register's resulting value, whether or not it was changed.
    */
   setRegister({ name, expect, value }: RegisterRequest, onCommitted: (register: Register | undefined) => void): void {
     const { registers } = this.#options.stored
@@ -314,8 +311,9 @@ export class Lead {
     if (opening === undefined || this.#isOver) return
     const { voters, before, term } = opening
     const heldBy = (replica: ReplicaId) => this.heldBy(replica)
-    // As in Raft, only acknowledgements of batches from the current term count (rule 6 in logs.md). The first batch of
-    // a term can change the voters, so it also needs a majority of the previous voters, `before` (rule 9).
+    // As in Raft, a commit is based only on acknowledgements of batches from the current term (rule 6 in logs.md). A
+    // term's first batch can change the voters. So a majority of the previous voters (`before`) must acknowledge that
+    // batch too (rule 9).
     if (this.#committed === 0 && reachedByMajority(before, heldBy) === 0) return
     const { stored } = this.#options
     // Followers can acknowledge a batch before the leader has written it. Commit a batch only if the leader has written
@@ -328,8 +326,8 @@ export class Lead {
     stored.commit({ term, seq })
     this.#flush()
     this.#options.onCommitted()
-    // Announce the first commit of our term immediately, because the term's first batch may have changed the voters.
-    // Until the new voters know that this batch is committed, an election also needs a majority of the previous voters.
+    // Announce the commit of our term's first batch immediately, because that batch may have changed the voters. Until
+    // the new voters learn of the commit, a candidate also needs votes from a majority of the previous voters.
     if (isFirst) this.#announceCommit()
     else this.#announceCommitSoon()
   }
@@ -342,7 +340,7 @@ export class Lead {
     return batch
   }
 
-  /** Inserts a response in offset order. The search starts at the end, where most responses belong. */
+  /** Queues a response in `#answers`, which is sorted by offset. Most responses belong at the end of that list. */
   #answer(answer: Answer): void {
     let at = this.#answers.length
     while (at > 0 && (this.#answers[at - 1] as Answer).end > answer.end) at--
@@ -387,9 +385,10 @@ export class Lead {
   }
 
   /**
-   * Whether the leader has committed something that it has yet to announce to the replicas. Three things need
-   * announcing: new records, new retention offsets, and the first batch of our term. The commit of any other empty
-   * batch needs no announcement.
+   * Whether the replicas have yet to be told about a commit. A commit must be announced if it includes any of these:
+   * - new records
+   * - new retention offsets
+   * - the first batch of our term, even if that batch is empty
    */
   get hasUnannouncedCommit(): boolean {
     const { chain, contents } = this.#options.stored
@@ -443,9 +442,9 @@ export class Lead {
   }
 
   /**
-   * Whether the replicas may delay their replication-level confirmation of this batch (the message `stored`). The
-   * leader needs that confirmation only for flow control, once every `limits.gatherAskBytes`. The delay does not slow
-   * down commits, because they rely on a separate acknowledgement (the message `held`).
+   * Whether the replicas may delay their `stored` message for this batch. That message confirms receipt, and the leader
+   * uses it only for flow control. One prompt confirmation per `limits.gatherAskBytes` bytes is enough. Commits are not
+   * delayed, because replicas acknowledge batches for a commit with a different message, `held`.
    */
   #isPatient({ body }: Batch): boolean {
     this.#unaskedBytes += body.length
@@ -455,8 +454,8 @@ export class Lead {
   }
 
   /**
-   * Chooses the replicas that get a batch immediately. An empty batch goes to all replicas immediately, and so does a
-   * batch that changes a register (a named value of the partition).
+   * Chooses the replicas to which a batch is sent immediately. The other replicas get it later, together with further
+   * batches. If the batch is empty or changes a register, all replicas are chosen.
    */
   #recipients({ head, body }: Batch, { count, changes }: OpenBatch): Recipients {
     const isNews = count === 0 || changes.length > 0

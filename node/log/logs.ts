@@ -99,8 +99,8 @@ const basePrefix = 'log/base/'
 const fetchMs = 1_000
 const closeGraceMs = 500
 /**
- * A reserved request id. When a group's member list changes, the leader notifies peers by sending them a response of
- * type `registered` with this id, although they sent no request. The ids of real requests start at 1.
+ * A reserved request id, which tells a peer that a group's member list has changed. The leader sends this id in an
+ * unsolicited `registered` response. The ids of real requests start at 1.
  */
 const membersChanged = 0
 
@@ -297,8 +297,8 @@ export class Logs {
   }
 
   /**
-   * Opens the partitions of a log if this peer is the log's creator. Normally `create` opens them before the log
-   * appears in the registry, but another peer may publish the registry entry first.
+   * Opens the partitions of a log if this peer is the log's creator. Normally `create` has opened them before the log
+   * appears in the registry. But the log appears earlier if another peer publishes our registry entry for us.
    */
   #openIfCreator(entry: LogEntry): void {
     if (entry.creator === this.me) for (const topic of topicsOf(entry)) this.open(topic).catch(() => undefined)
@@ -345,7 +345,7 @@ export class Logs {
     return this.#partitions.get(topic)
   }
 
-  /** Calls `act` when records are committed or the leader changes. Returns a function that unsubscribes. */
+  /** Calls `act` after each commit and each change of leader. Returns a function that removes this listener. */
   onChange(topic: TopicName, act: () => void): () => void {
     const listeners = this.#listeners.get(topic) ?? new Set()
     this.#listeners.set(topic, listeners.add(act))
@@ -406,7 +406,8 @@ export class Logs {
     const known = this.#partitions.get(topic)
     if (known !== undefined) return known
     const partition = await this.open(topic)
-    // `catchUp` waits for all friends, including a friend that hangs. Catching up with the leader is enough.
+    // Do not rely on `catchUp` alone, because it waits for every friend, even an unresponsive one. It is enough to
+    // catch up with the leader.
     await Promise.race([this.catchUp(topic), this.#catchUpWithLeader(partition)])
     await partition.refresh()
     return partition
@@ -458,8 +459,8 @@ export class Logs {
       return
     }
     if (this.#remotes !== undefined) this.#openIfCreator(entry)
-    // Wake the readers of every log with this name. If two logs were created with the same name, this registry entry
-    // may have decided which log keeps the name. The readers of the other log must then end with an error.
+    // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
+    // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
     for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.#changed(topic)
   }
 
@@ -661,18 +662,18 @@ export class Logs {
     if (expect !== undefined)
       return partition.setRegister(request, (register) => {
         answer(register)
-        // `isNews` means that the other replicas must learn of this commit immediately. The commit position travels in
-        // the next batch, so make the leader write a batch by sending the no-op request `look`.
+        // If `isNews` is set, the other replicas must learn of this commit immediately. They learn the commit position
+        // from the next batch. So send `look`, a request that changes nothing but makes the leader write a batch.
         if (isNews) partition.setRegister(look, () => undefined)
       })
     if (!partition.isLeading) return false
-    // A new leader does not know the commit position until its first batch is committed. So send the no-op request
-    // `look`, which waits for a commit, and then try the read again.
+    // A new leader does not know the commit position until its first batch is committed. So wait for a commit, and then
+    // retry the read. The request `look` changes nothing, and completes at the next commit.
     if (!partition.isOpeningCommitted)
       return partition.setRegister(look, () => void this.#onRegister(partition, request, answer))
-    // If a majority of the voters has not responded recently, another replica may have become the leader, so do not
-    // answer the read request. The heartbeats of group members are also read requests. A member stops delivering
-    // records when its heartbeats get no answer.
+    // Answer a read only if a majority of the voters has responded recently. Otherwise another replica may have become
+    // the leader. This check also applies to the heartbeats of group members, which arrive as read requests. A member
+    // stops delivering records when its heartbeats get no answer.
     const isHeard = (voter: ReplicaId) =>
       voter === this.me || (this.#remotes?.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY) < limits.logHeardMs
     if (!isMajority(partition.voters, isHeard)) return true
@@ -728,8 +729,9 @@ export class Logs {
         this.#leaders.onLeader(topic, from, message)
         return
       case 'held':
-        // The sender believes that this peer is the leader, but this peer has restarted and may need a long time to
-        // load its log. Report now that the leadership has ended, so that an election can start.
+        // Only leaders receive `held`. If the partition is not open, this peer has restarted since it was the leader,
+        // and loading its log may take a long time. Tell the sender now that our term is over, so that an election can
+        // start.
         if (partition === undefined) this.#remotes?.send(from, topic, { type: 'over', term: message.held.term })
         else partition.onMessage(from, message)
         return

@@ -42,9 +42,11 @@ export class RegisterRequests {
   }
 
   /**
-   * Sends a request, and resolves with the committed state of the register. A write counts as successful if the
-   * register then holds the requested value. This also works for a retry that arrives after the first attempt has
-   * succeeded. Callers must never write the same value twice, or a failed write could look successful.
+   * Sends a request, and resolves with the committed state of the register.
+   *
+   * A write is considered successful if the register holds the requested value afterwards. A retry therefore succeeds
+   * too if the first attempt was already applied. Callers must never write the same value twice, because a failed
+   * second write would look successful.
    */
   ask(topic: TopicName, request: RegisterRequest, timeoutMs: number): Promise<RegisterAnswer> {
     const now = this.#options.clock.now()

@@ -3,7 +3,7 @@ import type { LogPartition, LogStatus, LogSummary } from '../types.ts'
 import { peerOf } from './replica-id.ts'
 import type { PartitionView } from './views.ts'
 
-/** Builds a log's status. `views` has one element for each partition, which is undefined if its state is unknown. */
+/** Builds a log's status. `views[i]` is the state of partition `i`, or undefined if that state is unknown. */
 export function statusOf(summary: LogSummary, views: readonly (PartitionView | undefined)[]): LogStatus {
   const state = views.map((view, partition): LogPartition => {
     if (view === undefined) return { partition, leader: undefined, term: 0, voters: [], copies: [], end: 0 }

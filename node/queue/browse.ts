@@ -20,8 +20,8 @@ export interface Browsing {
 }
 
 /**
- * Returns unacknowledged records. If this peer has none, it first fetches records from other peers. Rejects with
- * `ReadTimeout` if a peer that may have records does not answer.
+ * Returns the queue's unacknowledged records. If there are none on this peer, fetches records from other peers and
+ * looks again. Rejects with `ReadTimeout` if a peer that may have records does not answer.
  */
 export async function browse<T>(browsing: Browsing): Promise<Message<T>[]> {
   const found = await browseHere<T>(browsing)

@@ -1,6 +1,7 @@
 /**
  * Acknowledges, nacks or rejects the records that were received on this peer. If a record's visibility timeout has
- * passed, this class falls back on the record's receipt. A receipt remains valid until the record is delivered again.
+ * already passed, this class settles the record by using its receipt. That works because a receipt remains valid until
+ * the record is delivered again.
  */
 import { isError } from '../errors.ts'
 import type { AckHandler, Delivery, LoadedRecord } from '../group/delivery/delivery.ts'

@@ -62,8 +62,8 @@ export const basicRequests: Requests<'basic'> = {
 }
 
 /**
- * Acknowledges a message immediately, without batching. Transactions use this, because the reply to `tx.commit` has to
- * wait for the acknowledgement.
+ * Acknowledges a message immediately, without batching. Acknowledgements in a transaction use this function, because
+ * the reply to `tx.commit` has to wait for them.
  */
 const ackNow: Settle = (record) => record.ack()
 const putBack: Settle = (record) => record.nack()

@@ -14,7 +14,10 @@ export class Gets {
     this.#outbox = outbox
   }
 
-  /** Calls `get` once fewer than `amqpGetsMax` requests are running and the client has read enough of its output. */
+  /**
+   * Waits until the connection can serve another request, and then calls `get`. The wait lasts while
+   * `limits.amqpGetsMax` requests are running, or while the client has too much unread output.
+   */
   async run(get: () => Promise<void> | void): Promise<void> {
     if (this.#waiting.length === 0 && this.#hasRoom) this.#running++
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))
@@ -33,7 +36,10 @@ export class Gets {
     }
   }
 
-  /** Lets all waiting requests run. Call this after closing the channels, so that the requests have no effect. */
+  /**
+   * Ends the wait of all queued `basic.get` requests. Close the channels first, so that those requests do nothing when
+   * they run.
+   */
   close(): void {
     this.#isClosed = true
     this.onRoom()

@@ -17,7 +17,7 @@ import type { Properties } from './methods.ts'
 /** The header that holds the original encoded properties, in base64. */
 const exactHeader = 'grapevine-amqp'
 
-/** The record headers of a message with the default properties. Most messages are of this kind, and need no headers. */
+/** Most messages have the default AMQP properties. Such a message is stored as a record without headers. */
 const noHeaders: Headers = {}
 const defaultProperties = propertiesOf(noHeaders)
 

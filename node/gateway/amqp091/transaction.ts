@@ -47,8 +47,10 @@ export class Transaction {
   }
 
   /**
-   * Publishes the buffered messages, and then applies the buffered acknowledgements and rejections. If a message cannot
-   * be stored, the promise rejects, and the messages that the transaction would have settled are requeued.
+   * Publishes the buffered messages, and then applies the buffered acknowledgements and rejections.
+   *
+   * The commit fails if a published message cannot be stored. In that case, the deliveries that the client acknowledged
+   * or rejected in this transaction are requeued.
    */
   async commit(): Promise<void> {
     const { deliveries } = this.#channel

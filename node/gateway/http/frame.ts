@@ -65,8 +65,10 @@ export const subscribeOpening = z.strictObject({
   marksEnd: z.boolean().optional(),
 })
 /**
- * The messages from a subscriber to the peer. A `taken` message says how many bytes the subscriber has processed. An
- * `ack` message identifies records by their delivery numbers, which count the records sent on this WebSocket.
+ * The messages from a subscriber to the peer.
+ * - `taken` says how many bytes the subscriber has processed.
+ * - `ack` acknowledges ranges of delivery numbers. The peer gives consecutive delivery numbers to the records that it
+ *   sends on a WebSocket.
  */
 export const subscriberMessage = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('taken'), bytes: whole }),
@@ -125,7 +127,8 @@ const deliveryRanges = z
 /**
  * The messages from a consumer to the peer. If a message has an `id`, the peer's answer has the same `id`.
  * - `taken` lists the records that the client has passed to the application.
- * - `ask` restarts delivery. The peer stops delivering if the application accepts no record for a long time.
+ * - `ask` requests more records after a pause. The peer pauses delivery if the application has not accepted a record
+ *   for a long time.
  */
 export const consumerMessage = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('taken'), numbers: deliveryNumbers }),
@@ -150,9 +153,10 @@ const run = z.object({
 })
 type Run = z.infer<typeof run>
 /**
- * The header of a binary message that delivers records. The records sent on a WebSocket are numbered consecutively, and
- * `first` is the number of this message's first record. `time` is the earliest timestamp of the message's records.
- * `topic` is present only if the client subscribed to a pattern.
+ * The header of a binary message that delivers records.
+ * - `first` is the delivery number of the message's first record. Delivery numbers are consecutive on each WebSocket.
+ * - `time` is the earliest timestamp of the message's records.
+ * - `topic` is present only if the client subscribed to a pattern.
  */
 export const deliveryHead = z.object({
   first: whole,
@@ -165,9 +169,9 @@ export type DeliveryHead = z.infer<typeof deliveryHead>
  * The header of a delivery to a consumer. If the records have different fencing tokens, `fencingTokens` lists the token
  * of each record.
  *
- * `isSuspect` is true for a record that may have crashed an earlier client. Before the client passes such a record to
- * the application, the client sends a `take` message and waits for the answer. This way the peer knows of the attempt
- * even if the client crashes.
+ * `isSuspect` is true for a record that may have crashed an earlier client. The client must not pass such a record to
+ * the application straight away. It first sends a `take` message and waits for the peer's answer. The peer then knows
+ * about the delivery attempt even if this client crashes too.
  */
 export const consumerDeliveryHead = deliveryHead.extend({
   attempt: whole,
@@ -177,9 +181,10 @@ export const consumerDeliveryHead = deliveryHead.extend({
 })
 
 /**
- * The header of the response to `/v1/queue/receive`. Each array below has one element for each record. If every record
- * is on its first delivery, `attempts` is omitted and `firstReceivedAt` is a single number. `receipts` is omitted if
- * the client can compute every receipt with `usualReceipt`.
+ * The header of the response to `/v1/queue/receive`. Each array below has one element for each record. Two common cases
+ * have a shorter form:
+ * - If no record is a redelivery, `attempts` is omitted and `firstReceivedAt` is a single number.
+ * - If the client can compute every receipt with the function `usualReceipt`, `receipts` is omitted.
  */
 export const receivedHead = deliveryHead.extend({
   attempts: z.array(whole).optional(),
@@ -214,7 +219,7 @@ export function packFrame(head: object, body: Uint8Array): Uint8Array {
   return bytes
 }
 
-/** Throws `ApiFailed` with status 400. */
+/** Splits a binary message into header and body. Throws `ApiFailed` with status 400 if the message is malformed. */
 export function openFrame<T>(bytes: Buffer, head: z.ZodType<T>): { head: T; body: Uint8Array } {
   const length = bytes.length >= 4 ? bytes.readUInt32BE(0) : bytes.length
   if (4 + length > bytes.length) throw badRequest('a binary message is shorter than it says')
@@ -299,7 +304,7 @@ export function packReceived(records: readonly BrokerRecord[], queue: string): U
   })
 }
 
-/** Returns undefined if all records have the same fencing token. */
+/** Returns the fencing token of each record, or undefined if all of the tokens are equal. */
 export function fencingTokensOf(records: readonly BrokerRecord[]): number[] | undefined {
   const first = records[0]?.fencingToken
   return records.some(({ fencingToken }) => fencingToken !== first)

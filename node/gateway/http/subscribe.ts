@@ -10,10 +10,12 @@ import { badRequest, failureOf, packDelivery, parseJson, subscribeOpening, subsc
 type Opening = z.infer<typeof subscribeOpening>
 
 /**
- * Serves one subscription. If the client subscribes from an offset, this peer normally keeps its replica of the topic
- * afterwards, because the client may have saved offsets that refer to this replica. With the query flag `again`, the
- * client says that the peer need not keep the replica. A client sets the flag, for example, when it only resumes after
- * a lost connection. Older peers ignore the flag.
+ * Serves one subscription.
+ *
+ * A client that subscribes from an offset may have saved offsets that are valid only in this peer's replica of the
+ * topic. So the peer normally keeps that replica after the subscription ends. The query flag `again` tells the peer
+ * that it need not keep the replica. For example, a client sets the flag when it resumes after a lost connection. Older
+ * peers ignore the flag.
  */
 export function serveSubscribe(socket: WebSocket, broker: ApiBroker, query: object): void {
   new SubscriptionSession(socket, broker, 'again' in query)

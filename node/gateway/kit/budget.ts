@@ -1,13 +1,12 @@
 /**
  * Limits the memory that clients can make a peer use. Each connection has a `Budget`, and all connections share one
- * `PeerBudget`. Both classes count four things:
- * - `passing`: the bytes of published messages that are not stored yet, and of queued commands. At the limit, the peer
- *   stops reading from the client.
- * - `unsent`: the bytes of output that the client has not read. At the limit, deliveries pause.
- * - `kept`: the bytes of open transactions and partly received messages. At the limit, the client waits or gets an
- *   error.
+ * `PeerBudget`. Both classes have four counters, each with a limit:
+ * - `passing`: bytes of queued commands and of published messages not yet stored. At the limit, the peer stops reading.
+ * - `unsent`: bytes of output that the client has not read. At the limit, deliveries pause.
+ * - `kept`: bytes of open transactions and partly received messages. At the limit, the client waits or gets an error.
  * - `unsettled`: the number of messages that the client has not acknowledged. At the limit, deliveries pause.
- * While any client waits for shared memory, the peer closes stalled connections, starting with the one that holds most.
+ *
+ * If a client is waiting for memory, the peer closes stalled connections. The one that uses most memory closes first.
  */
 import { limits } from '../../limits.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
@@ -43,8 +42,9 @@ export class PeerBudget {
   unsent = 0
   kept = 0
   /**
-   * The number of delivered messages that clients have not acknowledged. Their size is not included in the memory
-   * total, because a client that merely acknowledges slowly could otherwise be disconnected to free memory.
+   * The number of delivered messages that clients have not acknowledged. The size of these messages is left out of the
+   * memory total. Otherwise the peer might disconnect a client to free memory, merely because the client is slow to
+   * acknowledge.
    */
   unsettled = 0
   #willWake = false
@@ -151,8 +151,8 @@ export class Budget {
   }
 
   /**
-   * Adds `bytes` to the memory used by queued commands and by published messages that are not stored yet. The peer
-   * frees this memory without the client's help. Pass a negative number when the memory is freed.
+   * Adds `bytes` to the memory in use for queued commands and for published messages that are not stored yet. Pass a
+   * negative number when that memory is freed. The client need not do anything for it to be freed.
    */
   hold(bytes: number): void {
     this.#passing += bytes
@@ -185,14 +185,12 @@ export class Budget {
     if (ungranted > 0) this.#owner.onChange()
   }
 
-  /**
-   * Call this when the client adds to a transaction or partial message, so that the client does not count as stalled.
-   */
+  /** Notes that the client has sent more of a transaction or an incomplete message. Such a client is not stalled. */
   onProgress(): void {
     this.#workedAt = this.#peer.clock.now()
   }
 
-  /** Counts bytes of output that wait to be sent. Pass a negative number when the client has read them. */
+  /** Adds `bytes` to the client's unread output. Pass a negative number when the client has read some output. */
   addUnsent(bytes: number): void {
     if (this.#isClosed) return
     if (bytes < 0 || this.#unsent === 0) this.#sentAt = this.#peer.clock.now()
@@ -208,13 +206,13 @@ export class Budget {
    */
   hasRoomToSend(pending: number): boolean {
     const peer = this.#peer
-    // Once half of the shared budget is used, each client may have less unread output, so that the peer can serve many
-    // slow clients.
+    // Lower each client's limit on unread output when more than half of the shared budget is in use. The remaining
+    // memory then suffices for many slow clients.
     const most = peer.bytes > limits.allClientsBytesMax / 2 ? limits.clientSmallBytes : limits.clientUnsentBytesMax
     return this.#unsent + pending <= most && !this.#waitsForPeer()
   }
 
-  /** Counts messages that the client must settle. Pass a negative number when it has settled them. */
+  /** Adds `count` to the number of unsettled messages. Pass a negative number when the client settles messages. */
   addUnsettled(count: number): void {
     if (this.#isClosed) return
     this.#unsettled += count
@@ -236,16 +234,16 @@ export class Budget {
   }
 
   /**
-   * Whether the peer must stop reading from the client. One reason to stop is that the published bytes that wait to be
-   * stored exceed a limit. Reading then resumes only when those bytes have fallen to half of the limit.
+   * Whether the peer must stop reading from the client. For example, reading stops when too many published bytes are
+   * waiting to be stored. In that case, reading resumes only when the waiting bytes have fallen to half of their limit.
    */
   mustPause(isPaused: boolean): boolean {
     const passing = this.#passing
     if (this.#wanted > 0 || this.isUnread) return true
     if (passing > limits.clientPublishingBytesMax / (isPaused ? 2 : 1)) return true
-    // When a limit for all clients is reached, pause this connection only if it has bytes waiting to be stored. Storing
-    // those bytes is the event that resumes the connection, so a connection without any would stay paused. The
-    // comparison is with 1 because callers release fractions of bytes, which leaves rounding errors.
+    // If all clients together have reached a limit, pause only the connections that have bytes waiting to be stored. A
+    // connection resumes when its own bytes are stored, so a connection with no such bytes would never resume.
+    // Treat less than 1 byte as none, because callers subtract fractions of bytes, which leaves rounding errors.
     if (passing >= 1 && (this.#peer.passing > limits.allClientsPublishingBytesMax || this.#peer.isFull)) return true
     return this.#unsent > limits.clientSmallBytes && this.#waitsForPeer()
   }
@@ -263,9 +261,10 @@ export class Budget {
   }
 
   /**
-   * Returns how many bytes this connection uses for work that has made no progress since the time `before`.
-   * `PeerBudget` closes the connections with the highest results first. Unread output is included only while the shared
-   * budget is full. A small total is returned as 0.
+   * Returns how many bytes of this connection's memory are stalled, meaning that the client has made no progress since
+   * the time `before`. `PeerBudget` first closes the connection with the most stalled bytes.
+   *
+   * Unread output is included only while the shared budget is full. If the total is small, the result is 0.
    */
   stalledBytes(before: number): number {
     const kept = this.#workedAt < before ? this.#kept : 0
@@ -279,8 +278,8 @@ export class Budget {
   }
 
   /**
-   * Releases the connection's memory. The exception is the `passing` bytes, such as messages that are still being
-   * stored. The code that counted them with `hold` releases them later.
+   * Gives the connection's memory back to the shared budget. Bytes that were added with `hold` stay in use, for example
+   * for messages that are still being stored. The caller of `hold` subtracts those bytes later.
    */
   close(): void {
     if (this.#isClosed) return

@@ -16,8 +16,8 @@ export interface Conversation {
   /** Called when the connection can take more deliveries. */
   onRoom(): void
   /**
-   * Called with true when the peer stops reading from the client, because the client has published while the disk is
-   * full. Called with false when the peer resumes reading.
+   * Called with true when the client publishes while the disk is full. The peer then stops reading from the client.
+   * Called with false when the peer resumes reading.
    */
   onBlocked(isBlocked: boolean): void
   /** Called when this peer forces the connection to close. The conversation should send `reason` to the client. */
@@ -96,8 +96,10 @@ export class ClientConnection implements OpenConnection {
   }
 
   /**
-   * Marks the login as complete, which cancels the login deadline. If `heartbeat` is given, the connection calls
-   * `heartbeat.send` twice per heartbeat interval, and closes when the client has been silent for two intervals.
+   * Marks the login as complete and cancels the login deadline.
+   *
+   * If `heartbeat` is given, the connection calls `heartbeat.send` twice per heartbeat interval. The connection then
+   * also closes if the client is silent for two intervals.
    */
   open(login: Login, heartbeat?: { ms: number; send(): void }): void {
     if (this.#isEnding) return
@@ -174,9 +176,9 @@ export class ClientConnection implements OpenConnection {
   }
 
   #onHeartbeat({ ms, send }: { ms: number; send(): void }): void {
-    // While the peer has paused reading from the client, it cannot see the client's heartbeats, so silence is expected.
-    // But if the peer paused because the client has too much unread output (`isUnread`), the timeout still applies. The
-    // client must then keep reading its output to count as alive.
+    // The peer cannot see the client's heartbeats while reading is paused, so the heartbeat timeout does not apply
+    // then. The exception is a client that has too much unread output (`isUnread`). Such a client must keep reading its
+    // output, or it times out.
     const isSilenceExpected = this.#isPaused && !this.budget.isUnread
     if (!isSilenceExpected && this.clock.now() - this.#lastActivityAt > 2 * ms) this.destroy()
     else if (this.outbox.isEmpty) send()
@@ -192,8 +194,8 @@ export class ClientConnection implements OpenConnection {
       reason,
       time: this.clock.now(),
     })
-    // `report` lists the problem in the peer's status until `end` is called. Closing the connection solves the problem,
-    // so call `end` at once.
+    // The call to `report` above added a problem to the peer's status, and `end` removes that problem. Remove it at
+    // once, because closing the connection solves it.
     end()
     this.force(why)
     if (!isReading) this.destroy()

@@ -77,7 +77,7 @@ export class Unsettled<T extends Tagged> {
     for (const item of items) this.#aside.delete(item)
   }
 
-  /** Reverses `setAside` and `take`, so that the tags of the messages are valid again. */
+  /** Makes the delivery tags of these messages valid again, after the messages were passed to `setAside`. */
   restore(items: readonly T[]): void {
     if (items.length === 0) return
     this.forget(items)
@@ -98,9 +98,8 @@ export class Unsettled<T extends Tagged> {
   }
 
   /**
-   * Registers the promise of a pending operation, such as an acknowledgement, so that the method `settled()` waits for
-   * the operation. If the operation fails, the error is ignored, because it means that the message has already been
-   * redelivered to another consumer.
+   * Registers a pending operation, such as an acknowledgement, so that the method `settled()` waits for it. A failure
+   * of the operation is ignored. It only means that the message has already been redelivered to another consumer.
    */
   track(settled: Promise<void> | void): void {
     if (!(settled instanceof Promise) || settled === this.#lastSettled) return

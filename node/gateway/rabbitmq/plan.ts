@@ -29,8 +29,8 @@ export interface Plan {
 export class Planner {
   readonly #scopeOf: (vhost: string) => Scope
   /**
-   * `#types` has the type of each exchange that the import will declare, by the exchange's stored name. `#planned` has
-   * the stored names of the queues that the import will declare.
+   * `#types` maps each exchange that the import will declare to its type. `#planned` lists the queues that the import
+   * will declare. Both use the internal names from `storedNameOf`, which identify the namespace too.
    */
   readonly #types = new Map<string | undefined, string>()
   readonly #planned = new Set<string | undefined>()

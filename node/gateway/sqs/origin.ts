@@ -10,8 +10,8 @@ import { SqsError } from './error.ts'
 export function checkOrigin({ method, headers }: Pick<IncomingMessage, 'method' | 'headers'>): void {
   const refusal = refusalOf(headers, undefined)
   if (refusal) throw new SqsError('AccessDeniedException', refusal.message)
-  // For images, links and redirects, a browser sends a GET without `Origin`. Detect such a request by its
-  // `Sec-Fetch-Site` and `User-Agent` headers, because a web page cannot alter them in that request.
+  // A browser sends no `Origin` header when it loads an image or follows a link or redirect. Recognise such a GET by
+  // `Sec-Fetch-Site` and `User-Agent` instead. A web page cannot alter those headers in such a request.
   const isBrowser = headers['sec-fetch-site'] !== undefined || headers['user-agent']?.startsWith('Mozilla/')
   if (method === 'GET' && (isBrowser || headers.referer !== undefined))
     throw new SqsError(

@@ -33,7 +33,7 @@ const maps = new Map(
     Tag: 'Tags',
   }),
 )
-/** The names of all lists and maps. Clients send an empty list or map as its name with an empty value. */
+/** The names of all list and map parameters. Clients send an empty list or map in the form `NAME=`. */
 const collections = new Set([...lists.values(), ...maps.values(), 'tags'])
 
 const queuePath = /^\/\d{12}\/[^/]+\/?$/
@@ -75,7 +75,7 @@ function treeOf(form: URLSearchParams): Tree {
   return root
 }
 
-/** Creates an object without a prototype, because clients choose the keys. */
+/** Creates an object without a prototype, so that a key from a client, such as `__proto__`, is harmless. */
 const emptyTree = (): Tree => Object.create(null)
 
 function malformed(path: string): SqsError {

@@ -53,14 +53,14 @@ const settingsEntry = 'sqs'
 const tagsEntry = 'sqs-tags'
 const texts = z.record(z.string(), z.string())
 const storedSettings = z.looseObject({
-  // This check fails by throwing: `redrivePolicyOf` throws for an invalid policy, and never returns null. The registry
-  // catches the error and treats the stored settings as malformed.
+  // The comparison with null is always true. The real check is that `redrivePolicyOf` throws for an invalid policy. The
+  // registry catches that error and treats the stored settings as malformed.
   attributes: texts.refine(({ RedrivePolicy }) => redrivePolicyOf('', RedrivePolicy) !== null).optional(),
   createdMs: z.number().optional(),
   changedMs: z.number().optional(),
 })
 const unset: Settings = { attributes: {}, createdMs: 0, changedMs: 0 }
-/** For a queue that has no SQS settings, how long to assume that the queue still exists before checking again. */
+/** How long this peer assumes that a queue still exists after a check. Applies only to queues without SQS settings. */
 const knownMs = 5_000
 
 export class Queues {
@@ -162,8 +162,9 @@ export class Queues {
     await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now }, changes)
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
     const { visibilityMs, maxReceives, deadLetter } = (await core.stats()).settings
-    // The core ignores a request that repeats this peer's previous request, even if another peer has changed the
-    // settings in between. So request the current settings first. The second request then differs from the first.
+    // The core applies the options of `#open` only if they differ from the options that this peer passed last time. But
+    // another peer may have changed the queue's settings since then. So open the queue with its current settings first,
+    // which makes the core treat the second call as a change.
     await this.#open(name, { visibilityMs, maxReceives, deadLetter })
     await this.#open(name, coreOptionsOf(name, attributes))
   }
@@ -222,7 +223,8 @@ export class Queues {
   #deadMs(name: string): number | undefined {
     const deadLetter = this.#settingsOf(name)?.redrive?.deadLetter
     if (deadLetter === undefined) return undefined
-    // For a FIFO queue, retention restarts when a message enters the dead-letter queue, so the two periods add up.
+    // In a FIFO queue, a message's age is reset when it moves to the dead-letter queue. So add up the retention periods
+    // of both queues.
     return this.#retentionMs(deadLetter) + (isFifoName(name) ? this.#retentionMs(name) : 0)
   }
 
@@ -293,7 +295,8 @@ export function attributesOf({ name, settings, rules }: SqsQueue): Attributes {
 function coreOptionsOf(name: string, stored: Attributes): Omit<QueueOptions, 'codec'> {
   const attributes = { ...usualOf(name), ...stored }
   const policy = redrivePolicyOf(name, attributes.RedrivePolicy)
-  // If the queue has no redrive policy, or is its own dead-letter queue, messages are redelivered until they expire.
+  // Messages are redelivered until they expire if the queue has no redrive policy. The same applies if the policy names
+  // the queue itself as the dead-letter queue.
   const { deadLetter, maxReceives = 0 } = (policy?.deadLetter === name ? undefined : policy) ?? {}
   return {
     keepInFlight: true,

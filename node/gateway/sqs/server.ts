@@ -43,8 +43,10 @@ export interface SqsServer extends AsyncDisposable {
 }
 
 /**
- * Starts an SQS server. Throws `InvalidOption` if a users or TLS file is invalid, or if the address is not a loopback
- * address and there are no users. Throws `ListenFailed` if the address is in use.
+ * Starts an SQS server.
+ * - Throws `InvalidOption` if the users file or a TLS file is invalid.
+ * - Throws `InvalidOption` if no users are configured and the address is not a loopback address.
+ * - Throws `ListenFailed` if the address is in use.
  */
 export async function serveSqs(options: SqsOptions): Promise<SqsServer> {
   const { listen, close } = await openSqs(options)

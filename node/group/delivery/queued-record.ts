@@ -11,9 +11,9 @@ export interface BacklogEntry {
   readonly feed: FeedId
   readonly index: number
   /**
-   * The start of the range of indexes, [from, index], that an acknowledgement of this record covers. The range starts
-   * just after the previous record of the same feed and slot. All other records in the range belong to other slots, and
-   * the acknowledgement does not affect them.
+   * An acknowledgement of this record is written as the index range [from, index]. `from` is the index just after the
+   * previous record of the same feed and slot. Any other records in the range therefore belong to other slots, and the
+   * acknowledgement does not affect them.
    */
   readonly from: number
   readonly offset: number
@@ -24,8 +24,8 @@ export interface BacklogEntry {
    */
   readonly lane: string | undefined
   /**
-   * `seq` is the number of the record's batch, and `time` is the record's send time. After a seek, these two fields
-   * show whether the record lies before the group's new position.
+   * `seq` is the number of the record's batch, and `time` is when the record was sent. After a seek, the group uses
+   * these fields to check whether the record lies before the new position.
    */
   readonly seq: number
   readonly time: number
@@ -46,10 +46,10 @@ export interface BacklogEntry {
 }
 
 /**
- * Determines where a waiting record is queued:
- * - `new`: no consumer has had the record. It is queued in log order.
- * - `returned`: the record came back without a nack. It regains its position in log order.
- * - `refused`: the record was nacked. It is queued behind all waiting records.
+ * Determines a waiting record's place in the delivery order:
+ * - `new`: no consumer has had the record. It waits in log order.
+ * - `returned`: the record came back from a consumer without a nack. It regains its place in log order.
+ * - `refused`: the record was nacked. It goes behind all other waiting records.
  */
 export type Placement = 'new' | 'returned' | 'refused'
 

@@ -28,9 +28,10 @@ export class RecordReports {
   }
 
   /**
-   * Stores a record's redelivery delay of `ms` milliseconds. The next call to `write` announces the delay to the other
-   * members. In the result, `isFirst` is true if this is the only delay that is waiting to be announced. `replicated`
-   * resolves when the write has finished.
+   * Notes that a record must not be redelivered for `ms` milliseconds. The next call to `write` announces this delay to
+   * the other members. The result has two fields:
+   * - `isFirst` is true if no other delay is waiting to be announced.
+   * - `replicated` resolves when the announcement has been written.
    */
   addDelay({ slot, feed, index }: Delivery, ms: number): { isFirst: boolean; replicated: Promise<void> } {
     return { isFirst: this.#delays.push([slot, feed, index, ms]) === 1, replicated: this.#delaysReplicated.promise }
@@ -42,8 +43,8 @@ export class RecordReports {
   }
 
   /**
-   * Writes the queued reports. Call this before a heartbeat that releases slots, because the next holder of those slots
-   * needs the reports.
+   * Writes the pending double deliveries and redelivery delays to the control topic. Call this before writing a
+   * heartbeat that releases slots, because the next holder of those slots needs this information.
    */
   write(): void {
     const { era } = this.#state
@@ -63,8 +64,8 @@ export class RecordReports {
   }
 
   /**
-   * Resolves the `replicated` promise of `addDelay` once `written` has succeeded or failed. A failure is ignored,
-   * because this member still enforces the redelivery delays locally for as long as it runs.
+   * Waits for `written`, and then resolves the promise that `addDelay` has returned as `replicated`. The promise
+   * resolves even if the write fails, because this member still enforces the redelivery delays itself while it runs.
    */
   #endDelays(written?: Promise<unknown>): void {
     const { resolve } = this.#delaysReplicated

@@ -31,8 +31,8 @@ export class Coverage {
   }
 
   /**
-   * Returns the version vector. If more than `limits.emptiedFeedsMax` feeds are tracked, this also forgets the oldest
-   * feeds. The feeds in `held` are still stored on this peer, and are never forgotten.
+   * Returns the version vector. As a side effect, stops tracking the oldest feeds if there are more than
+   * `limits.emptiedFeedsMax`. The feeds in `held` are exempt, because this peer still stores them.
    */
   versionVector(held: ReadonlyMap<FeedId, unknown>): VersionVector {
     const versions: VersionVector = {}
@@ -66,7 +66,7 @@ export interface CompleteSnapshot {
   covers: VersionVector
 }
 
-/** The fields that identify one part of a snapshot. Only the last part has `covers`. */
+/** The fields of a control message that holds one part of a snapshot. Only the last part has the field `covers`. */
 export interface SnapshotPart {
   part?: [index: number, count: number] | undefined
   covers?: VersionVector | undefined

@@ -49,7 +49,7 @@ export interface BorrowedRecordsOptions {
   send(message: GroupMessage): Promise<unknown>
   /** Whether our own lease is valid. If it is not, the lender considers this member dead. */
   isLeaseValid(): boolean
-  /** Whether the slot has been claimed under a term later than `term`. See `DispatcherOptions.isOutranked`. */
+  /** Whether the slot has been claimed under a higher term than `term`. See `DispatcherOptions.isOutranked`. */
   isOutranked(slot: number, term: number): boolean
   attributesOf: AttributesOf | undefined
   moveToDeadLetters(dead: LoadedRecord, reason: DeadReason, attempts: number): Promise<void>
@@ -111,8 +111,8 @@ export class BorrowedRecords implements AckHandler {
     const request = { from, asked, until: clock.now() + lend.visibilityMs, late }
     const loaded = await Promise.all(lend.records.map((record) => this.#load(record, request)))
     if (late.length > 0) this.#returnUndelivered(from, late)
-    // If `runs` is true, the loan may contain consecutive records of one key, which must be delivered in order. So if
-    // one record could not be loaded, give all later records back to the lender.
+    // If the argument `runs` is true, the loan may contain several records of one key. Those records must be delivered
+    // in order. So if a record could not be loaded, give all records after it back to the lender.
     const end = runs && loaded.includes(undefined) ? loaded.indexOf(undefined) : loaded.length
     for (const one of loaded.splice(end)) if (one !== undefined) this.returnUnused(one.delivery)
     return loaded.filter((one) => one !== undefined)
@@ -155,9 +155,10 @@ export class BorrowedRecords implements AckHandler {
   }
 
   /**
-   * Called when an application on another member has used a receipt to settle a record or to extend its visibility
-   * timeout. If we have borrowed that record, its loan is updated. For an extension, `until` is the new end of the
-   * loan. If `until` is undefined, the record was settled and the loan ends.
+   * Updates the loan of a record, if we have borrowed that record. Called when an application on another member uses
+   * the record's receipt:
+   * - If the application settled the record, `until` is undefined and the loan ends.
+   * - If the application extended the visibility timeout, `until` is the new end of the loan.
    */
   onReceipt({ feed, index, attempt }: Pick<Delivery, 'feed' | 'index'> & { attempt?: number }, until?: number): void {
     for (const [delivery, loan] of this.#borrowed) {
@@ -248,8 +249,8 @@ export class BorrowedRecords implements AckHandler {
   }
 
   /**
-   * Loads a lent record. Resolves with undefined if its batch does not arrive in time, or if the record has just
-   * expired.
+   * Reads a borrowed record from our log. Resolves with undefined if the record's batch does not reach this peer in
+   * time, or if the record has just expired.
    */
   async #load(record: LentRecord, { from, asked, until, late }: LoanRequest): Promise<LoadedRecord | undefined> {
     const { log } = this.#options
@@ -267,9 +268,9 @@ export class BorrowedRecords implements AckHandler {
     const delivery = new Delivery(place, attempt, term)
     const { clock, attributesOf, deliveryLog } = this.#options
     const { expires = Number.POSITIVE_INFINITY } = attributesOf?.(records, at) ?? {}
-    // Drop the record only if it expired between our request (at the time `asked`) and now. The lender does not lend
-    // expired records. So an expiry time before our request means that the sender's clock is behind ours, and the
-    // record is still delivered.
+    // Drop the record only if it expired after we requested the loan (at the time `asked`). An earlier expiry time is
+    // ignored, because the lender does not lend expired records. Such a time only shows that the clock of the record's
+    // sender is behind ours.
     if (clock.of(expires) > asked && clock.of(expires) <= clock.now()) {
       // If the group keeps expired records as dead letters (`keepDropped`), add the record to `late`. The records in
       // `late` go back to the lender, which creates the dead letters.
@@ -323,8 +324,8 @@ export class BorrowedRecords implements AckHandler {
   }
 
   /**
-   * Gives timed-out records back to their lenders immediately. A lender has a longer timeout of its own, which is meant
-   * only for borrowers that have stopped responding.
+   * Gives borrowed records back to their lenders as soon as their visibility timeouts end. A lender would also take the
+   * records back by itself, but only later. That fallback is meant for borrowers that have stopped responding.
    */
   #onTime(): void {
     const now = this.#options.clock.now()

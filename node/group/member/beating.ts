@@ -24,8 +24,8 @@ export class Beating {
   }
 
   /**
-   * Takes prefetched records back from consumers that have stopped requesting records. If no consumer is active and no
-   * record is in flight, this member gives up its slots.
+   * If a consumer has stopped requesting records, takes its prefetched records back. If no consumer is active and no
+   * record is in flight, also gives up this member's slots.
    */
   #suspendStalledConsumers(now: number): void {
     const { options, roster, backlog, consumers } = this.#core
@@ -45,9 +45,8 @@ export class Beating {
     const now = clock.now()
     this.#suspendStalledConsumers(now)
     const strangers = parts.topics.strangers(options.control)
-    // In an ordinary group, a member with more consumers gets more slots. This does not apply to queues (only queues
-    // have `attributesOf`). A queue's consumers come and go with each `receive()`, and can borrow records from other
-    // members.
+    // A member with more consumers gets more slots, except in a queue. A queue's consumers come and go with each
+    // `receive()` call, and can borrow records from other members. The option `attributesOf` is set only for queues.
     if (options.attributesOf === undefined) roster.setConsumers(consumers.active)
     const { beat, effects } = roster.tick(
       now,
@@ -71,7 +70,7 @@ export class Beating {
       ...sharing.beatFields(),
     }
     rest.onBeat(message)
-    // A failed write needs no handling, because the heartbeat then simply does not renew the lease.
+    // Ignore a failed write. Its only effect is that this heartbeat does not renew the lease.
     controlLog.append(message).then(
       () => this.#onBeatWritten(message, now),
       () => undefined,
@@ -110,8 +109,9 @@ export class Beating {
   }
 
   /**
-   * Tries to get the slots that we have claimed without the usual wait for rivals. The wait is unnecessary if we have
-   * fetched the control messages of all peers, because we then know every competing claim.
+   * Tries to shorten the wait for the slots that we have claimed. A claimant normally waits in case a rival claims the
+   * same slot. It can skip that wait once it has fetched the control messages of all peers, because it then knows every
+   * competing claim.
    */
   async #askRivals(): Promise<void> {
     const { parts, options, clock, roster, heartbeat, controlLog } = this.#core
@@ -125,7 +125,7 @@ export class Beating {
     const now = clock.now()
     if (isKnown && !this.#core.isBehind) roster.onBeatKnown(beat, now)
     heartbeat.beatBy(roster.urgentBeatAt(now))
-    // Repeat the check if a newer heartbeat was written in the meantime.
+    // The check with the other peers applies only to the heartbeat `beat`. Repeat it if we have written a newer one.
     if (isKnown && roster.beatToConfirm !== beat) this.#askRivals().catch(() => undefined)
   }
 
@@ -155,8 +155,8 @@ export class Beating {
   }
 
   /**
-   * Call this when no records are in flight. If no consumer is active, the slots are handed over before the next
-   * regular heartbeat.
+   * Call this when no records are in flight. If no consumer is active either, this member hands over its slots now,
+   * without waiting for the next regular heartbeat.
    */
   onIdle(): void {
     const { heartbeat, consumers } = this.#core

@@ -20,8 +20,8 @@ export class QueueMember {
   }
 
   /**
-   * Returns the numbers of in-flight and delayed records, as the members report them. If the queue has no members, the
-   * number of delayed records comes from the log instead, as counted by the last call of `Member.status`.
+   * Returns how many records are in flight and how many are delayed, according to the members. If the queue has no
+   * members, the number of delayed records is the one that `Member.status` last found in the log.
    */
   counts(): Counts {
     const { clock, roster, sharing } = this.#core
@@ -30,11 +30,13 @@ export class QueueMember {
   }
 
   /**
-   * Returns the numbers of in-flight and delayed records for the queue's statistics. Call `Member.status` first, which
-   * counts the records in the log (`tally`). That count is used to correct the numbers that the members report.
+   * Returns how many records are in flight and how many are delayed, for the queue's statistics.
    *
-   * With the setting `keepInFlight`, the count also says how many records are certainly in flight, and how many may be.
-   * The reported number of in-flight records is then clamped to that range.
+   * Call `Member.status` first. It scans the log and stores its totals in `tally`. This method uses those totals to
+   * correct the numbers that it gets from the members.
+   *
+   * With the setting `keepInFlight`, the scan also yields a minimum and a maximum for the number of in-flight records.
+   * The result is clamped to that range.
    */
   shares(): Counts {
     const { out, delayed } = this.counts()
@@ -75,17 +77,17 @@ export class QueueMember {
   async othersOffered(isOver: () => boolean): Promise<void> {
     await this.#core.member.level()
     if (!isOver()) await this.#core.opened?.emptyCheck?.settled(isOver)
-    // Records may have been requeued in our own slots in the meantime. The dispatcher handles such records just before
-    // each write of `deliveryLog`, so wait for that moment.
+    // Records in our own slots may have been requeued during the wait above. Wait until the dispatcher has handled
+    // them, which it does just before the next write of `deliveryLog`.
     await this.#core.opened?.deliveryLog.contributed()
   }
 
   /**
-   * Purges the queue. If `keepInFlight` is true, records that have been delivered are kept. The result has three
-   * fields:
+   * Purges the queue. If `keepInFlight` is true, the purge spares records that have been delivered. The result has
+   * three fields:
    * - `removed` is the number of purged records.
-   * - `left` is the number of kept records that other members delivered or borrowed. Some of them may be waiting for
-   *   redelivery by now.
+   * - `left` is the number of spared records that other members delivered or borrowed. Some of those records may be
+   *   waiting for redelivery by now.
    * - `end` is the offset up to which the queue was purged.
    */
   async purge(keepInFlight = false): Promise<{ removed: number; left: number; end: number }> {
@@ -118,8 +120,8 @@ export class QueueMember {
   }
 
   /**
-   * Whether records are waiting here for a consumer while another member could process them. Another member qualifies
-   * only if it has been delivering records continuously since the time `since`.
+   * Whether ready records are waiting on this member although another member could process them. The other member must
+   * be busy, which means that it has delivered records without a break from the time `since` until now.
    */
   holdsUpRecords(since: number): boolean {
     const { clock, roster, backlog, sharing } = this.#core
@@ -132,8 +134,8 @@ export class QueueMember {
     const borrowing = sharing.borrow(max, roster.active(clock.now()), runs)
     if (!this.#isAttended) return borrowing
     return borrowing?.then((lent) => {
-      // If nothing was lent, the other member may have only a placeholder consumer (see attendant.ts). Such a member
-      // hands its slots over to us as soon as we join, so assume that a handover has begun.
+      // An empty loan may mean that the lender has only a placeholder consumer (see attendant.ts). Such a lender hands
+      // its slots over to us as soon as we join the group. So assume that a handover has begun.
       if (lent.length === 0) this.#core.handedOverAt = clock.now()
       return lent
     })
@@ -155,17 +157,18 @@ export class QueueMember {
   }
 
   /**
-   * Whether slots are being handed over to or from this member. The result is valid only while a local `receive()` call
-   * is waiting. Such a call normally takes every ready record, so a record that stays ready must belong to a slot that
-   * we are handing over.
+   * Whether slots are being handed over to or from this member. Read this only while a local `receive()` call is
+   * waiting. A waiting call normally takes every ready record. So if a record is still ready, we must be handing its
+   * slot over.
    */
   get isHandingOver(): boolean {
     return this.#core.backlog.ready > 0 || this.#core.clock.now() - this.#core.handedOverAt < handOverMs
   }
 
   /**
-   * Joins the group with a placeholder consumer if the queue has no other member. Only members remove records that have
-   * expired or exceed the length limit. Does nothing if the queue does not need those records removed on time.
+   * Makes sure that the queue's group has a member, because only members remove expired records and enforce the length
+   * limit. If there is no other member, this peer joins with a placeholder consumer. Does nothing unless the queue has
+   * a length limit or keeps dropped records as dead letters.
    */
   attend(): void {
     if (this.#isAttended) this.#core.attendant.attend()

@@ -47,7 +47,7 @@ export class Heartbeat {
     this.#extra = at === undefined ? undefined : this.#clock.after(Math.max(0, at - this.#clock.now()), this.#beat)
   }
 
-  /** Schedules an extra heartbeat at time `at`, unless an earlier one is already scheduled. */
+  /** Schedules an extra heartbeat at time `at`, unless an extra heartbeat is already due by then. */
   beatBy(at: number | undefined): void {
     if (this.#interval !== undefined && at !== undefined && at < (this.#extraAt ?? Number.POSITIVE_INFINITY))
       this.scheduleExtra(at)

@@ -10,8 +10,8 @@ import { limits } from '../../limits.ts'
 
 export interface IdleMember {
   /**
-   * Idle members get their turn to write heartbeats in the order of this name. A group's members have the same name on
-   * all peers, so all peers give the turn to the same groups.
+   * The sort key that decides which idle members may write heartbeats first. All members of a group have the same name,
+   * so every peer prefers the same groups.
    */
   readonly name: string
   wakeUp(): void
@@ -20,8 +20,8 @@ export interface IdleMember {
 /** After a late heartbeat, the peer counts as overloaded for this long. */
 const overloadMs = 10_000
 /**
- * After the overload has ended, one extra parked member resumes its heartbeats every `resumeMs`. Without this rule, a
- * parked member would resume only when another idle member rests, which might never happen.
+ * After an overload has ended, parked members resume their heartbeats one by one, at this interval. Otherwise a parked
+ * member would have to wait for another idle member to rest, which might never happen.
  */
 const resumeMs = 3_000
 
@@ -60,8 +60,9 @@ export class Parking {
   }
 
   /**
-   * Decides whether the member must suspend its heartbeats (be parked), and returns true if so. A member is parked if
-   * the peer is overloaded, and `limits.groupsBeatingMax` idle members with lower names are already writing heartbeats.
+   * Parks the member if necessary, and returns true if it did. A member is parked when both of these conditions hold:
+   * - The peer is overloaded.
+   * - At least `limits.groupsBeatingMax` idle members whose names sort earlier are writing heartbeats.
    */
   park(member: IdleMember, now: number): boolean {
     if (!this.#isOverloaded(now)) return false

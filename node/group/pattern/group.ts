@@ -1,4 +1,4 @@
-/** The public `Group` object for a group that consumes all topics that match a pattern, such as `orders.*`. */
+/** The public `Group` object for a topic pattern, such as `orders.*`. The group consumes every matching topic. */
 import type { Codec } from '../../topic/codec.ts'
 import type {
   ConsumeOptions,
@@ -86,7 +86,7 @@ export class PatternGroup<T> implements Group<T> {
   }
 }
 
-/** Merges the entries of each peer into one entry that counts its slots on all topics. */
+/** `members` lists a peer once for each topic. Returns one entry for each peer, with the peer's total slot count. */
 function sumUp(members: readonly GroupMember[]): GroupMember[] {
   const all = new Map<string, GroupMember>()
   for (const { peer, slots, silentMs } of members) {

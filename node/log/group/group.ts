@@ -252,8 +252,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   /**
-   * Creates the progress of a group that starts at `position`. Dead letters that were redriven before now are marked as
-   * handled, so the group does not receive them.
+   * Creates the initial progress for a group that starts at `position`. The progress marks all previously redriven dead
+   * letters as finished, so that the group does not receive them.
    */
   async #progressFrom(topic: TopicName, partition: number, position: StartPosition): Promise<Progress> {
     const [start, { last }] = await Promise.all([this.#startIn(topic, partition, position), this.#redriveList(topic)])

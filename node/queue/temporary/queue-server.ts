@@ -94,8 +94,8 @@ export class QueueServer {
   }
 
   /**
-   * Ends the consumers that belong to a stopped process of `peer`, and requeues their records. Each consumer has the
-   * `run` number of the process that started it. `isOver` says whether the process with that number has stopped.
+   * Ends the consumers that a stopped process of `peer` has left behind, and requeues their records. A `run` number
+   * identifies the process that started a consumer. `isOver(run)` must return true if that process has stopped.
    */
   endRuns(peer: PeerId, isOver: (run: number | undefined) => boolean): void {
     for (const [id, holder] of this.#holders) {
