@@ -1,6 +1,6 @@
 /**
- * Decides who may use a protocol's server, on which address the server listens, and which certificate it presents. All
- * protocols share these rules. On a loopback address, anybody may connect unless users are configured. On any other
+ * The access rules that all protocol servers share: who may connect, which address the server listens on, and which
+ * certificate it presents. On a loopback address, anybody may connect unless users are configured. On any other
  * address, every client must log in as a user.
  */
 
@@ -93,12 +93,15 @@ export class Access {
     return this.logins.secretOf(name)
   }
 
-  /** Returns the user of an access key. Call this only after verifying the request's signature with `passwordOf`. */
+  /**
+   * Returns the user to whom an access key belongs. This does not authenticate the request. The caller must first
+   * verify the request's signature, using the secret from `passwordOf`.
+   */
   userOf(accessKey: string): User | undefined {
     return this.passwordOf(accessKey) === undefined ? undefined : this.logins.loginOf(accessKey)?.user
   }
 
-  /** Starts listening, and resolves with `HOST:PORT`, including the port actually bound. Throws `ListenFailed`. */
+  /** Starts listening, and resolves with the bound address as `HOST:PORT`. Throws `ListenFailed`. */
   async listen(server: Server): Promise<string> {
     const { protocol, where } = this.#parts
     const addressWith = (port: number) =>

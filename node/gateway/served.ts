@@ -20,7 +20,7 @@ class Client {
   readonly #since = Date.now()
   #requests = 0
   #lastAction = ''
-  /** One function for each open connection, which returns the connection's number of messages in flight. */
+  /** Each function returns the number of messages in flight on one of the client's open connections. */
   readonly counts = new Set<() => number>()
   connections = 0
   waiting = 0
@@ -46,9 +46,8 @@ class Client {
   }
 
   /**
-   * Returns the client's statistics. `received` is the number of in-flight messages that the client has fetched by
-   * polling. The caller supplies that number, because the connections track only the messages that were pushed to the
-   * client.
+   * Returns the client's statistics. The connections count only the in-flight messages that were pushed to the client.
+   * So the caller must pass `received`, the number of in-flight messages that the client fetched by polling.
    */
   status(now: number, received: number): ServedClient {
     this.#advanceInterval(now)
@@ -103,14 +102,14 @@ export class Connection {
   }
 
   /**
-   * The object that identifies this connection's client. Pass it to a queue's `receive`, so that the status shows the
-   * received records as in flight for this client.
+   * An object that identifies the client of this connection. Pass this object to a queue's `receive()`. The client's
+   * statistics then include the received records as in flight.
    */
   get holder(): object | undefined {
     return this.#client
   }
 
-  /** Counts a request. */
+  /** Adds one request to the statistics of this connection's client. */
   did(action: string): void {
     this.#client?.did(action)
   }
@@ -151,8 +150,8 @@ export class Connection {
 }
 
 /**
- * Derives a client's name from its user agent string. The name consists of the product and, if present, the application
- * name that SDKs put after `app/`. The rest of the string is dropped, because it mostly describes the machine.
+ * Derives a client's name from its user agent string. The name is the first word of the string, plus the word
+ * `app/NAME` if an SDK has added one. The other words mostly describe the machine, and are dropped.
  */
 function nameIn(agent: string): string {
   const [, product = '', app = ''] = /^(\S*)(?:.*( app\/\S+))?/.exec(agent) ?? []
@@ -174,7 +173,7 @@ export class Served {
     this.#protocol = protocol
   }
 
-  /** Adds the protocol to `status()`. */
+  /** Makes this protocol appear in the peer's status. */
   open(endpoint: string): void {
     this.#endpoint = endpoint
     this.#since = Date.now()
@@ -186,8 +185,8 @@ export class Served {
   }
 
   /**
-   * Registers a connection, which the caller must close. Omit the port from `address`, unless each connection should
-   * appear as a separate client.
+   * Registers a connection, which the caller must close. `address` is part of a client's identity. If `address`
+   * includes the port, each connection therefore appears as a separate client.
    */
   connect(address: string): Connection {
     this.#connections++

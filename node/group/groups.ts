@@ -38,11 +38,11 @@ import { type OverviewPlace, Overviews } from './overview.ts'
 import { type CheckedGroupOptions, checkGroupOptions, conflictOf, queueGroup } from './settings.ts'
 
 /**
- * How long a peer keeps the consumer group of a request topic open after sending its last request. A requester opens
- * the responders' group to check that a responder exists. Reopening the group for each request would be slow.
+ * A peer that sends requests opens the responders' consumer group, to check that a responder exists. The peer keeps
+ * that group open for this long after its last request, because reopening it for each request would be slow.
  */
 const requestsIdleMs = 300_000
-/** Idle groups are maintained only once in this many sweeps. */
+/** Only one in this many sweeps includes the idle groups. */
 const idleSweeps = 15
 
 export class Groups {
@@ -82,7 +82,7 @@ export class Groups {
     this.#cleanup = new QueueCleanup(this.#parts, this.#overviews, attributesOf)
   }
 
-  /** Throws `InvalidOption`, `InvalidTopic`, `GroupConflict`. */
+  /** Returns the `Group` object that applications use. Throws `InvalidOption`, `InvalidTopic` or `GroupConflict`. */
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown> {
     const checked = checkGroupOptions(topic, name, options)
     return new PublicGroup(codec, {
@@ -106,7 +106,8 @@ export class Groups {
     const known = this.#members.get(control)
     const conflict = known && conflictOf({ topic, group }, checked.settings, known.options.settings)
     if (conflict !== undefined) throw conflict
-    // Forget a failed member, so that after a conflict the application can open the group again with other settings.
+    // Forget a member that has failed, for example because its settings conflict with those of the group. The
+    // application can then open the group again with other settings.
     const onFailed = () => this.#members.delete(control)
     const isDraining = () => this.#isDraining
     known?.change(checked.asked)
@@ -120,8 +121,8 @@ export class Groups {
   }
 
   /**
-   * Returns summaries of at most `limits.groupsListedMax` groups. A group is included if its control topic is in
-   * `known`, or if it was opened on this peer.
+   * Returns summaries of the groups that were opened on this peer, and of the groups whose control topics are in
+   * `known`. The result has at most `limits.groupsListedMax` entries.
    */
   async list(known: Iterable<TopicName>, only?: TopicName): Promise<GroupSummary[]> {
     const places = new Map<TopicName, OverviewPlace>()
@@ -139,7 +140,7 @@ export class Groups {
     return found.filter((summary) => summary !== undefined)
   }
 
-  /** Whether this peer already stores the control topic, so that inspecting the group fetches nothing. */
+  /** Whether this peer already stores the control topic. If so, the group can be inspected without fetching data. */
   isKept(control: TopicName): boolean {
     return this.#overviews.isKept(control)
   }
@@ -173,9 +174,10 @@ export class Groups {
   }
 
   /**
-   * Deletes a queue's topic and its control topic. Normally the control topic is deleted automatically, because its
-   * name contains the name of the queue's topic. If that name would be too long, the control topic is named by a hash,
-   * and must be deleted explicitly.
+   * Deletes a queue's topic and its control topic.
+   *
+   * The name of a control topic normally contains the queue's name, so deleting the queue's topic deletes both. But if
+   * the queue's name is too long, the control topic is named by a hash. It must then be deleted separately.
    */
   async deleteQueue(topic: TopicName): Promise<void> {
     await this.#parts.topics.topic(topic, codecOf('bytes')).delete()
@@ -192,8 +194,8 @@ export class Groups {
       const { topic: on, group, control } = member.options
       if (on !== topic && control !== topic) continue
       const error =
-        // For a queue with a long name, the topic and the group are deleted separately, and either deletion may reach
-        // us first. Report both as `TopicDeleted`, so that the error does not depend on the order.
+        // If a queue has a long name, its topic and its group are deleted in two steps. We may learn of either step
+        // first. Use `TopicDeleted` for both steps, so that the application always gets the same error.
         on === topic || group === queueGroup
           ? new GrapevineError('TopicDeleted', `topic ${on} was deleted`, { topic: on })
           : new GrapevineError('GroupDeleted', `group ${group} on ${on} was deleted`, { topic: on, group })
@@ -272,8 +274,8 @@ export class Groups {
   }
 
   /**
-   * Warns that control messages were removed although no snapshot covered them yet. Such a loss tends to repeat, so the
-   * warning is given only once for each group.
+   * Emits a warning that control messages were removed before a snapshot covered them. Each group gets only one
+   * warning, because such losses tend to repeat.
    */
   #onMessagesLost(control: TopicName): void {
     if (this.#reportedLosses.has(control)) return

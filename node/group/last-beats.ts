@@ -10,8 +10,8 @@ export interface LastBeat {
   readonly time: number
   readonly isLeaving: boolean
   /**
-   * Set if the member may stop writing heartbeats because the group is idle. The member then counts as live while its
-   * peer keeps running. The value identifies the peer's current run, and changes when the peer restarts.
+   * Set if the group is idle, so that this may be the member's last heartbeat. The member then counts as live for as
+   * long as its peer keeps running. The peer picks a new value at each start, which lets other peers detect a restart.
    */
   readonly rests: number | undefined
   /** The number of slots that the member held. */

@@ -61,7 +61,7 @@ export const groupNameMax = 100
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 
 export interface CheckedGroupOptions {
-  /** The settings for a new group. An existing group keeps its settings, except for those in `asked`. */
+  /** The settings to use if the group is new. If the group already exists, only the settings in `asked` are changed. */
   settings: GroupSettings
   asked: GroupChange
   /** Where a new group starts. If this is a function, it is called only when the group is new. */
@@ -85,7 +85,10 @@ export function checkGroupOptions(topic: TopicName, name: string, options: Group
   return { settings, asked: requestedChanges(options, settings), from }
 }
 
-/** Returns the changeable settings that the caller gave explicitly, with their validated values. */
+/**
+ * Returns the settings that the caller specified in `given` and that can be changed on an existing group. The values
+ * are taken from `settings`, where they have already been validated.
+ */
 export function requestedChanges(given: GroupChange, settings: GroupSettings): GroupChange {
   const names = changeableSettings.filter((name) => given[name] !== undefined)
   return Object.fromEntries(names.map((name) => [name, settings[name]]))
@@ -102,7 +105,8 @@ export function checkPosition(given: GroupPosition): GroupPosition {
 }
 
 export function checkDeadLetter(topic: TopicName, asked: string | undefined): TopicName {
-  // A pattern is not a valid topic name, so skip the validation. Each matching topic gets its own dead-letter topic.
+  // If `topic` is a wildcard pattern, skip `parseTopic`, which would reject the wildcard. Each topic that matches the
+  // pattern gets its own dead-letter topic.
   if (asked === undefined && hasWildcard(topic)) return `${topic}.dead` as TopicName
   const deadLetter = parseTopic(asked ?? `${topic}.dead`)
   if (deadLetter !== topic) return deadLetter

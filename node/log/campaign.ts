@@ -14,7 +14,7 @@ import type { StoredChain } from './stored-chain.ts'
 
 /** The election state that a replica persists. The replica writes it to disk before it sends a vote. */
 export interface Promised extends Ballot {
-  /** The replica's log on disk reached at least this position at the time when this state was saved. */
+  /** When this state was saved, the replica had the log on disk at least up to this position. */
   readonly held: Position
   /** True if this replica was the only voter in the term `held.term`. */
   readonly isAlone: boolean
@@ -26,10 +26,10 @@ export interface Replica {
   stored(): StoredChain
   isLeading(): boolean
   isClosed(): boolean
-  /** Returns the current and the previous voters, as listed by the latest leader in this replica's log. */
+  /** Returns the voters of the newest term in this replica's log, together with the previous set of voters. */
   electors(): ReplicaId[]
   isFollowing(opening: Opening): boolean
-  /** Becomes the leader and starts a new feed in the term of the current ballot. */
+  /** Makes this replica the leader of its current term, and starts the feed for that term. */
   begin(opening: Omit<Opening, 'term' | 'leader'>): void
   stepDown(): void
   /** Called on the leader when the leader itself has the log on disk up to the position `held`. */
@@ -37,8 +37,8 @@ export interface Replica {
 }
 
 /**
- * A forced recovery raises the term to the next multiple of this number. The jump is so large that the lost voters
- * cannot have reached the new term through elections of their own.
+ * A forced recovery raises the term to the next multiple of this number. The lost voters may have held further
+ * elections among themselves. The large jump puts the new term above any term that they can have reached.
  */
 export const termsPerRecovery = 1_000_000
 
@@ -60,16 +60,18 @@ export class Campaign {
   #preVote: { term: number; granted: Set<ReplicaId>; askedAt: number } | undefined
   #asked = new Set<ReplicaId>()
   nextAttemptAt = 0
-  /** The number of election attempts since this replica last had a leader. Determines the back-off. */
+  /**
+   * The number of election attempts since this replica last had a leader. The election timeout grows with this number.
+   */
   #tries = 0
   /**
-   * The new set of voters, while a change of voters is in progress. The leader changes the voters by running for
-   * re-election, so this field is set only during that election.
+   * The voters that the leader wants to switch to. A leader changes the set of voters by running for re-election. This
+   * field is set only during such an election.
    */
   desiredVoters: readonly ReplicaId[] | undefined
   /**
-   * The highest term that another voter has reported as its current term. That voter acknowledges no batch of an
-   * earlier term.
+   * The highest current term that any other voter has reported. The voter that reported this term no longer
+   * acknowledges batches of earlier terms.
    */
   higherTerm = 0
 
@@ -82,9 +84,10 @@ export class Campaign {
   }
 
   /**
-   * Sets `isUnsure` if this replica may have lost data. Call this after reading the log from disk. Returns true if
-   * `isUnsure` is set but not saved yet. The caller must then call `savePromise` at once to save it, because a restart
-   * would not detect the same damage again.
+   * Sets `isUnsure` if this replica may have lost data. Call this after reading the log from disk.
+   *
+   * If the result is true, the caller must immediately write `isUnsure` to disk by calling `savePromise`. Otherwise a
+   * restart would lose the flag, because the damage can be detected only once.
    */
   noteDamage(): boolean {
     if (this.#options.isCut || isLater(this.#saved.held, this.#replica.stored().chain.held)) this.isUnsure = true
@@ -135,8 +138,8 @@ export class Campaign {
       if (!this.election.isCandidate && leader !== me) send(leader, { type: 'ahead', term: ballot.term })
       return
     }
-    // By acknowledging the first batch of a term, this replica agrees to ignore earlier terms, and gives up its own
-    // candidacy (rules 3 and 5).
+    // This replica is about to acknowledge a batch of the term `held.term`. From now on, it must ignore earlier terms.
+    // If it is a candidate, it must also give up its candidacy (rules 3 and 5).
     if (held.term > ballot.term || this.election.isCandidate) this.election.follow(held.term)
     if (this.#saved.term < held.term || this.#saved.held.term < held.term) {
       void this.savePromise().then(
@@ -150,12 +153,12 @@ export class Campaign {
   }
 
   /**
-   * The position that a candidate's log must reach before the candidate may count this replica's vote (rule 10). This
-   * also applies to this replica's vote for itself.
+   * The position of the first batch of the newest term in which this replica has sent an acknowledgement. A candidate
+   * may count this replica's vote only if the candidate has that batch (rule 10). This is true even if the candidate is
+   * this replica.
    *
-   * The position is the first batch of the newest term in which this replica has acknowledged anything. That batch
-   * lists the voters. If disk damage has destroyed the batch, this replica could otherwise help an outdated set of
-   * voters to elect a second leader.
+   * The batch is required because it lists the voters. Suppose that disk damage has destroyed the batch on this
+   * replica. Without the requirement, this replica could help an outdated set of voters to elect a second leader.
    */
   get #requiredOpening(): Position {
     const { held, isAlone } = this.#saved
@@ -200,8 +203,9 @@ export class Campaign {
       send(from, { type: 'ahead', term: ballot.term })
       return
     }
-    // Refuse a pre-vote while another leader is active. This only avoids needless elections, and safety does not depend
-    // on it. A real vote request skips the check, because a majority has normally granted the pre-vote already.
+    // Ignore a pre-vote request if a replica other than the sender is the active leader. This check avoids needless
+    // elections, but is not needed for safety. Real vote requests are not checked, because they normally follow a
+    // successful pre-vote.
     const leader = this.#replica.isLeading()
       ? me
       : newest !== undefined && this.#replica.isFollowing(newest)
@@ -255,8 +259,8 @@ export class Campaign {
   }
 
   /**
-   * Called when the leader confirms that this replica has the whole log. A replica that may have lost data has a
-   * restricted vote, and this confirmation lifts the restriction (rule 10).
+   * Called when the leader confirms that this replica has caught up. Clears `isUnsure`, so that the replica's vote
+   * counts normally again (rule 10).
    */
   onCaughtUp(held: Position): void {
     if (!this.isUnsure || this.election.ballot.term !== held.term || !this.#replica.stored().chain.has(held)) return
@@ -265,8 +269,8 @@ export class Campaign {
   }
 
   /**
-   * Starts a pre-vote if the leader is unreachable. If this replica created the log and no term exists yet, it starts
-   * the first term.
+   * Starts a pre-vote if the leader is unreachable. A new log has no leader yet, so the replica that created the log
+   * starts the first term instead.
    */
   tickAsFollower(): void {
     const { clock, me, creator, ranked } = this.#options
@@ -349,8 +353,8 @@ export class Campaign {
   }
 
   /**
-   * Makes this replica the leader if a majority has voted for it. The replica must also have every batch that those
-   * voters have.
+   * Makes this replica the leader if it has won a majority of the votes. A vote counts only when this replica has every
+   * batch that the voter has.
    */
   openFeed(): void {
     if (!this.election.isCandidate) return
@@ -362,7 +366,7 @@ export class Campaign {
       this.#options.fetch()
       return
     }
-    // Batches that we fetched during the election may list new voters, which we have not asked yet.
+    // Request votes again, because the batches that we fetched during the election may name additional voters.
     this.#requestVotes()
     const isOpeningCommitted = !isLater({ term: held.term, seq: 1 }, chain.committed)
     const mandate = this.election.mandate(held, opening, isOpeningCommitted, this.desiredVoters)

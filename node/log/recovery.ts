@@ -1,6 +1,6 @@
 /**
- * Implements the forced recovery of partitions that have permanently lost a majority of their voters. All requests to
- * recover a partition go to the same peer, so two concurrent commands cause only one recovery. See
+ * Implements forced recovery, which restarts a partition that has permanently lost a majority of its voters. One peer
+ * handles all recovery requests for a given partition, so two concurrent commands cause only one recovery. See
  * docs/architecture/logs.md, "Recovery".
  */
 import { z } from 'zod'
@@ -60,7 +60,10 @@ export class Recovery {
     )
   }
 
-  /** Recovers the partitions that have no majority, and lists them. Rejects with `NoMajority` if a recovery fails. */
+  /**
+   * Recovers each partition of the log that lacks a majority of its voters, and resolves with those partitions. Rejects
+   * with `NoMajority` if a recovery fails.
+   */
   async recover(entry: LogEntry, isDryRun: boolean): Promise<RecoveredPartition[]> {
     const { me, calls, members, presence, clock, waits } = this.#options
     await members.met()
@@ -121,7 +124,8 @@ export class Recovery {
     const isFetched = await sync.settled(topic, limits.logRecoverMs, 'level')
     await partition.refresh()
     if (!isFetched) throw new Error('other replicas did not send their records in time')
-    // If the other replicas have removed the start of the log, wait for their base snapshot as well.
+    // The other replicas may have replaced the oldest part of the log with a snapshot. If we need that snapshot, wait
+    // for it to arrive.
     await waits.until(() => !partition.stored.lacksRemoved, limits.confirmTimeoutMs)
   }
 }

@@ -47,12 +47,12 @@ export class Registers {
     return change
   }
 
-  /** Adds the changes of an uncommitted batch, and skips changes that are already known. */
+  /** Adds the register changes from an uncommitted batch. Any change that is already known is skipped. */
   add(changes: readonly RegisterChange[]): void {
     this.#changes.push(...changes.filter(({ version }) => version > this.#last))
   }
 
-  /** Applies the changes of a committed batch, and skips changes that are already applied. */
+  /** Applies the register changes from a committed batch. Any change that has already been applied is skipped. */
   commit(changes: readonly RegisterChange[]): void {
     for (const { name, version, value } of changes) {
       if (version <= this.#committedVersion) continue

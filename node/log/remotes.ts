@@ -1,7 +1,7 @@
 /**
- * Keeps track of the peers that speak `/grapevine/log/1`. For each peer, it stores the replica id and the time of the
- * last message. A peer that stores partitions sends one heartbeat per second on each link, and that heartbeat covers
- * all of its partitions.
+ * Tracks the peers that speak the protocol `/grapevine/log/1`, with each peer's replica id and the time of its last
+ * message. A peer that stores partitions sends one heartbeat per second on each link. All of the peer's partitions
+ * share that heartbeat.
  */
 import type { Host } from '../host/host.ts'
 import { type FrameBytes, type Link, type Links, links } from '../host/link.ts'

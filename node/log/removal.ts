@@ -5,7 +5,7 @@ import type { CodecName } from '../types.ts'
 import type { Removal } from './batch-notes.ts'
 import type { PartitionLog, StoredChain } from './stored-chain.ts'
 
-/** The maximum number of batches to examine in one pass. The next pass continues from there. */
+/** The maximum number of batches that one call of `endOfArrived` examines. Later calls handle the rest. */
 const batchesMax = 100_000
 
 export interface LogRule extends RetentionRule {
@@ -16,8 +16,8 @@ export interface LogRule extends RetentionRule {
 }
 
 /**
- * Computes the offsets up to which the log's records must be removed and compacted under `rule`. `keptBytes` is the
- * total size of the records that earlier compactions have kept.
+ * Applies `rule` to compute how far the log must be trimmed, and how far it must be compacted. Both results are
+ * offsets. `keptBytes` is the total size of the records that survived earlier compactions.
  */
 export function removalBy(
   stored: StoredChain,
@@ -30,8 +30,8 @@ export function removalBy(
   if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, before.start) }
   const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart))
   const isDue = log.bytes > Math.max(limits.logCompactBytesMin, keptBytes)
-  // When a compaction is due, it covers every segment except the last. A size limit of 0 selects exactly those
-  // segments.
+  // Compaction processes every segment except the last. To find where those segments end, ask how much the store could
+  // remove under a size limit of 0.
   const arrived = isDue ? log.removable({ maxBytes: 0 }, now) : 0
   const compacted = endOfArrived(stored, log, Math.max(before.start, before.compacted), arrived)
   return { ...before, keylessStart, compacted, isJson: rule.compact === 'json' }
@@ -56,9 +56,11 @@ function startBy(
 }
 
 /**
- * Converts an offset in the local store (`arrived`) to an offset in the ordered log. The two differ because the store
- * numbers records in their order of arrival. Starting at the log offset `from`, this function skips every committed
- * batch that is stored before `arrived`. It returns the log offset of the first batch that it did not skip.
+ * Converts the store offset `arrived` to an offset in the ordered log. The two kinds of offset differ, because the
+ * local store numbers records in their order of arrival.
+ *
+ * The search starts at the log offset `from`. It skips committed batches for as long as their store offset is below
+ * `arrived`. The result is the log offset at which the search stops.
  */
 function endOfArrived(
   { chain }: StoredChain,

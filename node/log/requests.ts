@@ -32,8 +32,8 @@ export function appendOf({ publisher, floor, body, items }: AppendRequest): Appe
     floor,
     items: items.map((item, i) => {
       const record = { value: records.value(i), key: records.key(i), headers: records.headers(i) }
-      // The size limit of a request is slightly higher than that of a record, so a valid request can contain an
-      // oversized record. Check the exact size of any record that is close to the limit.
+      // A request may be slightly larger than the size limit for a record, so a record in it can still be too large.
+      // Check the exact size if the record is close to that limit.
       if (record.value.length > limits.recordBytesMax - limits.keyBytesMax - limits.headerBytesMax) checkSize(record)
       return { ...item, record }
     }),

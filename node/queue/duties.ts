@@ -1,7 +1,8 @@
 /**
- * Does the background work for durable queues, whether or not a client is connected. Every peer that stores a queue
- * opens that queue, so that its messages expire and its length limit is enforced. If a rule says that an unused queue
- * must be deleted, one peer of the cluster deletes the queue. See docs/architecture/queue-rules.md, "Duties".
+ * Does the background work for durable queues, even if no client is connected:
+ * - Each peer opens the queues that it stores, so that messages expire and length limits are enforced.
+ * - One peer of the cluster deletes an unused queue, if the queue's rules require that.
+ * See docs/architecture/queue-rules.md, "Duties".
  */
 import { limits } from '../limits.ts'
 import type { Members } from '../members/members.ts'
@@ -20,7 +21,7 @@ export interface DutiesOptions {
   clock: Clock
   /** Opens each of the given queues, but only if this peer stores messages of that queue. */
   attend(queues: Iterable<TopicName>): void
-  /** Whether the queue has expired messages that have not been dead-lettered yet. */
+  /** Whether any message in the queue has expired but has not been dead-lettered yet. */
   hasExpired(queue: TopicName): Promise<boolean>
   delete(queue: TopicName): Promise<void>
 }
@@ -59,8 +60,8 @@ export class Duties {
   }
 
   /**
-   * Applies `autoDelete` after a consumer has left. Resolves when the queue has been deleted, or when we know that it
-   * must not be deleted yet.
+   * Called after a consumer has left. If the queue has the `autoDelete` rule and no consumer remains, deletes the
+   * queue. Resolves when the queue has been deleted, or when we know that it must stay for now.
    */
   async onAbandoned(queue: TopicName): Promise<void> {
     if (this.#options.catalog.rulesOf(queue)?.autoDelete !== true) return
@@ -110,8 +111,8 @@ export class Duties {
       if (unusedMs === undefined || usage.idleMs(queue) < unusedMs) return afterUse(usage.idleMs(queue))
       await members.met()
       if ((members.ranked(queue)[0] ?? me) !== me) return limits.queueRecheckMs
-      // `whileHeld` below briefly blocks new consumers on all peers, which would disturb a queue that is in use. So
-      // first ask the other peers, without blocking anything, whether they use the queue.
+      // First ask the other peers whether they use the queue. The final check below (`whileHeld`) briefly blocks new
+      // consumers on all peers, so it should not run for a queue that is in use.
       const { idleMs, consumers } = await usage.survey(queue)
       if (consumers > 0) return Math.max(unusedMs, limits.queueDutiesMs)
       if (idleMs < unusedMs) return afterUse(idleMs)

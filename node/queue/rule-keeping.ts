@@ -54,8 +54,8 @@ export interface RuleKeepingOptions {
   met(): Promise<void>
   onDead: IntakeOptions['onDead']
   /**
-   * Called when this peer stores messages of the forwarding queue. Peers of version 0.1.0 leave dead letters in that
-   * queue, and newer peers route them to an exchange.
+   * Called when this peer has messages in the forwarding queue. These messages are dead letters from peers of version
+   * 0.1.0, and must still be routed to their exchanges.
    */
   onForwarding(): void
 }
@@ -148,8 +148,8 @@ export class RuleKeeping {
       await this.applyPolicyTo(queue)
       before.set(queue, undefined)
     }
-    // A group's settings change only when a member announces new ones. The queue may not be open on any peer, so open
-    // each affected queue here.
+    // Open each queue whose rules have changed. New rules reach the queue's group only when a member announces them,
+    // and the queue may not be open on any peer.
     for (const [queue, rules] of before) {
       const isChanged = JSON.stringify(rules) !== JSON.stringify(this.catalog.rulesOf(queue))
       if (!isChanged || queues.memberOf(queue) !== undefined || !this.isOpened(queue)) continue
@@ -159,8 +159,8 @@ export class RuleKeeping {
   }
 
   /**
-   * Makes sure that a matching policy takes effect. Policies apply only to declared queues, so this declares the queue
-   * if necessary. Rejects with `RegistryFull`.
+   * If a policy matches the queue, declares the queue, because policies apply only to declared queues. Rejects with
+   * `RegistryFull` if the registry has reached its size limit.
    */
   async applyPolicyTo(queue: TopicName): Promise<void> {
     const isMatched = this.#options.policies.applyTo(queue, noRules) !== noRules
@@ -204,7 +204,7 @@ export class RuleKeeping {
     const isKeptHere = (queue: TopicName) =>
       (placement.openedLog(queue)?.records ?? 0) > 0 &&
       (placement.isCarried(queue) || placement.carriers(queue).length === 0)
-    // A failure is ignored, because the next sweep tries again.
+    // Ignore a failure to open a queue, because the next sweep tries again.
     for (const queue of attended)
       if (queues.memberOf(queue) === undefined && isKeptHere(queue)) this.#memberOf(queue).catch(() => undefined)
     if (isKeptHere(forwardingQueue)) onForwarding()

@@ -27,7 +27,8 @@ export const storedRules = z.object({
   maxLength: count,
   maxBytes: count,
   /**
-   * The behaviour of a full queue. Default `drop-head`. `reject-publish-dlx` also dead-letters the rejected message.
+   * What happens when the queue is full, as in RabbitMQ's `x-overflow`. The default is `drop-head`. With
+   * `reject-publish-dlx`, the rejected message is also dead-lettered.
    */
   overflow: z.enum(['drop-head', 'reject-publish', 'reject-publish-dlx']).optional(),
   /** The highest priority. If set, the queue delivers strictly by priority, from this value down to 0. */
@@ -37,9 +38,9 @@ export const storedRules = z.object({
   /** If true, a requeued message goes back to its original position instead of to the end of the queue. */
   keepPlace: flag,
   /**
-   * The destination of dead letters. `exchange` is the internal name of an exchange, and `route` is a routing key. If
-   * `exchange` is not set, the routing key is the name of a queue. If `route` is not set, each message keeps its own
-   * routing key.
+   * The destination of dead letters.
+   * - `exchange` is the internal name of an exchange. If it is omitted, the routing key is used as the name of a queue.
+   * - `route` is the routing key. If it is omitted, each message keeps its own routing key.
    */
   deadLetter: z
     .union([z.literal('drop'), z.object({ exchange: z.string().optional(), route: z.string().optional() })])
@@ -83,7 +84,7 @@ export interface Wishes extends RequestedAttributes {
   rank?: number | undefined
 }
 
-/** Returns the attributes of a message in a durable queue, combining the sender's request with the queue's rules. */
+/** Combines the sender's options with the rules of a durable queue. Returns the message's resulting attributes. */
 export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes {
   const { rank, delayMs = rules.delayMs ?? 0 } = requested
   const lifeMs = Math.min(requested.expiresMs ?? Number.POSITIVE_INFINITY, rules.expiresMs ?? Number.POSITIVE_INFINITY)
@@ -101,9 +102,9 @@ export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes
 }
 
 /**
- * Converts a requested priority into the attributes `priority` and `level`. Peers of version 0.1.0 read only
- * `priority`, which has ten possible values. If the queue has more priorities than that, `level` holds the exact
- * priority, and `priority` holds a scaled-down approximation.
+ * Converts the requested priority `rank` into message attributes. Peers of version 0.1.0 read only the attribute
+ * `priority`, which has ten possible values. A queue with more than ten priorities therefore stores the exact value in
+ * a second attribute, `level`. In that case, `priority` is scaled down to fit.
  */
 function priorityOf(rank: number, highest: number): Pick<RequestedAttributes, 'priority' | 'level'> {
   const level = Math.min(rank, highest)
@@ -112,8 +113,8 @@ function priorityOf(rank: number, highest: number): Pick<RequestedAttributes, 'p
 }
 
 /**
- * Returns the queue that the `deadLetter` rule names directly, by giving a routing key but no exchange. Returns
- * undefined if the rule has any other form.
+ * If the `deadLetter` rule has a routing key but no exchange, the routing key is the name of a queue. Returns that
+ * queue, or undefined in all other cases.
  */
 export function deadLetterQueueOf(queue: TopicName, rules: Rules): TopicName | undefined {
   const { exchange, route } = deadLetterRouteOf(rules) ?? {}
@@ -128,9 +129,9 @@ export function groupSettingsOf(queue: TopicName, rulesOf: (queue: TopicName) =>
   const rules = rulesOf(queue) ?? noRules
   const { maxReceives, keepPlace, maxLength, maxBytes, maxPriority, deadLetter, deadLetterQueue } = rules
   const target = deadLetterQueueOf(queue, rules)
-  // Choose the queue to which peers of version 0.1.0 append dead letters. Those peers ignore the rules of the
-  // destination queue. So they may write to `target` directly only if `target` has no rules that would affect a dead
-  // letter. Otherwise they write to the forwarding queue, and newer peers route the dead letters from there.
+  // Choose the queue to which peers of version 0.1.0 append dead letters. Those peers do not apply the rules of the
+  // destination queue. So give them `target` only if none of its rules would affect a dead letter. Otherwise give them
+  // the forwarding queue, from which newer peers route each dead letter to its destination.
   const olderPeersUse = target !== undefined && target !== queue && isPlain(rulesOf(target)) ? target : forwardingQueue
   return {
     ...(maxReceives !== undefined && { maxReceives }),

@@ -39,8 +39,8 @@ export class Seats {
   readonly sole: SoleConsumers
   readonly #options: SeatsOptions
   /**
-   * For each queue, the consumers that want to be its only active consumer, in arrival order. Only the first of them
-   * can be active.
+   * For each queue, the consumers that are competing to be the only active consumer, in arrival order. Only the first
+   * consumer in a list can be active.
    */
   readonly #candidates = new Map<TopicName, Candidate[]>()
   readonly #acquiring = new Set<TopicName>()
@@ -59,7 +59,8 @@ export class Seats {
     const isSingleActive = rulesOf(queue)?.singleActive === true
     let endCount: (() => Promise<void>) | undefined
     let hasLeft = false
-    // The eviction can happen before the consumer has called `onEvicted`. A promise keeps the error until that call.
+    // The consumer may be evicted before it has registered its `onEvicted` callback. This promise stores the eviction
+    // error until the callback is registered.
     const evicted = Promise.withResolvers<unknown>()
     const turn = Promise.withResolvers<void>()
     const candidate: Candidate = { isExclusive, isActive: false, activate: turn.resolve, evict: evicted.resolve }
@@ -76,8 +77,8 @@ export class Seats {
       await usage.decided(queue)
       if (isSingleActive ? isExclusive : this.#isTaken(queue)) throw this.#inUse(queue)
       if (isExclusive) return this.#admitExclusive(queue, candidate, count)
-      // Wait while any peer is deciding whether to delete the queue. A new decision may have begun since the wait
-      // above.
+      // Wait while any peer is deciding whether to delete the queue. This check is repeated because a peer may have
+      // started a new decision during the `await` above.
       for (let deciding = usage.decided(queue); deciding; deciding = usage.decided(queue)) await deciding
       count()
       if (!isSingleActive || hasLeft) return
@@ -112,8 +113,8 @@ export class Seats {
     try {
       if (!(await this.sole.acquire(queue))) throw this.#inUse(queue)
       await usage.decided(queue)
-      // This peer now has the exclusive right to the queue, so other peers reject new consumers. The survey therefore
-      // only has to find the consumers that already exist.
+      // This peer now has the exclusive right to the queue, so other peers accept no new consumers. Check that they
+      // have no consumers from before.
       if ((await usage.survey(queue)).consumers > 0) throw this.#inUse(queue)
       count()
     } catch (error) {
@@ -127,8 +128,8 @@ export class Seats {
   }
 
   /**
-   * Activates this peer's first waiting consumer of a queue with a single active consumer. The peer must first acquire
-   * the exclusive right to consume from the queue.
+   * For a queue with the `singleActive` rule, activates the first consumer that is waiting on this peer. Before that,
+   * the peer must acquire the exclusive right to consume from the queue.
    */
   #advance(queue: TopicName): void {
     const [first] = this.#candidates.get(queue) ?? []

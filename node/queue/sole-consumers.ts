@@ -31,7 +31,7 @@ export const soleConsumerKind: EntryKind = { prefix, isRemoval: (value) => value
 
 export class SoleConsumers {
   readonly #options: SoleConsumersOptions
-  /** The queues that this peer owns, each with the function that releases its claim. */
+  /** The queues that this peer owns. Each value is a function that releases the claim that made this peer the owner. */
   readonly #owned = new Map<TopicName, () => void>()
 
   constructor(options: SoleConsumersOptions) {
@@ -65,7 +65,7 @@ export class SoleConsumers {
     if (this.otherOwnerOf(queue) === undefined) await this.#write(queue, '')
   }
 
-  /** Clears the registry entries that still name this peer as a queue's owner from before its restart. */
+  /** After a restart, the registry may still name this peer as the owner of some queues. Clears those entries. */
   withdrawLeftovers(): void {
     const { registry } = this.#options
     for (const name of [...registry.names(prefix)]) this.onEntry(registry.get(name) as Entry)
@@ -89,7 +89,7 @@ export class SoleConsumers {
 
   async #write(queue: TopicName, value: string): Promise<void> {
     const { registry, tell } = this.#options
-    // A failure is ignored. If the disk is full, the entry is still valid on this peer, and friends receive it later.
+    // Ignore a failed write. If the disk is full, the entry still takes effect on this peer, and reaches friends later.
     await registry.put(`${prefix}${queue}`, value, 0, { mayOverfill: true }).then(tell, () => undefined)
   }
 }

@@ -41,13 +41,14 @@ export interface UsageOptions {
 
 export interface Survey {
   consumers: number
-  /** The number of unacknowledged messages. Undefined unless we asked the peers for it and every peer answered. */
+  /** The number of unacknowledged messages. Set only if the survey asked for this number and every peer answered. */
   unsettled: number | undefined
   /** The time since the most recent use on any peer that answered. */
   idleMs: number
   /**
-   * True if the result is reliable. A majority of the cluster's members must be present, and every peer that could
-   * still be using the queue must have answered.
+   * True if the result is reliable. That requires two things:
+   * - A majority of the cluster's members is present.
+   * - Every peer that could still be using the queue has answered.
    */
   isComplete: boolean
 }
@@ -59,7 +60,7 @@ interface Use {
   usedAt: number
   /** What this peer has told the other peers so far: nothing, that it uses the queue, or that it has a consumer. */
   announced: 'nothing' | 'use' | 'consumer'
-  /** The other peers that have used the queue. The value says whether that peer had a consumer. */
+  /** The other peers that have used the queue. A peer maps to true if it had a consumer. */
   readonly users: Map<PeerId, boolean>
 }
 
@@ -96,7 +97,10 @@ export class Usage {
     return this.#uses.get(queue)?.consumers ?? 0
   }
 
-  /** Returns the time since the last use that this peer knows of. The start of this peer counts as a use. */
+  /**
+   * Returns how long the queue has been unused, as far as this peer knows. If no use is known, returns the time since
+   * this peer started.
+   */
   idleMs(queue: TopicName): number {
     const { consumers = 0, receivers = 0, usedAt = this.#startedAt } = this.#uses.get(queue) ?? {}
     return consumers + receivers > 0 ? 0 : this.#options.clock.now() - usedAt
@@ -138,8 +142,8 @@ export class Usage {
   }
 
   /**
-   * Registers a consumer, and returns a function that unregisters it. Unregistering may trigger a rule such as
-   * `autoDelete`, and the function's promise resolves after that rule has been applied.
+   * Registers a consumer, and returns a function that unregisters the consumer. Unregistering may trigger a rule such
+   * as `autoDelete`. The returned function resolves after that rule has been applied.
    */
   addConsumer(queue: TopicName): () => Promise<void> {
     const use = this.#recordOf(queue)
@@ -154,15 +158,17 @@ export class Usage {
   }
 
   /**
-   * Asks the peers how they use the queue. If `about` is `messages`, they also report their unacknowledged messages.
+   * Asks the peers how they use the queue. If `about` is `'messages'`, each peer also counts its unacknowledged
+   * messages.
    */
   survey(queue: TopicName, about: 'count' | 'messages' = 'count'): Promise<Survey> {
     return this.#survey(this.#peersFor(queue), { queue, about, id: '' }, limits.queueCountMs)
   }
 
   /**
-   * Blocks new uses of the queue on all peers while `decide` runs. `decide` receives the peers' reports on how they use
-   * the queue. Before a peer reports, it dead-letters the messages that its consumers have rejected.
+   * Blocks new uses of the queue on all peers, asks the peers how they use the queue, and passes the result to
+   * `decide`. The block ends when `decide` has finished. Before a peer answers, it dead-letters the messages that its
+   * consumers have rejected.
    */
   async whileHeld<T>(queue: TopicName, decide: (survey: Survey) => Promise<T>): Promise<T> {
     const { random, clock } = this.#options
@@ -188,8 +194,8 @@ export class Usage {
   }
 
   /**
-   * Call this when another peer has left or restarted. Restarts the idle time of each queue that the other peer used,
-   * because that peer may have used the queue until now.
+   * Call this when `peer` has left or restarted. That peer may have been using its queues until this moment. So the
+   * idle time of those queues starts again from zero.
    */
   endUsesOf(peer: PeerId): void {
     for (const [queue, { users }] of this.#uses) {
@@ -211,7 +217,8 @@ export class Usage {
       Promise.all(peers.map((peer) => calls.call(peer, usageCalls, asked, signal))),
     )
     const given = answers.filter((each) => each !== undefined)
-    // A 0.1.0 peer does not answer surveys. It counts as one consumer while it is a member of the queue's group.
+    // Peers of version 0.1.0 do not answer surveys. Count each such peer as one consumer if it is a member of the
+    // queue's group.
     const older = this.#options.carriersOf(queue).filter((peer) => !this.#answersCalls(peer))
     const receivers = older.length === 0 ? [] : await receiversOf(queue)
     const known = members.known()
@@ -273,9 +280,9 @@ export class Usage {
   }
 
   /**
-   * Returns the peers to ask about their use of the queue. The list includes every peer that has opened or used the
-   * queue. It also includes up to `queueSurveyedMax` members of the cluster, chosen by a hash of peer id and queue
-   * name.
+   * Returns the peers that a survey of the queue must ask:
+   * - Every peer that has opened or used the queue.
+   * - Up to `limits.queueSurveyedMax` members of the cluster, chosen by their rank for the queue's name.
    */
   #peersFor(queue: TopicName): PeerId[] {
     const { me, members, carriersOf } = this.#options

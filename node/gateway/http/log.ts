@@ -10,7 +10,10 @@ import { type Route, route } from './route.ts'
 import { publishedValue, valueBytes } from './value.ts'
 
 const logRef = z.strictObject({ log: z.string() })
-/** The codec of the records. Compaction needs it to recognise a tombstone, which is `null` for the JSON codec. */
+/**
+ * The codec of the records. Compaction needs the codec to recognise tombstones. With the JSON codec, a record with the
+ * value `null` is a tombstone.
+ */
 const codec = z.enum(['json', 'text', 'bytes']).default('json')
 const createBody = logRef.extend({
   options: z

@@ -26,7 +26,7 @@ const receiveBody = queueRef.extend({
   waitMs: z.number().max(limits.apiPollMs),
   runs: z.boolean().optional(),
 })
-/** If the URL has the query parameter `batches`, the response is binary instead of JSON. Older peers ignore it. */
+/** The query parameter `batches` requests a binary response instead of JSON. Older peers ignore the parameter. */
 const receiveQuery = z.object({ batches: z.string().optional() })
 const ackBody = queueRef.extend({ receipts: z.array(z.string()).max(limits.groupConcurrencyMax) })
 const settleBody = queueRef.extend({
@@ -196,7 +196,7 @@ function hangUpSignal({ raw }: FastifyReply): AbortSignal {
   return hangUp.signal
 }
 
-/** Returns the messages that fit into one response, and puts the other messages back into the queue. */
+/** Selects as many messages as fit into one response. The remaining messages go back into the queue. */
 function fitAnswer(records: readonly BrokerRecord[]): BrokerRecord[] {
   const count = countFitting(records)
   for (const record of records.slice(count)) returnUnused(record)

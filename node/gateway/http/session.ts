@@ -10,8 +10,8 @@ import { type Route, route } from './route.ts'
 
 export class Sessions {
   /**
-   * The hashes of the unused sign-in codes and of the issued tokens, oldest first. Storing only hashes ensures that the
-   * duration of a lookup reveals nothing about a secret.
+   * `#codes` holds the unused sign-in codes, and `#tokens` holds the issued tokens, oldest first. Both sets store only
+   * hashes, so that the timing of a lookup reveals nothing about a secret.
    */
   readonly #codes = new Set<string>()
   readonly #tokens = new Set<string>()

@@ -1,10 +1,12 @@
 /**
  * Remembers suspects, which are records that may have crashed a client.
  *
- * When a client disconnects unexpectedly, each record that it received but did not report as taken becomes a suspect.
- * The application probably never saw most of these records, so the failed delivery does not count towards their
- * delivery limit. The peer later redelivers each suspect in a message of its own. The client then notifies the peer
- * before it passes the record to the application, so that a second crash can be blamed on that record.
+ * A client reports a record as "taken" once it has passed the record to the application. If the client disconnects
+ * unexpectedly, every record that it has not reported becomes a suspect. The application probably never saw most of
+ * these records, so this delivery does not count towards their delivery limit.
+ *
+ * The peer later redelivers each suspect in a separate message. This time, the client notifies the peer before it
+ * passes the record to the application. If the client crashes again, the peer knows which record to blame.
  */
 import { limits } from '../../limits.ts'
 import type { ApiBroker, BrokerRecord } from './broker.ts'

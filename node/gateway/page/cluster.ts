@@ -52,16 +52,16 @@ export function useKnownPeers(): KnownPeer[] | undefined {
 }
 
 /**
- * Returns the name of a peer, or the end of its id if the name is unknown. The default name is the host name, so
- * several peers can have the same name. Their labels then include the end of the id.
+ * Returns the name of a peer, or its shortened id if the name is unknown. If several peers have the same name, the
+ * result is `NAME (SHORT_ID)`. That can happen because the default name is the host name.
  */
 export function peerLabel(id: string): string {
   const members = lastPolled<Member[]>(membersPath) ?? []
   const peers = [...members, ...(lastPolled<SeenPeer[]>(meshPath) ?? [])]
   const name = peers.find((each) => each.id === id && each.name)?.name
   if (name === undefined) return shortId(id)
-  // Compare a member's name only with the names of other members. Its label then does not change when a guest with the
-  // same host name connects or disconnects.
+  // If the peer is a member of the cluster, ignore guests with the same name. Otherwise the member's label would change
+  // whenever such a guest connects or disconnects.
   const rivals = members.some((each) => each.id === id) ? members : peers
   return rivals.some((each) => each.name === name && each.id !== id) ? `${name} (${shortId(id)})` : name
 }

@@ -40,8 +40,8 @@ export function Logs() {
 }
 
 /**
- * Whether a majority of the partition's voters is not running. Also true if `voters` is empty, which happens when all
- * replicas of the partition are unreachable.
+ * True unless more than half of the partition's voters are running. If all replicas of the partition are unreachable,
+ * `voters` is empty, and the result is also true.
  */
 export function lacksQuorum({ voters }: LogPartition): boolean {
   return 2 * voters.filter(({ isThere }) => isThere).length <= voters.length

@@ -156,7 +156,8 @@ function Locked({ why }: { why: string }) {
 }
 
 setTheme(theme.value)
-// Pasting a sign-in link into this tab changes only the part after the `#`, which does not reload the console.
+// Reload the page if the user pastes a sign-in link into this tab. The browser does not reload by itself, because only
+// the part of the URL after the `#` changes.
 addEventListener('hashchange', () => {
   if (codeInAddress() !== undefined) location.reload()
 })

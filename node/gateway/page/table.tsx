@@ -8,7 +8,10 @@ const rowsMax = 200
 
 export interface Column<T> {
   head: string
-  /** Returns the value to sort by, which is also shown if there is no `cell`. Numbers are aligned right. */
+  /**
+   * Returns the value by which this column sorts the rows. If `cell` is omitted, the column also displays this value.
+   * Numbers are right-aligned.
+   */
   by?(row: T): number | string | undefined
   cell?(row: T): ComponentChildren
 }

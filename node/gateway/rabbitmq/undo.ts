@@ -10,8 +10,8 @@ export class Undo {
   }
 
   /**
-   * Adds a rollback step that removes the `planned` bindings. Call this before creating them, so that the step can
-   * spare the bindings that already existed.
+   * Adds a rollback step that removes the `planned` bindings. Call this before creating the bindings. The method notes
+   * which bindings already exist, so that the rollback does not remove those.
    */
   async addBindings(scope: Scope, planned: readonly DefinedBinding[]): Promise<void> {
     const pairs = new Set(planned.map(({ source, destination }) => JSON.stringify([source, destination])))

@@ -1,7 +1,9 @@
 /**
- * Converts between the names under which Grapevine stores queues, and their SQS URLs and ARNs. An AWS account
- * corresponds to a namespace whose name has twelve digits, and the default namespace is account 000000000000. All other
+ * Converts between a queue's stored name, which Grapevine uses internally, and the queue's SQS URL or ARN. All other
  * files in this directory refer to queues by their stored names.
+ *
+ * A namespace whose name has twelve digits represents the AWS account with that id. The default namespace represents
+ * the account 000000000000.
  */
 import type { User } from '../../broker/permissions.ts'
 import { defaultNamespace, forwardingQueue, nameOf, namespaceOf, storedNameOf } from '../../wire/namespace.ts'
@@ -13,8 +15,9 @@ const isAccount = (name: string) => /^\d{12}$/.test(name) && name !== defaultAcc
 /**
  * Returns the namespace in which a request runs. `named` is the AWS account id in the request, if any.
  *
- * An account is a namespace whose name has twelve digits. If the user has no such namespace, `named` is ignored and the
- * default namespace is used. Applications can therefore keep the queue URLs that they used with Amazon.
+ * A namespace whose name has twelve digits represents an AWS account. A user without such a namespace always gets the
+ * default namespace, whichever account the request names. Applications can therefore keep using their old Amazon queue
+ * URLs.
  */
 export function namespaceFor(user: User, named = ''): string {
   const own = user.namespaces.find(isAccount)
@@ -32,8 +35,8 @@ export function storedIn(namespace: string, name: string): string {
 }
 
 /**
- * Returns the stored name of the queue `name` that is in the same AWS account as another queue. `stored` is the stored
- * name of that other queue.
+ * Returns the stored name for the SQS queue `name`. The AWS account is taken from `stored`, which is the stored name of
+ * another queue.
  */
 export function storedInAccountOf(stored: string, name: string): string {
   const namespace = namespaceOf(stored)
@@ -47,7 +50,7 @@ export function addressOf(stored: string): { account: string; name: string } {
   return { account: defaultAccount, name: stored === storedIn(defaultNamespace, name) ? name : stored }
 }
 
-/** The endpoint and region that the client used. The URLs and ARNs in responses repeat them. */
+/** The endpoint and region that the client used. They are needed to build the URLs and ARNs in a response. */
 export interface Place {
   /** The base URL, as `http://HOST:PORT`. */
   endpoint: string

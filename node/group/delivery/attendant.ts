@@ -25,8 +25,8 @@ export class Attendant implements LocalConsumer {
   attend(): void {
     const member = this.#member
     if (!member.isOpen && !member.isClosed) {
-      // Open the group to learn its members. A failure is ignored here, because it is reported to the application that
-      // uses the queue.
+      // Open the group to find out whether it has members. Ignore any error here, because the application that uses the
+      // queue receives the same error.
       member.open().then(
         () => member.isOpen && this.attend(),
         () => undefined,
@@ -47,8 +47,8 @@ export class Attendant implements LocalConsumer {
   }
 
   /**
-   * Joins after a random delay. Peers that started together also try to join at the same moments. Without the delay,
-   * their placeholder consumers would join together, see each other, leave, and repeat this for ever.
+   * Joins the group after a random delay. Peers that started at the same time would otherwise keep joining at the same
+   * moment. Their attendants would see each other, all leave, and repeat this for ever.
    */
   #attendLater(): void {
     const { clock, random } = this.#ports
@@ -64,8 +64,8 @@ export class Attendant implements LocalConsumer {
   }
 
   /**
-   * This placeholder consumer pretends to be stalled as soon as the group has another member. Our member then releases
-   * all of its slots at once, so that the other member gets the records in order.
+   * The attendant pretends to be stalled as soon as the group has another member. That makes our member release all of
+   * its slots at once. The other member thus takes over the whole queue, and receives the records in order.
    */
   isStalled(): boolean {
     return this.#member.hasOthers

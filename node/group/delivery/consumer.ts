@@ -41,8 +41,8 @@ export class Consumer<T>
   implements AsyncIterable<DeliveredRecord<T>>, AsyncIterator<DeliveredRecord<T>>, LocalConsumer
 {
   /**
-   * How many records the consumer borrows at once. Gateways raise this number, because their clients grant credit for
-   * many records.
+   * How many records the consumer may borrow at once. A gateway raises this number, because its clients accept many
+   * records at a time.
    */
   loanSize = 1
   /** The memory budget for large records. Gateways replace it with a budget that all consumers of one client share. */
@@ -56,8 +56,8 @@ export class Consumer<T>
   readonly #seat: Seat | undefined
   #prefetch: Prefetch
   /**
-   * The records that the application has not received yet. The list may still contain records that the dispatcher has
-   * taken back.
+   * The buffer of records that the application has not received yet. A record may stay in this array for a while after
+   * the dispatcher has taken the record back.
    */
   #queue: LoadedRecord[] = []
   #ready = 0
@@ -95,22 +95,22 @@ export class Consumer<T>
     return this
   }
 
-  /** How many records the dispatcher may assign to this consumer. Borrowed records reduce this number. */
+  /** How many records the dispatcher may assign to this consumer. Each borrowed record lowers this number by one. */
   get concurrency(): number {
     // Even with unlimited concurrency, buffer at most `groupConcurrencyMax` records for the application.
     return this.#inFlight + Math.min(this.#room, limits.groupConcurrencyMax) + this.#prefetch.size
   }
 
   get #room(): number {
-    // Return early, because `#borrower.size` visits every borrowed record. A consumer with unlimited concurrency may
-    // have very many.
+    // With unlimited concurrency, avoid reading `#borrower.size`. That getter loops over all borrowed records, and such
+    // a consumer may have a very large number of them.
     if (this.#concurrency === Number.POSITIVE_INFINITY) return this.#concurrency
     return this.#concurrency - this.#inFlight - this.#borrower.size
   }
 
   /**
-   * Changes the concurrency, which may be 0. Lowering the concurrency gives up all buffered records, so that other
-   * consumers can have them.
+   * Changes the concurrency, which may be 0. If the new value is lower, the consumer gives back all of its buffered
+   * records, so that other consumers can receive them.
    */
   limit(concurrency: number): void {
     const isLower = concurrency < this.#concurrency
@@ -148,8 +148,8 @@ export class Consumer<T>
   }
 
   /**
-   * Returns the next record synchronously, or undefined if none is ready. This avoids one promise per record when
-   * reading many.
+   * Returns the next record synchronously, or undefined if none is ready. Unlike `next()`, this creates no promise, so
+   * it is faster for reading many records.
    */
   nextReady(): DeliveredRecord<T> | undefined {
     if (this.#waiters.length > 0 || this.#ended) return undefined
@@ -160,7 +160,8 @@ export class Consumer<T>
   onOffer(): void {
     // Answer any waiting `next()` calls first. The application may have room again after settling a borrowed record.
     this.#serve()
-    // Wait one microtask before borrowing, so that the dispatcher can first assign records from our own slots.
+    // Borrow in a later microtask. The dispatcher can then first assign records from the slots that our own member
+    // holds.
     queueMicrotask(() => {
       const free = this.concurrency - (this.#dispatcher?.assignedCount(this) ?? this.#concurrency)
       // Borrow at most `loanSize` records for each waiting `next()` call, so that other consumers can have the rest.
@@ -277,8 +278,9 @@ export class Consumer<T>
   }
 
   /**
-   * Asks the dispatcher for more records when this consumer's buffer is empty or half empty. Only a consumer with
-   * unlimited concurrency needs this, because it must keep receiving records even if none are acknowledged.
+   * Asks the dispatcher for more records if this consumer's buffer is empty or half empty. Called only if the
+   * concurrency is unlimited. Such a consumer must keep receiving records even if it acknowledges none, so its buffer
+   * cannot rely on acknowledgements to trigger a refill.
    */
   #refill(dispatcher: Dispatcher): void {
     if (this.#ready === 0 || this.#ready === limits.groupConcurrencyMax / 2) dispatcher.serve()

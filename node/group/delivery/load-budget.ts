@@ -1,6 +1,6 @@
 /**
- * Limits the memory used by large records that are assigned to consumers but not yet delivered. A consumer's
- * concurrency limits only the number of records, so without a budget a backlog of large records would be loaded into
+ * Limits the memory for large records that are assigned to consumers but not yet delivered. A consumer's concurrency
+ * limits the number of records, but not their size. Without a budget, a backlog of large records would be loaded into
  * memory all at once.
  */
 import { limits } from '../../limits.ts'
@@ -28,8 +28,8 @@ export class LoadBudget {
   }
 
   /**
-   * Whether a record of this size fits. An empty budget admits a record of any size. If the record does not fit,
-   * `onRoom` is called after memory is released.
+   * Whether a record of this size fits into the budget. If this budget has no bytes reserved, any record fits. If the
+   * result is false, `onRoom` is called later, when memory has been released.
    */
   hasRoom(bytes: number, onRoom: () => void): boolean {
     const fits =
@@ -54,9 +54,11 @@ export class LoadBudget {
   }
 
   /**
-   * Calls the waiting `onRoom` callbacks in a later turn of the event loop. Memory is released when a record is passed
-   * to a gateway, but the gateway may have to keep the record until its client is ready. The delay lets the gateway
-   * reserve that memory again before a waiting consumer takes it.
+   * Calls the waiting `onRoom` callbacks in a later turn of the event loop.
+   *
+   * The delay is for gateways. A record's memory is released when a gateway receives the record. But if the gateway's
+   * client is not ready, the gateway must keep the record and reserve the memory again. The delay lets the gateway do
+   * so before a waiting consumer takes the memory.
    */
   #wakeSoon(): void {
     if (this.#isWaking || this.#waiting.size === 0) return

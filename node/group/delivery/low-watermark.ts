@@ -19,8 +19,9 @@ export class LowWatermark {
   readonly #open: OpenRecords
   readonly #onFeedDone: (feed: FeedId, next: number) => void
   /**
-   * For each feed, a range [from, next) of acknowledged record indexes that starts above index 0. The records before
-   * `from` are not known to be acknowledged: they are missing from our log, or they precede the group's start position.
+   * For each feed, a range [from, next) of record indexes that are acknowledged, where `from` is above 0. We do not
+   * know whether the records before `from` are acknowledged. Either our log lacks those records, or they precede the
+   * group's start position.
    */
   readonly #doneBehindGap = new Map<FeedId, { from: number; next: number }>()
   #offset: number
@@ -75,9 +76,9 @@ export class LowWatermark {
   }
 
   /**
-   * Returns the index from which the feed's records are all acknowledged, up to the start of this batch. If our log has
-   * a gap in the feed, the result lies after the gap. The missing records must not count as acknowledged, because other
-   * members may still have them.
+   * Returns the lowest index such that all of the feed's records from that index up to this batch are acknowledged. The
+   * range never includes records that are missing from our log. Other members may still have those records, so they
+   * must not count as acknowledged.
    */
   doneFrom({ head: { feed, fields: head } }: Batch): number {
     if (head.firstIndex <= this.#options.progress.doneBeforeOf(feed)) return 0
@@ -86,9 +87,9 @@ export class LowWatermark {
   }
 
   /**
-   * Restarts the scan of the log when the group's start position has become final. From then on, the records before the
-   * start position count as acknowledged. The new scan can therefore mark each feed as acknowledged from index 0, for
-   * all slots at once.
+   * Scans the log again once the group's start position has become final. The records before the start position now
+   * count as acknowledged. So the acknowledged range of a feed can now begin at index 0, and can be stored once for all
+   * slots.
    */
   #checkStart(): void {
     if (this.#isStartFinal || !this.#options.isStartFinal()) return
@@ -101,19 +102,19 @@ export class LowWatermark {
   #pass(batch: Batch): void {
     const { feed, fields: head } = batch.head
     const next = head.firstIndex + head.count
-    // Records before the group's start position count as acknowledged only under two conditions:
+    // The records before the group's start position count as acknowledged only if both of these are true:
     // - The start position is final. Until then, it could still move to an earlier record.
-    // - The start position gives a batch number for this feed (`skip`), rather than a time. Members may disagree on
-    //   which records precede a time, because each member has its own estimate of the author's clock skew.
+    // - The start position for this feed is a batch number (`skip`), and not a time. Members may disagree on which
+    //   records precede a time, because each member estimates the author's clock skew by itself.
     const skipped = this.#isStartFinal ? this.#options.start().skip[feed] : undefined
     const isLeftOut = skipped === undefined && head.time < this.#open.wantedSince(batch.head)
     const isFirst = skipped !== undefined && head.seq === skipped + 1
     const from = isLeftOut ? next : isFirst ? 0 : this.doneFrom(batch)
     if (from > 0) {
       this.#doneBehindGap.set(feed, { from, next })
-      // If the first batches of the feed have been removed from the log, mark [from, next) as acknowledged in every
-      // slot. That includes slots with no records in the range, so that members that join later can skip the whole
-      // range.
+      // If the feed's first batches have been removed from the log, mark the range [from, next) as acknowledged. Mark
+      // it in every slot, even in a slot that has no record in the range. Members that join later can then skip the
+      // whole range.
       const { log, progress, slots } = this.#options
       const isStartRemoved = from < next && (log.feeds.get(feed)?.base ?? 1) > 1
       for (let slot = 0; slot < slots.count && isStartRemoved; slot++) progress.done(slot, feed, from, next)

@@ -26,7 +26,10 @@ export interface ControlLogOptions {
    */
   onMessage(message: GroupMessage, by: PeerId, time: number): void
   onInvalid(by: PeerId): void
-  /** Returns when a group of this name was last deleted, in ms since the epoch. Default: never. */
+  /**
+   * Returns the time at which a group with this name was last deleted, in ms since the epoch. If this function is
+   * omitted, the group counts as never deleted.
+   */
   deletedAt?(): number
 }
 
@@ -82,9 +85,8 @@ export class ControlLog {
   }
 
   /**
-   * Stops waiting for any missing message that is older than a stored message of the same feed. Call this when a
-   * deleted group is created again. The missing messages belong to the deleted group, so no snapshot will ever replace
-   * them.
+   * Stops waiting for the messages that are currently missing from the stored feeds. Call this when a deleted group is
+   * created again. The missing messages were deleted with the old group, so no snapshot will ever cover them.
    */
   coverAll(): void {
     for (const [feed, { last }] of this.#log?.feeds ?? []) this.#coverage.addSnapshot({ [feed]: last })
@@ -101,8 +103,8 @@ export class ControlLog {
   }
 
   /**
-   * Whether this peer may have lost contact with the other members. If so, it must read the messages that it missed
-   * before it delivers more records. The value becomes false when a friend stores one of our messages again.
+   * Whether this peer may have lost contact with the other members, which may then have taken over our slots. When a
+   * friend confirms one of our messages again, we read the messages that we missed. The value then becomes false.
    */
   get isCutOff(): boolean {
     return this.#isolation.isCutOff
@@ -116,7 +118,7 @@ export class ControlLog {
     return this.#reading
   }
 
-  /** Whether messages are missing and we are still waiting for a snapshot that covers them. */
+  /** Whether we are waiting for a snapshot to make up for missing messages. We wait at most `limits.groupGapMs`. */
   hasGaps(): boolean {
     const { sync, control, clock } = this.#options
     if (this.#coverage.gaps === 0 && !sync.hasGap(control)) this.#gapsSince = undefined
@@ -172,22 +174,24 @@ export class ControlLog {
   }
 
   /**
-   * Writes the message, and resolves when it is on our disk and on `copies` friends that store the topic. If the
-   * friends do not confirm in time, the promise resolves anyway. If `onWritten` is given, the write skips the fsync,
-   * and `onWritten` is called as soon as the kernel has the message.
+   * Writes the message. Resolves when our disk has the message, and `copies` friends have confirmed that they store it.
+   * Also resolves if the wait for the friends times out.
+   *
+   * If `onWritten` is given, the write skips the fsync. `onWritten` is then called as soon as the kernel has the
+   * message.
    */
   async replicate(message: GroupMessage, copies = 1, onWritten?: () => void): Promise<true> {
     const confirm = Math.min(copies, this.#options.sync.holders(this.#options.control).length)
-    // Use a short timeout for `open` messages and delivery attempts. Members and consumers are waiting for these
-    // writes, and losing such a message costs little.
+    // Use a short timeout for an `open` message, and for a `work` message that only announces delivery attempts.
+    // Members and consumers are waiting for these messages, and losing one does little harm.
     const isUrgent =
       message.type === 'open' || (message.type === 'work' && message.feeds.every(([, , acks]) => acks.length === 0))
     const timeoutMs = isUrgent || this.#isReplicaSlow ? limits.groupConfirmSoonMs : limits.groupConfirmMs
     const sent = this.#isolation.onSend(this.#options.clock.now())
     try {
       await this.write(message, { confirm, timeoutMs, ...(onWritten && { onWritten }) })
-      // Clear the flag even if an earlier write has timed out. A replica that has stored this message has also stored
-      // all earlier messages.
+      // Reset `#isReplicaSlow` even if an earlier write has timed out. A friend that has stored this message has also
+      // stored all earlier messages.
       if (confirm > 0) this.#isReplicaSlow = false
       if (confirm > 0 && this.isCutOff) await this.#catchUpWithFriends()
     } catch (error) {
@@ -269,14 +273,15 @@ export class ControlLog {
       const snapshot = message?.type === 'sum' ? this.#assembler.add(feed, offset, message) : undefined
       if (snapshot !== undefined) this.#onSnapshot(snapshot.covers)
     }
-    // A member of a deleted group may write one more message before it learns of the deletion. That member's earlier
-    // messages were deleted with the group, so do not wait for them.
+    // Check whether this message was written for a group that has since been deleted. A member may write such a message
+    // before it learns of the deletion. The earlier messages of its feed were deleted with the group, so do not wait
+    // for them.
     if (started <= (this.#options.deletedAt?.() ?? 0)) this.#coverage.addSnapshot({ [feed]: seq })
     else this.#coverage.addMessage(feed, seq)
   }
 
   #take(bytes: Uint8Array | undefined, by: PeerId, time: number, isOwn: boolean): GroupMessage | undefined {
-    // Skip our own messages about attempts and acknowledgements. We already applied them when we wrote them.
+    // Skip the delivery attempts and acknowledgements that we wrote ourselves. We applied them at the time of writing.
     if (isOwn && bytes !== undefined && isDeliveries(bytes)) return undefined
     const message = bytes && decodeMessage(bytes)
     if (message === undefined) this.#onInvalid(by)
@@ -287,14 +292,14 @@ export class ControlLog {
 
   #onSnapshot(covers: VersionVector): void {
     this.#coverage.addSnapshot(covers)
-    // Reset `#bytesSinceSnapshot` and `#lastSnapshotAt`, unless this snapshot is outdated. It is outdated if it lacks
-    // messages that we had already read at the time of the previous snapshot.
+    // Restart the count of bytes and time since the last snapshot, unless this snapshot is outdated. An outdated
+    // snapshot lacks messages that we had read before the previous snapshot.
     if (includes(covers, this.#versionsAtSnapshot)) this.onSnapshotTaken()
   }
 
   /**
-   * Reports the author of an invalid record. Does nothing while `open` reads the existing records, because those were
-   * already reported when they arrived.
+   * Reports that the peer `by` wrote an invalid message. Does nothing while `open` is reading the stored messages,
+   * because invalid messages among them were reported on arrival.
    */
   #onInvalid(by: PeerId): void {
     if (this.#isLive) this.#options.onInvalid(by)

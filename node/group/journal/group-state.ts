@@ -25,16 +25,16 @@ import type {
 export type Authored<T> = T & { by: PeerId }
 
 /**
- * The settings that the first release (a641435) allowed to be changed. That release rejects a snapshot with more than
- * three changes.
+ * The settings that can be changed in the first release (a641435). That release rejects a snapshot with more than three
+ * entries in `changes`. Snapshots therefore put all other settings in `laterChanges`.
  */
 const firstSettings = ['visibilityMs', 'maxReceives', 'deadLetter']
 
 export interface GroupStateOptions {
   me: PeerId
   /**
-   * Called when another member has acknowledged these records. Returns the indexes that a local consumer also has in
-   * flight.
+   * Called when another member has acknowledged these records. Returns the indexes of any of these records that are
+   * also in flight on this peer.
    */
   onDone(slot: number, feed: FeedId, indexes: Indexes): readonly number[]
   /**
@@ -48,14 +48,14 @@ export interface GroupStateOptions {
 export class GroupState {
   readonly progress = new Progress()
   /**
-   * The peers that subscribe to a queue's topic. `time` is when the peer last announced its subscription, by that
-   * peer's clock.
+   * For a queue, the peers that have announced a subscription on the queue's topic. `isOpen` is false if the
+   * subscription has closed. `time` is the time of the peer's latest announcement, by that peer's clock.
    */
   readonly subscribers = new Map<PeerId, { time: number; isOpen: boolean }>()
   readonly #options: GroupStateOptions
   readonly #doubleDeliveries = new DoubleDeliveries()
   #opening: Authored<Opening> | undefined
-  /** The latest change of each changed setting. Each entry contains exactly one setting. */
+  /** For each setting that has been changed, the most recent change. An entry never contains more than one setting. */
   #changes: readonly Authored<SettingsChange>[] = []
   #seek: Authored<Seek> | undefined
   /**
@@ -106,7 +106,7 @@ export class GroupState {
     return isLater(this.era, era)
   }
 
-  /** Whether we have missed a seek. We know that when another member reports progress that refers to the seek. */
+  /** Whether another member has reported progress after a seek whose message we have not received yet. */
   get isMissingSeek(): boolean {
     return this.#futureEras.length > 0
   }
@@ -116,8 +116,8 @@ export class GroupState {
   }
 
   /**
-   * Applies an `open` message. If several members each opened the group, the earliest message wins. Returns whether
-   * this message replaced the one that we had.
+   * Applies an `open` message, which creates the group. If several members wrote one, the earliest message wins.
+   * Returns true if this message is the earliest that we have seen.
    */
   onOpening({ settings, start, created, by }: Authored<Opening>): boolean {
     const known = this.#opening
@@ -195,7 +195,7 @@ export class GroupState {
   }
 
   /**
-   * Remembers that the member `by` delivered these records under its own lease. Calls `onDeliveredTwice` for each
+   * Remembers that the member `by` delivered these records while it held their slot. Calls `onDeliveredTwice` for each
    * record that another member also delivered.
    */
   addDelivery(slot: number, feed: FeedId, indexes: Indexes, by: PeerId): void {
@@ -234,9 +234,9 @@ export class GroupState {
   }
 
   /**
-   * A large snapshot is split into several messages, each with some of the feeds. For the message that starts at
-   * `feeds[from]`, this returns the position after its last feed. A message has at least one feed, and is limited by
-   * `limits.groupSumFeeds` and `limits.groupSumRanges`.
+   * Chooses the feeds for one message of a snapshot, because a large snapshot is split into several messages. The
+   * message gets `feeds.slice(from, to)`, and this method returns `to`. Each message has at least one feed.
+   * `limits.groupSumFeeds` and `limits.groupSumRanges` limit its size.
    */
   #endOfPart(feeds: readonly FeedId[], from: number): number {
     let to = from

@@ -37,13 +37,13 @@ export class SnapshotWriter {
     const now = clock.now()
     const active = roster.active(now)
     const rank = active.includes(me) ? active.indexOf(me) : active.length
-    // Write no snapshot from incomplete state. For example, if we have not received a seek that other members have
-    // seen, our snapshot would omit the acknowledgements made after that seek.
+    // Do not write a snapshot if our state is incomplete. For example, we may have missed a seek. Our snapshot would
+    // then lack the acknowledgements that other members made after the seek.
     if (isBehind || state.isMissingSeek) return
     const bytes = Math.max(limits.groupSumBytes, this.#lastSnapshotBytes * limits.groupSumTimes) * (1 + rank)
     const hasWaited = active.includes(me) && now - controlLog.lastSnapshotAt >= limits.groupSumMs * (1 + rank)
-    // If the control topic is large, write a snapshot without waiting. Otherwise a group whose members all leave
-    // quickly would never get a snapshot.
+    // If many bytes have been written since the last snapshot, ignore `hasWaited`. Otherwise a group with only
+    // short-lived members would never get a snapshot.
     const isOverdue = controlLog.bytesSinceSnapshot >= limits.groupNoticeBytes * (1 + rank)
     const isDue = controlLog.bytesSinceSnapshot >= bytes && (hasWaited || isOverdue)
     if (isDue) this.#write(now)

@@ -1,6 +1,7 @@
 /**
- * Delays the result "queue is empty" of a `receive()` call, so that other members have time to offer to lend us their
- * records. The check only waits and sends no requests, so polling an empty queue causes no network traffic.
+ * Makes `receive()` wait briefly before it reports that the queue is empty. Other members may have ready records, and
+ * need time to offer them to us as a loan. The check sends no requests, so polling an empty queue causes no network
+ * traffic.
  */
 import type { SteadyClock } from '../../feed/steady.ts'
 import { limits } from '../../limits.ts'
@@ -8,9 +9,10 @@ import type { TopicLog } from '../../store/topic-log.ts'
 import type { FeedId } from '../../types.ts'
 
 /**
- * How long we wait for another member to offer to lend a record that has just become ready. The offer can be late
- * because the record may be replicated to that member later than to us. That member may also still be taking over the
- * record's slot.
+ * When a record becomes ready in another member's slot, we wait this long for that member to offer the record as a
+ * loan. The offer can be late for two reasons:
+ * - The record may reach that member later than it reaches us.
+ * - That member may still be taking over the record's slot.
  */
 const recentMs = 10 * limits.groupStockMs
 const pollMs = 5
@@ -37,8 +39,8 @@ export interface EmptyCheckOptions {
   isBack(record: UnofferedRecord): boolean
   attemptsOf(record: UnofferedRecord): number
   /**
-   * Whether we must keep waiting for another member to offer to lend the record. This is true if we do not hold the
-   * record's slot, and we have seen neither a new delivery nor an acknowledgement of the record.
+   * Whether another member may still lend us the record. That is the case if we do not hold the record's slot, and the
+   * record has been neither newly delivered nor acknowledged.
    */
   isUnoffered(record: UnofferedRecord): boolean
 }
@@ -47,8 +49,8 @@ export class EmptyCheck {
   readonly #options: EmptyCheckOptions
   readonly #off: () => void
   /**
-   * Checkpoints for finding the records that arrived recently. All records from `offset` onwards arrived at time `at`
-   * or later. We add at most one checkpoint every `recentMs`, and keep at most two.
+   * Checkpoints for finding the records that arrived recently. A checkpoint says that the records from `offset` onwards
+   * arrived no earlier than the time `at`. There are at most two checkpoints, which are at least `recentMs` apart.
    */
   #marks: { at: number; offset: number }[] = []
   #end: number
@@ -61,8 +63,11 @@ export class EmptyCheck {
   }
 
   /**
-   * Waits for other members to offer the records that have recently become ready. The wait for a record ends when the
-   * record is delivered or acknowledged. The whole wait ends after `recentMs`, or as soon as `isOver` returns true.
+   * Gives other members time to lend us the records that have recently become ready in their slots. Resolves at the
+   * first of these events:
+   * - Each of those records has been delivered or acknowledged.
+   * - `isOver` returns true.
+   * - `recentMs` has passed.
    */
   async settled(isOver: () => boolean): Promise<void> {
     const { clock, open, returned, firstOfKeys, isBack, attemptsOf, isUnoffered } = this.#options
@@ -100,8 +105,8 @@ export class EmptyCheck {
   }
 
   /**
-   * Returns the checkpoints that may cover records from the last `recentMs`. A checkpoint covers the records that
-   * arrive between `at` and `at + recentMs`. Its last record is therefore recent until `at + 2 * recentMs`.
+   * Returns the checkpoints whose records may have arrived within the last `recentMs`. The records of a checkpoint
+   * arrive up to `recentMs` after the checkpoint was made. So a checkpoint is needed for `2 * recentMs`.
    */
   #recentMarks(): { at: number; offset: number }[] {
     const since = this.#options.clock.now() - 2 * recentMs

@@ -51,11 +51,11 @@ export class ControlMessages {
         if (!isOutdated) sharing.onBeat(by, message)
         heartbeat.beatBy(roster.urgentBeatAt(now))
         if (parts.rivals.areLinked) heartbeat.beatBy(roster.ackBeatAt(now))
-        // In an exclusive group, our consumers fail if another member holds the slot. Make an exception if that member
-        // is leaving, because it will release the slot as soon as its in-flight records are settled.
+        // In an exclusive group, our consumers fail if another member holds the slot. They do not fail if that member
+        // is leaving. A leaving member releases the slot as soon as its in-flight records are settled.
         if (options.settings.type === 'exclusive' && !isOutdated && !message.leaving) this.#enforceExclusive(by)
-        // Announce a newly granted slot immediately, because other members must know that we hold it before we deliver
-        // its records.
+        // If we have just acquired a slot, send a heartbeat immediately. Other members must know that we hold the slot
+        // before we deliver its records.
         if (effects.some(({ type }) => type === 'granted')) beating.beat()
         else if (by !== parts.me) rest.begin()
         break
@@ -104,16 +104,16 @@ export class ControlMessages {
         for (const change of GroupState.changesIn(message)) this.#onChange(change)
         beating.apply(roster.onSnapshot(message))
         if (message.sought !== undefined) this.onSeek(message.sought)
-        // The field `had` lists recent deliveries. If we wrote this snapshot and the group is open, we already know
-        // those deliveries, so ignore the list. While the group is still opening, we need the list, because it may be
-        // the only trace of what we delivered before a restart.
+        // The snapshot's field `had` lists recent deliveries. Ignore that list in our own snapshots, because we already
+        // know those deliveries. The exception is while we are still opening the group. The list may then be the only
+        // trace of what we delivered before a restart.
         state.onSnapshot(
           by === parts.me && this.#core.opened?.dispatcher !== undefined ? { ...message, had: [] } : message,
         )
         this.#core.opened?.dispatcher.removeDone()
         if (message.lent !== undefined) {
-          // `lent` lists both loans and delayed records, and a delayed record has no borrower. A seek cancels delays.
-          // So if the snapshot is from before the latest seek, drop its delays and keep its loans.
+          // `lent` has two kinds of entries: loans, and redelivery delays (in which the borrower `by` is null). A seek
+          // cancels all delays. So drop the delays if the snapshot was written before the latest seek.
           const isOutdated = state.isSuperseded(eraOf(message.sought))
           const lent = isOutdated ? message.lent.filter(([, , , by]) => by !== null) : message.lent
           sharing.loans.merge(lent, now - ageMs, isOld)
@@ -125,9 +125,10 @@ export class ControlMessages {
   }
 
   /**
-   * Whether a heartbeat is too old to be used. A heartbeat with the `rests` field is an exception, because it comes
-   * from an idle member that has stopped writing heartbeats. It stays valid at any age, unless the member's peer has
-   * left or restarted.
+   * Whether a heartbeat must be ignored because it is outdated. Normally its age decides (`isOld`).
+   *
+   * An idle member sets `rests` in its last heartbeat before it stops writing heartbeats. Such a heartbeat stays valid
+   * at any age, unless the member's peer has left or restarted.
    */
   #isOutdated(by: PeerId, { rests }: BeatMessage, isOld: boolean): boolean {
     const { pulses, topics } = this.#core.parts
@@ -143,8 +144,9 @@ export class ControlMessages {
     // message with different settings.
     if (this.#core.isRead) {
       this.compare()
-      // If we wrote the previous opening, an earlier opening by another member has just replaced our settings. Publish
-      // our settings again, this time as a settings change, unless the group already has such a change.
+      // We and another member may both have created the group. If so, the other member's earlier `open` message has
+      // just replaced our settings. Publish our settings again as a settings change, unless the group's settings have
+      // already been changed.
       if (known?.by === parts.me && state.changedAt === 0) this.publishChange().catch(() => undefined)
     }
     if (known !== undefined && !this.#core.isClosed) this.#core.opened?.reader.rewind()

@@ -30,7 +30,8 @@ export class Opener {
     const latest = topics.latest(topic)
     const log = await this.#carry(topic)
     const messages = await this.#carry(control)
-    // Fetch existing records before delivering, so that priorities and the order within a key apply across all records.
+    // Fetch the existing records from friends before delivery starts. Otherwise we could deliver a record ahead of one
+    // that has a higher priority, or ahead of an earlier record with the same key.
     this.#core.arriving = parts.sync.settled(topic, arriveMs, 'level')
     await topics.meet(control, 'level')
     if (this.#core.failure !== undefined) throw this.#core.failure
@@ -38,9 +39,9 @@ export class Opener {
     this.#core.isRead = true
     this.#core.control.compare()
     if (state.opening === undefined) {
-      // If this group was deleted earlier, one of its old members may have written a last heartbeat after the deletion.
-      // That member's earlier messages then appear to be missing, but they will never arrive. `coverAll` stops us from
-      // waiting for them.
+      // An earlier group with this name may have been deleted. One of its members may have written a heartbeat after
+      // the deletion. The messages before that heartbeat then appear to be missing, but will never arrive. `coverAll`
+      // stops us from waiting for them.
       if (messages.isEmpty || registry.deletedAt(control) > 0) controlLog.coverAll()
       const position = typeof from === 'function' ? await from() : from
       const start = await startAt(position, (cursor) => latest(log, cursor))
@@ -189,9 +190,10 @@ export class Opener {
         this.#core.isInvisible(slot, feed, index),
       onRead: (hasOurs) => {
         rest.onWork()
-        // `hasOurs` is true if a record that was just read belongs to one of our slots. We then need heartbeats in
-        // order to deliver it. Otherwise, resume heartbeats only if our peer has already queued us to resume (`isDue`),
-        // as it does when another peer goes silent. We may have to take over the record's slot from that peer.
+        // An idle member stops writing heartbeats. `wakeUp` restarts them, which a new record requires in two cases:
+        // - The record is in one of our slots (`hasOurs`). We need heartbeats in order to deliver the record.
+        // - The record is in another slot, and a restart of our heartbeats is already pending (`isDue`). That happens
+        //   when another peer goes silent. We may have to take over the record's slot from that peer.
         if (hasOurs ? this.#core.hasRecords : this.#core.parts.pulses.isDue(rest)) this.#core.member.wakeUp()
         if (hasOurs) this.#core.opened?.dispatcher.onAdded()
       },
@@ -219,8 +221,8 @@ export class Opener {
   }
 
   /**
-   * Reads the send attributes of a record, and converts `notBefore` to our monotonic clock. The expiry remains a
-   * wall-clock time.
+   * Reads the send attributes of a record. Converts the time `notBefore` from the wall clock to our monotonic clock,
+   * but leaves the expiry as a wall-clock time.
    */
   readonly #attributesOf: NonNullable<MemberOptions['attributesOf']> = (records, at) => {
     const attributes = this.#core.options.attributesOf?.(records, at) ?? {}

@@ -15,8 +15,8 @@ export interface Holder {
 }
 
 /**
- * The starting point of a group that has no progress yet. A `time` is in ms, and is compared with the timestamps that
- * the leaders gave the records.
+ * Where a group starts if it has no progress yet. `time` is in ms, and refers to the timestamp that a leader gives each
+ * record.
  */
 export type Start = { readonly offset: number } | { readonly time: number }
 
@@ -24,7 +24,7 @@ const pair = z.tuple([z.number(), z.number()])
 const stored = z.object({
   holder: z.object({ member: z.string(), list: z.number() }).optional(),
   next: z.number(),
-  /** The finished records after `next`. Each pair is a range: [distance from `next`, number of records]. */
+  /** The finished records after the offset `next`, as ranges. Each range is [first offset - `next`, record count]. */
   done: z.array(pair).default([]),
   /** One pair for each record whose delivery has failed: [distance from `next`, number of failed deliveries]. */
   tries: z.array(pair).default([]),
@@ -64,9 +64,9 @@ export class Progress {
   }
 
   /**
-   * Encodes the progress for storage. `after` is the version of the stored value that the new value replaces. That
-   * version is encoded too, which makes every written value unique. A member that reads the value back can therefore
-   * tell whether its own write succeeded.
+   * Encodes the progress for storage. `after` is the version of the stored value that is being replaced. Including
+   * `after` makes each written value unique. So a member can read the value back to find out whether its own write
+   * succeeded.
    */
   encode(after: number, holder: Holder | undefined): Uint8Array {
     const { time, redriven } = this
@@ -119,8 +119,8 @@ export class Progress {
   }
 
   /**
-   * Skips the records in [from, to), which retention removed before the current holder of the partition read them. They
-   * count as missed, except for any that are already finished.
+   * Skips the offsets [from, to), and counts the unfinished records among them as missed. Call this if retention
+   * removed those records before the partition's holder could read them.
    */
   miss(from: number, to: number): void {
     this.#missed += to - from
@@ -137,7 +137,7 @@ export class Progress {
   }
 
   /**
-   * Counts a redriven record as missed. Call this if the record was removed from the log before the group could read it
+   * Counts a redriven record as missed. Call this if the log no longer has the record when the group tries to read it
    * again. `number` is the record's position in the group's list of redriven records.
    */
   missRedriven(number: number): void {
@@ -146,9 +146,9 @@ export class Progress {
   }
 
   /**
-   * Adds one failed delivery attempt to the record that is next in line. Call this when taking over a partition that
-   * its previous holder did not release, because that record may have crashed the holder. `end` is the partition's end
-   * offset.
+   * Counts a failed delivery for the record that is next in line. Call this when taking over a partition that the
+   * previous holder did not release. That holder may have crashed, and this record may have been the cause. `end` is
+   * the partition's end offset.
    */
   countFailure(end: number): void {
     const [first] = [...this.redriven].sort(([, a], [, b]) => a - b)
