@@ -98,6 +98,8 @@ export const queueLimits = {
   temporaryAbsentMs: 12 * second,
   /** The maximum number of unacknowledged messages for a consumer whose temporary queue is on another peer. */
   temporaryCreditMax: 1_000,
+  /** The deliveries and acknowledgements for one other peer that wait for disk space. Further ones are dropped. */
+  temporaryResentMax: 200_000,
   /** How often to look for the inbox topics of absent peers. An inbox that two consecutive sweeps find is deleted. */
   temporarySweepMs: 600 * second,
   /**

@@ -1,5 +1,6 @@
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/limits.ts'
+import { Resender } from '../../node/queue/temporary/resender.ts'
 import { QueueTransport, type QueueTransportOptions } from '../../node/queue/temporary/transport.ts'
 import type { PeerId, TopicName } from '../../node/types.ts'
 import { handClock } from '../helper/clock.ts'
@@ -30,6 +31,26 @@ test('the topics of peers that stay away are deleted, once', async () => {
   assert.equal(deleted, ['$replies.-temporary-queues-gone'])
   await transport.close()
   assert.is(clock.timers, 0)
+})
+
+test('acknowledgements that a full disk refused are sent again, in order', async () => {
+  const clock = handClock()
+  const sent: unknown[] = []
+  let isFull = true
+  const send = async (_: PeerId, message: unknown) => {
+    if (isFull) throw new Error('the disk is full')
+    sent.push(message)
+  }
+  const resender = new Resender({ clock, send, isWanted: () => true })
+  const ack = (number: number) => resender.send('host' as PeerId, number as never)
+  ack(1)
+  ack(2)
+  await new Promise(setImmediate)
+  isFull = false
+  ack(3)
+  assert.equal(sent, [])
+  clock.pass(limits.groupRetryMs)
+  assert.equal([sent, clock.timers], [[1, 2, 3], 0])
 })
 
 test.run()

@@ -90,6 +90,7 @@ export const temporaryEntries = 'temporary/'
 const generatedName = /(12D3KooW[1-9A-HJ-NP-Za-km-z]{44})[0-9a-f]{16}$/
 /** The memory used by an empty queue, including its names. */
 const queueBytes = 2_048
+const unansweredRequests: readonly QueueRequest['do'][] = ['settle', 'credit', 'end']
 
 export class TemporaryQueues {
   readonly #options: TemporaryQueuesOptions
@@ -370,9 +371,10 @@ export class TemporaryQueues {
   }
 
   #sendControl(to: PeerId, about: QueueRequest | QueueReply, { value, headers }: TemporaryMessage = nothing): void {
-    // A failure to send, for example because the disk is full, is ignored. To the other peer, it looks like a network
-    // partition.
-    this.#transport.send(to, { value, headers, targets: [], about }, { confirm: 0 }).catch(() => undefined)
+    const message = { value, headers, targets: [], about }
+    if ('re' in about || unansweredRequests.includes(about.do)) this.#transport.sendUntilStored(to, message)
+    // The other requests time out if they cannot be sent. They must not take effect after that.
+    else this.#transport.send(to, message, { confirm: 0 }).catch(() => undefined)
   }
 
   #onMessage(from: PeerId, { targets, value, headers, expiresMs, about, receipt }: PeerMessage): void {

@@ -14,6 +14,7 @@ import type { PeerId, PublishOptions, Subscription, Topic, TopicName } from '../
 import { WireError } from '../../wire/error.ts'
 import { passingTopicOf } from '../../wire/topic.ts'
 import { decodeMessage, encodeMessage, type PeerMessage } from './message.ts'
+import { Resender } from './resender.ts'
 
 export interface QueueTransportOptions {
   me: PeerId
@@ -36,6 +37,7 @@ export class QueueTransport {
   readonly #options: QueueTransportOptions
   readonly #topics = new Map<PeerId, Topic<Uint8Array>>()
   readonly #sweep: Timer
+  readonly #resender: Resender
   /**
    * The inbox topics of the peers that were gone at the last sweep. An inbox is deleted if its peer is still gone at
    * the next sweep.
@@ -47,6 +49,11 @@ export class QueueTransport {
   constructor(options: QueueTransportOptions) {
     this.#options = options
     this.#sweep = options.clock.every(limits.temporarySweepMs, () => this.#deleteUnread())
+    this.#resender = new Resender({
+      clock: options.clock,
+      send: (to, message) => this.send(to, message, { confirm: 0 }),
+      isWanted: (to) => !this.#isClosed && options.isHere(to),
+    })
   }
 
   /**
@@ -72,6 +79,11 @@ export class QueueTransport {
   async send(to: PeerId, message: PeerMessage, options: PublishOptions): Promise<number> {
     const { headers } = message
     return (await this.#topicOf(to).publish(encodeMessage(message), { ...options, headers })).copies
+  }
+
+  /** Sends a message in the background, and sends it again after a failure. */
+  sendUntilStored(to: PeerId, message: PeerMessage): void {
+    this.#resender.send(to, message)
   }
 
   async close(): Promise<void> {
