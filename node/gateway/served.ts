@@ -46,8 +46,8 @@ class Client {
   }
 
   /**
-   * Returns the client's statistics. The connections count only the in-flight messages that were pushed to the client.
-   * So the caller must pass `received`, the number of in-flight messages that the client fetched by polling.
+   * Returns the client's statistics. `received` is the number of in-flight messages that the client fetched by polling.
+   * It is added to the number of in-flight messages that were pushed to the client.
    */
   status(now: number, received: number): ServedClient {
     this.#advanceInterval(now)
@@ -185,8 +185,8 @@ export class Served {
   }
 
   /**
-   * Registers a connection, which the caller must close. `address` is part of a client's identity. If `address`
-   * includes the port, each connection therefore appears as a separate client.
+   * Registers a connection, which the caller must close. Connections with different values of `address` belong to
+   * different clients. So to list each connection as a separate client, include the port in `address`.
    */
   connect(address: string): Connection {
     this.#connections++

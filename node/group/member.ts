@@ -28,8 +28,8 @@ export type { MemberOptions, MemberParts }
 
 const catchUpMs = 500
 /**
- * A group with suspended heartbeats counts as idle after this long without activity. The periodic sweep visits idle
- * groups less often. This delay gives the sweep time to update the group's low watermark before the group becomes idle.
+ * A group with suspended heartbeats counts as idle after this long without activity. The sweep visits idle groups less
+ * often, so `tidyMs` leaves the sweep enough time to update the group's low watermark first.
  */
 const tidyMs = 30_000
 
@@ -323,8 +323,8 @@ export class Member {
   }
 
   /**
-   * Waits up to `maxMs` until every slot has a holder, and resolves with the time that is left. Pass `'there'` to wait
-   * also until each holder is confirmed to be alive. Pass `'named'` to skip that check.
+   * Waits up to `maxMs` until every slot has a holder, and resolves with the unused part of `maxMs`. If `holder` is
+   * `'there'`, the method also waits until each holder is confirmed to be alive.
    */
   async settled(holder: 'named' | 'there', maxMs = 2 * this.options.settings.leaseMs): Promise<number> {
     const { roster, rest, settling } = this.#core

@@ -1,4 +1,4 @@
-/** Waits for conditions by polling. All waits end when the peer closes. */
+/** Polls a condition until it is true. All polling stops when the peer closes. */
 import type { Clock } from '../ports.ts'
 
 const lookMs = 10

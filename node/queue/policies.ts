@@ -119,7 +119,7 @@ function merged(own: Rules, policy: Policy['rules']): Rules {
     maxLength: lower(own.maxLength, policy.maxLength),
     maxBytes: lower(own.maxBytes, policy.maxBytes),
     unusedMs: lower(own.unusedMs, policy.unusedMs),
-    // A `maxReceives` of 0 means no limit, so it must not win as the lower value.
+    // A `maxReceives` of 0 means no limit, so leave 0 out when choosing the lower value.
     maxReceives: lower(own.maxReceives || undefined, policy.maxReceives) ?? own.maxReceives,
     overflow: own.overflow ?? policy.overflow,
     deadLetter: deadLetterRouteOf(own) ?? policy.deadLetter ?? own.deadLetter,

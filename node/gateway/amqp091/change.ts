@@ -7,7 +7,7 @@ export interface PropertyChanges {
   /** Changes to fields of the headers table. The value undefined removes a field. */
   headers?: FieldChanges
   replyTo?: string
-  /** Setting this key to undefined removes the `expiration` property. */
+  /** Pass `expiration: undefined` to remove the message's `expiration` property. */
   expiration?: undefined
 }
 

@@ -20,8 +20,8 @@ const modeRequests: Requests = {
   },
 
   async 'channel.close'(channel) {
-    // Wait until the published messages are stored. In confirm mode, the client learns that from publisher confirms
-    // instead. We then skip the wait, which can be long while other peers are down.
+    // Wait until the published messages are stored, which can take long while other peers are down. In confirm mode,
+    // skip the wait, because publisher confirms tell the client which messages are stored.
     if (!channel.isConfirming) await channel.publisher.stored()
     await channel.answerClose()
   },

@@ -21,7 +21,7 @@ const allKeptMax = limits.allClientsBytesMax * keptShare
 const watchMs = 1_000
 
 export interface BudgetOwner {
-  /** Called when the peer may have to pause or resume reading from the client. `Budget.mustPause` has the answer. */
+  /** Called when the result of `Budget.mustPause` may have changed. The owner then pauses or resumes reading. */
   onChange(): void
   /** Called when the shared budget of the peer has room again. */
   onRoom(): void
@@ -133,8 +133,8 @@ export class Budget {
    */
   #wanted = 0
   /**
-   * `#sentAt` is when the client last read output. `#workedAt` is when the client last made progress with a transaction
-   * or with a message that it has only partly sent.
+   * `#sentAt` is when the client last read some of its output. `#workedAt` is when the client last sent more of a
+   * transaction or of an incomplete message.
    */
   #sentAt = 0
   #workedAt = 0
@@ -152,7 +152,7 @@ export class Budget {
 
   /**
    * Adds `bytes` to the memory in use for queued commands and for published messages that are not stored yet. Pass a
-   * negative number when that memory is freed. The client need not do anything for it to be freed.
+   * negative number when that memory is freed.
    */
   hold(bytes: number): void {
     this.#passing += bytes
@@ -241,14 +241,15 @@ export class Budget {
     const passing = this.#passing
     if (this.#wanted > 0 || this.isUnread) return true
     if (passing > limits.clientPublishingBytesMax / (isPaused ? 2 : 1)) return true
-    // If all clients together have reached a limit, pause only the connections that have bytes waiting to be stored. A
-    // connection resumes when its own bytes are stored, so a connection with no such bytes would never resume.
-    // Treat less than 1 byte as none, because callers subtract fractions of bytes, which leaves rounding errors.
+    // If all clients together have reached a limit, pause this connection only if it has bytes waiting to be stored. A
+    // connection resumes when its own bytes are stored, so without such bytes it would stay paused for ever.
+    //
+    // The test is `>= 1` instead of `> 0`, because `passing` is a sum of fractions and can contain rounding errors.
     if (passing >= 1 && (this.#peer.passing > limits.allClientsPublishingBytesMax || this.#peer.isFull)) return true
     return this.#unsent > limits.clientSmallBytes && this.#waitsForPeer()
   }
 
-  /** Whether the client has so much unread output that the peer must not read further requests from it. */
+  /** True if the client has left too much output unread. The peer then stops reading the client's requests. */
   get isUnread(): boolean {
     return this.#unsent > limits.clientBytesMax - keptMax
   }
@@ -261,10 +262,9 @@ export class Budget {
   }
 
   /**
-   * Returns how many bytes of this connection's memory are stalled, meaning that the client has made no progress since
-   * the time `before`. `PeerBudget` first closes the connection with the most stalled bytes.
-   *
-   * Unread output is included only while the shared budget is full. If the total is small, the result is 0.
+   * Returns the number of bytes that are in use for a stalled client. A client is stalled if it has made no progress
+   * since the time `before`. Unread output is included only while the shared budget is full. A small total is returned
+   * as 0.
    */
   stalledBytes(before: number): number {
     const kept = this.#workedAt < before ? this.#kept : 0

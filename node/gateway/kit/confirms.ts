@@ -1,6 +1,6 @@
 /**
- * Sends publisher confirms. Each confirm covers as many messages as possible. Messages can be stored out of publish
- * order, because they go to different queues.
+ * Sends publisher confirms, and combines several into one where possible. Messages that go to different queues may be
+ * stored, and therefore confirmed, in a different order than they were published.
  */
 
 export interface ConfirmsOptions {

@@ -176,9 +176,9 @@ export class ClientConnection implements OpenConnection {
   }
 
   #onHeartbeat({ ms, send }: { ms: number; send(): void }): void {
-    // The peer cannot see the client's heartbeats while reading is paused, so the heartbeat timeout does not apply
-    // then. The exception is a client that has too much unread output (`isUnread`). Such a client must keep reading its
-    // output, or it times out.
+    // While reading is paused, we cannot see the client's heartbeats, so the heartbeat timeout normally does not apply.
+    // It does apply if the client has left too much output unread (`isUnread`). In that case, the client times out when
+    // it stops reading its output.
     const isSilenceExpected = this.#isPaused && !this.budget.isUnread
     if (!isSilenceExpected && this.clock.now() - this.#lastActivityAt > 2 * ms) this.destroy()
     else if (this.outbox.isEmpty) send()
@@ -194,8 +194,8 @@ export class ClientConnection implements OpenConnection {
       reason,
       time: this.clock.now(),
     })
-    // The call to `report` above added a problem to the peer's status, and `end` removes that problem. Remove it at
-    // once, because closing the connection solves it.
+    // `report` has added a warning to the peer's status, and `end()` clears that warning. Clear it immediately, because
+    // closing the connection solves the problem.
     end()
     this.force(why)
     if (!isReading) this.destroy()

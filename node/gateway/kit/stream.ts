@@ -52,7 +52,7 @@ export class SocketStream implements ByteStream {
 
   start({ onData, onSent, onClosed }: StreamEvents): void {
     this.#onSent = onSent
-    // TCP keep-alive detects a dead machine even if its client has turned heartbeats off.
+    // TCP keep-alive detects that the client's machine has died, even if the client has turned heartbeats off.
     this.#socket.setNoDelay(true).setKeepAlive(true, limits.clientKeepAliveMs)
     this.#socket.on('data', onData).once('close', onClosed)
     this.#socket.on('error', () => undefined)

@@ -1,4 +1,4 @@
-/** Polls the peers of the cluster, and finds their names. */
+/** Polls the state of the cluster's peers for the web console, and looks up a peer's name by its id. */
 import type { Member, MeshPeer, PeerId } from '../../types.ts'
 import { lastPolled, usePolled } from './state.ts'
 import { shortId } from './text.ts'

@@ -106,9 +106,9 @@ async function saveSettings(queue: QueueSummary, form: FormData): Promise<void> 
   const before = Object.entries(current).filter(([name]) => name in changes)
   if (before.length === 0) return
   const { options, ...ref } = refOf(queue)
-  // A request to `/v1/queue/stats` also applies the settings in `options`. The peer ignores settings that are the same
-  // as in its previous request, even if another peer has changed the queue since then. So send the current values
-  // first, to make sure that the request with the new values is not a repeat.
+  // A request to `/v1/queue/stats` also applies the settings in `options`. However, the peer ignores those settings if
+  // they equal the last settings that it was sent, even if another peer has changed the queue since then. So send two
+  // requests: first the queue's current values, and then the new values.
   for (const values of [Object.fromEntries(before), changes])
     await post('/v1/queue/stats', { ...ref, options: { ...options, ...values } })
 }

@@ -1,4 +1,4 @@
-/** One user: the password, the administrator role and the permissions. */
+/** The web console's page for one user. An administrator manages the user's password, role and permissions here. */
 import type { UserSummary } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'

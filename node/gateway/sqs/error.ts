@@ -77,7 +77,10 @@ export function noQueue(): SqsError {
   return new SqsError('QueueDoesNotExist', 'The specified queue does not exist.')
 }
 
-/** Translates an error of the core into an SQS error. SDKs retry requests that fail with a status of 500 or above. */
+/**
+ * Translates an error of the core into an SQS error. An error with no SQS equivalent gets a 5xx status, so that SDKs
+ * retry the request.
+ */
 export function sqsErrorOf(error: unknown): SqsError {
   if (error instanceof SqsError) return error
   if (error instanceof BrokerError && error.refusal === 'quota')

@@ -1,4 +1,4 @@
-/** StartMessageMoveTask, ListMessageMoveTasks and CancelMessageMoveTask. */
+/** Implements the SQS actions `StartMessageMoveTask`, `ListMessageMoveTasks` and `CancelMessageMoveTask`. */
 import type { Call } from './call.ts'
 import { SqsError } from './error.ts'
 import { integerIn, neededText, textIn } from './input.ts'

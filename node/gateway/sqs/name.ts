@@ -15,9 +15,9 @@ const isAccount = (name: string) => /^\d{12}$/.test(name) && name !== defaultAcc
 /**
  * Returns the namespace in which a request runs. `named` is the AWS account id in the request, if any.
  *
- * A namespace whose name has twelve digits represents an AWS account. A user without such a namespace always gets the
- * default namespace, whichever account the request names. Applications can therefore keep using their old Amazon queue
- * URLs.
+ * A namespace whose name has twelve digits represents an AWS account. If the user has no such namespace, `named` is
+ * ignored and the default namespace is used. An application that has migrated from Amazon can therefore keep its old
+ * queue URLs, which contain its AWS account id.
  */
 export function namespaceFor(user: User, named = ''): string {
   const own = user.namespaces.find(isAccount)
@@ -78,7 +78,7 @@ export function queueInUrl(user: User, url: string | undefined): string {
   return storedIn(namespaceFor(user, levels.at(-2)), name)
 }
 
-/** Returns the stored name of the queue in an ARN, or an empty string if `arn` is not the ARN of a queue. */
+/** Converts a queue's ARN to the queue's stored name. Returns an empty string if `arn` is not the ARN of a queue. */
 export function queueInArn(user: User, arn: unknown): string {
   const name = nameInArn(arn)
   return name === undefined ? '' : storedIn(namespaceFor(user, String(arn).split(':')[4]), name)

@@ -23,7 +23,7 @@ const listElements = new Map(
     Results: 'ListMessageMoveTasksResultEntry',
   }),
 )
-/** The lists that have a different name in the JSON form of the Query protocol. */
+/** Two lists are renamed when a response of the Query protocol is written as JSON. This map holds the new names. */
 const jsonNames = new Map(Object.entries({ Messages: 'messages', QueueUrls: 'queueUrls' }))
 
 export const xmlAnswers: Writer = {

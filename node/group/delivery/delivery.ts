@@ -77,8 +77,8 @@ export interface DeliveryTarget {
   /** The borrowing member, or undefined for a local consumer. */
   readonly to?: PeerId
   /**
-   * True if the target may have several records of one key in flight. By default, each record waits until the previous
-   * one is settled.
+   * True if the target may have several records of one key in flight. By default, a record is not delivered until the
+   * previous record with the same key is settled.
    */
   readonly takesRuns?: boolean
   /**
@@ -108,8 +108,8 @@ export interface Recipient {
    */
   lowAt?: number
   /**
-   * Until this time, the dispatcher prefers other recipients for records whose visibility timeout has expired. It is
-   * set when this recipient fails to settle a record in time.
+   * Set to a future time when this recipient lets a record's visibility timeout expire. Until that time, the dispatcher
+   * prefers to redeliver timed-out records to other recipients.
    */
   lateUntil: number
   last?: Promise<void>
@@ -123,8 +123,9 @@ export interface Settler<D> {
    */
   ack(delivery: D, isPatient?: boolean): Promise<void>
   /**
-   * Gives the record back for redelivery. On the last allowed attempt, the record becomes a dead letter instead. If
-   * this peer delivered that attempt, the returned promise resolves only when the dead letter is stored.
+   * Gives the record back for redelivery. If this was the last allowed attempt, the record becomes a dead letter
+   * instead. In that case, the returned promise waits until the dead letter is stored, unless another peer delivered
+   * the record.
    */
   nack(delivery: D, delayMs: number): Promise<void>
   /** Makes the record a dead letter, and resolves once the dead letter is stored. If storing fails, it is retried. */

@@ -27,8 +27,8 @@ const peer = z
   .transform((text) => text as PeerId)
 const range = z.tuple([count, count]).refine(([from, to]) => from < to)
 /**
- * The maximum number of recent deliveries in a snapshot. They come from `DoubleDeliveries`, which has two maps of
- * deliveries, hence the factor 2.
+ * The maximum number of recent deliveries in a snapshot. The factor is 2 because the snapshot contains the entries of
+ * both maps of the class `DoubleDeliveries`.
  */
 const recentDeliveriesMax = 2 * (limits.groupDeliveriesMax + limits.groupWorkMax)
 /**
@@ -125,7 +125,10 @@ const recentDeliveries = z.array(z.tuple([peer, feed, z.array(z.tuple([slot, ind
 })
 
 const delay = z.number().min(0).max(limits.groupExtendMsMax)
-/** [feed, index, attempt, term, delay or extension in ms] */
+/**
+ * The records that a borrower nacks or extends. Each entry is [feed, index, attempt, term, ms], where `ms` is the delay
+ * of the nack or the length of the extension.
+ */
 const returned = z.array(z.tuple([feed, count, count, count, delay])).max(limits.groupConcurrencyMax)
 
 const message = z.discriminatedUnion('type', [
@@ -200,8 +203,9 @@ const message = z.discriminatedUnion('type', [
     id: count,
     visibilityMs: z.number().positive().max(limits.groupExtendMsMax),
     /**
-     * Each entry is [slot, feed, batch number, index, from, attempt, term]. Acknowledging the record covers the feed's
-     * indexes from `from` to `index`. The slot has no other record in that range.
+     * The lent records. Each entry is [slot, feed, batch number, index, from, attempt, term]. Between the indexes
+     * `from` and `index`, the feed has no other record of this slot. The record's acknowledgement can therefore cover
+     * that whole range.
      */
     records: z.array(z.tuple([slot, feed, count, count, count, count, count])).max(limits.groupConcurrencyMax),
   }),
@@ -215,7 +219,10 @@ const message = z.discriminatedUnion('type', [
      * position in the queue.
      */
     keepPlace: z.literal(true).optional(),
-    /** Set if the lender must move these records to the dead letters, because the borrower could not. */
+    /**
+     * Set if a consumer rejected these records, but the borrower failed to store them as dead letters. The lender then
+     * stores the dead letters instead.
+     */
     rejected: z.literal(true).optional(),
   }),
   /** Announces whether the author has an open subscription on the topic of this queue. */
@@ -290,8 +297,8 @@ export interface DeliveriesMessage {
   /** The visibility timeout of the delivered records. It stays in force even if the author of this message dies. */
   visibilityMs?: number
   /**
-   * Set if an application acknowledged the records by their receipts. In that case, the records were not delivered by
-   * the author of this message.
+   * Set if this message's author acknowledges records that it did not deliver itself. That happens when an application
+   * uses a receipt from another peer.
    */
   byReceipt?: true
 }

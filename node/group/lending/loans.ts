@@ -11,8 +11,8 @@ import type { Indexes } from '../progress/indexes.ts'
 
 const returnedMs = 1_000
 /**
- * A borrower's nack or extension can reach us before the lender's `lend` message. We keep it for this long, to apply it
- * when the `lend` message arrives. The value is an estimate.
+ * How long we keep a borrower's nack or extension that reaches us before the lender's `lend` message. We apply the nack
+ * or extension when the `lend` message arrives. The value is an estimate.
  */
 const earlyMs = 10_000
 
@@ -50,11 +50,14 @@ interface HeldRecord {
   by: PeerId | undefined
   until: number
   attempts?: number
-  /** The number of open loans of this record with the same borrower and the same attempt number. Default: 1. */
+  /**
+   * The same member can borrow this record more than once under the same attempt number. This field is the number of
+   * those loans that have not ended. The default is 1.
+   */
   loans?: number
   /**
-   * The member that delivered the record, followed by the record's borrower, if any. Only these members can announce
-   * that the delivery has ended. Such an announcement allows redelivery before `until`.
+   * The member that delivered the record and, if the record was lent, its borrower. If one of these members announces
+   * that the delivery has ended, the record may be redelivered before `until`.
    */
   witnesses?: readonly (PeerId | undefined)[]
   /**
@@ -80,8 +83,8 @@ export class Loans {
   }
 
   /**
-   * The last time at which we failed to track a record, for example because `#held` was full. A record that was
-   * delivered before this time may be in flight without our knowledge.
+   * The last time at which we failed to track a record, for example because too many records were being tracked. A
+   * record that was delivered before this time may be in flight without our knowledge.
    */
   get missedAt(): number {
     return this.#missedAt
@@ -136,8 +139,9 @@ export class Loans {
       const until = since + ms
       const id = `${feed}/${index}`
       if (ms > 0 && until <= now) {
-        // The announced delay is already over, so another member may have redelivered the record by now. We must keep
-        // tracking such a redelivery. So end the tracked delivery only if it belongs to the message's author, `from`.
+        // This message arrived after its delay had already ended, so another member may have redelivered the record
+        // since. Do not end that newer delivery. End the delivery that we track only if the message's author, `from`,
+        // made it.
         if (from !== undefined && this.#held.get(id)?.witnesses?.includes(from)) this.#end(feed, index, from)
         continue
       }
@@ -234,8 +238,8 @@ export class Loans {
     for (const [key, { reportedAt }] of this.#early) if (reportedAt < now - earlyMs) this.#early.delete(key)
     for (const [id, { feed, index, by, until }] of this.#held) {
       const isOver = until <= now
-      // After an entry has timed out, keep it for another `returnedMs`. The method `returned()` needs the entry to list
-      // the records that recently became deliverable again.
+      // Keep an expired entry for another `returnedMs`, so that the method `returned()` can still report that the
+      // record has become deliverable again.
       if (isOver ? until > now - returnedMs : by === undefined || !isDead(by)) continue
       this.#held.delete(id)
       if (!isOver) onRescheduled(feed, index, now)
@@ -276,8 +280,8 @@ export class Loans {
     const held = this.#held.get(id)
     if (held === undefined || held.by !== undefined) return
     const { witnesses, rival } = held
-    // An expired entry no longer prevents delivery, but keep it so that `returned()` still lists the record. A
-    // `receive()` call checks that list before it concludes that the queue is empty.
+    // Keep an expired entry, so that the method `returned()` can still report that the record is deliverable again. A
+    // queue's `receive()` calls that method before it concludes that the queue is empty.
     if (held.attempts !== undefined && held.until <= this.#options.clock.now()) return
     if (witnesses !== undefined && !witnesses.includes(from)) {
       if (rival?.witnesses?.includes(from)) held.rival = undefined

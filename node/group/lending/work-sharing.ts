@@ -25,8 +25,8 @@ interface MemberCounts extends Counts {
   ready: number
   run?: number | undefined
   /**
-   * The latest period in which the member had records in flight. `until` is the time of the member's last report of
-   * such records, plus one lease duration.
+   * The latest period in which the member had records in flight. The period ends (`until`) one lease duration after the
+   * member last reported having records in flight.
    */
   busy?: { since: number; until: number } | undefined
 }
@@ -103,8 +103,8 @@ export class WorkSharing {
   /**
    * Handles a `work` message, in which member `by` announces delivery attempts and its number of ready records.
    *
-   * `isServing` is true if the member has just delivered records. We then mark the member as busy. Heartbeats alone
-   * would miss records that are delivered and acknowledged between two heartbeats.
+   * `isServing` is true if the member has just delivered records. We then mark the member as busy. Its heartbeats may
+   * never show it as busy, because a record can be delivered and acknowledged between two heartbeats.
    */
   onDeliveries(by: PeerId, ready: number, isServing: boolean): void {
     const known = this.#counts.get(by)

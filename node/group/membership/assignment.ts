@@ -1,6 +1,6 @@
 /**
- * Computes which live member should hold each slot. The assignment is recomputed before each heartbeat. Pure. See
- * docs/architecture/groups.md, "Slots".
+ * Computes which live member should hold each slot. The assignment is recomputed before each heartbeat. This file does
+ * no I/O and reads no clock. See docs/architecture/groups.md, "Slots".
  */
 import type { PeerId } from '../../types.ts'
 import type { Liveness } from './liveness.ts'
@@ -85,8 +85,8 @@ export class Assignment {
     const coming = active.filter((peer) => claimants.includes(peer) || liveness.isNewcomer(peer, now))
     const hasNewcomers = slotCount > 1 && coming.length > claimants.length
     this.#withNewcomers = hasNewcomers ? assign(coming, slotCount, { sharesOf }) : this.#now
-    // Set the heirs even if `hasSuspects` is false. `hasSuspects` ignores members that are leaving the group. Such a
-    // member may die before it has handed over its slots, and those slots then need heirs.
+    // Slots need heirs even if `hasSuspects` is false. A member that is leaving the group never sets that flag, but may
+    // still die before it has handed over its slots.
     const heirs = hasSuspects ? assign(onTime, slotCount, { sharesOf }) : this.#now
     this.#heirs = hasHeirs ? heirs : []
     this.#claimants = claimants

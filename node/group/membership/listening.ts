@@ -50,7 +50,7 @@ export class Listening {
   }
 
   /**
-   * False while we wait for the control messages of a peer that may be a member. See rule 3 in
+   * Returns false while we are waiting for control messages from a peer that may be a member of the group. See
    * docs/architecture/groups.md, "Joining a group".
    */
   isEveryoneKnown(now: number): boolean {
@@ -67,7 +67,7 @@ export class Listening {
     this.#strangersUntilMax = now + this.#leaseMs
     this.#listenToMembers(now)
     // Wait briefly before claiming slots, so that members that start together see each other's first heartbeat. Each
-    // member then claims only its share of the slots (rule 4 of "Joining a group").
+    // member then claims only its share of the slots.
     if (hasPeers) this.#until = Math.max(this.#until, now + limits.groupMeetBeats * this.#beatMs)
   }
 
@@ -77,8 +77,8 @@ export class Listening {
     if (Number.isFinite(this.#tickedAt) && missedMs > this.#beatMs) {
       this.#liveness.excuseSilence(missedMs, now)
       this.#firstBeat = nextBeat
-      // Other members may have joined while our process was paused. So wait for a full lease before claiming slots,
-      // even if we knew no members before.
+      // If our process was paused after we joined the group, we may have missed other members that joined during the
+      // pause. So wait for a full lease before claiming slots.
       if (this.#tickedAt >= this.#enteredAt) this.listenForLease(now)
       else this.#listenToMembers(now)
     } else if (this.#isDiskFull(now, writtenAt)) {
@@ -131,9 +131,9 @@ export class Listening {
   /**
    * Whether we have been unable to write heartbeats for so long that the disk is probably full.
    *
-   * With a full disk, we cannot store other members' heartbeats either, and would wrongly consider those members dead.
-   * Their leases may appear to expire up to one interval before ours. So this returns true one interval before our own
-   * lease expires.
+   * A full disk also keeps us from storing other members' heartbeats, so those members would soon look dead to us. The
+   * first of them could look dead one interval before our own lease expires. This method therefore starts to return
+   * true at that time.
    */
   #isDiskFull(now: number, writtenAt: number): boolean {
     const since = Math.max(writtenAt, this.#enteredAt)

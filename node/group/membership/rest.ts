@@ -89,8 +89,8 @@ export class Rest implements RestingMember, IdleMember {
     }
     this.#idleSince ??= clock.now()
     pulses.parking.onIdleBeat(this)
-    // The leases of a parked member must expire. So do not park if our last heartbeat has the `rests` field. That field
-    // makes other members treat us as alive for as long as our peer runs.
+    // Do not park if our last heartbeat has the `rests` field. Parking is meant to let our leases expire, but that
+    // field makes other members treat us as alive for as long as our peer runs.
     const isRestless = clock.now() - this.#idleSince >= limits.groupRestlessMs && this.#lastBeat?.rests === undefined
     if (!isRestless || !pulses.park(this)) return false
     heartbeat.rest()
@@ -140,8 +140,8 @@ export class Rest implements RestingMember, IdleMember {
   }
 
   /**
-   * Call this when our process continues after a pause. Our leases then count as last renewed by the pulse (peer-wide
-   * heartbeat) that our peer sent before the pause, so they may have expired.
+   * Call this when our process continues after a pause. Our leases may have expired, because our peer sent no pulses
+   * during the pause. This method tells the roster to measure the leases from the last pulse.
    */
   onPause(): void {
     const { roster, clock } = this.#options

@@ -19,8 +19,8 @@ export interface RivalsOptions {
 
 const pollMs = 20
 /**
- * The longest time that `confirmKnown` waits for the set of peers to stop changing. `confirmKnown` lets a claimant skip
- * the normal wait for rivals. After this long, that wait is over anyway.
+ * The longest time that `confirmKnown` waits for the set of peers to stop changing. Waiting longer would gain nothing,
+ * because after about this long a claimant may take its slot without `confirmKnown`.
  */
 const readyMs = 1_500
 const answerMs = 1_000
@@ -66,8 +66,8 @@ export class Rivals {
       this.#ready = undefined
     })
     await this.#ready
-    // Fetch the control messages of every friend, so that we see all claims that were written so far. A friend that
-    // writes a claim later must fetch our messages before it takes the slot. That friend then sees our claim.
+    // Fetch the control messages of every friend, so that we see all claims that were written so far. If a friend
+    // writes a claim later, that friend sees our claim, because it also fetches our messages before it takes the slot.
     const haveAnswered = this.#isReady && (await sync.settled(control, answerMs, 'level'))
     return haveAnswered && this.#isReady && sync.unanswered(control).length === 0
   }

@@ -147,8 +147,8 @@ export class PatternMember {
   }
 
   #join(topic: TopicName, from: () => Promise<GroupPosition>): void {
-    // Do nothing if we are already a member of this topic's group. If that member is closed, the topic was deleted, so
-    // join again with a new member.
+    // Do nothing if we already have an open member for this topic. A closed member belongs to a topic that was deleted,
+    // and is replaced below.
     if (this.#members.get(topic)?.isClosed === false) return
     const { name, options } = this.#options
     try {

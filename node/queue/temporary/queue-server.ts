@@ -94,8 +94,8 @@ export class QueueServer {
   }
 
   /**
-   * Ends the consumers that a stopped process of `peer` has left behind, and requeues their records. A `run` number
-   * identifies the process that started a consumer. `isOver(run)` must return true if that process has stopped.
+   * Ends the consumers that a stopped process of `peer` has left behind, and requeues their records. Each consumer has
+   * a `run` number, which identifies the process that started it. `isOver(run)` says whether that process has stopped.
    */
   endRuns(peer: PeerId, isOver: (run: number | undefined) => boolean): void {
     for (const [id, holder] of this.#holders) {
@@ -103,7 +103,7 @@ export class QueueServer {
       this.#holders.delete(id)
       end(holder)
       for (const record of holder.records.values()) record.nack()
-      // Tell the peer that its consumer has ended. The peer seems to have stopped, but may only be unreachable.
+      // Notify the peer that its consumer has ended, in case the peer is still running and was only unreachable.
       this.#options.reply(peer, { re: 'gone', id })
     }
   }

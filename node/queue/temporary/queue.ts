@@ -161,7 +161,10 @@ export class TemporaryQueue implements SharedQueue {
     return true
   }
 
-  /** As in RabbitMQ, a message must fit into the queue even if a consumer could take it immediately. */
+  /**
+   * Whether the message fits within the queue's length and size limits. As in RabbitMQ, the limits apply even if a
+   * consumer could take the message immediately.
+   */
   #hasRoomFor(value: Uint8Array): boolean {
     const { maxLength = never, maxBytes = never } = this.#rules
     this.#dropExpired()
@@ -182,8 +185,8 @@ export class TemporaryQueue implements SharedQueue {
       this.#consumers.splice(at, 1)
       if (this.#consumers.length === 0 && this.#rules.autoDelete) return this.delete()
       this.touch()
-      // Do not deliver to the next active consumer yet. The consumer that is leaving may still requeue records in this
-      // turn of the event loop, and those records must be delivered first.
+      // Defer delivery to the next active consumer. The consumer that is leaving may still requeue records in this turn
+      // of the event loop, and the next consumer should get those records first.
       if (this.#rules.singleActive) this.#deliverSoon()
     }
   }

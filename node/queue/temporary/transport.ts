@@ -27,9 +27,8 @@ export interface QueueTransportOptions {
 }
 
 /**
- * The prefix of the names of inbox topics. The first release (a641435) already treats topics that begin with
- * `$replies.` as transient, so inboxes begin with that too. The second part is chosen so that it is unlikely to match
- * the name of an application's request topic.
+ * The name prefix of all inbox topics. It begins with `$replies.`, so that even the first release (a641435) treats
+ * inboxes as transient topics. The rest of the prefix is unlikely to clash with the name of an application's topic.
  */
 const inboxes = passingTopicOf('$replies.', '-temporary-queues-')
 
