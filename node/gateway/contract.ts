@@ -13,8 +13,8 @@ import type { Peer, QueueOptions } from '../types.ts'
 export type { Broker, Clock, QueueRegistry, Timer }
 
 /**
- * A durable queue for a protocol such as SQS. Its clients poll for messages, and can settle a message from any
- * connection by sending the message's receipt.
+ * A durable queue for a protocol in which clients poll for messages, such as SQS. A client can settle a message from
+ * any connection by sending the message's receipt.
  */
 export type PolledQueue = PublicQueue<Uint8Array>
 export type PolledRecord = DeliveredRecord<Uint8Array>

@@ -68,8 +68,8 @@ export class VoterChoice {
     if (leader !== undefined && members.cardOf(peerOf(leader))?.storage === undefined) return false
     if (!desired.some((voter) => isThere(voter) && members.departureOf(peerOf(voter)) === undefined)) return false
     const isOther = desired.length !== voters.length || desired.some((voter) => !voters.includes(voter))
-    // With exactly two desired replicas, the second is a standby that never votes. `desired` can then differ from
-    // `voters` although no change is pending.
+    // If `desired` has exactly two replicas, the second replica is a standby that never becomes a voter. In that case,
+    // a difference between `desired` and `voters` does not mean that the voters are about to change.
     const isChanging = (isOther && desired.length !== 2) || electors.length !== voters.length
     return isChanging || isLeading || leader === undefined
   }

@@ -77,8 +77,8 @@ export class Seats {
       await usage.decided(queue)
       if (isSingleActive ? isExclusive : this.#isTaken(queue)) throw this.#inUse(queue)
       if (isExclusive) return this.#admitExclusive(queue, candidate, count)
-      // Wait while any peer is deciding whether to delete the queue. This check is repeated because a peer may have
-      // started a new decision during the `await` above.
+      // Wait while any peer is deciding whether to delete the queue. Check in a loop, because a peer may start a new
+      // decision during each `await`.
       for (let deciding = usage.decided(queue); deciding; deciding = usage.decided(queue)) await deciding
       count()
       if (!isSingleActive || hasLeft) return
@@ -128,8 +128,8 @@ export class Seats {
   }
 
   /**
-   * For a queue with the `singleActive` rule, activates the first consumer that is waiting on this peer. Before that,
-   * the peer must acquire the exclusive right to consume from the queue.
+   * Acquires the exclusive right to consume from a queue that has the `singleActive` rule. Then activates the first
+   * consumer that is waiting on this peer.
    */
   #advance(queue: TopicName): void {
     const [first] = this.#candidates.get(queue) ?? []

@@ -1,4 +1,4 @@
-/** An AMQP connection: the handshake, its channels, heartbeats, and closing. */
+/** Implements an AMQP connection. It performs the handshake, owns the channels, and handles heartbeats and closing. */
 import assert from 'node:assert/strict'
 import type { Broker } from '../../broker/broker.ts'
 import type { Scope } from '../../broker/scope.ts'
@@ -22,9 +22,9 @@ import { Outbox } from './outbox.ts'
 const greeting = Buffer.from('AMQP\0\0\x09\x01', 'latin1')
 
 /**
- * The server presents itself as RabbitMQ 3.13, because client libraries check the product and its version.
- * For example, Celery uses a channel-wide prefetch limit only with RabbitMQ 3.3 to 3.13. With a per-consumer limit,
- * tasks that are scheduled for later would block the other tasks of a Celery worker.
+ * The server presents itself as RabbitMQ 3.13, because client libraries check the product and its version. For example,
+ * Celery uses a channel-wide prefetch limit only with RabbitMQ 3.3 to 3.13. With other versions, Celery uses a
+ * per-consumer limit, and tasks that are scheduled for later then block a worker's other tasks.
  */
 const product = { product: 'RabbitMQ', version: '3.13.7', platform: 'Node.js', information: `Grapevine ${version}` }
 
@@ -80,7 +80,7 @@ export class Connection implements Session, Conversation {
     client.served.holds(() => this.#sum(({ deliveries }) => deliveries.heldCount))
   }
 
-  /** The client's access to its vhost. It is always set here, because channels exist only after `connection.open`. */
+  /** The client's access to its vhost. Read this only after `connection.open`, which sets the scope. */
   get scope(): Scope {
     assert(this.#scope !== undefined)
     return this.#scope

@@ -37,8 +37,8 @@ export class Gets {
   }
 
   /**
-   * Ends the wait of all queued `basic.get` requests. Close the channels first, so that those requests do nothing when
-   * they run.
+   * Lets all waiting `basic.get` requests run. The caller must close the channels first, so that those requests have no
+   * effect.
    */
   close(): void {
     this.#isClosed = true

@@ -17,7 +17,7 @@ import type { Properties } from './methods.ts'
 /** The header that holds the original encoded properties, in base64. */
 const exactHeader = 'grapevine-amqp'
 
-/** Most messages have the default AMQP properties. Such a message is stored as a record without headers. */
+/** A message with the default AMQP properties is stored as a record without headers. This is the usual case. */
 const noHeaders: Headers = {}
 const defaultProperties = propertiesOf(noHeaders)
 

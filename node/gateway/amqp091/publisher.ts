@@ -57,7 +57,10 @@ export class Publisher {
     this.producer = parts.scope.producer({ outcomes, hold: parts.hold })
   }
 
-  /** Publishes a message. Returns a promise if the next message must wait. Throws `AmqpError` or `BrokerError`. */
+  /**
+   * Publishes a message. If this method returns a promise, the caller must await it before publishing the next message.
+   * Throws `AmqpError` or `BrokerError`.
+   */
   publish(publish: Publish, content: Content): void | Promise<void> {
     if (publish.immediate) throw new AmqpError('NOT_IMPLEMENTED', 'immediate=true')
     const read = this.#properties.read(content.properties as Buffer)

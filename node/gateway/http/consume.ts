@@ -63,8 +63,8 @@ class ConsumerSession {
   #records: Deliveries | undefined
   #sent = 0
   /**
-   * When we began to wait for the client to pass a record to its application. Each `taken` message from the client
-   * resets this time. So does sending a record to a client that has no other records waiting.
+   * The time since which we have been waiting for the client to pass a record to its application. It is reset when the
+   * client sends `taken`, and when we send a record to a client that has no other records waiting.
    */
   #takenAt = 0
   /**
@@ -72,11 +72,11 @@ class ConsumerSession {
    */
   #aliveAt = 0
   /**
-   * Requeues a record for which the client has sent no `taken` message. That message means that the application has
-   * received the record. Without it, the delivery normally does not count as an attempt.
+   * A client sends `taken` when its application has received a record. This function requeues a record for which no
+   * `taken` has arrived.
    *
-   * However, some clients never send `taken`. So the delivery does count, unless we know that this client sends
-   * `taken`. We know that if the client has sent `taken` before, or if it accepts batches.
+   * The delivery does not count as an attempt if the client accepts batches or has sent `taken` before. For any other
+   * client the delivery counts, because some clients never send `taken`.
    */
   #returnUntaken: (record: BrokerRecord) => void
   #settlingCount = 0

@@ -127,8 +127,8 @@ const deliveryRanges = z
 /**
  * The messages from a consumer to the peer. If a message has an `id`, the peer's answer has the same `id`.
  * - `taken` lists the records that the client has passed to the application.
- * - `ask` requests more records after a pause. The peer pauses delivery if the application has not accepted a record
- *   for a long time.
+ * - `ask` tells the peer to resume delivery. The peer suspends delivery when the application has taken no record for a
+ *   long time.
  */
 export const consumerMessage = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('taken'), numbers: deliveryNumbers }),

@@ -47,8 +47,7 @@ class ReadSession {
   #open(text: string): void {
     this.#isOpen = true
     void this.#deliver(parseJson(text, readOpening)).then(
-      // The stream of records has ended without a failure. Close the socket without sending an error. The client then
-      // reconnects.
+      // The stream of records has ended without a failure. Close the socket normally, so that the client reconnects.
       () => this.#channel.close(),
       (error) => {
         this.#channel.send({ type: 'error', ...failureOf(error) })

@@ -1,4 +1,4 @@
-/** The protocols that this peer serves, and the clients that use them. */
+/** The console page that lists the protocols that this peer serves, and the clients of each protocol. */
 import type { ServedClient, ServedProtocol } from '../../types.ts'
 import { Empty, Loading, Title } from './parts.tsx'
 import { useStatus } from './state.ts'

@@ -46,7 +46,7 @@ export class Drawing {
   constructor(place: HTMLElement, onChoose: (id: string) => void) {
     this.#place = place
     this.#graph = new ForceGraph<Node, Link>(place)
-      // The library inserts this label as HTML without escaping it, so the label must not contain the peer's name.
+      // Show the peer's id instead of its name. A name could contain HTML, and the library does not escape the label.
       .nodeLabel(({ peer }) => `${peer.id}, ${peer.friends.length} connections`)
       .linkLabel(({ rttMs }) => ms(rttMs))
       .nodeCanvasObject((node, context, scale) => this.#paint(node, context, scale))

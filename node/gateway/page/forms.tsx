@@ -1,4 +1,4 @@
-/** Dialogs, forms and their fields. */
+/** Provides the dialogs, forms and input fields of the web console. */
 import type { ComponentChildren } from 'preact'
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Failure } from './parts.tsx'
@@ -89,7 +89,7 @@ export function SettingsForm({ act, children }: { act: Act; children: ComponentC
   )
 }
 
-/** The name of a new topic, queue, exchange or log. */
+/** The input field for the name of a new topic, queue, exchange or log. */
 export function NameField() {
   return (
     <label>

@@ -1,4 +1,4 @@
-/** One queue: its depth, rules, bindings, messages and consumers. */
+/** The console page for one queue. It shows the queue's depth, rules, bindings, messages and consumers. */
 import type { QueueSummary, Receipt } from '../../types.ts'
 import type { Rules } from '../http/health.ts'
 import { place } from './address.ts'

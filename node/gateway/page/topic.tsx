@@ -1,4 +1,4 @@
-/** One topic: its records, its groups and subscriptions, and its settings. */
+/** The console page for one topic. It shows the topic's records, groups, subscriptions and settings. */
 import type { SubscriptionSummary } from '../http/broker.ts'
 import { place } from './address.ts'
 import { post } from './api.ts'

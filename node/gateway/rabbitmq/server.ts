@@ -115,7 +115,7 @@ async function userOf(access: Access, { headers, socket }: IncomingMessage): Pro
   const { origin, host, authorization = '' } = headers
   if (origin !== undefined && (!URL.canParse(origin) || new URL(origin).host !== host))
     throw new AmqpError('ACCESS_REFUSED', 'requests from pages of other origins are refused')
-  // Reply with a challenge, because many clients send their password only after a 401.
+  // If the request has no credentials, reply with status 401. Many clients send their password only after a 401.
   if (authorization === '') throw loginRefusal('PLAIN')
   const [, name = '', password = ''] =
     /^([^:]*):(.*)$/s.exec(Buffer.from(authorization.replace(/^Basic /i, ''), 'base64').toString()) ?? []

@@ -1,4 +1,4 @@
-/** When a sent message is a duplicate, the response has the ids of the original message, as in SQS. */
+/** Finds the original of a duplicate message. As in SQS, the response to a duplicate has the original's ids. */
 import type { Receipt } from '../../types.ts'
 import { messageIdOf, sqsHeaders } from './message.ts'
 import type { Queues, SqsQueue } from './queues.ts'

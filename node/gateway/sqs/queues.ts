@@ -162,9 +162,9 @@ export class Queues {
     await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now }, changes)
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
     const { visibilityMs, maxReceives, deadLetter } = (await core.stats()).settings
-    // The core applies the options of `#open` only if they differ from the options that this peer passed last time. But
-    // another peer may have changed the queue's settings since then. So open the queue with its current settings first,
-    // which makes the core treat the second call as a change.
+    // The core applies the options of `#open` only if they differ from the options of this peer's previous call. Our
+    // new options may equal those previous options, even though another peer has changed the queue in between. So open
+    // the queue with its current settings first. The core then treats the second call as a change.
     await this.#open(name, { visibilityMs, maxReceives, deadLetter })
     await this.#open(name, coreOptionsOf(name, attributes))
   }
@@ -295,7 +295,7 @@ export function attributesOf({ name, settings, rules }: SqsQueue): Attributes {
 function coreOptionsOf(name: string, stored: Attributes): Omit<QueueOptions, 'codec'> {
   const attributes = { ...usualOf(name), ...stored }
   const policy = redrivePolicyOf(name, attributes.RedrivePolicy)
-  // Messages are redelivered until they expire if the queue has no redrive policy. The same applies if the policy names
+  // If the queue has no redrive policy, its messages are redelivered until they expire. A policy is ignored if it names
   // the queue itself as the dead-letter queue.
   const { deadLetter, maxReceives = 0 } = (policy?.deadLetter === name ? undefined : policy) ?? {}
   return {

@@ -1,4 +1,4 @@
-/** TagQueue, UntagQueue and ListQueueTags. */
+/** Implements the SQS actions TagQueue, UntagQueue and ListQueueTags. */
 import { type Call, queueOf } from './call.ts'
 import { SqsError } from './error.ts'
 import { textMapIn, textsIn } from './input.ts'

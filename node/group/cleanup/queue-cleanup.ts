@@ -86,9 +86,9 @@ export class QueueCleanup {
   }
 
   /**
-   * Starts storing the given control topics on this peer. Each control topic shows that another group or a subscription
-   * reads a queue's topic. By storing the control topic, this peer still knows about that reader after a restart or
-   * during a network partition.
+   * Starts storing the given control topics on this peer. Each control topic belongs to an additional reader of a
+   * queue's topic (another group or a subscription). The stored copy lets this peer remember that reader after a
+   * restart or during a network partition.
    */
   #remember(controls: readonly TopicName[]): void {
     const { placement, registry } = this.#parts

@@ -158,7 +158,8 @@ export class Consumer<T>
   }
 
   onOffer(): void {
-    // Answer any waiting `next()` calls first. The application may have room again after settling a borrowed record.
+    // This method also runs after a borrowed record is settled. A waiting `next()` call may then be within the
+    // concurrency limit again, so answer such calls first.
     this.#serve()
     // Borrow in a later microtask. The dispatcher can then first assign records from the slots that our own member
     // holds.
@@ -278,9 +279,9 @@ export class Consumer<T>
   }
 
   /**
-   * Asks the dispatcher for more records if this consumer's buffer is empty or half empty. Called only if the
-   * concurrency is unlimited. Such a consumer must keep receiving records even if it acknowledges none, so its buffer
-   * cannot rely on acknowledgements to trigger a refill.
+   * Asks the dispatcher for more records if this consumer's buffer is empty or half empty. Normally an acknowledgement
+   * triggers a refill. This method is used only for a consumer with unlimited concurrency, which must keep receiving
+   * records even if it acknowledges none.
    */
   #refill(dispatcher: Dispatcher): void {
     if (this.#ready === 0 || this.#ready === limits.groupConcurrencyMax / 2) dispatcher.serve()

@@ -53,8 +53,8 @@ export class DeadLetterMover {
   }
 
   /**
-   * Turns rejected and expired records into dead letters, as well as records that have reached the delivery limit.
-   * Returns a promise for the end of that work, or undefined if there are no such records.
+   * Moves records to the dead letters if they were rejected, have expired, or have reached the delivery limit. Returns
+   * a promise that resolves when the move has ended, or undefined if there are no such records.
    */
   moveDead(): Promise<unknown> | undefined {
     const { backlog, settings, clock, ackTermOf, attemptsOf } = this.#options
@@ -81,9 +81,9 @@ export class DeadLetterMover {
     try {
       await moveToDeadLetters(loaded, reason, attempts).finally(() => this.#moving.delete(delivery))
       if (delivery.assignedTo !== undefined && ackTermOf(delivery.slot) === delivery.term) await finish(delivery)
-      // Otherwise we have lost the slot. Write the acknowledgement anyway, so that the new holder does not create a
-      // second dead letter. But skip the write if a seek has happened since the delivery. The acknowledgement may
-      // include earlier records, which the group must receive again after the seek.
+      // We have lost the slot. Write the acknowledgement anyway, so that the new holder does not create a second dead
+      // letter. But skip the write if a seek has happened since the delivery. An acknowledgement covers a range of
+      // indexes, so it could also cover records that the group must receive again after the seek.
       else if (!backlog.isFromBeforeSeek(delivery)) await deliveryLog.logAck(delivery).written
     } catch {
       requeue(delivery, limits.groupRetryMs)

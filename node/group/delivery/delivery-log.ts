@@ -249,8 +249,8 @@ export class DeliveryLog {
 /**
  * Encodes the attempts and acknowledgements, grouped by feed.
  *
- * Also sets `announcedAttempt` on each delivery. This cannot wait until the write ends. An attempt may be withdrawn
- * during the write, and the withdrawal must state the announced number.
+ * Also stores the announced attempt number in each delivery's `announcedAttempt`. That number is needed to withdraw an
+ * attempt that no application received, which can happen before the write has ended.
  */
 function feedsOf(attempts: readonly Delivery[], acks: readonly Ack[], progress: Progress): FeedDeliveries[] {
   const feeds = new Map<FeedId, FeedDeliveries>()

@@ -76,8 +76,8 @@ export class DeliveryOrder {
     // The record may have used its last attempt. If so, it must become a dead letter now, without waiting for the other
     // in-flight records of its key.
     if (lane.out > 0 && isDeadLetterCandidate(record)) this.deadLetterCandidates.push(record)
-    // With the SQS-style setting `keepInFlight`, a lane goes behind the other ready lanes if its record has timed out.
-    // This keeps the lane from holding up the other lanes again.
+    // With the SQS-style setting `keepInFlight`, move the lane behind the other ready lanes if this record has timed
+    // out. Otherwise the same record could delay the other lanes again.
     this.#wake(lane, record.hasExpired && this.#isAsInSqs(lane) ? true : undefined)
   }
 

@@ -12,9 +12,9 @@ export interface DuplicateCheckOptions {
   progress: Progress
   duplicates: Duplicates
   /**
-   * Whether records with this deduplication id are duplicates even if their keys differ. Such records may be in
-   * different slots, so a duplicate cannot wait until the first record is acknowledged. The duplicate is dropped
-   * immediately instead.
+   * Whether records with this deduplication id are duplicates even if their keys differ. If so, a duplicate is dropped
+   * immediately. Other duplicates wait until the original is acknowledged, but records with different keys may be in
+   * different slots and cannot wait for each other.
    */
   isForAllKeys(dedupId: string): boolean
 }

@@ -87,9 +87,9 @@ export class LowWatermark {
   }
 
   /**
-   * Scans the log again once the group's start position has become final. The records before the start position now
-   * count as acknowledged. So the acknowledged range of a feed can now begin at index 0, and can be stored once for all
-   * slots.
+   * Restarts the scan of the log when the group's start position becomes final. From then on, the records before that
+   * position count as acknowledged. The new scan can therefore extend a feed's acknowledged range back to index 0. A
+   * range that begins at 0 is stored as a single number for all slots.
    */
   #checkStart(): void {
     if (this.#isStartFinal || !this.#options.isStartFinal()) return

@@ -18,9 +18,8 @@ export interface BacklogEntry {
   readonly from: number
   readonly offset: number
   /**
-   * The name of the sequence (lane) in which the record waits. Two records with the same name are delivered one after
-   * the other. The name comes from the record's key or deduplication id. Undefined if the record need not wait for any
-   * other record.
+   * The name of the lane in which the record waits. Records in the same lane are delivered one after another. The name
+   * is derived from the record's key or deduplication id. Undefined if the record need not wait for any other record.
    */
   readonly lane: string | undefined
   /**

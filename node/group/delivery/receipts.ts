@@ -47,8 +47,8 @@ export class Receipts implements Settler<DeliveryId> {
     const { group, logOf, onAcked, holderOf } = this.#options
     const slot = await this.#slotOf(delivery)
     const { feed, index } = delivery
-    // An acknowledgement covers the indexes from `from` to `index`. Cover only this record, because only the slot's
-    // holder knows whether earlier indexes can safely be included.
+    // An acknowledgement covers the index range [from, index]. Limit the range to this one record, because only the
+    // slot's holder knows whether earlier indexes can safely be included.
     const { confirmed, written } = logOf(isOurs).logAck({ slot, feed, index, from: index })
     onAcked({ slot, feed, index })
     if (!(await confirmed)) throw leaseLost(group, delivery, 'unheard', holderOf(slot))
@@ -79,8 +79,8 @@ export class Receipts implements Settler<DeliveryId> {
     const { feed, index } = delivery
     const slot = await this.#openSlotOf(delivery)
     if (slot === undefined) return undefined
-    // The visibility timeout seems to have expired, but another peer may have just extended it. Fetch the latest
-    // control messages to find out.
+    // If the visibility timeout seems to have expired, fetch the latest control messages. Another peer may have just
+    // extended the timeout.
     if (isInvisible(slot, feed, index) === false) await catchUp()
     if (progress.isDone(slot, feed, index)) return undefined
     const attempt = Math.max(delivery.attempt, progress.attempts(slot, feed, index))
@@ -115,7 +115,7 @@ export class Receipts implements Settler<DeliveryId> {
       await catchUp()
       slot = progress.slotOf(feed, index)
       // `progress` remembers only a limited number of deliveries, and may have forgotten this one. In that case, read
-      // the record from the log to find its slot. We must then assume that the receipt is for the latest delivery.
+      // the record from the log to find its slot. The receipt is then assumed to be for the record's latest delivery.
       if (slot === undefined && progress.hasForgotten) slot = await this.#options.openSlotOf(feed, index)
     }
     return slot

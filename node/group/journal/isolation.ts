@@ -51,16 +51,17 @@ export class Isolation {
   }
 
   /**
-   * Call this when a control message has timed out without a confirmation from any friend. We count as cut off only if
-   * we have received no data at all since we sent it. A friend that still sends data is reachable. Its disk may just be
-   * too full to store the message.
+   * Call this when no friend has confirmed a control message in time. We count as cut off only if we have also received
+   * no data since we sent the message. A friend that still sends data is reachable, and may have failed to confirm only
+   * because its disk is full.
    */
   onTimeout({ at, received }: Sent, now: number): void {
     const isHeard = [...received].some(([peer, bytes]) => this.#sync.receivedFrom(peer) !== bytes)
     if (!isHeard) this.#silence = { endedAt: undefined }
-    // Otherwise a friend is reachable. If we were cut off, there are two cases:
-    // - This is the first sign of contact. Note the time, but stay cut off, because we may have lost our slots.
-    // - We sent this message after contact resumed. The friend just cannot store it, so we are no longer cut off.
+    // A friend has sent data. If we currently count as cut off, there are two cases:
+    // - This is the first sign of contact. Store the time, but stay cut off, because we may have lost our slots.
+    // - The control message was sent after contact had resumed. It timed out only because the friend cannot store it,
+    //   so we no longer count as cut off.
     else if (this.#silence?.endedAt === undefined) this.#silence &&= { endedAt: now }
     else if (at >= this.#silence.endedAt) this.#silence = undefined
   }

@@ -59,8 +59,8 @@ export interface BorrowedRecordsOptions {
    */
   onAcked(delivery: Delivery): void
   /**
-   * Called just before we give undelivered records back to the lender. The callback announces that their delivery
-   * attempts were not used, so that each record's next delivery gets the same attempt number.
+   * Called just before we give undelivered records back to the lender. The callback announces that no application
+   * received the records. Each record's next delivery then reuses the current attempt number.
    */
   onUnused(records: readonly UnusedAttempt[]): void
   firstAttemptAt(slot: number, feed: FeedId, index: number): number | undefined
@@ -268,9 +268,8 @@ export class BorrowedRecords implements AckHandler {
     const delivery = new Delivery(place, attempt, term)
     const { clock, attributesOf, deliveryLog } = this.#options
     const { expires = Number.POSITIVE_INFINITY } = attributesOf?.(records, at) ?? {}
-    // Drop the record only if it expired after we requested the loan (at the time `asked`). An earlier expiry time is
-    // ignored, because the lender does not lend expired records. Such a time only shows that the clock of the record's
-    // sender is behind ours.
+    // Drop the record only if it expired after we requested the loan (at the time `asked`). The lender never lends an
+    // expired record. So if the expiry time is before `asked`, the sender's clock is merely behind ours.
     if (clock.of(expires) > asked && clock.of(expires) <= clock.now()) {
       // If the group keeps expired records as dead letters (`keepDropped`), add the record to `late`. The records in
       // `late` go back to the lender, which creates the dead letters.

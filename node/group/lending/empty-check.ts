@@ -105,8 +105,8 @@ export class EmptyCheck {
   }
 
   /**
-   * Returns the checkpoints whose records may have arrived within the last `recentMs`. The records of a checkpoint
-   * arrive up to `recentMs` after the checkpoint was made. So a checkpoint is needed for `2 * recentMs`.
+   * Returns the checkpoints that cover the records of the last `recentMs`. A checkpoint covers the records that arrive
+   * within `recentMs` after its creation. So a checkpoint stays relevant for `2 * recentMs`.
    */
   #recentMarks(): { at: number; offset: number }[] {
     const since = this.#options.clock.now() - 2 * recentMs

@@ -51,8 +51,8 @@ export class ControlMessages {
         if (!isOutdated) sharing.onBeat(by, message)
         heartbeat.beatBy(roster.urgentBeatAt(now))
         if (parts.rivals.areLinked) heartbeat.beatBy(roster.ackBeatAt(now))
-        // In an exclusive group, our consumers fail if another member holds the slot. They do not fail if that member
-        // is leaving. A leaving member releases the slot as soon as its in-flight records are settled.
+        // In an exclusive group, end our consumers with an error if another member holds the slot. Skip this check if
+        // that member is leaving, because it will release the slot as soon as its in-flight records are settled.
         if (options.settings.type === 'exclusive' && !isOutdated && !message.leaving) this.#enforceExclusive(by)
         // If we have just acquired a slot, send a heartbeat immediately. Other members must know that we hold the slot
         // before we deliver its records.
@@ -104,9 +104,9 @@ export class ControlMessages {
         for (const change of GroupState.changesIn(message)) this.#onChange(change)
         beating.apply(roster.onSnapshot(message))
         if (message.sought !== undefined) this.onSeek(message.sought)
-        // The snapshot's field `had` lists recent deliveries. Ignore that list in our own snapshots, because we already
-        // know those deliveries. The exception is while we are still opening the group. The list may then be the only
-        // trace of what we delivered before a restart.
+        // The snapshot's field `had` lists recent deliveries. If we wrote the snapshot, we already know those
+        // deliveries, so ignore the list. But use the list while we are still opening the group, because it may be the
+        // only trace of what we delivered before a restart.
         state.onSnapshot(
           by === parts.me && this.#core.opened?.dispatcher !== undefined ? { ...message, had: [] } : message,
         )
@@ -125,10 +125,10 @@ export class ControlMessages {
   }
 
   /**
-   * Whether a heartbeat must be ignored because it is outdated. Normally its age decides (`isOld`).
+   * Returns true if a heartbeat is outdated. An ordinary heartbeat is outdated if `isOld` is true.
    *
-   * An idle member sets `rests` in its last heartbeat before it stops writing heartbeats. Such a heartbeat stays valid
-   * at any age, unless the member's peer has left or restarted.
+   * Before an idle member stops writing heartbeats, it writes a last heartbeat with the field `rests`. That heartbeat
+   * stays valid at any age, unless the member's peer has left or restarted.
    */
   #isOutdated(by: PeerId, { rests }: BeatMessage, isOld: boolean): boolean {
     const { pulses, topics } = this.#core.parts
@@ -144,9 +144,9 @@ export class ControlMessages {
     // message with different settings.
     if (this.#core.isRead) {
       this.compare()
-      // We and another member may both have created the group. If so, the other member's earlier `open` message has
-      // just replaced our settings. Publish our settings again as a settings change, unless the group's settings have
-      // already been changed.
+      // If we and another member both created the group, the other member's earlier `open` message has just replaced
+      // our settings. In that case, publish our settings again as a settings change. Skip this if any member has
+      // already changed the group's settings.
       if (known?.by === parts.me && state.changedAt === 0) this.publishChange().catch(() => undefined)
     }
     if (known !== undefined && !this.#core.isClosed) this.#core.opened?.reader.rewind()

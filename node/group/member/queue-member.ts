@@ -32,11 +32,11 @@ export class QueueMember {
   /**
    * Returns how many records are in flight and how many are delayed, for the queue's statistics.
    *
-   * Call `Member.status` first. It scans the log and stores its totals in `tally`. This method uses those totals to
-   * correct the numbers that it gets from the members.
+   * Call `Member.status` first. That call scans the log and stores its totals in `tally`. The numbers that the members
+   * report are then corrected with those totals.
    *
-   * With the setting `keepInFlight`, the scan also yields a minimum and a maximum for the number of in-flight records.
-   * The result is clamped to that range.
+   * With the setting `keepInFlight`, the scan gives a minimum and a maximum for the number of in-flight records. The
+   * result is clamped to that range.
    */
   shares(): Counts {
     const { out, delayed } = this.counts()
@@ -77,8 +77,8 @@ export class QueueMember {
   async othersOffered(isOver: () => boolean): Promise<void> {
     await this.#core.member.level()
     if (!isOver()) await this.#core.opened?.emptyCheck?.settled(isOver)
-    // Records in our own slots may have been requeued during the wait above. Wait until the dispatcher has handled
-    // them, which it does just before the next write of `deliveryLog`.
+    // Records in our own slots may have been requeued during the wait above. The dispatcher assigns such records just
+    // before the next write of `deliveryLog`, so wait until then.
     await this.#core.opened?.deliveryLog.contributed()
   }
 
@@ -120,8 +120,9 @@ export class QueueMember {
   }
 
   /**
-   * Whether ready records are waiting on this member although another member could process them. The other member must
-   * be busy, which means that it has delivered records without a break from the time `since` until now.
+   * Returns true if ready records are waiting on this member, while another member has been processing records
+   * continuously since the time `since`. That other member evidently has an active consumer, which could process our
+   * records too.
    */
   holdsUpRecords(since: number): boolean {
     const { clock, roster, backlog, sharing } = this.#core
@@ -134,8 +135,8 @@ export class QueueMember {
     const borrowing = sharing.borrow(max, roster.active(clock.now()), runs)
     if (!this.#isAttended) return borrowing
     return borrowing?.then((lent) => {
-      // An empty loan may mean that the lender has only a placeholder consumer (see attendant.ts). Such a lender hands
-      // its slots over to us as soon as we join the group. So assume that a handover has begun.
+      // The lender may have lent nothing because its only consumer is a placeholder (see attendant.ts). Such a lender
+      // hands its slots over to us as soon as we join the group, so assume that a handover has begun.
       if (lent.length === 0) this.#core.handedOverAt = clock.now()
       return lent
     })
@@ -157,9 +158,9 @@ export class QueueMember {
   }
 
   /**
-   * Whether slots are being handed over to or from this member. Read this only while a local `receive()` call is
-   * waiting. A waiting call normally takes every ready record. So if a record is still ready, we must be handing its
-   * slot over.
+   * Whether slots are being handed over to or from this member. The result is valid only while a local `receive()` call
+   * is waiting. Such a call takes every ready record, except in a slot that we are giving up. A remaining ready record
+   * therefore indicates a handover.
    */
   get isHandingOver(): boolean {
     return this.#core.backlog.ready > 0 || this.#core.clock.now() - this.#core.handedOverAt < handOverMs

@@ -95,9 +95,8 @@ export class Settlements {
     return new Receipts({
       group: options.group,
       progress: state.progress,
-      // Choose the writer of the control message. `deliveryLog` works only while our lease is valid, whereas
-      // `receiptLog` needs no lease. A group with a quorum always uses `receiptLog`, because our lease may have
-      // expired.
+      // If we delivered the record ourselves, acknowledge it through `deliveryLog`, except in a group with a quorum. In
+      // such a group, a write to `deliveryLog` fails if our lease has expired, whereas `receiptLog` needs no lease.
       logOf: (isOurs) => (isOurs && !options.settings.quorum && this.#core.opened?.deliveryLog) || receiptLog,
       open: () => this.#core.member.open(),
       catchUp: () => this.#core.member.level(),

@@ -113,7 +113,10 @@ export class PatternConsumer<T>
     delivery.heldBy = to
   }
 
-  /** Requeues prefetched records if the application has become slow. Called on the heartbeat of each topic's group. */
+  /**
+   * Requeues prefetched records if the application has become slow. Each matching topic's group calls this at every
+   * heartbeat.
+   */
   onBeat(now: number): void {
     if (now - this.#beatAt < limits.groupBeatMs / 2) return
     this.#beatAt = now

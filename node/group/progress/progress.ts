@@ -112,8 +112,8 @@ export class Progress {
   }
 
   /**
-   * Returns an index such that the feed's records from the index `from` up to that index are all acknowledged, whatever
-   * their slot. `slots` is the number of slots in the group.
+   * Returns an index `to` such that all of the feed's records in the range [from, to) are acknowledged. `slots` is the
+   * number of slots in the group.
    */
   doneInAllSlots(feed: FeedId, slots: number, from = 0): number {
     const known = this.#feeds.get(feed)
@@ -349,10 +349,7 @@ export class Progress {
   }
 }
 
-/**
- * Returns the indexes in `indexes` whose records are not acknowledged. In the usual case no record is acknowledged, and
- * the result is simply `[indexes]`.
- */
+/** Returns `indexes` without the indexes of acknowledged records. Usually there is nothing to remove. */
 function openOf(indexes: Indexes, done: Readonly<DoneRanges>): Indexes[] {
   if (indexes.last < done.low) return []
   const isOpen = indexes.first >= done.low && !overlapsAny(done.ranges, indexes.first, indexes.last)

@@ -99,9 +99,9 @@ export class Holding implements Settler<LogDelivery> {
     this.#options = options
     this.#token = options.version
     this.#version = options.version
-    // If the previous holder may have crashed, allow only one record in flight at first. Each finished record raises
-    // the limit by one. If a record crashes every consumer, it then uses up only its own delivery attempts, and not
-    // those of other records.
+    // One of the records may have crashed the previous holder, and may crash us too. A crash costs every in-flight
+    // record one delivery attempt. So after a failure, start with a limit of one record in flight. Each finished record
+    // raises the limit by one.
     this.#inFlightMax = options.isAfterFailure ? 1 : Number.POSITIVE_INFINITY
     const { copy, progress, redrivenRegister, onReady } = options
     const onSkipped = () => {

@@ -38,7 +38,7 @@ export function encodeRedriveList({ letters, ...list }: RedriveList): Uint8Array
   return Buffer.from(JSON.stringify({ ...list, letters: letters.slice(-lettersMax) }))
 }
 
-/** Returns the records that were added to the list after the record with the given `number`. */
+/** Returns the entries of the redrive list whose entry number is greater than `number`. */
 export function redrivenAfter({ last, offsets }: RedriveList, number: number): [number: number, offset: number][] {
   const first = last - offsets.length + 1
   return offsets.map((offset, at): [number, number] => [first + at, offset]).slice(Math.max(0, number + 1 - first))
