@@ -62,8 +62,8 @@ export async function appendMany<T>(
 }
 
 /**
- * Returns a function that validates and encodes one record. `expect` is the condition of a conditional append. The
- * argument `first` is the default `expect` for the first record only.
+ * Returns a function that validates and encodes one record. A record's field `expect` makes its append conditional. If
+ * the first record has no `expect`, the argument `first` is used instead.
  */
 function encoder<T>(codec: Codec, first: AppendOptions['expect']): (record: OutgoingLogRecord<T>) => EncodedRecord {
   let usual = first
@@ -106,8 +106,8 @@ async function stream<R>(
     target.append(value, { ...options, key, headers, expect }).then(onAppended, onFailed)
     // If a conditional append is rejected, no later record may be appended. So wait for its result.
     if (expect !== undefined) await fallBelow(1)
-    // Wait until only half of `windowMax` records are in flight. The next records are then appended in quick
-    // succession, and travel to the leader in one request instead of one by one.
+    // When `windowMax` records are in flight, wait until half of them have been appended. We can then send many records
+    // in quick succession, so that they share one network request to the leader.
     else if (pending >= windowMax || failure !== undefined) await fallBelow(windowMax / 2)
   }
   await fallBelow(1)

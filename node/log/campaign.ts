@@ -1,6 +1,6 @@
 /**
  * Runs the elections of one replica, including the pre-vote. This class also sends a follower's acknowledgements to its
- * leader. Comments cite the rules in docs/architecture/logs.md, "Electing a leader".
+ * leader. See docs/architecture/logs.md, "Electing a leader".
  */
 import { limits } from '../limits.ts'
 import { type Ballot, Election } from './election.ts'
@@ -37,8 +37,9 @@ export interface Replica {
 }
 
 /**
- * A forced recovery raises the term to the next multiple of this number. The lost voters may have held further
- * elections among themselves. The large jump puts the new term above any term that they can have reached.
+ * A forced recovery raises the term to the next multiple of this number. The unreachable voters may have raised the
+ * term too, by electing leaders among themselves. The large jump puts the new term above any term that they can have
+ * reached.
  */
 export const termsPerRecovery = 1_000_000
 
@@ -49,7 +50,10 @@ export class Campaign {
   /** The election state that was last written to disk. */
   #saved: Promised
   saving = Promise.resolve()
-  /** True if this replica may have lost batches that it had acknowledged (rule 10). */
+  /**
+   * True if this replica may have lost batches that it had acknowledged. See election rule 10 in
+   * docs/architecture/logs.md.
+   */
   isUnsure: boolean
   awaitsCopies = false
   /**
@@ -104,7 +108,7 @@ export class Campaign {
 
   /**
    * Performs a forced recovery. This replica becomes the leader without an election, and continues its own log as the
-   * only voter (rule 11).
+   * only voter. See election rule 11 in docs/architecture/logs.md.
    */
   async recover(): Promise<void> {
     const { me } = this.#options
@@ -125,7 +129,8 @@ export class Campaign {
 
   /**
    * Sends the leader an acknowledgement, which says how much of the log this replica has on disk. Sends no
-   * acknowledgement if the replica has already moved on to a later term (rule 5).
+   * acknowledgement if the replica has already moved on to a later term. See election rule 5 in
+   * docs/architecture/logs.md.
    */
   reportHeld(): void {
     const { me, send } = this.#options
@@ -138,8 +143,8 @@ export class Campaign {
       if (!this.election.isCandidate && leader !== me) send(leader, { type: 'ahead', term: ballot.term })
       return
     }
-    // This replica is about to acknowledge a batch of the term `held.term`. From now on, it must ignore earlier terms.
-    // If it is a candidate, it must also give up its candidacy (rules 3 and 5).
+    // Before this replica acknowledges a batch, it adopts the batch's term and gives up any candidacy of its own. See
+    // election rules 3 and 5 in docs/architecture/logs.md.
     if (held.term > ballot.term || this.election.isCandidate) this.election.follow(held.term)
     if (this.#saved.term < held.term || this.#saved.held.term < held.term) {
       void this.savePromise().then(
@@ -153,12 +158,13 @@ export class Campaign {
   }
 
   /**
-   * The position of the first batch of the newest term in which this replica has sent an acknowledgement. A candidate
-   * may count this replica's vote only if the candidate has that batch (rule 10). This is true even if the candidate is
-   * this replica.
+   * The position of a batch that a candidate needs before it may count this replica's vote. This replica needs the
+   * batch even to count its own vote. The batch is the opening of the newest term in which this replica has sent an
+   * acknowledgement.
    *
-   * The batch is required because it lists the voters. Suppose that disk damage has destroyed the batch on this
-   * replica. Without the requirement, this replica could help an outdated set of voters to elect a second leader.
+   * The opening matters because it lists the voters. If disk damage destroyed the opening here, this replica could
+   * otherwise help an outdated set of voters to elect a second leader. See election rule 10 in
+   * docs/architecture/logs.md.
    */
   get #requiredOpening(): Position {
     const { held, isAlone } = this.#saved
@@ -227,7 +233,8 @@ export class Campaign {
     this.nextAttemptAt = Math.max(this.nextAttemptAt, now + this.#electionTimeoutMs())
     if (!isPreVote) {
       this.election.vote(from, term)
-      // After voting in a new term, this replica must stop leading any earlier term (rule 2).
+      // After voting in a new term, this replica must stop leading any earlier term. See election rule 2 in
+      // docs/architecture/logs.md.
       this.#replica.stepDown()
       try {
         await this.savePromise()
@@ -254,13 +261,14 @@ export class Campaign {
     if (!isVoteSigned(topic, term, me, { voter: from, signature })) return
     this.election.onVote({ voter: from, term, held, isUnsure, signature })
     this.openFeed()
-    // A candidate may count a vote only when it has every batch that the voter has (rule 3).
+    // If the voter has batches that we lack, fetch them, because we may not count its vote until we have them. See
+    // election rule 3 in docs/architecture/logs.md.
     if (this.election.isCandidate && isLater(held, this.#replica.stored().chain.held)) fetch()
   }
 
   /**
    * Called when the leader confirms that this replica has caught up. Clears `isUnsure`, so that the replica's vote
-   * counts normally again (rule 10).
+   * counts normally again. See election rule 10 in docs/architecture/logs.md.
    */
   onCaughtUp(held: Position): void {
     if (!this.isUnsure || this.election.ballot.term !== held.term || !this.#replica.stored().chain.has(held)) return
@@ -307,7 +315,10 @@ export class Campaign {
     this.#options.send(voter, { type: 'claim', term, isPreVote: true })
   }
 
-  /** The election timeout. It is randomised and grows with each attempt, because busy peers can be slow to respond. */
+  /**
+   * Returns a randomised election timeout. The timeout grows with each attempt, because busy peers can be slow to
+   * respond.
+   */
   #electionTimeoutMs(): number {
     return limits.logVoteMs * 2 ** Math.min(this.#tries, 3) * (1 + this.#options.random.float())
   }
@@ -366,7 +377,7 @@ export class Campaign {
       this.#options.fetch()
       return
     }
-    // Request votes again, because the batches that we fetched during the election may name additional voters.
+    // The batches that we fetched during the election may name additional voters. Request their votes too.
     this.#requestVotes()
     const isOpeningCommitted = !isLater({ term: held.term, seq: 1 }, chain.committed)
     const mandate = this.election.mandate(held, opening, isOpeningCommitted, this.desiredVoters)

@@ -1,7 +1,7 @@
 /**
- * The election state of one replica: its own vote, and the votes that it collects as a candidate. This file does no IO.
- * `campaign.ts` writes the ballot to disk before it sends a vote. Comments cite the rules in docs/architecture/logs.md,
- * "Electing a leader".
+ * Holds the election state of one replica: its own vote, and the votes that it collects as a candidate. This file does
+ * no I/O. `campaign.ts` writes the ballot to disk before it sends a vote. See docs/architecture/logs.md, "Electing a
+ * leader".
  */
 import { isMajority } from './majority.ts'
 import type { Opening, SignedVote } from './opening.ts'
@@ -62,7 +62,8 @@ export class Election {
 
   /**
    * Whether this replica may vote for the candidate. A replica votes for only one candidate per term, and never votes
-   * in a term below its current term (rule 2). It may repeat a vote that it has already given.
+   * in a term below its current term. It may repeat a vote that it has already given. See election rule 2 in
+   * docs/architecture/logs.md.
    */
   mayVote(candidate: ReplicaId, term: number): boolean {
     return term > this.#ballot.term || (term === this.#ballot.term && candidate === this.#ballot.candidate)
@@ -75,7 +76,7 @@ export class Election {
 
   /**
    * Adopts `term` as the current term, and ends this replica's own candidacy. From then on, the replica acknowledges no
-   * batches of earlier terms (rules 3 and 5).
+   * batches of earlier terms. See election rules 3 and 5 in docs/architecture/logs.md.
    */
   follow(term: number, candidate?: ReplicaId): Ballot {
     if (term > this.#ballot.term) this.#ballot = { term, candidate }
@@ -88,8 +89,8 @@ export class Election {
   }
 
   /**
-   * The furthest log position among the votes received. A vote is valid only once the candidate has fetched the log up
-   * to the position in that vote (rule 3).
+   * The furthest log position that any voter has reported in its vote. A vote counts only once the candidate has
+   * fetched the log up to that voter's position. See election rule 3 in docs/architecture/logs.md.
    */
   get furthest(): Position | undefined {
     let furthest: Position | undefined
@@ -99,8 +100,8 @@ export class Election {
   }
 
   /**
-   * Checks whether this candidate has won. If so, returns the voters and the signed votes for the candidate's first
-   * batch. Otherwise returns undefined.
+   * Returns undefined unless this candidate has won. Otherwise returns the voters and the signed votes, which the
+   * winner writes into its first batch. The parameters are:
    * - `held`: the position at which the candidate's log ends.
    * - `voters`, `before`: the current and the previous voters, from the opening of the last term in that log.
    * - `isOpeningCommitted`: whether that opening is committed.
@@ -114,15 +115,16 @@ export class Election {
   ): Mandate | undefined {
     const counted = [...(this.#votes?.values() ?? [])].filter((vote) => !isLater(vote.held, held))
     const votes = new Map(counted.map((vote) => [vote.voter, vote]))
-    // A vote from a replica that may have lost data (`isUnsure`) does not count towards the majority. But the candidate
-    // also wins if every voter has voted for it (rule 10).
+    // The candidate needs either a majority or a unanimous vote. A replica that may have lost data (`isUnsure`) counts
+    // only towards a unanimous vote. See election rule 10 in docs/architecture/logs.md.
     const has = (list: readonly ReplicaId[]) =>
       isMajority(list, (voter) => votes.get(voter)?.isUnsure === false) || list.every((voter) => votes.has(voter))
     if (!has(voters)) return undefined
     const signed = counted.map(({ voter, signature }) => ({ voter, signature }))
     if (isOpeningCommitted) return { voters: desiredVoters ?? voters, before: voters, votes: signed }
-    // The last change of voters may or may not be committed. The candidate therefore needs a majority of both the old
-    // and the new voters, and lists both sets again in its own first batch (rule 9).
+    // We do not know whether the last change of voters is committed. The candidate therefore needs a majority of the
+    // old voters as well, and lists both sets again in its own first batch. See election rule 9 in
+    // docs/architecture/logs.md.
     return has(before) ? { voters, before, votes: signed } : undefined
   }
 }

@@ -116,7 +116,8 @@ export function isFrom({ name, group }: Place, headers: Headers): boolean {
 /**
  * Resends one dead letter and then acknowledges it. Returns false if the record's value is lost.
  *
- * Dead letters are acknowledged one by one. Otherwise one failure would cause a whole batch to be sent twice.
+ * Each dead letter is acknowledged separately. If a whole batch shared one acknowledgement, one failed resend would
+ * cause the other dead letters of the batch to be sent again.
  */
 async function resend(parts: RedriveParts, letter: Letter, target: Target | Resend): Promise<boolean> {
   try {

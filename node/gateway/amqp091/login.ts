@@ -1,4 +1,7 @@
-/** The SASL mechanisms. `PLAIN` and `AMQPLAIN` send a name and password, and `EXTERNAL` uses the client certificate. */
+/**
+ * Implements the SASL mechanisms. With `PLAIN` and `AMQPLAIN`, the client sends a name and a password. With `EXTERNAL`,
+ * the client's certificate identifies the user.
+ */
 import { type Credentials, plainCredentialsIn } from '../kit/login.ts'
 import { ByteReader, ByteWriter } from './bytes.ts'
 import { AmqpError } from './errors.ts'

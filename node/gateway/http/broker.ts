@@ -132,7 +132,10 @@ export interface ApiBroker {
   group(topic: string, name: string, options: GroupOptions): BrokerGroup
   queue(name: string, options: Omit<QueueOptions, 'codec'>): BrokerQueue
   log(name: string, options?: Omit<LogOptions, 'codec'>): BrokerLog
-  /** Lists the groups and queues that the peer can describe without fetching data. This is cheap enough for polling. */
+  /**
+   * Lists only the groups and queues that this peer can describe without asking other peers. The call is therefore
+   * cheap enough for polling.
+   */
   kept(): Promise<Kept>
   /**
    * Yields all events of the peer, including the events that were buffered during start-up. The buffered events are not
@@ -141,9 +144,7 @@ export interface ApiBroker {
   watch(): AsyncIterable<PeerEvent>
   /** Lists the named subscriptions of a topic. */
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
-  /**
-   * Binds queues to exchanges without opening the queues. To open a queue, the caller would have to know its settings.
-   */
+  /** Binds queues to exchanges. The queues are not opened, so the caller need not know their settings. */
   readonly bindings: Bindings
   /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
   withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
@@ -175,7 +176,8 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     group: (on, name, options) => topic(on).group(name, options) as BrokerGroup,
     queue: (name, options) => peer.queue<Uint8Array>(name, { ...options, codec: 'bytes' }) as PublicQueue<Uint8Array>,
     log: (name, options) => peer.log<Uint8Array>(name, { ...options, codec: 'bytes' }) as BrokerLog,
-    // The following properties need fallbacks, because an application can pass its own implementation of `Peer`.
+    // An application can pass its own implementation of `Peer`, which may lack the internal methods used below. Each of
+    // the following properties therefore has a fallback.
     kept: async () => local.kept?.() ?? { groups: [], queues: [] },
     subscriptions: async (on) => local.subscriptions?.(on) ?? [],
     watch: () => local.broker?.watch() ?? peer.events(),

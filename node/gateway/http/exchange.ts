@@ -1,4 +1,4 @@
-/** The routes for exchanges. The core validates the options. */
+/** Defines the HTTP routes for exchanges. The routes leave the validation of options to the core. */
 import { z } from 'zod'
 import type { BindOptions, ExchangeOptions, RouteOptions } from '../../types.ts'
 import { parseTopic } from '../../wire/topic.ts'

@@ -30,8 +30,8 @@ export function logRecordsRoute(broker: ApiBroker): Route {
 
 async function search(log: BrokerLog, query: z.infer<typeof logQuery>): Promise<Found<ShownLogRecord> & Range> {
   const { partition, offset } = query
-  // Find the start offset by asking for the first record since time 0. A lookup by time also waits until this peer's
-  // replica has caught up. The scan below therefore sees every committed record.
+  // Find `startOffset` with a lookup by time, because such a lookup also waits until this peer's replica has caught up.
+  // The scan below then sees every committed record.
   const [startOffset, endOffset] = await Promise.all([
     offsetAt(log, partition, new Date(0)),
     offsetAt(log, partition, 'latest'),

@@ -1,4 +1,4 @@
-/** The named subscriptions of a topic. */
+/** Defines the HTTP route that lists the named subscriptions of a topic. */
 import { z } from 'zod'
 import type { ApiBroker } from './broker.ts'
 import { type Route, route } from './route.ts'

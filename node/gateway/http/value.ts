@@ -1,4 +1,4 @@
-/** The value of a record in a JSON request, which is either text or base64. */
+/** Validates and decodes a record's value in a JSON request. The value is either plain text or base64. */
 import { z } from 'zod'
 
 export type ValueEncoding = 'text' | 'base64'

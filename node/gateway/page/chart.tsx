@@ -1,4 +1,7 @@
-/** Line charts that cover up to one hour. Hovering over a chart shows the values at that point in time. */
+/**
+ * Draws the line charts of the web console. A chart covers up to one hour, and shows the values at the time under the
+ * mouse pointer.
+ */
 import { useState } from 'preact/hooks'
 import type { HistoryJson } from '../http/history.ts'
 import { usePolled, useStatus } from './state.ts'
@@ -28,7 +31,10 @@ const [width, height] = [600, 100]
 const gapMax = 6
 /** The number of samples in an hour. */
 const samplesMax = 360
-/** Lengths of the time axis, in samples, for a peer that has been running for less than an hour. */
+/**
+ * The possible lengths of the time axis, in samples, during a peer's first hour. A chart uses the shortest length that
+ * covers the peer's uptime.
+ */
 const spans = [13, 25, 37, 61, 121, 241]
 
 export function useHistory(of: string): HistoryJson | undefined {

@@ -1,4 +1,4 @@
-/** One group on a topic: its lag, its consumers and its dead letters. */
+/** This page of the web console shows the lag, the consumers and the dead letters of one group on a topic. */
 import type { GroupSummary } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
@@ -156,8 +156,9 @@ function Change({ group }: { group: GroupSummary }) {
   const change = async (form: FormData) => {
     const { options, ...ref } = refOf(group)
     const wanted = { maxReceives: numberIn(form, 'receives'), deadLetter: textIn(form, 'dead') }
-    // The peer ignores a request that repeats the previous request, even if another peer has changed the settings
-    // since. So send the current settings first. The new settings then cannot be mistaken for a repeat.
+    // The peer ignores settings that equal the last settings requested through it, even if another peer has changed the
+    // group in the meantime. So send the group's current settings first. The new settings then differ from the last
+    // request, and take effect.
     for (const values of [{ maxReceives, deadLetter }, wanted])
       await post('/v1/group', { ...ref, options: { ...options, ...values } })
     return `The settings of ${group.name} were changed.`

@@ -1,4 +1,4 @@
-/** The list of logs. */
+/** This page of the web console lists the logs. */
 import type { LogPartition, LogStatus } from '../../types.ts'
 import { goTo } from './address.ts'
 import { post } from './api.ts'
@@ -40,8 +40,8 @@ export function Logs() {
 }
 
 /**
- * True unless more than half of the partition's voters are running. If all replicas of the partition are unreachable,
- * `voters` is empty, and the result is also true.
+ * Whether the partition lacks a majority of running voters. The result is also true if no replica is reachable, because
+ * `voters` is then empty.
  */
 export function lacksQuorum({ voters }: LogPartition): boolean {
   return 2 * voters.filter(({ isThere }) => isThere).length <= voters.length

@@ -1,4 +1,7 @@
-/** One record: its content, the peers that store it, and its state in each group. */
+/**
+ * This page of the web console shows one record. It also shows which peers store the record, and the record's state in
+ * each group.
+ */
 import { useEffect, useState } from 'preact/hooks'
 import type { PeerId, RecordSight } from '../../types.ts'
 import type { ShownRecord, ShownRecords } from '../http/search.ts'

@@ -1,4 +1,4 @@
-/** A table of records. Each row expands to show the whole record. */
+/** Shows records in a table. The user can expand a row to see the whole record. */
 import { useState } from 'preact/hooks'
 import type { QueueRecordJson } from '../http/queue.ts'
 import type { ShownValue } from '../http/scan.ts'

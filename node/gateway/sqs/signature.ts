@@ -145,7 +145,7 @@ function checkTime(time: string, validMs: number, now: number): void {
     throw mismatch(`Signature not yet current: ${time} is more than 15 minutes after ${here}.`)
 }
 
-/** Returns the region in the request's signature, even if signatures are not verified. */
+/** Returns the AWS region that the request's signature names. This function does not verify the signature. */
 export function regionOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers' | 'url'>): string {
   const credential = headers.authorization ?? new URLSearchParams(splitUrl(url)[1]).get('X-Amz-Credential') ?? ''
   return /\/\d{8}\/([\w-]+)\//.exec(credential)?.[1] ?? 'us-east-1'

@@ -131,7 +131,7 @@ export class Dispatcher implements AckHandler {
   }
 
   firstAttemptAt({ slot, feed, index, attempt }: Delivery): number | undefined {
-    // Fast path for the usual case, because this runs for every record.
+    // A first attempt needs no lookup. This shortcut matters because the method runs for every record.
     if (attempt === 1) return this.#options.wallTime()
     return this.#options.progress.firstAttemptAt(slot, feed, index)
   }
@@ -173,9 +173,9 @@ export class Dispatcher implements AckHandler {
     this.#isServing = true
     queueMicrotask(() => {
       this.#isServing = false
-      // If acknowledgements are waiting to be written, postpone the assignment until just before that write. One
-      // control message can then carry the new attempts too. `#onChange` has already scheduled that assignment.
-      // However, assign now if a consumer is running out of records.
+      // If acknowledgements are waiting to be written, `#onChange` has already scheduled a call of `#serve` for just
+      // before that write. Leave the work to that call, so that the acknowledgements and the new attempts share one
+      // control message. But do not wait if a consumer is running out of records.
       if (this.#hasChanged && this.#options.deliveryLog.isPatient && !this.#recipients.isAnyLow) return
       this.#serve()
     })
@@ -253,8 +253,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Prevents later records from overtaking this record, if the group delivers strictly in log order. Requeues each
-   * later record that is assigned but not yet in flight.
+   * Requeues each record that follows `delivery` in the log and is assigned but not yet in flight. Those records then
+   * cannot overtake `delivery`. Does nothing unless the group delivers strictly in log order.
    */
   #requeueBehind(delivery: Delivery): void {
     const { backlog } = this.#options
@@ -515,8 +515,8 @@ export class Dispatcher implements AckHandler {
   }
 
   /**
-   * Removes an expired or duplicate record. A duplicate is simply acknowledged. For an expired record, `requeue` does
-   * not cause a redelivery, but passes the record to the `DeadLetterMover`.
+   * Removes an expired or duplicate record. A duplicate is acknowledged. An expired record is requeued with the reason
+   * `'expired'`, which sends the record to the `DeadLetterMover` instead of a consumer.
    */
   #remove(delivery: Delivery): void {
     if (this.#check.isExpired(delivery)) void this.requeue(delivery, 0, 'expired')
@@ -556,7 +556,8 @@ export class Dispatcher implements AckHandler {
     const now = clock.now()
     const isOurs = ackTermOf(delivery.slot, now) === delivery.term
     if (!delivery.isSettled && isOurs && backlog.isInTime(delivery, now)) return
-    // Do not throw if the record was purged, because the application cannot know that. Settling it has no effect.
+    // Do not throw for a purged record, because the application cannot know about the purge. Settling a purged record
+    // has no effect.
     if (!delivery.isSettled && delivery.isPurged) return
     const reason = delivery.isSettled ? 'settled' : isOurs ? 'expired' : 'taken'
     throw leaseLost(group, delivery, reason, holderOf(delivery.slot))

@@ -36,7 +36,7 @@ export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions, 
 
 /**
  * The maximum number of records that one call of `firstOfKeys` examines. The limit keeps a `receive()` call cheap when
- * no record is available. The value is an estimate.
+ * no record is available.
  */
 const keySearchMax = 5_000
 
@@ -171,8 +171,8 @@ export class Reader {
   }
 
   /**
-   * Yields the waiting records, one batch at a time. Delayed and expired records are left out. The callback `isWaiting`
-   * must return false for a record that is in flight.
+   * Yields the records that are waiting for a consumer, one batch at a time. Omits delayed and expired records. The
+   * caller supplies `isWaiting` to exclude the records that are in flight.
    */
   async *waiting(isWaiting: (record: SlotRecord) => boolean): AsyncGenerator<WaitingRecord[]> {
     await this.#low.advance()
@@ -286,9 +286,8 @@ export class Reader {
     if (attributesOf === undefined) return first
     const now = clock.now()
     const at = await log.at(first)
-    // Start `rememberedMs` before now, in order to read every deduplication id that still matters. The first
-    // unacknowledged batch may be old. If that batch has deduplication ids, start `rememberedMs` before the batch's
-    // time.
+    // To detect duplicates, we need the deduplication ids from the last `rememberedMs` milliseconds. If the first
+    // unacknowledged batch has deduplication ids, measure that period back from the batch's time instead of from now.
     const hasIds = at !== undefined && !('damaged' in at) && this.#open.hasIds(at.batch)
     return Math.min(first, log.offsetAt((hasIds ? Math.min(now, at.batch.head.fields.time) : now) - rememberedMs))
   }
@@ -336,8 +335,8 @@ export class Reader {
     const dedupId = inKey ? scopedId(key, attributes) : attributes?.dedupId
     const slot = slots.of(feed, index, key, dedupId)
     // Skip a record that is addressed to other groups. Also skip a compaction copy if this group does not need the
-    // original record. A skipped record gets no acknowledgement of its own. It is included in the acknowledgement of
-    // the next record in its slot.
+    // original record. We do not acknowledge a skipped record separately, because the acknowledgement of the next
+    // record in the same slot covers it.
     if (isForOthers(records, i, group) || this.#open.isRepeated(records, i, key)) return
     const window =
       dedupId === undefined ? 0 : this.#windowOf(dedupId, { feed, index, slot, time: head.time + records.timeDelta(i) })
@@ -357,10 +356,10 @@ export class Reader {
   }
 
   /**
-   * Registers a record's deduplication id, and returns a lane number. Records with the same id and the same lane number
-   * are delivered one after another.
+   * Registers a record's deduplication id, and returns a number that identifies the record's deduplication window.
+   * Records with the same id in the same window are delivered one after another.
    *
-   * This code is in a separate method so that records without a deduplication id do not allocate the closures.
+   * This is a separate method so that its two closures are allocated only for records that have a deduplication id.
    */
   #windowOf(dedupId: string, sent: Sent): number {
     const { duplicates, progress } = this.#options
@@ -376,9 +375,9 @@ export class Reader {
   /**
    * Returns our read position in the batch's feed.
    *
-   * An acknowledgement covers all records of its slot from the index `ends[slot]` up to the acknowledged record. If the
-   * feed has a gap before this batch, the method moves `ends` past the gap. Otherwise an acknowledgement would cover
-   * the missing records, which may still arrive.
+   * For each slot, the position's field `ends` holds the index at which the slot's next acknowledgement starts. An
+   * acknowledgement covers the slot's records from that index up to the acknowledged record. If records are missing
+   * before this batch, the method moves `ends` past them. They may still arrive, so no acknowledgement may cover them.
    */
   #scanOf(batch: Batch): FeedScan {
     const { feed, fields: head } = batch.head

@@ -40,7 +40,8 @@ export class RecordIndex {
   }
 
   /**
-   * Returns all records, or those of one slot. The array is a copy, so the caller may change the index while iterating.
+   * Returns all records, or only the records of `slot`. The array is a copy, so the caller may add or remove records
+   * while iterating.
    */
   all(slot?: number): QueuedRecord[] {
     const all: QueuedRecord[] = []

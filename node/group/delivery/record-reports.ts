@@ -64,8 +64,8 @@ export class RecordReports {
   }
 
   /**
-   * Waits for `written`, and then resolves the promise that `addDelay` has returned as `replicated`. The promise
-   * resolves even if the write fails, because this member still enforces the redelivery delays itself while it runs.
+   * Notifies the callers of `addDelay` when the write of their delays has finished. A failed write is not reported as
+   * an error, because this member still enforces the delays itself for as long as it runs.
    */
   #endDelays(written?: Promise<unknown>): void {
     const { resolve } = this.#delaysReplicated

@@ -103,8 +103,9 @@ export class ControlLog {
   }
 
   /**
-   * Whether this peer may have lost contact with the other members, which may then have taken over our slots. When a
-   * friend confirms one of our messages again, we read the messages that we missed. The value then becomes false.
+   * Whether this peer may have lost contact with the other members. If so, those members may have taken over our slots.
+   * The value becomes false again after a friend has confirmed one of our messages and we have read the messages that
+   * we missed.
    */
   get isCutOff(): boolean {
     return this.#isolation.isCutOff
@@ -190,8 +191,8 @@ export class ControlLog {
     const sent = this.#isolation.onSend(this.#options.clock.now())
     try {
       await this.write(message, { confirm, timeoutMs, ...(onWritten && { onWritten }) })
-      // Reset `#isReplicaSlow` even if an earlier write has timed out. A friend that has stored this message has also
-      // stored all earlier messages.
+      // A friend has confirmed this message, so the friend also has all earlier messages. Earlier timeouts therefore no
+      // longer matter.
       if (confirm > 0) this.#isReplicaSlow = false
       if (confirm > 0 && this.isCutOff) await this.#catchUpWithFriends()
     } catch (error) {
@@ -273,9 +274,8 @@ export class ControlLog {
       const snapshot = message?.type === 'sum' ? this.#assembler.add(feed, offset, message) : undefined
       if (snapshot !== undefined) this.#onSnapshot(snapshot.covers)
     }
-    // Check whether this message was written for a group that has since been deleted. A member may write such a message
-    // before it learns of the deletion. The earlier messages of its feed were deleted with the group, so do not wait
-    // for them.
+    // A member may write a message for a deleted group before it learns of the deletion. The earlier messages of that
+    // feed were deleted with the group. Treat them as covered by a snapshot, so that we do not wait for them.
     if (started <= (this.#options.deletedAt?.() ?? 0)) this.#coverage.addSnapshot({ [feed]: seq })
     else this.#coverage.addMessage(feed, seq)
   }
@@ -292,8 +292,8 @@ export class ControlLog {
 
   #onSnapshot(covers: VersionVector): void {
     this.#coverage.addSnapshot(covers)
-    // Restart the count of bytes and time since the last snapshot, unless this snapshot is outdated. An outdated
-    // snapshot lacks messages that we had read before the previous snapshot.
+    // Reset `bytesSinceSnapshot` and `lastSnapshotAt`, unless this snapshot is outdated. It is outdated if it lacks
+    // messages that we had already read at the time of the previous snapshot.
     if (includes(covers, this.#versionsAtSnapshot)) this.onSnapshotTaken()
   }
 

@@ -45,8 +45,9 @@ export class Beating {
     const now = clock.now()
     this.#suspendStalledConsumers(now)
     const strangers = parts.topics.strangers(options.control)
-    // A member with more consumers gets more slots, except in a queue. A queue's consumers come and go with each
-    // `receive()` call, and can borrow records from other members. The option `attributesOf` is set only for queues.
+    // In a group on a topic, a member with more consumers gets more slots. Skip this for a queue, which is the only
+    // kind of group that has `attributesOf`. A queue's number of consumers changes with each `receive()` call, and its
+    // consumers can borrow records from other members.
     if (options.attributesOf === undefined) roster.setConsumers(consumers.active)
     const { beat, effects } = roster.tick(
       now,
@@ -125,7 +126,7 @@ export class Beating {
     const now = clock.now()
     if (isKnown && !this.#core.isBehind) roster.onBeatKnown(beat, now)
     heartbeat.beatBy(roster.urgentBeatAt(now))
-    // The check with the other peers applies only to the heartbeat `beat`. Repeat it if we have written a newer one.
+    // If we have written a newer heartbeat in the meantime, check with the other peers again for that heartbeat.
     if (isKnown && roster.beatToConfirm !== beat) this.#askRivals().catch(() => undefined)
   }
 

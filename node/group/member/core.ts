@@ -219,8 +219,11 @@ export class MemberCore {
   }
 
   /**
-   * Whether `peer` may lend records of `slot`. `term` must be the slot's current term, and `peer` must hold the slot.
-   * There is one exception: after our peer restarts, its earlier loans stay valid until a member takes over the slot.
+   * Whether `peer` may lend records of `slot`. This is true if `peer` holds the slot and `term` is the slot's current
+   * term.
+   *
+   * If the slot has no holder, our own peer counts as the holder. The loans that our peer made before a restart
+   * therefore stay valid until a member takes over the slot.
    */
   #mayLend(peer: PeerId, slot: number, term: number): boolean {
     const holder = this.roster.holderOf(slot)

@@ -1,7 +1,7 @@
 /**
- * Tracks which members are live, based on their heartbeats. Pure. A member is dead after it has been silent for one
- * lease duration. The silence is counted from when its last heartbeat first reached any member. See
- * docs/architecture/groups.md, "Joining a group".
+ * Tracks which members are live, based on their heartbeats. A member is dead after it has been silent for one lease
+ * duration. The silence starts when the member's last heartbeat first reaches any other member. This file does no I/O.
+ * See docs/architecture/groups.md, "Joining a group".
  */
 import { limits } from '../../limits.ts'
 import type { PeerId } from '../../types.ts'
@@ -118,9 +118,9 @@ export class Liveness {
   }
 
   /**
-   * Called when another member reports that `peer` is silent. According to the report, the last heartbeat of `peer` had
-   * the number `n` and arrived at the time `at`. If we received that heartbeat later or never, we measure the silence
-   * from `at` too. We ignore the report if we have a newer heartbeat.
+   * Called when another member reports that `peer` is silent. The last heartbeat that the reporter received from `peer`
+   * had the number `n`, and arrived at the time `at`. We then count the silence as starting no later than `at`. We
+   * ignore the report if we have a newer heartbeat from `peer`.
    */
   onReportedSilent(peer: PeerId, n: number, at: number): void {
     const known = this.#heard.get(peer)
@@ -193,8 +193,9 @@ export class Liveness {
   }
 
   /**
-   * Whether a known member has been silent for one lease duration. A member that is leaving gets no special treatment.
-   * It may still have borrowed records, and it keeps writing heartbeats while it does.
+   * Whether a known member has been silent for one lease duration. A member that has announced that it is leaving does
+   * not count as dead any sooner, because it may still be processing borrowed records. Such a member keeps writing
+   * heartbeats until it has finished.
    */
   isDead(peer: PeerId, now: number): boolean {
     return this.#heard.has(peer) && !this.isLive(peer, now)

@@ -16,8 +16,8 @@ export interface Pulse {
    */
   run: number
   /**
-   * True if the sender needs pulses (peer-wide heartbeats) from the receiver too. It needs them while any of its groups
-   * has suspended its own heartbeats, or is about to.
+   * True if the sender asks the receiver to send pulses too. A peer needs pulses while any of its members is resting or
+   * about to rest.
    */
   isWanted: boolean
 }
@@ -84,9 +84,9 @@ const wokenAtOnce = 50
 const wakeMs = 100
 const wokenInTurn = 5
 /**
- * The longest time for which one stuck member can stop our pulses. A member is stuck if it cannot write its heartbeats.
- * We send no pulses then, because they would make the member look alive. After this time, the other members have
- * noticed the silence, and pulses no longer renew the stuck member's leases.
+ * The maximum time for which we withhold our pulses because one member cannot write its heartbeats. Our pulses would
+ * make that member look alive. After this time, the other members have noticed its silence, and our pulses no longer
+ * renew its leases.
  */
 const forgetMs = 3 * stuckMs
 
@@ -104,8 +104,8 @@ export class Pulses {
    */
   readonly #due = new Set<RestingMember>()
   /**
-   * The peers whose silence caused the members in `#due` to be queued. If all of these peers respond again, the members
-   * can stay idle. Undefined if the members must resume their heartbeats in any case.
+   * The silent peers that caused us to schedule the members in `#due` to wake. If all of these peers send pulses again,
+   * the wake-ups are cancelled. Undefined if the wake-ups have another cause and cannot be cancelled.
    */
   #silent: Set<PeerId> | undefined = new Set()
   #wakeTimer: Timer | undefined
@@ -158,7 +158,10 @@ export class Pulses {
     this.parking.onLate(this.#clock.now())
   }
 
-  /** Parks the idle member (suspends its heartbeats) if this peer's load requires it. Returns true if so. */
+  /**
+   * Suspends the heartbeats of an idle member if this peer is overloaded and too many of its members are writing
+   * heartbeats. Returns true if the member was suspended.
+   */
   park(member: IdleMember): boolean {
     return this.parking.park(member, this.#clock.now())
   }
@@ -294,8 +297,8 @@ export class Pulses {
   }
 
   /**
-   * Called when a silent friend sends a pulse again. The silence caused us to schedule resting members to wake. If no
-   * friend is silent any longer, this method cancels those wake-ups.
+   * Called when a silent friend sends a pulse again. If no other friend is silent, cancels the wake-ups that we
+   * scheduled for our resting members because of the silence.
    */
   #onBack(peer: PeerId): void {
     this.onLate()

@@ -1,6 +1,7 @@
 /**
- * Maps records to slots, and decides which member should hold each slot. Pure: members that see the same set of members
- * compute the same result without communicating. See docs/architecture/groups.md, "Slots".
+ * Maps records to slots, and decides which member should hold each slot. The functions are deterministic, so members
+ * that see the same set of members compute the same result without communicating. See docs/architecture/groups.md,
+ * "Slots".
  */
 import type { FeedId, GroupType, PeerId } from '../../types.ts'
 
@@ -47,8 +48,9 @@ export class Slots {
   }
 
   /**
-   * Returns the slot of a record. A `key-shared` group hashes the record's key, if there is one. The next choice is to
-   * hash the deduplication id. All remaining records are spread over the slots round robin.
+   * Returns the slot of a record. In a `key-shared` group, the slot of a record with a key is a hash of that key.
+   * Otherwise, the slot is a hash of the record's deduplication id. Records to which neither case applies are spread
+   * over the slots round robin.
    */
   of(feed: FeedId, index: number, key: string | undefined, dedupId?: string): number {
     if (this.count === 1) return 0
@@ -94,7 +96,10 @@ function rankOf(peerHash: number, slot: number): number {
   return mix(peerHash ^ mix(slot + 1))
 }
 
-/** A member's share of the slots. It gets `min` slots, and one more if `mayExceed` is set and slots are left over. */
+/**
+ * A member's share of the slots. The member gets `min` slots. If `mayExceed` is true, the member can also get one of
+ * the leftover slots.
+ */
 interface Quota {
   member: PeerId
   hash: number

@@ -86,7 +86,7 @@ export class PatternGroup<T> implements Group<T> {
   }
 }
 
-/** `members` lists a peer once for each topic. Returns one entry for each peer, with the peer's total slot count. */
+/** Merges the entries that one peer has for different topics into a single entry, and adds up their slots. */
 function sumUp(members: readonly GroupMember[]): GroupMember[] {
   const all = new Map<string, GroupMember>()
   for (const { peer, slots, silentMs } of members) {

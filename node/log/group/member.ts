@@ -115,8 +115,8 @@ export class LogMember {
    */
   onMembersChanged(topic: TopicName): void {
     if (topic !== this.#options.topics[0] || this.isLeaving) return
-    // If a heartbeat is already in flight, `#report` sends nothing. Resetting `#reportAt` makes the next tick send the
-    // new heartbeat instead.
+    // `#report` sends the heartbeat, unless another heartbeat is still in flight. For that case, reset `#reportAt` so
+    // that the next tick tries again.
     this.#reportAt = Number.NEGATIVE_INFINITY
     this.#report()
   }
@@ -254,8 +254,8 @@ export class LogMember {
   }
 
   /**
-   * Removes this member as the holder from the group's stored progress on a partition. Other members cannot take over
-   * the partition while the progress names this member.
+   * Clears the holder in the group's stored progress for a partition, if that holder is this member. Other members can
+   * then take over the partition.
    */
   async #clearHolder(number: number, { topic }: Partition): Promise<void> {
     const { logs, group } = this.#options

@@ -256,8 +256,8 @@ class RemoteConsumer {
    */
   get credit(): number {
     const least = this.#parts.admitsConsumers ? 0 : 1
-    // The upper limit is the number of unsettled records plus a prefetch of up to `temporaryCreditMax` records. The
-    // limit moves in large steps, because we must send every new credit to the other peer.
+    // Limit the credit, so that we prefetch at most `temporaryCreditMax` records beyond those that the consumer is
+    // processing. Round the limit to large steps, because each change of credit costs a message to the other peer.
     const step = limits.temporaryCreditMax / 2
     const most = limits.temporaryCreditMax + Math.floor(this.#unsettled / step) * step
     return Math.max(least, Math.min(this.#consumer.credit ?? most, most))

@@ -30,24 +30,23 @@ export interface TemporaryConsumer {
   /** If true, the queue allows no other consumer. */
   readonly isExclusive?: boolean | undefined
   /**
-   * Called once, before the first record, to report whether the queue has accepted the consumer. The queue refuses and
-   * ends a consumer if accepting it would violate exclusive access.
+   * Called once, before the first record, to report whether the queue has accepted the consumer. The queue refuses a
+   * consumer that would violate exclusive access. A refused consumer is cancelled.
    */
   onAdmitted?(isAdmitted: boolean): void
   /** Called when the queue is deleted or its peer is gone. Not called after the consumer has ended. */
   onQueueGone?(): void
 }
 
-/** A message that has been delivered to a consumer. It can be settled once, and later calls do nothing. */
+/**
+ * A message that has been delivered to a consumer. It can be settled once, and later calls do nothing. Until the
+ * message is settled, it counts towards the memory budget of temporary queues.
+ */
 export interface TemporaryRecord extends TemporaryMessage {
   /** The number of times that the message has been delivered, starting at 1. */
   readonly attempt: number
   readonly redelivered: boolean
-  /**
-   * The object that has the methods `ack`, `nack` and `reject`. For a temporary queue, this is the record itself.
-   *
-   * An unsettled record still uses part of the memory budget of temporary queues.
-   */
+  /** The object that has the methods `ack`, `nack` and `reject`. For a temporary queue, this is the record itself. */
   readonly settlement: this
   /**
    * Always undefined, because temporary queues have no visibility timeout. For the same reason, `extend` does nothing.
