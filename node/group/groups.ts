@@ -194,8 +194,9 @@ export class Groups {
       const { topic: on, group, control } = member.options
       if (on !== topic && control !== topic) continue
       const error =
-        // If a queue has a long name, its topic and its group are deleted in two steps. We may learn of either step
-        // first. Use `TopicDeleted` for both steps, so that the application always gets the same error.
+        // Report the deletion of a queue's group as `TopicDeleted` too, so that the application always gets the same
+        // error. If a queue has a long name, its group is deleted separately from its topic, and we may learn of the
+        // group's deletion first.
         on === topic || group === queueGroup
           ? new GrapevineError('TopicDeleted', `topic ${on} was deleted`, { topic: on })
           : new GrapevineError('GroupDeleted', `group ${group} on ${on} was deleted`, { topic: on, group })

@@ -45,7 +45,7 @@ export class Overviews {
    * store it.
    */
   async observe(control: TopicName): Promise<Observed> {
-    // The log closes if this peer stops storing the topic during the read. The second attempt fetches the topic again.
+    // Retry once if the log was closed during the read. That happens when this peer stops storing the control topic.
     return this.#observe(control).catch((error) => {
       if (!isError(error, 'PeerClosed')) throw error
       return this.#observe(control)
@@ -59,9 +59,8 @@ export class Overviews {
     if (observed !== undefined) return observed
     const log = await placement.openLog(control)
     const known = this.#followed.get(control)
-    // The cached state is out of date if this peer has stopped storing the control topic, because no new messages
-    // arrive then. That also holds if the peer has since started storing the topic again. In that case, `log` is no
-    // longer the same object as `known.log`.
+    // The cached state is current only if this peer has stored the control topic without interruption. After an
+    // interruption, `log` is a different object from `known.log`.
     const isCurrent = known?.log === log && (known.isFetched || placement.isCarried(control))
     const followed = isCurrent ? known : new Followed(control, log, this.#parts)
     if (followed !== known) {
@@ -238,8 +237,8 @@ function membersOf(
   const members: GroupSummary['members'] = []
   let [inFlight, delayed] = [0, 0]
   for (const [peer, beat] of [...beats].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    // `beat.time` comes from the other peer's clock, which may be behind ours. Subtract the clock difference only if
-    // that peer is present. For an absent peer, the subtraction would make an old heartbeat look recent.
+    // `beat.time` comes from the other peer's clock, which may be behind ours. Correct for the difference only if that
+    // peer is present. Otherwise the correction could make an absent peer's old heartbeat look recent.
     const behindMs = topics.isHere(peer) ? topics.behindMs(peer) : 0
     const restedMs = beat.rests === undefined ? Number.POSITIVE_INFINITY : pulses.ageMs(peer, beat.rests)
     const silentMs = Math.min(Math.max(0, now - beat.time - behindMs), restedMs)

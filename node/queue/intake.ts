@@ -90,10 +90,11 @@ export class Intake {
   }
 
   /**
-   * Decides whether a message may be stored, and applies the length limit. Rejects if the queue cannot be opened.
+   * Decides whether a message may be stored, and applies the length limit. The promise rejects if the queue cannot be
+   * opened.
    *
-   * A message cannot wait in the queue if its time to live or the length limit is 0. Such a message is admitted only if
-   * the queue has a consumer.
+   * If the message's time to live or the queue's length limit is 0, the message is not allowed to wait in the queue.
+   * Such a message is admitted only if the queue has a consumer.
    */
   async admit(queue: TopicName, letter: Letter, expiresMs: number | undefined): Promise<Admission> {
     const { catalog, hasRoom, hasConsumers, onDead } = this.#options

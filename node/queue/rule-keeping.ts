@@ -159,8 +159,8 @@ export class RuleKeeping {
   }
 
   /**
-   * If a policy matches the queue, declares the queue, because policies apply only to declared queues. Rejects with
-   * `RegistryFull` if the registry has reached its size limit.
+   * Declares the queue if a policy matches it. This is necessary because policies apply only to declared queues.
+   * Rejects with `RegistryFull` if the registry has reached its size limit.
    */
   async applyPolicyTo(queue: TopicName): Promise<void> {
     const isMatched = this.#options.policies.applyTo(queue, noRules) !== noRules

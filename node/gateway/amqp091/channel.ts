@@ -133,9 +133,9 @@ export class Channel {
   }
 
   /**
-   * The fast path for publishing, which does not parse frames. Publishes the consecutive messages in `bytes` that match
-   * the cached pattern, starting at offset `at`. Returns the offset after the last match, or undefined if there is no
-   * match.
+   * Publishes messages without parsing their frames, which is faster. This works for messages that differ from the
+   * cached message (`#alike`) only in their body. The method starts at offset `at` of `bytes`, and stops at the first
+   * message that does not match. Returns the offset at which it stopped, or undefined if it published nothing.
    */
   #publishMatching(bytes: Buffer, at: number): number | undefined {
     const alike = this.#alike
@@ -317,8 +317,8 @@ export class Channel {
     const ended = [...this.consumers.keys()].map((tag) => this.cancel(tag))
     this.transaction?.rollback()
     const returned: (Promise<void> | void)[] = []
-    // Requeue every unacknowledged message, and collect the promises so that we can wait for the requeues. There is no
-    // need to wait until the client's earlier acknowledgements are on disk.
+    // Requeue every unacknowledged message. We wait only for these requeues, and not for the client's earlier
+    // acknowledgements to reach the disk.
     this.deliveries.settle(this.deliveries.take(0, true), (record) => void returned.push(record.nack()))
     return Promise.allSettled([...ended, ...returned, this.#replies?.then((queue) => queue.delete())])
   }

@@ -89,7 +89,7 @@ export class History {
     if (this.#isClosed) return
     this.#timer = setTimeout(async () => {
       const began = performance.now()
-      // Ignore errors, because sampling fails while the peer is closing.
+      // Ignore errors. They are expected while the peer is closing.
       await this.#sample().catch(() => undefined)
       const tookMs = performance.now() - began
       this.#sampleIn(Math.max(limits.historyEveryMs - tookMs, tookMs / shareMax))

@@ -12,10 +12,11 @@ type Opening = z.infer<typeof subscribeOpening>
 /**
  * Serves one subscription.
  *
- * A client that subscribes from an offset may have saved offsets that are valid only in this peer's replica of the
- * topic. So the peer normally keeps that replica after the subscription ends. The query flag `again` tells the peer
- * that it need not keep the replica. For example, a client sets the flag when it resumes after a lost connection. Older
- * peers ignore the flag.
+ * Offsets are valid only in this peer's replica of the topic. If a client subscribes from an offset, the peer therefore
+ * keeps the replica after the subscription ends, so that the client's saved offsets stay valid.
+ *
+ * The query flag `again` tells the peer that it need not keep the replica. For example, a client sets the flag if it
+ * uses an offset only to resume after a lost connection. Older peers ignore the flag.
  */
 export function serveSubscribe(socket: WebSocket, broker: ApiBroker, query: object): void {
   new SubscriptionSession(socket, broker, 'again' in query)

@@ -52,7 +52,7 @@ export function matchOf({ route, headers, match = 'all', from: { type } }: Bound
   return `${match} of: ${wanted.join(', ') || 'no headers'}`
 }
 
-/** The bindings that route messages away from an exchange. */
+/** Shows the bindings that have this exchange as their source. */
 export function OutgoingBindings({ exchange }: { exchange: ExchangeSummary }) {
   const [queues, exchanges] = [useQueues() ?? [], useExchanges() ?? []]
   const ends = [
@@ -90,7 +90,7 @@ export function OutgoingBindings({ exchange }: { exchange: ExchangeSummary }) {
   )
 }
 
-/** The bindings that route messages to a queue or an exchange. */
+/** Shows the bindings that have this queue or exchange as their destination. */
 export function IncomingBindings(end: End) {
   const exchanges = useExchanges()
   const [chosen, choose] = useState('')

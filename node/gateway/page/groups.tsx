@@ -1,4 +1,4 @@
-/** The consumer groups of all topics and logs. */
+/** The console page that lists the consumer groups of all topics and logs. */
 import type { GroupSummary } from '../../types.ts'
 import type { LogGroupJson } from '../http/health.ts'
 import { linkTo } from './address.ts'

@@ -1,4 +1,7 @@
-/** One log: its records, the leader and the voters of each partition, its groups and its settings. */
+/**
+ * The console page for one log. It shows the log's records, groups and settings, and the leader and voters of each
+ * partition.
+ */
 import type { LogPartition, LogPlace, LogStatus } from '../../types.ts'
 import { place, setQuery } from './address.ts'
 import { post } from './api.ts'

@@ -1,4 +1,4 @@
-/** The list of namespaces, and the view of one namespace with its quota. */
+/** The console pages for namespaces. One page lists all namespaces, and the other shows a namespace and its quota. */
 import type { NamespaceSummary, Quota } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'

@@ -1,4 +1,4 @@
-/** The peers of the cluster, as a table and as a drawing. */
+/** The console page that shows the peers of the cluster in a table and in a diagram. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { goTo } from './address.ts'
 import { type KnownPeer, peerLabel, type SeenPeer, useKnownPeers, useMesh } from './cluster.ts'

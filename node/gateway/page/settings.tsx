@@ -1,4 +1,4 @@
-/** The options that this peer was started with. */
+/** The console page that shows the start-up options of this peer. */
 import type { PeerSettings, PeerStatus } from '../../types.ts'
 import { Fact, Loading, Title } from './parts.tsx'
 import { useStatus } from './state.ts'

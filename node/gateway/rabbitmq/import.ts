@@ -68,9 +68,9 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
     const { vhost, source, destination, destination_type: to, routing_key: routingKey, arguments: given } = defined
     const [scope, binding] = [scopeOf(vhost), { source, routingKey, arguments: given }]
     const options = await bindOptionsOf(scope, binding)
-    // When the command-line tool reads the definitions, it turns very long numbers into strings to preserve their
-    // digits. A long string of digits may therefore have been a number in the file. If the binding has such an
-    // argument, make the binding compare headers as text, regardless of their types.
+    // A long string of digits may have been a number in the exported file, because the command-line tool turns very
+    // long numbers into strings to preserve their digits. The original type of such an argument is unknown, so make the
+    // binding compare headers as text.
     if (Object.values(given).some((value) => typeof value === 'string' && longNumber.test(value)))
       options.types = undefined
     if (to === 'exchange') await provideExchange(scope, destination)

@@ -59,8 +59,8 @@ export class Objects {
       for (const name of await queues.names()) {
         const queue = await queues.find(name)
         const { ready, inFlight, members = [] } = summaries.get(storedNameOf(namespace, name)) ?? {}
-        // If the queue's group has no members, the queue has no consumers. Otherwise we must ask the queue, because not
-        // every member has a consumer. A peer may join the group only to expire messages.
+        // If the queue's group has no members, the queue has no consumers. Otherwise, ask the queue for its consumer
+        // count. The number of members is no substitute, because a peer may join the group only to expire messages.
         const consumers = members.length === 0 ? 0 : await queue?.consumers()
         if (queue !== undefined) described.push(describeQueue(namespace, queue, { ready, inFlight, consumers }))
       }
@@ -87,7 +87,7 @@ export class Objects {
     return (await broker.policies()).filter(({ namespace }) => isShown(namespace)).map(describePolicy)
   }
 
-  /** Lists the vhosts that contain something. Every vhost exists implicitly, so empty ones are not listed. */
+  /** Lists the default vhost, and each vhost that has an exchange or a durable queue. Vhosts need not be created. */
   async vhosts() {
     const queues = await this.queues()
     const names = await this.#parts.broker.namespaces(this.#parts.user)

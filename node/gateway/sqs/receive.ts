@@ -1,4 +1,4 @@
-/** ReceiveMessage. */
+/** Implements the SQS action `ReceiveMessage`. */
 import { attemptKey, repeated } from './attempt.ts'
 import { type Call, queueOf } from './call.ts'
 import { roomIn } from './in-flight.ts'

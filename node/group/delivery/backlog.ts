@@ -12,11 +12,11 @@ import { type BacklogEntry, isKeyLane, QueuedRecord } from './queued-record.ts'
 import { RecordIndex } from './record-index.ts'
 
 /**
- * Why a record returns to the backlog:
+ * The reason why a record is requeued:
  * - `refused`: the application nacked the record. Only this reason sends the record to the back of the queue.
  * - `unused`: no application received the record.
  * - `gone`: the record's consumer has stopped.
- * - `rejected` and `expired`: the record must become a dead letter.
+ * - `rejected` and `expired`: the record is not delivered again, but waits to become a dead letter.
  */
 export type ReturnReason = 'refused' | 'unused' | 'gone' | 'rejected' | 'expired'
 
@@ -152,10 +152,10 @@ export class Backlog {
   /**
    * Assigns up to `max` records to one consumer, and returns the deliveries. Normally only the first record of each
    * lane is assigned.
-   * - If `runMax` is above 0, later records of the same key are assigned too. The call then assigns up to `runMax`
-   *   records in total.
-   * - `isLate` is true if this consumer recently failed to settle a record in time. Such a consumer gets no record that
-   *   has already timed out once.
+   * - If `runMax` is above 0, later records of the same key are assigned too. The call may then assign `runMax` records
+   *   in total, even if `max` is lower.
+   * - `isLate` is true if this consumer recently failed to settle a record in time. For such a consumer, the method
+   *   skips records that timed out on an earlier delivery.
    * - The method stops at a large record if `admit` cannot reserve memory for that record.
    */
   take(
@@ -316,8 +316,8 @@ export class Backlog {
   /**
    * Whether the delivery was assigned before the latest seek.
    *
-   * An acknowledgement normally covers earlier records too, but a seek may have made those records unacknowledged
-   * again. So if the result is true, the caller must acknowledge only the delivered record.
+   * An acknowledgement is normally written as a range of indexes that ends at the delivered record. A seek may have
+   * made earlier records in that range unacknowledged again. So if the result is true, do not write the whole range.
    */
   isFromBeforeSeek({ seekCount }: Delivery): boolean {
     return seekCount !== this.#seekCount
@@ -333,8 +333,8 @@ export class Backlog {
       const { entry } = record
       if (record.state === 'in-flight') {
         record.isSkipped = !isWanted(entry)
-        // This record's acknowledgement would cover all indexes from `entry.from` to `entry.index`. The seek may have
-        // made the earlier records unacknowledged again, so remove them from that range.
+        // An acknowledgement is written as the index range from `entry.from` to `entry.index`. Narrow the range to this
+        // one record, because the group may need to receive the earlier records again after the seek.
         record.entry = { ...entry, from: entry.index }
       } else this.done(entry.feed, entry.index)
     }
@@ -406,8 +406,8 @@ export class Backlog {
   }
 
   /**
-   * Changes the end of a record's delay to the time `at`. The delay must come from a call of `holdBack` with the same
-   * member in `by`. Returns false if the record has no such delay.
+   * Changes the end of a delay that `holdBack` set for the member `by`. The delay now ends at the time `at`. Returns
+   * false if the record has no such delay.
    */
   holdBackUntil(feed: FeedId, index: number, at: number, by: PeerId): boolean {
     const record = this.#index.get(feed, index)

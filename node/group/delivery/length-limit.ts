@@ -35,7 +35,7 @@ export class LengthLimit {
   #bytes = 0
   /** The number of records that were in flight when the queue was last measured. They may be requeued. */
   #out = 0
-  /** The last measurement of the queue. `end` was the log's end offset. `againAt` is when we may measure again. */
+  /** `end` is the log's end offset when the queue was last measured. `againAt` is when we may measure again. */
   #measured = { end: -1, againAt: Number.NEGATIVE_INFINITY }
   #isChecking = false
   #again = false

@@ -52,9 +52,9 @@ export interface OpenRecord {
 export class OpenRecords {
   readonly #options: OpenRecordsOptions
   /**
-   * For each feed, the group's start time, corrected for the clock skew of the feed's author. We cache the corrected
-   * time, because this peer eventually forgets the skew. The uncorrected time may be later, and the group would then
-   * skip records that it should consume.
+   * For each feed, the time from which the group consumes records, corrected for the clock skew of the feed's author.
+   * We cache this time, because the peer eventually forgets the skew. Without the correction, the group could skip
+   * records of an author whose clock is behind.
    */
   readonly #latest = new Map<FeedId, number>()
   #rewinds = 0
@@ -127,8 +127,8 @@ export class OpenRecords {
   }
 
   /**
-   * Whether the record must be skipped because it is a copy made by topic compaction. A copy is skipped if its original
-   * is acknowledged or precedes the group's start.
+   * Whether the record is a copy that the group should skip. Topic compaction makes a copy by publishing a record
+   * again. The group skips the copy if the original is acknowledged or precedes the group's start.
    */
   isRepeated(records: RecordBatch, i: number, key: string | undefined): boolean {
     const original = originalOf(records, i)

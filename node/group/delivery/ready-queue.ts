@@ -1,6 +1,7 @@
 /**
  * A priority queue of the lanes whose first record is ready for delivery. A lane is a sequence of records that must be
- * delivered in order, such as the records of one key. Lanes of equal priority are ordered by log position. Pure.
+ * delivered in order, such as the records of one key. Lanes of equal priority are ordered by log position. The file is
+ * pure.
  *
  * Two rules prevent starvation:
  * - Unless priorities are strict, every tenth turn goes to the oldest lane of any priority.
@@ -18,13 +19,14 @@ export interface QueueNode {
    */
   tenant: string | undefined
   /**
-   * The sort key among the nodes of one tenant. It is normally the log offset of the node's first record. If `add` must
-   * put the node at the back of the list, it uses a higher value.
+   * The sort key among the nodes of one tenant. It is normally the log offset of the node's first record. A node that
+   * is sent to the back of its list may get a higher value.
    */
   place: number
   /**
-   * The value by which the node's current list is sorted. It normally equals `place`. When a tenant's next node joins
-   * the back of the main queue, that node copies the value of the node before it, so that the queue stays sorted.
+   * The sort key within the list that currently holds the node. It normally equals `place`. The exception is a node
+   * that moves from its tenant's list to the back of the main queue. That node gets the `turn` of the node ahead of it,
+   * so that the main queue stays sorted.
    */
   turn: number
   previous: QueueNode | undefined
@@ -175,9 +177,8 @@ function isTenantQueue(list: List): list is TenantQueue {
 }
 
 /**
- * Each tenant has only one node in the main queue, its `active` node. This function makes `node` the active node, and
- * moves the previous one back to `tenantQueue`. It is called when a requeued node must be delivered before the active
- * node.
+ * Puts `node` into the main queue in place of its tenant's active node, and moves the replaced node to `tenantQueue`.
+ * Called when a requeued node is due for delivery before the active node.
  */
 function swap(node: QueueNode, tenantQueue: TenantQueue): void {
   const { level, active } = tenantQueue

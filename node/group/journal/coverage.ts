@@ -1,6 +1,6 @@
 /**
  * Tracks which control messages this member knows, either because it has read them or because a snapshot covers them.
- * Pure. See docs/architecture/groups.md, "Control log and snapshots".
+ * The file is pure. See docs/architecture/groups.md, "Control log and snapshots".
  */
 import { limits } from '../../limits.ts'
 import { type DoneRanges, markDone } from '../../topic/done-ranges.ts'
@@ -31,8 +31,8 @@ export class Coverage {
   }
 
   /**
-   * Returns the version vector. As a side effect, stops tracking the oldest feeds if there are more than
-   * `limits.emptiedFeedsMax`. The feeds in `held` are exempt, because this peer still stores them.
+   * Returns the version vector. As a side effect, forgets the oldest feeds if more than `limits.emptiedFeedsMax` feeds
+   * are tracked. `held` lists the feeds that this peer still stores, which are never forgotten.
    */
   versionVector(held: ReadonlyMap<FeedId, unknown>): VersionVector {
     const versions: VersionVector = {}
@@ -54,8 +54,8 @@ export class Coverage {
       this.#known.set(feed, known)
     }
     const before = Math.min(1, known.ranges.length)
-    // `markDone` ignores the range if the feed already has too many gaps. These messages then count as unknown until a
-    // snapshot covers them.
+    // `markDone` ignores the range if the feed already has too many gaps. The messages in the range then count as
+    // unknown until a snapshot covers them.
     markDone(known, from, to)
     this.#gaps += Math.min(1, known.ranges.length) - before
   }

@@ -69,8 +69,8 @@ export class BeatAcks {
   }
 
   /**
-   * Whether the member has acknowledged our heartbeat number `beat`. Unlike `hasHeard`, this is false for members of
-   * older releases.
+   * Whether the member has acknowledged our heartbeat number `beat`. Members of older releases never send
+   * acknowledgements. For those members, this method returns false, whereas `hasHeard` returns true.
    */
   hasAcked(peer: PeerId, beat: number): boolean {
     return (this.#ackedBeats.get(peer) ?? 0) >= beat

@@ -1,7 +1,8 @@
 /**
  * Decides which member may deliver the records of each slot. A member needs a lease on the slot, and each new lease has
- * a higher term. Pure: `tick` runs once for each heartbeat of this member, and `onBeat` runs for each heartbeat of
- * another member. Rule numbers refer to docs/architecture/groups.md, "Leases".
+ * a higher term. See docs/architecture/groups.md, "Leases".
+ *
+ * The file is pure. Call `tick` for each heartbeat of this member, and `onBeat` for each heartbeat of another member.
  */
 import { limits } from '../../limits.ts'
 import type { PeerId } from '../../types.ts'
@@ -250,10 +251,7 @@ export class Leases {
     return effects
   }
 
-  /**
-   * Applies a heartbeat from another member. `isLive` returns true for a member that is still considered alive.
-   * `mayTake` is true if we currently accept handovers of slots.
-   */
+  /** Applies a heartbeat from another member. `mayTake` is true if we currently accept handovers of slots. */
   onBeat(peer: PeerId, state: LeaseState, isLive = noneIsLive, mayTake = false): LeaseEffect[] {
     const { held, claims, heirs = [], passed = [] } = state
     for (const [number, term] of heirs) {
@@ -276,8 +274,8 @@ export class Leases {
         effects.push(...this.#onAnnounced(number, { term, peer, stage }, isLive))
       }
     }
-    // `passed` lists the slots that `peer` has handed over. Adopt their terms too, so that no term is used twice.
-    // `peer` may have held such a slot so briefly that the term never appeared in `held`.
+    // `passed` lists the slots that `peer` has handed over. Adopt the terms of these slots, so that no term is used
+    // twice. If `peer` held a slot only between two heartbeats, `passed` is the only place where that term appears.
     for (const [number, term] of passed) {
       if (!isNew(number, term)) continue
       const slot = this.#slots[number] as Slot
@@ -315,7 +313,7 @@ export class Leases {
 
   tick(view: LeaseView): LeaseEffect[] {
     return this.#slots.flatMap((slot, number) => {
-      // Rule 4: a member whose own lease has expired holds no slots.
+      // If our own lease has expired, we lose the slot. See rule 4 in docs/architecture/groups.md, "Leases".
       if (slot.holder === this.#me && slot.stage !== 'claimed' && !view.isLeaseValid)
         return this.#lose(number, undefined)
       this.#inherit(number, slot, view)
@@ -326,7 +324,10 @@ export class Leases {
     })
   }
 
-  /** Makes a claim for the slot if the slot is free or its holder is dead (rule 1). */
+  /**
+   * Claims a slot that is assigned to us, if the slot is free or its holder is dead. See rule 1 in
+   * docs/architecture/groups.md, "Leases".
+   */
   #claim(number: number, slot: Slot, view: LeaseView): [] {
     if (!view.mayClaim || !view.isEveryoneKnown || view.assignment[number] !== this.#me) return []
     const { holder } = slot
@@ -340,7 +341,10 @@ export class Leases {
     Object.assign(slot, { term, claim, holder: this.#me, stage: 'claimed', isSecondHand: false, heirClaim: undefined })
   }
 
-  /** Grants our pending claim, drops it, or repeats it under a higher term (rules 2 and 5). */
+  /**
+   * Grants our pending claim, drops it, or repeats it under a higher term. See rules 2 and 5 in
+   * docs/architecture/groups.md, "Leases".
+   */
   #advanceClaim(number: number, slot: Slot, claim: Claim, view: LeaseView): LeaseEffect[] {
     if (view.wasLastBeatWritten) claim.beatCount++
     if (view.isLeaving || !view.mayClaim || (claim.wasFree && view.assignment[number] !== this.#me)) {
@@ -357,7 +361,10 @@ export class Leases {
     return [{ type: 'granted', slot: number, term: slot.term }]
   }
 
-  /** Keeps a slot that we hold, or hands it over if the assignment names another member (rule 7). */
+  /**
+   * Keeps a slot that we hold, or hands it over if the assignment names another member. See rule 7 in
+   * docs/architecture/groups.md, "Leases".
+   */
   #keep(number: number, slot: Slot, view: LeaseView): LeaseEffect[] {
     const { now, isLeaving } = view
     if (slot.stage === 'held') {
@@ -373,8 +380,9 @@ export class Leases {
   }
 
   /**
-   * Prepares the takeover of a slot (rule 6). While the holder's heartbeat is overdue, the slot's heir keeps a
-   * provisional claim in `heirClaim`. When the holder is dead, the provisional claim becomes a real claim.
+   * Prepares the takeover of a slot. While the holder's heartbeat is overdue, the slot's heir keeps a provisional claim
+   * in `heirClaim`. When the holder is dead, the provisional claim becomes a real claim. See rule 6 in
+   * docs/architecture/groups.md, "Leases".
    */
   #inherit(number: number, slot: Slot, view: LeaseView): void {
     const { heirClaim, holder } = slot
@@ -413,8 +421,8 @@ export class Leases {
   }
 
   /**
-   * Whether we may vote for the claim (rule 5). In a group with a quorum, we vote for at most one claim in each term.
-   * We also do not vote while the slot has a live holder.
+   * Whether we may vote for the claim. In a group with a quorum, we vote for at most one claim in each term. We also do
+   * not vote while the slot has a live holder. See rule 5 in docs/architecture/groups.md, "Leases".
    */
   #mayVote({ holder, term, stage, isSecondHand }: Slot, claim: Announced, isLive: IsLive): boolean {
     if (!this.#hasQuorum || holder === undefined || holder === this.#me || holder === claim.peer) return true
@@ -430,7 +438,10 @@ export class Leases {
     }
   }
 
-  /** Takes a slot that was just handed over to us, unless another member holds or claims it (rule 8). */
+  /**
+   * Takes a slot that was just handed over to us, unless another member holds or claims it. See rule 8 in
+   * docs/architecture/groups.md, "Leases".
+   */
   #take(by: PeerId, [number, term, to]: HandedOverSlot, isLive: IsLive): LeaseEffect[] {
     const slot = this.#slots[number]
     if (slot?.previousHolder !== undefined && isLive(slot.previousHolder)) return []

@@ -1,6 +1,6 @@
 /**
  * Lets idle members take turns at writing heartbeats while the peer is overloaded. A member that waits for its turn is
- * parked, and writes no heartbeats. Pure.
+ * parked, and writes no heartbeats. The file is pure.
  *
  * Parking breaks a feedback loop. An idle group may rest (stop its heartbeats) only when all of its heartbeats arrive
  * on time. But if many groups are awake, their heartbeats overload the peer and arrive late, so no group can rest. See
@@ -20,8 +20,8 @@ export interface IdleMember {
 /** After a late heartbeat, the peer counts as overloaded for this long. */
 const overloadMs = 10_000
 /**
- * After an overload has ended, parked members resume their heartbeats one by one, at this interval. Otherwise a parked
- * member would have to wait for another idle member to rest, which might never happen.
+ * After an overload has ended, one parked member resumes its heartbeats at this interval. Without this rule, a parked
+ * member would get a turn only when another idle member stops writing heartbeats, which might never happen.
  */
 const resumeMs = 3_000
 
@@ -60,9 +60,10 @@ export class Parking {
   }
 
   /**
-   * Parks the member if necessary, and returns true if it did. A member is parked when both of these conditions hold:
+   * Parks the member and returns true if both of these conditions hold:
    * - The peer is overloaded.
-   * - At least `limits.groupsBeatingMax` idle members whose names sort earlier are writing heartbeats.
+   * - At least `limits.groupsBeatingMax` other idle members are writing heartbeats and have priority over this member.
+   *   Priority follows the sort order of the members' names.
    */
   park(member: IdleMember, now: number): boolean {
     if (!this.#isOverloaded(now)) return false

@@ -1,6 +1,7 @@
 /**
- * Maintains the list of voters, and tracks whether a majority of them receives our heartbeats. Pure. Only one member,
- * the editor, changes the list, and it adds or removes one voter at a time. See docs/architecture/groups.md, "Quorum".
+ * Maintains the list of voters, and tracks whether a majority of them receives our heartbeats. Only one member, the
+ * editor, changes the list. The editor adds or removes one voter at a time. The file is pure. See
+ * docs/architecture/groups.md, "Quorum".
  */
 import { limits } from '../../limits.ts'
 import type { PeerId } from '../../types.ts'
@@ -114,15 +115,15 @@ export class Quorum {
     const [gone] = [...without(this.#me), this.#me].filter((peer) => isGone(peer) && hasLiveMajority(without(peer)))
     const newcomer = view.active.find((peer) => !peers.includes(peer) && view.isOnTime(peer))
     if (gone !== undefined) change(without(gone))
-    // The last voter removes itself only after it has released all of its slots. With no voters left, there would be no
-    // majority to confirm its leases.
+    // If we are the last voter, we leave the list only after we have released all of our slots. Our leases need
+    // confirmation from a majority of the voters, which is impossible once the list is empty.
     else if (peers.length === 1 && view.isLeaving && newcomer === undefined && !view.holdsSlots) change([])
     else if (newcomer !== undefined && peers.length < limits.groupVotersMax) change([...peers, newcomer])
   }
 
   /**
    * Whether this member may stop writing heartbeats. `beat` is the number of the heartbeat in which this member
-   * announced that it is leaving. Two conditions must be met:
+   * announced that it is leaving. The result is true if both of these conditions hold:
    * - This member is no longer a voter.
    * - All live voters have received that heartbeat, so none of them will make this member a voter again.
    */

@@ -1,7 +1,8 @@
 /**
- * One member's view of its group: which members are live, which member holds each slot, and which slots this member may
- * deliver. Pure: `onBeat` applies a received heartbeat, and `tick` creates this member's next heartbeat. See
- * docs/architecture/groups.md, "Joining a group".
+ * Tracks one member's view of its group: which members are live, which member holds each slot, and which slots this
+ * member may deliver. See docs/architecture/groups.md, "Joining a group".
+ *
+ * The file is pure. `onBeat` applies a received heartbeat, and `tick` creates this member's next heartbeat.
  */
 import { limits } from '../../limits.ts'
 import type { GroupSettings, PeerId } from '../../types.ts'
@@ -45,7 +46,7 @@ export interface RosterOptions {
   run: number
   settings: GroupSettings
   hasRead?: (versions: VersionVector) => boolean
-  /** Whether our peer has any connection. If it has, another member may join at any time. Default: true. */
+  /** Whether our peer is connected to any other peer. Default: true. */
   isLinked?: () => boolean
   /**
    * The time since each peer last sent a pulse (a peer-wide heartbeat). `sentAgeMs` is that time for our own peer.
@@ -133,9 +134,8 @@ export class Roster {
     const { settings, isLinked } = this.#options
     const from = this.#quorum ? (this.#quorum.majorityHeardAt() ?? Number.NEGATIVE_INFINITY) : this.#renewedAt(now)
     if (now - from <= settings.leaseMs - limits.groupGuardBeats * this.#beatMs) return true
-    // Our lease lasts longer if our peer has been alone for a long time, because no member is there to take over. This
-    // exception ends as soon as another peer connects. That peer may have taken over our slots while it was
-    // disconnected.
+    // If our peer has been alone for a long time, our lease lasts longer, because no other member could take over. The
+    // extension ends as soon as another peer connects, because that peer may already have taken over our slots.
     return this.#wasAlone && now - from <= limits.groupAloneMs && isLinked?.() === false
   }
 
@@ -192,8 +192,8 @@ export class Roster {
   }
 
   /**
-   * Whether every slot has a holder. If `wanted` is `'there'`, each holder must also be live. After a pause of our
-   * process, a holder counts as live only once a new heartbeat from it has arrived.
+   * Whether every slot has a holder. If `wanted` is `'there'`, the result is true only if all holders are live. After a
+   * pause of our process, a holder counts as live only once its next heartbeat has arrived.
    */
   isSettled(now: number, wanted: 'named' | 'there'): boolean {
     const isThere = (peer: PeerId) =>
@@ -311,8 +311,8 @@ export class Roster {
   }
 
   /**
-   * Returns the number of the last known heartbeat of each member. We also know every message that the member wrote
-   * before that heartbeat. Returns undefined in a group without a quorum.
+   * Returns the number of each member's latest heartbeat, as far as we know. We also know every message that the member
+   * wrote before that heartbeat. Returns undefined in a group without a quorum.
    */
   lastBeats(now: number): Record<PeerId, number> | undefined {
     return this.#quorum && Object.fromEntries(this.#liveness.lastBeats(now, limits.groupVoterMs))
@@ -391,9 +391,8 @@ export class Roster {
   }
 
   /**
-   * Call this when both of these are certain:
-   * - Every possible rival will see our heartbeat number `beat`.
-   * - We have read all earlier messages of those rivals.
+   * Call this when every possible rival is certain to see our heartbeat number `beat`, and we have read all earlier
+   * messages of those rivals.
    */
   onBeatKnown(beat: number, now: number): void {
     if (this.#quorum !== undefined || beat <= this.#knownBeat) return
@@ -444,8 +443,8 @@ export class Roster {
       heirs: this.#assignment.heirs,
       isLive: (peer) => this.#isLiveToAnyone(peer, now),
       isSuspect: (peer) => !this.#liveness.isOnTime(peer, now),
-      // A slot beyond the record slots exists only to choose the editor of the voter list. Treat that slot as busy
-      // while we are a voter. We then cannot release it before we have removed ourselves from the list.
+      // The extra slot, `#slotCount`, has no records. Its holder may edit the list of voters. Report that slot as busy
+      // while we are a voter, so that we keep the slot until we have removed ourselves from the list.
       isBusy: (slot) =>
         slot < this.#slotCount ? isBusy(slot) : quorum?.voters.peers.includes(this.#options.me) === true,
       isLeaseValid,
@@ -547,8 +546,8 @@ export class Roster {
   }
 
   /**
-   * Whether any member, including us, still receives heartbeats from `peer`. If so, we must not claim the slots of
-   * `peer`. Our claim would fail, but `peer` would still release the slots when it saw the claim.
+   * Whether any member, including us, still receives heartbeats from `peer`. If so, we do not claim the slots of
+   * `peer`. Such a claim would not be granted, but it would cause `peer` to lose its slots.
    */
   #isLiveToAnyone(peer: PeerId, now: number): boolean {
     return this.#liveness.isLive(peer, now) || this.#liveness.isLiveToOthers(peer, now)
@@ -564,9 +563,9 @@ export class Roster {
   }
 
   /**
-   * Filters out the effects on the editor's slot. That slot exists only in a group with a quorum, and has no records.
-   * Its holder may edit the list of voters. If we have just been granted that slot, this method also notifies
-   * `#quorum`.
+   * Returns only the effects on slots that have records. A group with a quorum has one extra slot without records, and
+   * the holder of that slot may edit the list of voters. If `effects` grants us the extra slot, this method also
+   * notifies `#quorum`.
    */
   #ofRecords(effects: LeaseEffect[]): LeaseEffect[] {
     const elected = effects.find(({ type, slot }) => type === 'granted' && slot === this.#slotCount)
@@ -575,11 +574,11 @@ export class Roster {
   }
 
   /**
-   * Returns the term under which we may edit the list of voters, or undefined if we may not edit it. Normally we must
-   * hold the extra slot that is reserved for the editor.
-   *
-   * If we are the only voter, we may also edit the list while that slot is unclaimed. This is safe because no member
-   * can win the slot without our vote.
+   * Returns the term under which we may edit the list of voters, or undefined if we may not edit it. We may edit the
+   * list in two cases:
+   * - We hold the extra slot that is reserved for the editor.
+   * - We are the only voter, and that slot is unclaimed. This is safe because no member can win the slot without our
+   *   vote.
    */
   #editorTerm({ term, peers }: Voters): number | undefined {
     const isOnlyVoter = peers.length === 1 && peers[0] === this.#options.me

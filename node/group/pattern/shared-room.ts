@@ -44,8 +44,8 @@ export class SharedRoom<T> {
    * consumer has free capacity, and the caller should call `nextTurn`.
    */
   onReady(topic: T): boolean {
-    // Make the topic wait for a turn. The exception is a topic that assigned no records during its current turn. That
-    // topic is not limited by the consumer's capacity, so another turn would not help.
+    // Queue the topic for a turn, unless it has the current turn and has assigned no records in that turn. In that
+    // case, something other than the consumer's capacity blocks the topic, so another turn would not help.
     if (topic !== this.#turn || this.#hasTaken) this.#waiting.add(topic)
     return this.#used < this.size
   }

@@ -41,8 +41,8 @@ interface Pause {
 }
 
 /**
- * How many pauses of this process the coordinator remembers. Each member's lease is extended by the remembered pauses
- * since its last heartbeat. If there are more pauses than this, a lease may expire too early.
+ * The maximum number of pauses of this process that the coordinator remembers. Time spent in a pause does not count
+ * against a member's lease. So a lease may expire too early if the coordinator has forgotten a pause.
  */
 const pausesMax = 100
 

@@ -24,7 +24,7 @@ import { type OnReply, RemoteQueue } from './remote-queue.ts'
 import type { SharedQueue, TemporaryMessage, TemporarySendOptions } from './shared-queue.ts'
 import { QueueTransport, type QueueTransportOptions } from './transport.ts'
 
-/** The binding operations are injected instead of imported, because the exchange module depends on this module. */
+/** The operations on bindings. They are injected, because importing the exchange module would create a cycle. */
 export interface TemporaryBindings {
   bind(queue: TemporaryQueue, exchange: string, options?: TypedBindOptions): Promise<void>
   unbind(queue: TemporaryQueue, exchange: string, options?: TypedBindOptions): Promise<void>
@@ -65,8 +65,8 @@ export interface TemporaryOptions {
   /** The prefix of a generated name. */
   prefix?: string
   /**
-   * If true, only one client may use the queue, and its messages are never moved to another queue. Other queues are
-   * merged if both sides of a network partition created the same name.
+   * If true, only one client may use the queue. An exclusive queue is also never merged. Non-exclusive queues are
+   * merged if both sides of a network partition have declared the same name.
    */
   isExclusive?: boolean
 }
@@ -99,9 +99,9 @@ export class TemporaryQueues {
   /** The consumers and requests that await replies from other peers, keyed by id. */
   readonly #listeners = new Map<string, { peer: PeerId; run: number | undefined; onReply: OnReply }>()
   /**
-   * For each peer that may have restarted, a timer that checks this again later. We suspect a restart when the `run`
-   * number in a peer's request differs from the one in its presence card. At that moment, we cannot tell which of the
-   * two numbers is current.
+   * A timer for each peer that may have restarted. We suspect a restart when a peer's request and its presence card
+   * have different `run` numbers. We cannot tell at once which number is current, so we check again when the timer
+   * fires.
    */
   readonly #runChecks = new Map<PeerId, Timer>()
   readonly #byName = new Map<string, TemporaryQueue>()
@@ -242,7 +242,7 @@ export class TemporaryQueues {
   }
 
   /**
-   * Call this when a peer's presence card arrives or is dropped. If the peer will no longer confirm our messages, we
+   * Call this when we receive or discard a peer's presence card. If that peer can no longer confirm our messages, we
    * stop waiting for its receipts.
    */
   onCard(peer: PeerId): void {
@@ -314,8 +314,8 @@ export class TemporaryQueues {
         .then(tell)
         .catch(() => undefined)
     else if (this.#placeOf(name) !== undefined)
-      // The other peer's queue has won the name, so move our messages there. Ignore send errors. If that peer has
-      // stopped, its queue is gone, and our messages would have been lost with it anyway.
+      // The other peer's queue has won the name, so move our messages there. Ignore send errors. A send fails if that
+      // peer has stopped, but then the messages would be lost with its queue anyway.
       queue.mergeInto(
         ({ value, headers }) => void Promise.resolve(this.send(name, value, { headers })).catch(() => undefined),
       )
