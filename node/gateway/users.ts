@@ -6,7 +6,7 @@
 import { GrapevineError } from '../errors.ts'
 import { WatchedFiles } from './watched-files.ts'
 
-/** Either passwords by user name, or the path of a file that has one `NAME:PASSWORD` line for each user. */
+/** Either an object that maps user names to passwords, or the path of a file with one `NAME:PASSWORD` line per user. */
 export type Users = Readonly<Record<string, string>> | string
 
 export type Passwords = ReadonlyMap<string, string>

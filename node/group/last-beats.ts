@@ -10,8 +10,8 @@ export interface LastBeat {
   readonly time: number
   readonly isLeaving: boolean
   /**
-   * Set if the group is idle, so that this may be the member's last heartbeat. The member then counts as live for as
-   * long as its peer keeps running. The peer picks a new value at each start, which lets other peers detect a restart.
+   * Set if the group is idle and the member may stop writing heartbeats after this one. The member then counts as live
+   * for as long as its peer keeps running. The value is a random number that changes when that peer restarts.
    */
   readonly rests: number | undefined
   /** The number of slots that the member held. */

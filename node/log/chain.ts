@@ -210,8 +210,8 @@ export class Chain {
   }
 
   /**
-   * Returns the range of offsets of each feed that has just become part of the committed log. Also updates the last
-   * entry of `#stretches`, so that it ends where the first new range starts.
+   * Returns one range of offsets for each newly committed feed. Also updates the last entry of `#stretches`, so that it
+   * ends where the first new range starts.
    */
   #stretchesUpTo({ term }: Position, end: number): Stretch[] {
     const last = this.#stretches.at(-1)

@@ -80,8 +80,8 @@ export class Naming {
   }
 
   /**
-   * Remembers that applications on this peer use the log `entry` under its name. If they previously used a different
-   * log under that name, and that log still exists, throws `LogSuperseded`.
+   * Remembers that, for applications on this peer, `entry.name` refers to this log. Throws `LogSuperseded` if they
+   * previously used the name for a different log that still exists.
    */
   use(entry: LogEntry): void {
     const used = this.#used.get(entry.name)

@@ -111,8 +111,8 @@ export class Duties {
       if (unusedMs === undefined || usage.idleMs(queue) < unusedMs) return afterUse(usage.idleMs(queue))
       await members.met()
       if ((members.ranked(queue)[0] ?? me) !== me) return limits.queueRecheckMs
-      // First ask the other peers whether they use the queue. The final check below (`whileHeld`) briefly blocks new
-      // consumers on all peers, so it should not run for a queue that is in use.
+      // Ask the other peers whether they use the queue. `whileHeld` below checks this again, but it briefly blocks new
+      // consumers on all peers. Asking first avoids that block for a queue that is in use.
       const { idleMs, consumers } = await usage.survey(queue)
       if (consumers > 0) return Math.max(unusedMs, limits.queueDutiesMs)
       if (idleMs < unusedMs) return afterUse(idleMs)

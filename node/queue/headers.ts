@@ -30,7 +30,8 @@ export interface RequestedAttributes {
 
 /**
  * Encodes the attributes as headers. Delays and expiries are converted to absolute times, using the sender's clock.
- * That clock can be up to a minute ahead. In that case, records are delayed longer and expire later.
+ * Other peers correct a fast clock only if it is more than a minute ahead. A smaller error lengthens delays and
+ * postpones expiries.
  */
 export function headersOf(requested: RequestedAttributes, now: number): Headers {
   const { delayMs = 0, priority: urgency = limits.queuePriority, expiresMs, dedupId, dedupScope: scope } = requested
@@ -94,8 +95,9 @@ export function headersToResend(headers: Headers): Headers {
 }
 
 /**
- * Returns the headers for resending a dead letter. A record that was dead-lettered twice keeps its first dead-letter
- * headers under the prefix `earlierPrefix`. This function restores those headers to their original names.
+ * Returns the headers that a dead letter gets when it is sent back to a queue. The record may already have been a dead
+ * letter in that queue. Its dead-letter headers from that time were saved under the prefix `earlierPrefix`, and this
+ * function restores their original names.
  */
 export function headersBeforeDeath(headers: Headers): Headers {
   const had = Object.entries(headers).filter(([name]) => name.startsWith(earlierPrefix))

@@ -40,9 +40,9 @@ export class NameRace {
 
   /**
    * Competes with other peers for the right to write the registry entry named `entry`.
-   * - If this peer wins, the result is a function that releases the claim. The caller must then write the entry. The
-   *   claim is released automatically after `limits.nameHeldMs`.
-   * - If `isTaken` returns true, the name is already in use, and the result is undefined.
+   * - If this peer wins, the caller must write the entry. The result is a function that releases the claim. If that
+   *   function is not called, the claim is released after `limits.nameHeldMs`.
+   * - If the callback `isTaken` reports that the name is already in use, the result is undefined.
    * - If this peer closes, the call rejects with `PeerClosed`.
    */
   async enter(entry: string, isTaken: () => boolean): Promise<(() => void) | undefined> {

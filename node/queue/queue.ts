@@ -247,18 +247,18 @@ export class PublicQueue<T> implements Queue<T> {
     const { member, clock } = this.#parts
     const { removed, left, end } = await member.queue.purge(options.keepInFlight)
     if (left === 0) return removed
-    // The rest of the purge must receive records, so it joins the group with a temporary `Receiver`. The queue's
-    // regular `Receiver` would stay in the group afterwards, and take slots away from the application's consumers.
-    // Those consumers would then get their records out of order.
+    // To remove the remaining records, we have to receive them. Use a temporary `Receiver`, because the queue's regular
+    // `Receiver` would stay in the group afterwards. It would take slots away from the application's consumers, which
+    // would then get their records out of order.
     const receiver = new Receiver(member, clock)
     const queue = new PublicQueue<T>({ ...this.#parts, open: () => ({ member, receiver }) })
     return removed + (await queue.#removeReturned(left, end).finally(() => receiver.end()))
   }
 
   /**
-   * Finishes a purge with `keepInFlight`. The purge skipped `left` records that seemed to be in flight on other
-   * members. Those members may have requeued some of the records without our knowledge. To remove the requeued records,
-   * this method receives the ready records and acknowledges those before offset `end`.
+   * Finishes a purge that has the option `keepInFlight`. `left` is the number of records that the purge skipped because
+   * they seemed to be in flight on other members. Some of them may in fact have been requeued. To remove those, this
+   * method receives the ready records, and acknowledges each one whose offset is below `end`.
    */
   async #removeReturned(left: number, end: number): Promise<number> {
     const { clock } = this.#parts
@@ -276,8 +276,8 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Whether the queue has ready records. A `receive()` can return nothing despite ready records, if the member that has
-   * them is slow to offer them. The caller can then retry.
+   * Whether the queue has ready records. Use this to decide whether to retry a `receive()` that returned nothing. The
+   * records may be on another member that has not offered them to us yet.
    *
    * Always false for a FIFO queue, where a record may be blocked by an earlier record with the same key.
    */
@@ -303,10 +303,10 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Checks whether `own` is a duplicate. `own` is a record that was just sent with `options`.
+   * Checks whether the record `own`, which was just sent with `options`, is a duplicate.
    * - If it is a duplicate, returns the earlier record with the same deduplication id.
-   * - If it is the first record with its id, returns `own` with empty headers.
-   * - If this peer does not know the first record, returns undefined.
+   * - If it is not a duplicate, returns `own` with empty headers.
+   * - If this peer cannot find the first record with that deduplication id, returns undefined.
    */
   async duplicateOf(own: SentRecord, options: SendOptions): Promise<(SentRecord & { headers: Headers }) | undefined> {
     const { name, member, original } = this.#parts
@@ -352,9 +352,9 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /**
-   * Returns the numbers of ready and in-flight records. Unlike `counts()`, this first fetches the latest state from
-   * other peers. `unsettled` is the number of records that the consumers on all peers have now, or undefined if
-   * unknown.
+   * Returns the numbers of ready and in-flight records. Unlike `counts()`, this method first fetches the latest state
+   * from other peers. `unsettled` is the number of unacknowledged records that consumers currently hold, summed over
+   * all peers. Pass undefined if that number is unknown.
    */
   async currentCounts(unsettled: number | undefined): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
     await this.#parts.member.level()

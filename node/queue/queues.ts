@@ -94,8 +94,8 @@ export class Queues {
 
   async #mergeIntoRules(name: TopicName, asked: GroupChange): Promise<void> {
     const { catalog } = this.rules
-    // Senders do not open the queue, so they see its rules but not its group's settings. Senders need to know about
-    // `reject-publish`. So that setting is stored as a rule, even if the queue has no rules yet.
+    // Store `reject-publish` as a rule, even if the queue has no rules yet. Senders need this setting, but they do not
+    // open the queue's group, so they can see only the queue's rules.
     const needsRules = asked.overflow === 'reject-publish' && catalog.ownRulesOf(name) === undefined
     if (needsRules) await Promise.all([this.memberOf(name)?.open(), catalog.refresh()])
     const hasRules = needsRules ? catalog.has(name) : catalog.ownRulesOf(name) !== undefined
@@ -124,10 +124,8 @@ export class Queues {
   }
 
   /**
-   * Lists these queues:
-   * - The topics in `known` that are queues.
-   * - The queues that are open on this peer.
-   * - The queues that were declared but never opened.
+   * Lists the queues in the cluster, including queues that were declared but never opened. `known` holds the names of
+   * all topics that this peer knows about.
    */
   async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
     const { groups } = this.#options

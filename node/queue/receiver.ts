@@ -18,13 +18,14 @@ import { ReadyCount } from './ready-count.ts'
 const pollMs = 5
 const firstReadMs = 500
 /**
- * A `receive()` call can reach the end of its wait time while slots are moving between members. The call then waits at
- * most this much longer. The value is an estimate.
+ * If a `receive()` call times out while slots are moving between members, the call keeps waiting for up to this long.
+ * The value is an estimate.
  */
 const handoverMs = 1_000
 /**
  * An idle receiver leaves the group after this time. The next `receive()` call is then slower, because the receiver
- * must join again. Exception: the receiver stays while the group's heartbeats are suspended, because staying is free.
+ * must join again. The receiver stays if the whole group is resting (idle, with no heartbeats), because membership then
+ * costs nothing.
  */
 const standbyMs = 300_000
 
@@ -63,7 +64,7 @@ export class Receiver implements LocalConsumer {
    */
   #isRun = false
   #idleSince: number | undefined
-  /** The last time at which `#isNeeded` was true. While it is true, even an idle receiver stays in the group. */
+  /** The last time at which this receiver had to stay in the group even if idle. `#isNeeded` lists the reasons. */
   #neededAt = 0
   #joined: Promise<Dispatcher | undefined> | undefined
   #dispatcher: Dispatcher | undefined
@@ -290,10 +291,11 @@ export class Receiver implements LocalConsumer {
   }
 
   /**
-   * Whether the receiver must stay in the group even while it is idle. It must stay in either of these cases:
-   * - The queue has delayed records. `stats()` reads their number from heartbeats, so the group needs a member.
-   * - The queue has a quorum, whose voters are the group's members. If all members left, each side of a network
-   *   partition could form its own majority.
+   * Whether the receiver must stay in the group even while it is idle. There are two reasons to stay:
+   * - The queue has delayed records. `stats()` gets the number of delayed records from the members' heartbeats, so it
+   *   could not report that number if all members left.
+   * - The queue has the option `quorum`, which makes the group's members its voters. If all members left, each side of
+   *   a network partition could form its own majority.
    */
   get #isNeeded(): boolean {
     return this.#member.queue.counts().delayed > 0 || this.#member.options.settings.quorum

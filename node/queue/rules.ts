@@ -21,8 +21,8 @@ export const storedRules = z.object({
   /** The default delay, for messages that set no delay of their own. */
   delayMs: count,
   /**
-   * The maximum number of ready messages. `maxBytes` limits the total size of their values. Neither limit includes
-   * messages in flight.
+   * `maxLength` limits the number of ready messages, and `maxBytes` limits the total size of their values. Neither
+   * limit includes messages in flight.
    */
   maxLength: count,
   maxBytes: count,
@@ -129,9 +129,9 @@ export function groupSettingsOf(queue: TopicName, rulesOf: (queue: TopicName) =>
   const rules = rulesOf(queue) ?? noRules
   const { maxReceives, keepPlace, maxLength, maxBytes, maxPriority, deadLetter, deadLetterQueue } = rules
   const target = deadLetterQueueOf(queue, rules)
-  // Choose the queue to which peers of version 0.1.0 append dead letters. Those peers do not apply the rules of the
-  // destination queue. So give them `target` only if none of its rules would affect a dead letter. Otherwise give them
-  // the forwarding queue, from which newer peers route each dead letter to its destination.
+  // Peers of version 0.1.0 append a dead letter to a queue without applying that queue's rules. So they may use the
+  // real destination, `target`, only if none of its rules would affect a dead letter. Otherwise they use the forwarding
+  // queue, from which newer peers route each dead letter to its destination.
   const olderPeersUse = target !== undefined && target !== queue && isPlain(rulesOf(target)) ? target : forwardingQueue
   return {
     ...(maxReceives !== undefined && { maxReceives }),

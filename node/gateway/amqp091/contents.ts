@@ -66,7 +66,7 @@ export class Contents {
     this.#received += end - start
     if (this.#received > this.#size) throw new AmqpError('FRAME_ERROR', 'a message is longer than its header says')
     if (this.#size === end - start) return this.#take(bytes.subarray(start, end))
-    // Buffer the frame only if the message is within the size limit. A larger message is rejected when its last frame
+    // If the message exceeds the size limit, discard its body frames. The message is rejected when its last frame
     // arrives.
     if (this.#size <= limits.amqpMessageBytesMax) {
       if (this.#body === undefined) this.#keep(this.#size)

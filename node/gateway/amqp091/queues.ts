@@ -68,7 +68,7 @@ function declarationOf({ namespace, clock }: Scope, settings: QueueSettings): De
     kind: settings.exclusive ? 'exclusive' : settings.durable ? 'durable' : 'temporary',
     rules: rulesOf(namespace, settings),
     protocol,
-    // A 0.1.0 peer uses `createdMs` to distinguish the queue from an earlier queue with the same name.
+    // Peers of version 0.1.0 need `createdMs` to distinguish this queue from an earlier queue with the same name.
     settings: { ...JSON.parse(JSON.stringify(settings, withBigInts)), createdMs: Math.floor(clock.now()) },
   }
 }

@@ -37,7 +37,7 @@ function pump(socket: WebSocket, from: AsyncIterable<PeerEvent | GroupEvent>): v
 
   const send = (text: string) => new Promise<boolean>((resolve) => socket.send(text, (error) => resolve(!error)))
   const sendAll = async () => {
-    // The client receives every event that occurs after `ready`.
+    // The message `ready` tells the client that it will receive every event from now on.
     let open = await send('{"type":"ready"}')
     while (open) {
       const { done, value } = await events.next()

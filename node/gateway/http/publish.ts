@@ -86,7 +86,8 @@ class PublishSession {
   #fail(error: unknown): void {
     this.#channel.send({ type: 'error', ...failureOf(error) })
     this.#channel.close()
-    // Clear the topic, so that we publish no records that arrive later. The client treats those records as failed.
+    // Clear the topic, so that no further records from this connection are published. The client assumes that they
+    // failed.
     this.#topic = undefined
     this.#parts.fail(error)
   }
@@ -120,8 +121,8 @@ class PublishSession {
         const id = this.#takesBatches && head.id !== undefined ? head.id + at : head.id
         const admitted = checkRoom && this.#lastAdmitted.then(() => checkRoom(record))
         const published = this.#publishOne(topic, record, { ...head, id, admitted }, each)
-        // Delay the next record's check of the queue length until this record is stored. Before then, the length does
-        // not include this record.
+        // The queue's length includes this record only after the record is stored. So the next call of `checkRoom`
+        // waits until then.
         if (admitted !== undefined) this.#lastAdmitted = published
       }
   }

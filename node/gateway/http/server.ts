@@ -19,7 +19,7 @@ import { linkOf, Sessions } from './session.ts'
 
 export interface GatewayOptions {
   peer: Peer
-  /** `HOST:PORT` on loopback. Port 0 picks a free port. Default `127.0.0.1:0`. */
+  /** The loopback address to listen on, as `HOST:PORT`. Port 0 picks a free port. Default: `127.0.0.1:0`. */
   listen?: string
   /** The bearer token that clients must send. Default: 32 random bytes in hex. */
   token?: string
@@ -28,7 +28,7 @@ export interface GatewayOptions {
 }
 
 export interface Gateway extends AsyncDisposable {
-  /** `HOST:PORT`. */
+  /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string
   readonly token: string
   /** Returns a new sign-in link for the web console. The link works once. */
@@ -108,7 +108,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   })
 
   const served = new Served(broker, 'api')
-  // Remember the client, so that it appears in the peer's status. Skip GET requests, because they only read data.
+  // List each client that sends a POST request in the peer's status. A client that only reads data with GET requests is
+  // not listed.
   app.addHook('preHandler', async ({ method, routeOptions: { url, config }, raw }) => {
     if (method === 'POST' && !config?.isPublic) served.connectionOf(raw).did(actionOf(url))
   })

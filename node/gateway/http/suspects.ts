@@ -1,9 +1,9 @@
 /**
  * Remembers suspects, which are records that may have crashed a client.
  *
- * A client reports a record as "taken" once it has passed the record to the application. If the client disconnects
- * unexpectedly, every record that it has not reported becomes a suspect. The application probably never saw most of
- * these records, so this delivery does not count towards their delivery limit.
+ * A client notifies the peer after it has passed a record to the application. If the client disconnects unexpectedly,
+ * every record without such a notification becomes a suspect. The application probably never saw most of the suspects,
+ * so this delivery does not count towards their delivery limit.
  *
  * The peer later redelivers each suspect in a separate message. This time, the client notifies the peer before it
  * passes the record to the application. If the client crashes again, the peer knows which record to blame.

@@ -1,4 +1,4 @@
-/** The unacknowledged records of all queues and groups, for the overview. */
+/** Lists the queues and groups with their numbers of unacknowledged records, for the web console's overview page. */
 import { linkTo } from './address.ts'
 import { type GroupRow, logGroupRow, topicGroupRow } from './groups.tsx'
 import { useGroups, useLogs, useQueues } from './state.ts'

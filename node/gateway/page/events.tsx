@@ -1,4 +1,4 @@
-/** The events of this peer, including events from before the console was opened. */
+/** This page of the web console lists the peer's recent events, including those from before the console was opened. */
 import type { ComponentChildren } from 'preact'
 import type { PeerEvent } from '../../types.ts'
 import { Empty, Named, Peer, Title } from './parts.tsx'

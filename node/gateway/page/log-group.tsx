@@ -1,4 +1,7 @@
-/** One group on a log: its lag in each partition, and its dead letters. */
+/**
+ * This page of the web console shows one consumer group of an ordered log. It lists the group's lag in each partition
+ * and the group's dead letters.
+ */
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'

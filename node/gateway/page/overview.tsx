@@ -1,4 +1,4 @@
-/** The first view. It answers one question: is the cluster healthy? */
+/** The start page of the web console shows whether the cluster is healthy. */
 import type { ComponentChildren } from 'preact'
 import type { Member, Shortfall } from '../../types.ts'
 import type { HealthJson } from '../http/health.ts'

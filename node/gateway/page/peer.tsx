@@ -1,4 +1,7 @@
-/** One peer: its state, its replicas, its connections, and its removal from the cluster. */
+/**
+ * This page of the web console shows the state, replicas and connections of one peer. It also lets the user remove the
+ * peer from the cluster.
+ */
 import type { Member } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'

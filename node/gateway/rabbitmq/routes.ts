@@ -1,4 +1,4 @@
-/** The management API routes that `rabbitmqadmin` and the test suites of client libraries use. */
+/** Implements part of RabbitMQ's management API, for `rabbitmqadmin` and for the test suites of client libraries. */
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { z } from 'zod'
 import type { Broker } from '../../broker/broker.ts'

@@ -19,8 +19,9 @@ const countMax = 10
 const typesHeader = 'grapevine-sqs-types'
 const reserved = /^(aws\.|amazon\.)/i
 /**
- * The prefix of Grapevine's own headers. If an attribute's name has this prefix, the header's name gets a leading `:`.
- * That is unambiguous, because SQS does not allow `:` in attribute names.
+ * The prefix of Grapevine's own headers. Message attributes are stored as headers too, so an attribute with this prefix
+ * could collide with one of them. Such an attribute is therefore stored under the header name `:NAME`. No other
+ * attribute can have that name, because SQS does not allow `:` in attribute names.
  */
 const ownHeaders = 'grapevine-'
 /** Matches the characters that SQS does not allow in bodies and attributes. */

@@ -1,5 +1,6 @@
 /**
- * The older Query protocol. Requests are URL-encoded forms, with numbered lists and maps such as `Attribute.1.Name`.
+ * Parses requests in the Query protocol, which is the older of the two SQS protocols. A request is a URL-encoded form.
+ * The entries of lists and maps are numbered, as in `Attribute.1.Name`.
  */
 import { SqsError, unknownAction } from './error.ts'
 import { splitUrl } from './name.ts'

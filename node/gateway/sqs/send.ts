@@ -1,4 +1,4 @@
-/** SendMessage and SendMessageBatch. */
+/** Implements the SQS actions `SendMessage` and `SendMessageBatch`. */
 import { hash } from 'node:crypto'
 import { packContent } from '../../message/overflow.ts'
 import { each, entriesIn } from './batch.ts'

@@ -152,7 +152,7 @@ async function answer(
   const { action, input } = protocol.read(body, headers, url)
   const act = actions.get(action)
   if (act === undefined) throw unknownAction(action)
-  // A reverse proxy may have terminated TLS.
+  // Behind a reverse proxy that terminates TLS, the client uses HTTPS although this request arrived over HTTP.
   const scheme = headers['x-forwarded-proto'] === 'https' ? 'https' : schemeOf(core.access)
   const place = { endpoint: `${scheme}://${headers.host}`, region: regionOf(request) }
   const connection = core.served.connectionOf(request, user === anybody ? undefined : user.name)

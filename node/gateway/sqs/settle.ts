@@ -1,4 +1,4 @@
-/** DeleteMessage and ChangeMessageVisibility, and their batch forms. */
+/** Implements the SQS actions `DeleteMessage` and `ChangeMessageVisibility`, and their batch forms. */
 import { isError } from '../../errors.ts'
 import type { Settling } from '../../types.ts'
 import { each, entriesIn } from './batch.ts'
@@ -33,12 +33,14 @@ async function remove(queue: SqsQueue, input: Input): Promise<object> {
   if (queue.isFifo) await checkInTime(queue, receipt, handle)
   const lost = await leaseLostReasonOf(queue.core.byReceipt(receipt).ack())
   if (lost === undefined) return {}
-  // The acknowledgement failed, and `lost` is the reason. `'settled'` is not an error, because SQS allows a message to
-  // be deleted twice. Any other reason means that the handle has expired. A FIFO queue then reports an error. A
-  // standard queue reports success, but still redelivers the message.
+  // The acknowledgement failed, and `lost` is the reason:
+  // - `'settled'` means that the delivery was already settled. That is not an error, because SQS allows a client to
+  //   delete a message twice.
+  // - Any other reason means that the handle has expired. A FIFO queue then reports an error. A standard queue reports
+  //   success, but still redelivers the message.
   if (queue.isFifo && lost !== 'settled') throw expired(handle)
-  // `'settled'` does not prove that the message is deleted. The client may instead have set its visibility timeout to 0
-  // with this handle. So delete the message now, unless it has already been redelivered.
+  // A settled message is not always deleted: setting its visibility timeout to 0 also settles it, but requeues it. So
+  // delete the message now, unless it has already been redelivered.
   const latest = lost === 'settled' ? await queue.core.latestDelivery(receipt) : undefined
   if (latest?.isSame) await leaseLostReasonOf(latest.settling.ack())
   return {}
@@ -49,8 +51,8 @@ async function extend(queue: SqsQueue, input: Input, now: number): Promise<objec
   const seconds = integerIn(input, 'VisibilityTimeout', visibility)
   if (seconds === undefined) throw missing('VisibilityTimeout')
   const { receipt, receivedAt = now } = openHandle(queue.name, handle)
-  // The maximum counts from when the message was received. Round the elapsed time down to seconds, so that a client can
-  // still request the full maximum during the first second.
+  // SQS measures the maximum visibility timeout from the time at which the message was received. Round the elapsed time
+  // down to whole seconds, so that a client can still request the maximum during the first second.
   if (seconds + Math.floor((now - receivedAt) / 1_000) > visibility.max) {
     const reason = `Total VisibilityTimeout for the message is beyond the limit [${visibility.max} seconds].`
     throw invalid('VisibilityTimeout', seconds, reason)

@@ -26,10 +26,7 @@ export class DoneRemoval {
   readonly parts: SurveyParts
   /** Caches which batches of each segment are acknowledged. The key is the segment's first offset. */
   #surveyed = new Map<number, Surveyed>()
-  /**
-   * The offset at which the search for the next unacknowledged record resumes. The search covers only the part of the
-   * log that follows the segments in `#surveyed`.
-   */
+  /** The offset at which `#firstOpenTime` resumes its search for an unacknowledged record. */
   #doneTo = 0
 
   constructor(parts: SurveyParts) {
@@ -84,8 +81,9 @@ export class DoneRemoval {
   }
 
   /**
-   * Returns time spans that cover all unacknowledged records with a deduplication id. Those records may still need a
-   * check for duplicates. If we could not read a segment, we play safe and add an infinite span.
+   * Returns time spans that include the timestamp of every unacknowledged record with a deduplication id. The caller
+   * keeps acknowledged batches from around those times, because they are needed to detect duplicates. An unreadable
+   * segment could contain any timestamp, so its span is infinite.
    */
   async #openIds(segments: readonly SegmentRange[]): Promise<TimeSpan[]> {
     if (![...this.#surveyed.values()].some(({ survey }) => survey.doneIds !== undefined)) return []

@@ -8,12 +8,15 @@ import type { FeedId } from '../../types.ts'
 import type { SendAttributes } from './send-attributes.ts'
 
 /**
- * How long we remember a deduplication id. The current deduplication window is not enough, because its start depends on
- * the end of the previous window. So we allow for two windows, plus the maximum clock skew.
+ * How long we remember a deduplication id: two deduplication windows, plus the maximum clock skew. We need the previous
+ * window because it determines where the current window starts.
  */
 export const rememberedMs = 2 * limits.queueDedupMs + limits.clockAheadMsMax
 
-/** Marks a deduplication id that applies across all keys. Any other result of `scopedId` starts with a digit. */
+/**
+ * The prefix that `scopedId` adds to a deduplication id if the id applies across all record keys. Ids that apply to one
+ * key get a prefix that starts with a digit, so the two kinds cannot collide.
+ */
 export const forAllKeys = '/'
 
 /**
@@ -40,7 +43,9 @@ interface KnownSent extends Sent {
    * The number never changes, even if a record that was sent earlier arrives after this record.
    */
   lane: number
-  /** True if a deduplication window must start at this record, even if we later receive records that are older. */
+  /**
+   * True if this record is the fixed start of a deduplication window. Older records that arrive later do not change it.
+   */
   isFirst: boolean
   /** True if this record starts a new deduplication window because the records before it were purged. */
   isAfterPurge: boolean
@@ -68,8 +73,8 @@ export class Duplicates {
   }
 
   /**
-   * Call this after taking over slots. Then call `add` again for each unacknowledged record in those slots. We store
-   * the time because, up to then, the previous holder may have computed different deduplication windows.
+   * Remembers when this member took over slots. Before that time, their previous holder may have computed different
+   * deduplication windows. After this call, the caller must `add` each unacknowledged record in those slots again.
    */
   onTakeover(now: number): void {
     this.#takeoverAt = now
@@ -183,9 +188,9 @@ export class Duplicates {
   }
 
   /**
-   * Whether we are certain where the deduplication window of `sent[at]` starts. The start of each window depends on the
-   * end of the previous window. If an id is in constant use, this dependency reaches far back. We may no longer have
-   * the records from that time.
+   * Whether we are certain where the deduplication window of `sent[at]` starts. Each window's start depends on the
+   * previous window. If an id is in constant use, the start therefore depends on very old records, which we may have
+   * forgotten.
    */
   #isSure(sent: readonly KnownSent[], at: number): boolean {
     const since = Math.min(this.#takeoverAt, (sent[at] as KnownSent).time) - rememberedMs + limits.queueDedupMs
@@ -201,8 +206,9 @@ export class Duplicates {
 }
 
 /**
- * Forgets the old records of one deduplication id. We forget only whole deduplication windows, so that the remaining
- * windows do not move. We keep unacknowledged records, unless `sent` has grown too long.
+ * Removes old records from `sent`, which lists the records of one deduplication id. Only whole deduplication windows
+ * are removed, so that the remaining windows keep their start times. Unacknowledged records are kept, unless `sent` has
+ * grown too long.
  */
 function forgetOld(sent: KnownSent[], isDone: RecordPredicate): void {
   const oldest = (sent.at(-1) as Sent).time - 2 * limits.queueDedupMs

@@ -9,9 +9,8 @@ export interface LocalConsumer extends DeliveryTarget {
   fail(error: unknown): void
   end(): void
   /**
-   * Whether the consumer has stopped requesting records. This is true if records were waiting for the consumer, but its
-   * last request was before the time `since`. The internal consumer behind a queue's `receive()` can also be stalled
-   * when no records are waiting.
+   * Whether records have been waiting for the consumer since the time `since`, and it has requested none of them. A
+   * queue's `Receiver` also returns true after a long idle period, even if no records are waiting.
    */
   isStalled(since: number): boolean
   takeBack(): LoadedRecord[]

@@ -51,13 +51,14 @@ export function correctedAttributes(
 }
 
 /**
- * Returns how far the sender's wall clock is ahead of ours, or 0 if there is no clear evidence that it is ahead.
- * `futureMs` is how far the record's timestamp is in the future. `leftMs` is the time until the record's delay ends or
- * the record expires. Both values must point to a fast clock:
- * - `futureMs` must exceed `limits.clockAheadMsMax`. A smaller value is normal, because other peers can advance the
- *   hybrid logical clock that produces the timestamps.
- * - `leftMs` must be at least `futureMs`. The sender computed the deadline from its wall clock, so a fast wall clock
- *   would have moved the deadline by the same amount.
+ * Returns how far the sender's wall clock is ahead of ours. `futureMs` is how far the record's timestamp is in the
+ * future. `leftMs` is the time until the record's deadline, which is its expiry or the end of its delay.
+ *
+ * Returns 0 in two cases, in which the timestamp does not prove that the sender's wall clock is ahead:
+ * - `futureMs` is at most `limits.clockAheadMsMax`. Timestamps come from the hybrid logical clock, which other peers
+ *   can advance by that much.
+ * - `leftMs` is less than `futureMs`. The sender computes the deadline from its wall clock. If that clock were
+ *   `futureMs` ahead, the deadline would be at least that far in the future too.
  */
 function aheadMs(futureMs: number, leftMs: number): number {
   return futureMs > limits.clockAheadMsMax && leftMs >= futureMs ? futureMs : 0

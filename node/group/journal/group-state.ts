@@ -25,8 +25,9 @@ import type {
 export type Authored<T> = T & { by: PeerId }
 
 /**
- * The settings that can be changed in the first release (a641435). That release rejects a snapshot with more than three
- * entries in `changes`. Snapshots therefore put all other settings in `laterChanges`.
+ * A snapshot lists changes to these three settings in its field `changes`, and changes to all other settings in
+ * `laterChanges`. The reason is that the first release (a641435) can change only these settings, and rejects a snapshot
+ * with more than three entries in `changes`.
  */
 const firstSettings = ['visibilityMs', 'maxReceives', 'deadLetter']
 
@@ -87,8 +88,8 @@ export class GroupState {
   }
 
   /**
-   * Whether the start position is final. Until it is, an earlier `open` message with a different start may still
-   * arrive.
+   * Whether the group's start position is final. Several members may create the group at once, and the earliest `open`
+   * message sets the position. So the position can still change shortly after the group is created.
    */
   isStartFinal(now: number): boolean {
     return this.#seek !== undefined || now - (this.#opening?.created ?? now) > limits.groupOpeningMs
@@ -106,7 +107,7 @@ export class GroupState {
     return isLater(this.era, era)
   }
 
-  /** Whether another member has reported progress after a seek whose message we have not received yet. */
+  /** Whether we have missed a seek message. We notice this when another member reports progress for an unknown era. */
   get isMissingSeek(): boolean {
     return this.#futureEras.length > 0
   }
@@ -208,8 +209,8 @@ export class GroupState {
   }
 
   /**
-   * Yields the state of the given feeds as one or more snapshot messages. Yields nothing if the group has not been
-   * opened.
+   * Yields the state of the given feeds as one or more snapshot messages. Yields nothing if we have not yet seen the
+   * message that created the group.
    */
   *snapshotParts(roster: Roster, feeds: readonly FeedId[] = this.progress.feeds()): Iterable<SnapshotMessage> {
     if (this.#opening === undefined) return

@@ -42,8 +42,8 @@ export class SnapshotWriter {
     if (isBehind || state.isMissingSeek) return
     const bytes = Math.max(limits.groupSumBytes, this.#lastSnapshotBytes * limits.groupSumTimes) * (1 + rank)
     const hasWaited = active.includes(me) && now - controlLog.lastSnapshotAt >= limits.groupSumMs * (1 + rank)
-    // If many bytes have been written since the last snapshot, ignore `hasWaited`. Otherwise a group with only
-    // short-lived members would never get a snapshot.
+    // In a group with only short-lived members, `hasWaited` may never become true. So a snapshot is also due once the
+    // control log has grown by a large amount.
     const isOverdue = controlLog.bytesSinceSnapshot >= limits.groupNoticeBytes * (1 + rank)
     const isDue = controlLog.bytesSinceSnapshot >= bytes && (hasWaited || isOverdue)
     if (isDue) this.#write(now)

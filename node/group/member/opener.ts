@@ -39,9 +39,8 @@ export class Opener {
     this.#core.isRead = true
     this.#core.control.compare()
     if (state.opening === undefined) {
-      // An earlier group with this name may have been deleted. One of its members may have written a heartbeat after
-      // the deletion. The messages before that heartbeat then appear to be missing, but will never arrive. `coverAll`
-      // stops us from waiting for them.
+      // If an earlier group with this name was deleted, one of its members may have written a late heartbeat. We would
+      // then wait forever for the deleted messages that precede that heartbeat. `coverAll` prevents that wait.
       if (messages.isEmpty || registry.deletedAt(control) > 0) controlLog.coverAll()
       const position = typeof from === 'function' ? await from() : from
       const start = await startAt(position, (cursor) => latest(log, cursor))
@@ -190,10 +189,10 @@ export class Opener {
         this.#core.isInvisible(slot, feed, index),
       onRead: (hasOurs) => {
         rest.onWork()
-        // An idle member stops writing heartbeats. `wakeUp` restarts them, which a new record requires in two cases:
+        // An idle member stops writing heartbeats, and `wakeUp` restarts them. Do that for a new record in two cases:
         // - The record is in one of our slots (`hasOurs`). We need heartbeats in order to deliver the record.
-        // - The record is in another slot, and a restart of our heartbeats is already pending (`isDue`). That happens
-        //   when another peer goes silent. We may have to take over the record's slot from that peer.
+        // - The record is in another slot, and we are already scheduled to wake (`isDue`) because another peer has gone
+        //   silent. We may have to take over the record's slot from that peer, so we wake immediately.
         if (hasOurs ? this.#core.hasRecords : this.#core.parts.pulses.isDue(rest)) this.#core.member.wakeUp()
         if (hasOurs) this.#core.opened?.dispatcher.onAdded()
       },

@@ -14,7 +14,7 @@ export interface TopicConsumerOwner {
   /** A counter that increases each time the application requests a record. */
   readonly asked: number
   onPushed(from: TopicConsumer, loaded: LoadedRecord, now: number): void
-  /** Updates where the record is: in the consumer's buffer, with the application, or in neither place. */
+  /** Sets `delivery.heldBy`, which says whether the record is in the consumer's buffer or with the application. */
   pass(delivery: Delivery, to: Delivery['heldBy']): void
   onBeat(now: number): void
   onStalled(topic: TopicConsumer): void
@@ -32,8 +32,8 @@ export class TopicConsumer implements LocalConsumer {
   dispatcher: Dispatcher | undefined
   #hasLeft = false
   /**
-   * Detects a stalled consumer. `asked` is the number of records that the application has requested so far. `since` is
-   * the time at which we first saw that number. The field is undefined while no records are buffered.
+   * This field is used to detect a stalled consumer. `asked` is the number of records that the application has
+   * requested so far. `since` is the time at which we first saw that number. Undefined while no records are buffered.
    */
   #unasked: { since: number; asked: number } | undefined
 

@@ -55,7 +55,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   /** The group members that this object has started, including members that are still leaving. */
   readonly #members = new Set<LogMember>()
 
-  /** Throws `InvalidOption`. */
+  /** Throws `InvalidOption` if the group's name or options are invalid. */
   constructor(log: TopicName, name: string, options: LogGroupOptions, parts: LogGroupParts) {
     this.#settings = checkLogGroupOptions(log, name, options)
     this.log = log

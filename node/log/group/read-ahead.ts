@@ -1,5 +1,6 @@
 /**
- * Prefetches a partition's records, including redriven dead letters, into the `Window` from which they are delivered.
+ * Prefetches a partition's records into the `Window`, the buffer from which the group delivers them. Dead letters that
+ * are to be delivered again (redriven) are prefetched too.
  */
 import { limits } from '../../limits.ts'
 import type { LogPart } from '../log-part.ts'
@@ -101,7 +102,7 @@ export class ReadAhead {
     for (const [number, offset] of [...progress.redriven]) {
       if (number <= this.#redrivenTo) continue
       const found = await recordAt(copy, offset)
-      // The record cannot be read at the moment, for example because it awaits repair.
+      // Stop if the record cannot be read at the moment, for example because it is damaged and not yet repaired.
       if (found === undefined) break
       this.#redrivenTo = number
       if (found !== 'removed') {
@@ -116,10 +117,10 @@ export class ReadAhead {
   }
 
   /**
-   * Marks the offsets from `#readTo` up to `to` as finished, because compaction has removed their records.
+   * Marks the offsets in the range [`#readTo`, `to`) as finished, because compaction has removed their records.
    *
-   * While an earlier record is unfinished, the group's progress must list these offsets one by one. If that list would
-   * be too long, the method does nothing and returns false.
+   * If a record before the range is still unfinished, the group's progress has to store each offset separately. In that
+   * case, if the range is too long, this method does nothing and returns false.
    */
   #skipCompacted(to: number): boolean {
     const { progress } = this.#options

@@ -1,4 +1,4 @@
-/** A log record as a group delivers it to an application. */
+/** Defines the object that an application receives for each record when it consumes a log through a group. */
 
 import { receiptOf, Settlement } from '../../group/delivery/delivered-record.ts'
 import type { Codec } from '../../topic/codec.ts'
@@ -7,8 +7,8 @@ import type { FeedId, Headers, LogGroupRecord, PeerId, PlainMessage, QueueRecord
 import type { LogDelivery } from './holding.ts'
 
 /**
- * This class also implements `QueueRecord`, so that gateways can treat a log's record like a queue's record. The
- * `QueueRecord` field `feed` then holds the partition number, and the field `index` holds the offset.
+ * A delivered record of an ordered log. It implements `QueueRecord`, so that gateways can treat it like a record of a
+ * queue. For that interface, `feed` holds the partition number and `index` holds the offset.
  */
 export class DeliveredLogRecord<T> implements LogGroupRecord<T>, QueueRecord<T> {
   readonly topic: TopicName

@@ -1,6 +1,7 @@
 /**
- * Redelivers dead letters to a group on a log. The offsets of their original records are added to a list that the
- * partition stores. The group's members watch that list.
+ * Redelivers dead letters to a consumer group of an ordered log. For each dead letter, the offset of the original
+ * record is added to a list in the record's partition. The group's members watch that list, and deliver those records
+ * again.
  */
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
