@@ -7,6 +7,7 @@ import { limits } from '../limits.ts'
 import type { DiskFile } from '../ports.ts'
 import type { FeedId } from '../types.ts'
 import { headSigned, type SignedHead } from '../wire/head.ts'
+import { passingKindOf } from '../wire/topic.ts'
 import { saveDamaged, writeSkipFrame } from './damage.ts'
 import type { FeedIndex } from './feed-index.ts'
 import type { FeedStart } from './feed-state.ts'
@@ -216,6 +217,7 @@ async function handleBadRange(scan: SegmentScan, bad: BadRange): Promise<DamageF
   // An unfinished write was never confirmed, so it can be discarded. But the range may be real damage if it contains
   // intact frames or a completely written frame. The bytes are saved in that case.
   const isMore = isTorn && !lostNothing && (bad.hasFrames || (await isWholeFrame(file, bad)))
+  const isSkipped = !endsSegment && (await isUnsyncedWrite(scan, bad))
   const nothingToSave = bad.length === 0 || (isTorn && !lostNothing && bad.position > 0 && !isMore)
   const isSaved = nothingToSave || (await saveDamaged(disk, folder, { segment, ...bad }, file))
   if (isTorn && isSaved) {
@@ -245,9 +247,19 @@ async function handleBadRange(scan: SegmentScan, bad: BadRange): Promise<DamageF
     isSaved,
   }
   // A segment that was truncated has a region of length 0, so that its batches are restored to that position.
-  if ((length > 0 || endsSegment) && !lostNothing) logIndex.addRegion(region)
+  if ((length > 0 || endsSegment) && !lostNothing && !(isSkipped && isSaved)) logIndex.addRegion(region)
   else if (length > 0 && isSaved) await writeSkipFrame(file, region)
-  return found('damaged')
+  return isSkipped ? { ...found('torn-end'), isUnsure: true } : found('damaged')
+}
+
+/**
+ * Whether a power cut lost this write but not a later one. That can happen only in a group's control topic, which is
+ * the only log with several unsynced writes at a time. Friends that have the lost batches still restore them.
+ */
+async function isUnsyncedWrite(scan: SegmentScan, bad: BadRange): Promise<boolean> {
+  const { topic, file, nextSegmentOffset, syncedTo = 0 } = scan
+  const isInTail = nextSegmentOffset === undefined && bad.offset >= syncedTo && bad.position > 0
+  return passingKindOf(topic) === '$groups.' && isInTail && !(await isWholeFrame(file, bad))
 }
 
 /**

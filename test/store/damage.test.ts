@@ -748,4 +748,23 @@ test('whatever happens to the bytes, opening works and only genuine batches are 
   )
 })
 
+test('in a control topic, an unsynced write that a power cut lost before a later one is no damage', async ({ use }) => {
+  const control = '$groups.orders.workers' as typeof topic
+  const place = folder()
+  const first = await place.open()
+  const batches = feed(1, control).many(3)
+  await (await first.store.open(control)).append(batches)
+  await first.close()
+  const path = 'topics/=0groups.orders.workers/0000000000000000.seg'
+  const bytes = await bytesOf(place.disk, path)
+  const length = frameBytes(batches[2] as Batch)
+  await rewrite(place.disk, path, bytes.fill(0, bytes.length - 2 * length, bytes.length - length))
+  for (const kinds of [['torn-end'], []]) {
+    const { store, close } = use(await place.open())
+    const log = await store.open(control)
+    assert.equal([store.found.map(({ kind }) => kind), log.batches, log.holes().length], [kinds, 2, 1])
+    await close()
+  }
+})
+
 test.run()
