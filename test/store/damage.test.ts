@@ -759,6 +759,7 @@ test('in a control topic, an unsynced write that a power cut lost before a later
   const bytes = await bytesOf(place.disk, path)
   const length = frameBytes(batches[2] as Batch)
   await rewrite(place.disk, path, bytes.fill(0, bytes.length - 2 * length, bytes.length - length))
+  await place.disk.remove('state/synced')
   for (const kinds of [['torn-end'], []]) {
     const { store, close } = use(await place.open())
     const log = await store.open(control)
