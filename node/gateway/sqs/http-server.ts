@@ -28,11 +28,12 @@ export function serverFor(
   // This timeout closes a connection whose client does not read its response.
   server.timeout = sqsIdleMs
   server.maxConnections = limits.sqsConnectionsMax
-  const destroySockets = trackSockets(server)
+  // `closeAllConnections` misses only the sockets that are in their TLS handshake.
+  const destroySockets = certificate && trackSockets(server)
   const close = async () => {
     const closed = new Promise((resolve) => server.close(resolve))
     server.closeAllConnections()
-    destroySockets()
+    destroySockets?.()
     await closed
   }
   return { server, close }

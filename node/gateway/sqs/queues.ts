@@ -97,13 +97,14 @@ export class Queues {
   /** Opens a queue. Rejects with `QueueDoesNotExist` if there is no such queue. */
   async get(name: string): Promise<SqsQueue> {
     const checkedAt = this.#handles.get(name)?.checkedAt ?? Number.NEGATIVE_INFINITY
-    const isKnown = this.#settingsOf(name) !== undefined || this.clock.now() - checkedAt < knownMs
+    const stored = this.#settingsOf(name)
+    const isKnown = stored !== undefined || this.clock.now() - checkedAt < knownMs
     if (!isKnown && !(await this.#exists(name))) {
       this.#handles.delete(name)
       throw noQueue()
     }
     // Read the settings again, because they may have arrived from other peers during the call to `#exists`.
-    const settings = this.#settingsOf(name) ?? unset
+    const settings = stored ?? this.#settingsOf(name) ?? unset
     const { createdMs } = settings
     let handle = this.#handles.get(name)
     if (handle === undefined || handle.createdMs !== createdMs)
@@ -113,7 +114,7 @@ export class Queues {
     try {
       const core = await handle.core
       await this.#catalog.addRules(name as TopicName)
-      const [isFifo, rules, deadRetentionMs] = [isFifoName(name), this.#rulesOf(name), this.#deadMs(name)]
+      const [isFifo, rules, deadRetentionMs] = [isFifoName(name), this.#rulesOf(name), this.#deadMs(name, settings)]
       return { name, isFifo, core, settings, rules, deadRetentionMs }
     } catch (error) {
       this.#handles.delete(name)
@@ -208,7 +209,7 @@ export class Queues {
   /** Returns the expiry options for a message that is sent to the queue now. Throws `QueueDoesNotExist`. */
   expiryOf(name: string): { expiresMs: number; expiresDead?: number } {
     if (this.#registry.isDeleted(name as TopicName)) throw noQueue()
-    const dead = this.#deadMs(name)
+    const dead = this.#deadMs(name, this.#settingsOf(name) ?? unset)
     return { expiresMs: this.#retentionMs(name), ...(dead !== undefined && { expiresDead: dead }) }
   }
 
@@ -220,8 +221,8 @@ export class Queues {
     return this.#catalog.rulesOf(name as TopicName) ?? {}
   }
 
-  #deadMs(name: string): number | undefined {
-    const deadLetter = this.#settingsOf(name)?.redrive?.deadLetter
+  #deadMs(name: string, { redrive }: Settings): number | undefined {
+    const deadLetter = redrive?.deadLetter
     if (deadLetter === undefined) return undefined
     // In a FIFO queue, a message's age is reset when it moves to the dead-letter queue. So add up the retention periods
     // of both queues.

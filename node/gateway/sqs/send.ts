@@ -1,6 +1,7 @@
 /** Implements the SQS actions `SendMessage` and `SendMessageBatch`. */
 import { hash } from 'node:crypto'
 import { packContent } from '../../message/overflow.ts'
+import { usualOf } from './attributes.ts'
 import { each, entriesIn } from './batch.ts'
 import { type Call, queueOf } from './call.ts'
 import { firstSent } from './duplicate.ts'
@@ -99,8 +100,8 @@ function outgoingIn(input: Input): Outgoing {
 
 async function send({ queues, trace: requestTrace }: Call, queue: SqsQueue, message: Outgoing): Promise<object> {
   const { body, attributes, system } = message
-  const settings = attributesOf(queue)
-  const bytesMax = Number(settings.MaximumMessageSize)
+  const defaults = usualOf(queue.name)
+  const bytesMax = Number(queue.settings.attributes.MaximumMessageSize ?? defaults.MaximumMessageSize)
   if (bytesOf(message) > bytesMax)
     throw new SqsError(
       'InvalidParameterValueException',
@@ -116,7 +117,7 @@ async function send({ queues, trace: requestTrace }: Call, queue: SqsQueue, mess
     // Only a standard queue lets a message override the queue's delay.
     delayMs: queue.isFifo || message.delaySeconds === undefined ? undefined : message.delaySeconds * 1_000,
     // If the queue has a retention rule, the core applies it. Otherwise use the default retention of SQS.
-    expiresMs: queue.rules.expiresMs === undefined ? Number(settings.MessageRetentionPeriod) * 1_000 : undefined,
+    expiresMs: queue.rules.expiresMs === undefined ? Number(defaults.MessageRetentionPeriod) * 1_000 : undefined,
     expiresDead: queue.deadRetentionMs,
     ...options,
     headers: { ...headers, ...options.headers },

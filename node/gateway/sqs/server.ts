@@ -152,9 +152,6 @@ async function answer(
   const { action, input } = protocol.read(body, headers, url)
   const act = actions.get(action)
   if (act === undefined) throw unknownAction(action)
-  // Behind a reverse proxy that terminates TLS, the client uses HTTPS although this request arrived over HTTP.
-  const scheme = headers['x-forwarded-proto'] === 'https' ? 'https' : schemeOf(core.access)
-  const place = { endpoint: `${scheme}://${headers.host}`, region: regionOf(request) }
   const connection = core.served.connectionOf(request, user === anybody ? undefined : user.name)
   connection.did(action)
   const waits = action === 'ReceiveMessage'
@@ -165,7 +162,9 @@ async function answer(
       input,
       action,
       user,
-      place,
+      get place() {
+        return placeOf(core.access, request)
+      },
       trace: headers['x-amzn-trace-id']?.toString(),
       // Created lazily, because few actions need a signal and creating one costs as much as reading the request.
       get signal() {
@@ -180,6 +179,12 @@ async function answer(
   } finally {
     if (waits) connection.wait(-1)
   }
+}
+
+function placeOf(access: Access, request: IncomingMessage): Call['place'] {
+  // Behind a reverse proxy that terminates TLS, the client uses HTTPS although this request arrived over HTTP.
+  const scheme = request.headers['x-forwarded-proto'] === 'https' ? 'https' : schemeOf(access)
+  return { endpoint: `${scheme}://${request.headers.host}`, region: regionOf(request) }
 }
 
 function disconnectSignalOf(response: ServerResponse): AbortSignal {
