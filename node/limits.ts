@@ -4,6 +4,7 @@
  * reports that to the user: see docs/troubleshooting.md.
  */
 
+import { coordinatorLimits } from './limits/coordinator.ts'
 import { friendsLimits } from './limits/friends.ts'
 import { gatewayLimits } from './limits/gateway.ts'
 import { groupLimits } from './limits/group.ts'
@@ -27,5 +28,6 @@ export const limits = {
   ...queueLimits,
   ...membersLimits,
   ...logLimits,
+  ...coordinatorLimits,
   ...gatewayLimits,
 } as const

@@ -9,7 +9,7 @@ import { createFriends, type Friends } from '../friends/friends.ts'
 import { Pulses } from '../group/membership/pulses.ts'
 import { createHost } from '../host/host.ts'
 import { limits } from '../limits.ts'
-import { logKind } from '../log/entries.ts'
+import { growthKind, logKind } from '../log/entries.ts'
 import { Calls } from '../members/calls.ts'
 import { MemberEntries, memberKinds } from '../members/entries.ts'
 import { Members } from '../members/members.ts'
@@ -110,6 +110,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       namespaceKind,
       ...routingKinds,
       logKind,
+      growthKind,
       ...memberKinds,
       ...userKinds,
     ],

@@ -55,7 +55,10 @@ export async function contentsOf(parts: ContentParts): Promise<Content[]> {
       stored('queues', name, async () => temporary.open(name)?.delete()),
     ),
     ...[...durable].map((name) => stored('queues', name, () => groups.deleteQueue(name), catalog.nameOf(name))),
-    ...logs.entries.all().map((entry) => stored('logs', logs.entries.summaryOf(entry).name, () => logs.delete(entry))),
+    ...logs.entries
+      .all()
+      .filter(({ name }) => !isOwn(name))
+      .map((entry) => stored('logs', logs.entries.summaryOf(entry).name, () => logs.delete(entry))),
     ...[...placement.known()]
       .filter((name) => !isOwn(name) && !durable.has(name))
       .map((name) => stored('topics', name, () => topics.topic(name, codecOf('bytes')).delete())),

@@ -5,11 +5,13 @@ import { base64Of } from '../gateway/http/respond.ts'
 import { endable } from '../inbox.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from '../log/append-many.ts'
 import type { InternalReadOptions } from '../log/log.ts'
+import { decodeValue } from '../log/log-part.ts'
 import {
   checkAppendOptions,
   checkLatestOptions,
   checkLogOptions,
   checkRecoverOptions,
+  checkTrimOptions,
   type LogChange,
   type LogKeeping,
 } from '../log/settings.ts'
@@ -136,7 +138,7 @@ export class RemoteLog<T> implements Log<T> {
     checkLatestOptions(key, options)
     const { record } = await this.#ask<{ record?: LogRecordJson }>('latest', { key, ...options })
     if (record === undefined) return undefined
-    return { ...record, key, value: this.#codec.decode(Buffer.from(record.value, 'base64')) as T }
+    return { ...record, key, value: decodeValue(this.#codec, Buffer.from(record.value, 'base64')) as T }
   }
 
   group(name: string, options: LogGroupOptions = {}): RemoteLogGroup<T> {
@@ -160,6 +162,15 @@ export class RemoteLog<T> implements Log<T> {
     return this.#ask('recover', checkRecoverOptions(options))
   }
 
+  async grow(partitions: number): Promise<void> {
+    await this.#ask('grow', { partitions })
+  }
+
+  async trim(place: Parameters<Log<T>['trim']>[0]): Promise<void> {
+    checkTrimOptions(place)
+    await this.#ask('trim', place)
+  }
+
   async delete(): Promise<void> {
     await this.#ask('delete')
   }
@@ -172,7 +183,7 @@ export class RemoteLog<T> implements Log<T> {
 
 function decoded<T>(records: AsyncGenerator<LogRecord<Uint8Array>>, codec: Codec): AsyncIterable<LogRecord<T>> {
   const all = async function* () {
-    for await (const { value, ...record } of records) yield { ...record, value: codec.decode(value) as T }
+    for await (const { value, ...record } of records) yield { ...record, value: decodeValue(codec, value) as T }
   }
   return endable(all(), () => void records.return(undefined))
 }

@@ -53,11 +53,11 @@ export class FeedWriter {
    * Compresses and signs the next batch. `raw` is the encoded body of `count` records, with times relative to `stamp`
    * (see `wire/record`). The caller may reuse `raw` afterwards.
    */
-  seal(raw: Uint8Array, count: number, stamp: Stamp): Batch {
+  seal(raw: Uint8Array, count: number, stamp: Stamp, { compresses = true } = {}): Batch {
     assert(raw.length <= limits.bodyBytesMax, 'a batch is sealed before it outgrows limits.bodyBytesMax')
     if (stamp.time < this.#time) this.#beginNext(stamp.time)
     this.#time = stamp.time
-    const packed = this.#compressor.compress(raw)
+    const packed = compresses ? this.#compressor.compress(raw) : ({ body: raw, compression: 'none' } as const)
     const { compression } = packed
     const body = packed.body === raw ? raw.slice() : packed.body
     const head = signHead(

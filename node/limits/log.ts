@@ -101,4 +101,21 @@ export const logLimits = {
    * publisher is forgotten, and its retry may append a record twice.
    */
   logPublishersMax: 100_000,
+  /**
+   * Idempotent producers that a partition remembers. Above the limit, the producer that wrote least recently is
+   * forgotten. That producer can continue, but a retry of its last batches would be stored twice.
+   */
+  logProducersMax: 100_000,
+  /**
+   * A block is a producer's batch of records, stored unchanged. These limits bound the memory and the time for decoding
+   * a block: its decompressed size, its records and headers together, and its compressed chunks. A larger block is
+   * refused.
+   */
+  blockRawBytesMax: 64 * MiB,
+  blockItemsMax: 1_000_000,
+  blockChunksMax: 4_096,
+  /** The most bytes that one read of blocks returns from one partition, unless a single block is larger. */
+  logFetchBytesMax: 8 * MiB,
+  /** The longest time that a leader holds a request while it waits for new records. */
+  logWaitMsMax: 30 * second,
 } as const

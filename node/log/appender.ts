@@ -10,6 +10,17 @@ import type { PeerId } from '../types.ts'
 import { type RecordInput, recordSize } from '../wire/body.ts'
 import type { Append } from './lead.ts'
 import type { AppendOutcome } from './message.ts'
+import type { BlockRefusal } from './producers.ts'
+
+/** The leader has refused a block, and has not appended it. */
+export class BlockRefused extends Error {
+  readonly refusal: BlockRefusal
+
+  constructor(refusal: BlockRefusal) {
+    super(`the leader refused a batch: ${refusal}`)
+    this.refusal = refusal
+  }
+}
 
 export interface AppenderOptions {
   readonly log: string
@@ -117,11 +128,13 @@ export class Appender {
     this.#answeredAt = this.#options.clock.now()
     let last = -1
     for (const outcome of outcomes) {
-      last = Math.max(last, 'offset' in outcome ? outcome.offset : (outcome.conflict ?? -1))
+      if (!('refusal' in outcome))
+        last = Math.max(last, 'offset' in outcome ? outcome.offset : (outcome.conflict ?? -1))
       const pending = this.#pending.get(outcome.number)
       if (pending === undefined) continue
       this.#pending.delete(outcome.number)
       if ('offset' in outcome) pending.resolve(outcome.offset)
+      else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
       else pending.reject(this.#conflict(pending, outcome.conflict))
     }
     this.#options.onCommitted(last + 1)

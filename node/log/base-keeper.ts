@@ -12,7 +12,7 @@ import type { RetentionRule } from '../store/topic-log.ts'
 import type { TopicName } from '../types.ts'
 import { type Base, type BaseState, decodeBase, encodeBase, isBaseElected, openingOf } from './base.ts'
 import { BaseMove } from './base-move.ts'
-import { KeptPiece, keptPartOf, type LogPart } from './log-part.ts'
+import { keptPartOf, type LogPart } from './log-part.ts'
 import type { LogMessage } from './message.ts'
 import { beginning, isLater, latest, type Position } from './position.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
@@ -22,6 +22,7 @@ import type { PartitionLog, StoredChain } from './stored-chain.ts'
 export interface BaseKeeperOptions {
   readonly topic: TopicName
   readonly creator: ReplicaId
+  readonly hasKeyIndex: boolean
   readonly files: BaseFiles
   readonly log: PartitionLog
   readonly clock: Pick<Clock, 'now' | 'breathe'>
@@ -82,6 +83,7 @@ export class BaseKeeper {
 
   async #keys(): Promise<Map<string, number>> {
     const keys = new Map<string, number>()
+    if (!this.#options.hasKeyIndex) return keys
     for await (const { records, count, offsetOf } of this.#stored.parts())
       for (let at = 0; at < count; at++) {
         const key = records.key(at)
@@ -149,24 +151,15 @@ export class BaseKeeper {
 
   async #move(stored: StoredChain, to: Position): Promise<void> {
     const { topic, log, clock } = this.#options
-    const { chain, contents } = stored
+    const { chain, contents, producers } = stored
     const { removal } = contents
     const breathe = () => clock.breathe()
-    const move = new BaseMove({ topic, base: this.#base, chain, log, removal, to, breathe })
+    const move = new BaseMove({ topic, base: this.#base, chain, producers, log, removal, to, breathe })
     const state = await move.state()
     if (state === undefined) return
     const writer = await this.#stored.write()
     for (const piece of encodeBase(state)) await writer.add(piece)
-    let piece: KeptPiece | undefined
-    for await (const record of move.kept(this.#stored.parts())) {
-      if (piece !== undefined && !piece.hasRoom) {
-        await writer.add(piece.encode(), piece.first)
-        piece = undefined
-      }
-      piece ??= new KeptPiece(record)
-      piece.add(record)
-    }
-    if (piece !== undefined) await writer.add(piece.encode(), piece.first)
+    for await (const piece of move.kept(this.#stored.parts())) await writer.add(piece.encode(), piece.first)
     await writer.finish(to, state.offset)
     this.#base = state
     stored.startAfter(to)

@@ -2,20 +2,25 @@
 import { limits } from '../limits.ts'
 import { isRemoval } from '../topic/compaction-scan.ts'
 import type { FeedId, TopicName } from '../types.ts'
+import type { Batch } from '../wire/head.ts'
 import { type BaseState, withOpening } from './base.ts'
 import type { Removal } from './batch-notes.ts'
+import { exactRecordOf } from './block-part.ts'
 import type { Chain } from './chain.ts'
 import { Contents } from './contents.ts'
-import { type KeptPart, type KeptRecord, partOf } from './log-part.ts'
+import { KeptBlock, type KeptPart, KeptPiece, partsOf } from './log-part.ts'
 import type { Opening } from './opening.ts'
 import { beginning, type Position } from './position.ts'
+import { Producers } from './producers.ts'
 import type { RegisterChange } from './registers.ts'
-import { describe, type PartitionLog } from './stored-chain.ts'
+import { describe, type PartitionLog, placed } from './stored-chain.ts'
 
 export interface BaseMoveOptions {
   readonly topic: TopicName
   readonly base: BaseState | undefined
   readonly chain: Chain
+  /** The partition's current producers, which know the aborted transactions. */
+  readonly producers: Producers
   readonly log: Pick<PartitionLog, 'read'>
   /** The offsets up to which the leader has applied retention and compaction, as of the newest commit. */
   readonly removal: Removal
@@ -43,6 +48,7 @@ export class BaseMove {
    */
   readonly forgotten: { key: string; offset: number }[] = []
   #endTime = 0
+  #hasBlocks = false
 
   constructor(options: BaseMoveOptions) {
     this.#options = options
@@ -60,17 +66,20 @@ export class BaseMove {
     const { topic, base, log, removal, to, breathe } = this.#options
     const contents = new Contents(limits.logPublishersMax, base && { ...base, keys: noKeys })
     const registers = new Map(base?.registers.map((register) => [register.name, register]))
+    const producers = new Producers(base?.producers)
+    this.#hasBlocks = base?.producers !== undefined
     let openings = base?.openings ?? []
     for (const { feed, seq, opening } of this.#steps) {
       if (opening !== undefined) openings = withOpening(topic, openings, opening)
       const batch = await log.read(feed, seq)
-      const described = batch && describe(batch)
-      if (described === undefined) return undefined
-      const { notes, keys } = described
-      this.#endTime = Math.max(this.#endTime, batch?.head.fields.time ?? 0)
-      for (const [at, key] of (removal.compacted > 0 && keys ? keys : []).entries())
-        if (key !== undefined) this.#newest.set(key, contents.end + at)
-      contents.addBatch({ offset: contents.end, runs: notes.runs, keys: undefined })
+      const described = batch && describe(batch, false)
+      if (batch === undefined || described === undefined) return undefined
+      const { notes, blocks } = described
+      this.#endTime = Math.max(this.#endTime, batch.head.fields.time)
+      this.#hasBlocks ||= blocks !== undefined
+      if (removal.compacted > 0) for (const part of this.#partsOf(batch, contents.end)) this.#noteKeys(part)
+      for (const { header, offset } of placed(blocks, contents.end)) producers.commit(header, offset)
+      contents.addBatch({ offset: contents.end, runs: notes.runs, keys: undefined, blocks })
       contents.settle(contents.end)
       for (const change of notes.changes) addChange(registers, change)
       await breathe()
@@ -83,6 +92,7 @@ export class BaseMove {
       removal,
       openings,
       known: contents.known(),
+      ...(this.#hasBlocks && { producers: producers.base }),
       // Leave out deleted registers, which have an empty value. But always keep the last entry, because it has the
       // highest version number, and the snapshot must preserve that number.
       registers: changes.filter(({ value }, at) => value.length > 0 || at === changes.length - 1),
@@ -90,37 +100,76 @@ export class BaseMove {
   }
 
   /**
-   * Yields the records that survive compaction, in offset order. The parameter `before` supplies the records of the
-   * current snapshot. Throws if a batch is damaged.
+   * Yields the pieces with the records that survive compaction, in offset order. The parameter `before` supplies the
+   * records of the current snapshot. Throws if a batch is damaged.
    */
-  async *kept(before: AsyncIterable<KeptPart>): AsyncGenerator<KeptRecord> {
-    const { log, removal, breathe } = this.#options
+  async *kept(before: AsyncIterable<KeptPart>): AsyncGenerator<KeptPiece | KeptBlock> {
     // A snapshot contains records only if the log is compacted.
-    if (removal.compacted === 0) return
-    for await (const part of before) yield* this.#keptOf(part)
-    let offset = this.#options.base?.offset ?? 0
+    if (this.#options.removal.compacted === 0) return
+    let piece: KeptPiece | undefined
+    let block: KeptBlock | undefined
+    for await (const part of this.#parts(before))
+      for (const at of this.#survivorsOf(part)) {
+        if (this.#hasBlocks) {
+          const record = exactRecordOf(part, at, this.#codec)
+          if (block?.hasRoomFor(record) === false) yield block
+          if (!block?.hasRoomFor(record)) block = new KeptBlock(record)
+          block.add(record)
+          continue
+        }
+        const { records } = part
+        const [offset, time] = [part.offsetOf(at), part.timeOf(at)]
+        const record = { offset, time, key: records.key(at), headers: records.headers(at), value: records.value(at) }
+        if (piece?.hasRoom === false) yield piece
+        if (!piece?.hasRoom) piece = new KeptPiece(record)
+        piece.add(record)
+      }
+    const last = block ?? piece
+    if (last !== undefined) yield last
+  }
+
+  get #codec(): 'json' | 'bytes' {
+    return this.#options.removal.isJson ? 'json' : 'bytes'
+  }
+
+  async *#parts(before: AsyncIterable<KeptPart>): AsyncGenerator<KeptPart> {
+    const { log, base, breathe } = this.#options
+    yield* before
+    let offset = base?.offset ?? 0
     for (const { feed, seq } of this.#steps) {
       const batch = await log.read(feed, seq)
-      const part = batch && partOf(batch, offset)
-      if (part === undefined) throw new Error('a batch cannot be read')
-      yield* this.#keptOf(part)
-      offset = part.next
+      if (batch === undefined) throw new Error('a batch cannot be read')
+      for (const part of this.#partsOf(batch, offset)) {
+        yield part
+        offset = part.next
+      }
       await breathe()
     }
   }
 
-  *#keptOf(part: KeptPart): Generator<KeptRecord> {
-    const { start, keylessStart, isJson } = this.#options.removal
-    const { records } = part
+  #partsOf(batch: Batch, offset: number): Iterable<KeptPart> {
+    return partsOf(batch, { offset, from: offset }, (header, at) => this.#options.producers.isHidden(header, at))
+  }
+
+  #noteKeys(part: KeptPart): void {
+    for (let at = 0; at < part.count; at++) {
+      const key = part.records.key(at)
+      if (key !== undefined) this.#newest.set(key, part.offsetOf(at))
+    }
+  }
+
+  /** Yields the indexes of the records that compaction keeps. */
+  *#survivorsOf(part: KeptPart): Generator<number> {
+    const { start, keylessStart } = this.#options.removal
     for (let at = part.indexFrom(start); at < part.count; at++) {
-      const [offset, time, key, value] = [part.offsetOf(at), part.timeOf(at), records.key(at), records.value(at)]
+      const [offset, key] = [part.offsetOf(at), part.records.key(at)]
       if (key === undefined ? offset < keylessStart : (this.#newest.get(key) ?? offset) > offset) continue
-      const isOver = time < this.#endTime - limits.logRemovalMsMin
-      if (key !== undefined && isOver && isRemoval(value, isJson ? 'json' : 'bytes')) {
-        this.forgotten.push({ key, offset })
-        continue
-      }
-      yield { offset, time, key, headers: records.headers(at), value }
+      const isTombstone = part.exact ? part.exact[at]?.value === null : isRemoval(part.records.value(at), this.#codec)
+      // A producer may date a tombstone in the past, so a tombstone in a block always survives its first compaction.
+      const isNew = part.exact !== undefined && offset >= (this.#options.base?.offset ?? 0)
+      const isOver = !isNew && part.timeOf(at) < this.#endTime - limits.logRemovalMsMin
+      if (key !== undefined && isOver && isTombstone) this.forgotten.push({ key, offset })
+      else yield at
     }
   }
 }

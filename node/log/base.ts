@@ -3,7 +3,9 @@
  * there can be deleted. All replicas compute the same snapshot for the same batch. A snapshot is stored and sent in
  * pieces. See docs/architecture/logs.md, "Removing records".
  */
+import { z } from 'zod'
 import { limits } from '../limits.ts'
+import { parseValue } from '../registry/kind.ts'
 import type { TopicName } from '../types.ts'
 import { WireError } from '../wire/error.ts'
 import { MessageReader, MessageWriter } from '../wire/protobuf.ts'
@@ -11,6 +13,7 @@ import { decodeRemoval, encodeRemoval } from './batch-notes.ts'
 import type { ChainBase } from './chain.ts'
 import type { ContentBase } from './contents.ts'
 import { decodeOpening, encodeOpening, isElected, isFounder, type Opening, readFeedId } from './opening.ts'
+import type { ProducerState, ProducersBase } from './producers.ts'
 import type { RegisterChange } from './registers.ts'
 import type { ReplicaId } from './replica-id.ts'
 
@@ -27,12 +30,25 @@ export interface Base extends Omit<ChainBase, 'opening'>, ContentBase {
    * change deleted a register, the list ends with that deletion. Otherwise the counter's value would be lost.
    */
   readonly registers: readonly RegisterChange[]
+  /** Set if the log has had blocks. */
+  readonly producers?: ProducersBase | undefined
 }
 
 /** A base snapshot without the index of record keys. That index is rebuilt from the snapshot's records. */
 export type BaseState = Omit<Base, 'keys'>
 
-const fields = { head: 1, opening: 2, run: 3, register: 4 } as const
+/** A snapshot of a log with blocks has its head in `blocksHead`, so that earlier versions refuse the snapshot. */
+const fields = { head: 1, opening: 2, run: 3, register: 4, blocksHead: 10, producer: 11 } as const
+
+const producerState = z.object({
+  producer: z.number(),
+  epoch: z.number(),
+  recent: z.array(z.tuple([z.number(), z.number(), z.number()])),
+  open: z.number().optional(),
+  ended: z.number(),
+  offset: z.number(),
+  time: z.number(),
+})
 
 export function openingOf({ openings }: Pick<Base, 'openings'>): Opening {
   return openings.at(-1) as Opening
@@ -70,6 +86,7 @@ export function* encodeBase({
   openings,
   known,
   registers,
+  producers,
 }: BaseState): Generator<Uint8Array> {
   let piece = new MessageWriter()
   let bytes = 0
@@ -83,7 +100,10 @@ export function* encodeBase({
     bytes += part.length
   }
   const head = new MessageWriter().int(1, position.term).int(2, position.seq).text(3, feed).int(4, offset)
-  yield* add(fields.head, head.bytes(5, encodeRemoval(removal)).finish())
+  head.bytes(5, encodeRemoval(removal))
+  if (producers === undefined) yield* add(fields.head, head.finish())
+  else yield* add(fields.blocksHead, head.bool(6, producers.hasForgotten).finish())
+  for (const state of producers?.states ?? []) yield* add(fields.producer, Buffer.from(JSON.stringify(state)))
   for (const opening of openings) yield* add(fields.opening, encodeOpening(opening))
   for (const { publisher, first, count, offset } of known) {
     const run = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex'))
@@ -98,7 +118,8 @@ export function* encodeBase({
 export function decodeBase(pieces: readonly Uint8Array[]): BaseState {
   const parts = pieces.map((piece) => new MessageReader(piece))
   const all = (field: number) => parts.flatMap((piece) => piece.all(field))
-  const [first] = all(fields.head)
+  const [blocksHead] = all(fields.blocksHead)
+  const first = blocksHead ?? all(fields.head)[0]
   const openings = all(fields.opening).map(decodeOpening)
   if (first === undefined || openings.length === 0) throw new WireError('a base snapshot is incomplete')
   const head = new MessageReader(first)
@@ -111,6 +132,7 @@ export function decodeBase(pieces: readonly Uint8Array[]): BaseState {
     offset: head.int(4),
     removal: decodeRemoval(head.bytes(5)),
     openings,
+    ...(blocksHead && { producers: { states: all(fields.producer).map(decodeProducer), hasForgotten: head.bool(6) } }),
     known: all(fields.run).map((each) => {
       const run = new MessageReader(each)
       const publisher = Buffer.from(run.bytes(1, 8)).toString('hex')
@@ -123,4 +145,10 @@ export function decodeBase(pieces: readonly Uint8Array[]): BaseState {
       return { name: register.text(1), version: register.int(2), value: register.bytes(3) }
     }),
   }
+}
+
+function decodeProducer(bytes: Uint8Array): ProducerState {
+  const state = parseValue(producerState, Buffer.from(bytes).toString())
+  if (state === undefined) throw new WireError('a base snapshot has an invalid producer')
+  return state
 }

@@ -56,13 +56,22 @@ export interface BatchNotes {
   readonly runs: readonly Run[]
   readonly changes: readonly RegisterChange[]
   readonly opening?: Opening | undefined
+  /** Whether each record of the batch is a block (see `wire/block.ts`), which can occupy several offsets. */
+  readonly hasBlocks?: boolean
 }
 
-export function encodeNotes({ term, committed, removal, runs, changes, opening }: BatchNotes): Uint8Array {
+/**
+ * The runs of a batch of blocks are in a field that earlier versions do not know. Those versions then find too few
+ * runs, and ignore the batch instead of assigning wrong offsets.
+ */
+const runFields = { records: 3, blocks: 8 } as const
+
+export function encodeNotes({ term, committed, removal, runs, changes, opening, hasBlocks }: BatchNotes): Uint8Array {
+  const runField = hasBlocks ? runFields.blocks : runFields.records
   const out = new MessageWriter().int(1, committed.term).int(2, committed.seq)
   for (const { publisher, first, count, floor } of runs) {
     const run = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex'))
-    out.bytes(3, run.int(2, first).int(3, count).int(4, floor).finish())
+    out.bytes(runField, run.int(2, first).int(3, count).int(4, floor).finish())
   }
   if (opening !== undefined) out.bytes(4, encodeOpening(opening))
   for (const { name, version, value } of changes)
@@ -76,7 +85,8 @@ export function encodeNotes({ term, committed, removal, runs, changes, opening }
 export function decodeNotes(bytes: Uint8Array): BatchNotes {
   const m = new MessageReader(bytes)
   const committed = { term: m.int(1), seq: m.int(2) }
-  const runs = m.all(3).map((each) => {
+  const hasBlocks = m.has(runFields.blocks)
+  const runs = m.all(hasBlocks ? runFields.blocks : runFields.records).map((each) => {
     const run = new MessageReader(each)
     const publisher = Buffer.from(run.bytes(1, 8)).toString('hex')
     return { publisher, first: run.int(2), count: run.int(3), floor: run.int(4) }
@@ -92,6 +102,7 @@ export function decodeNotes(bytes: Uint8Array): BatchNotes {
       const change = new MessageReader(each)
       return { name: change.text(1), version: change.int(2), value: change.bytes(3) }
     }),
+    ...(hasBlocks && { hasBlocks }),
     ...(m.has(4) && { opening: decodeOpening(m.bytes(4)) }),
   }
 }

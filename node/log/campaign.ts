@@ -98,12 +98,22 @@ export class Campaign {
     return this.isUnsure && !this.#saved.isUnsure
   }
 
-  /** Starts the first term of a new partition, with this replica as the leader and the only voter. */
+  /**
+   * Opens the first feed. This replica is the only previous voter, so the feed can list its voters like any change of
+   * voters (rule 9).
+   */
   async #create(): Promise<void> {
-    const { me } = this.#options
+    const { me, foundingVoters } = this.#options
     this.election.startElection()
     await this.#saveCandidacy()
-    this.#replica.begin({ after: beginning, continues: undefined, offset: 0, voters: [me], before: [me], votes: [] })
+    this.#replica.begin({
+      after: beginning,
+      continues: undefined,
+      offset: 0,
+      voters: foundingVoters(),
+      before: [me],
+      votes: [],
+    })
   }
 
   /**

@@ -3,6 +3,7 @@
  * publishers may still resend (for deduplication). Uncommitted records can be rolled back. This file does no IO.
  */
 import { limits } from '../limits.ts'
+import type { BlockHeader } from '../wire/block.ts'
 import { nothingRemoved, type Removal, type Run, removesMore } from './batch-notes.ts'
 
 /**
@@ -16,12 +17,21 @@ export interface KnownRun {
   readonly offset: number
 }
 
+/** The parts of a block that the indexes need. */
+export interface DescribedBlock {
+  readonly header: BlockHeader
+  /** The key of each record. Empty if the log has no key index. */
+  readonly keys: readonly (string | undefined)[]
+}
+
 export interface ContentBatch {
   /** The offset of the batch's first record. */
   readonly offset: number
   readonly runs: readonly Run[]
   /** Undefined if no record has a key. */
   readonly keys: readonly (string | undefined)[] | undefined
+  /** Set if the batch's records are blocks. */
+  readonly blocks?: readonly DescribedBlock[] | undefined
 }
 
 /** The state of this index, in the form in which a base snapshot stores it. */
@@ -37,7 +47,7 @@ export interface ContentBase {
 interface Undo {
   readonly offset: number
   readonly key: string | undefined
-  readonly previous: number | undefined
+  previous: number | undefined
   readonly publisher: string
   readonly number: number
 }
@@ -109,23 +119,47 @@ export class Contents {
 
   /** Adds the next record. */
   add(publisher: string, number: number, key: string | undefined): void {
-    const offset = this.#end++
+    this.#numbersOf(publisher).set(number, this.#end)
+    this.#index(publisher, number, key, this.#end++)
+  }
+
+  /** Adds the next block. The keys of a transaction are left out until `addCommittedKey` adds them. */
+  addBlock(publisher: string, number: number, { header, keys }: DescribedBlock): void {
+    const offset = this.#end
+    this.add(publisher, number, undefined)
+    if (!header.isTransactional)
+      for (const [at, key] of keys.entries()) if (key !== undefined) this.#index(publisher, number, key, offset + at)
+    this.#end = offset + header.span
+  }
+
+  /** Adds the key of a record whose transaction has just been committed. Later records with that key take precedence. */
+  addCommittedKey(key: string, offset: number): void {
+    const last = this.#keys.get(key) ?? -1
+    if (last < offset) this.#keys.set(key, offset)
+    else for (const undo of this.#undo) if (undo.key === key && (undo.previous ?? -1) < offset) undo.previous = offset
+  }
+
+  #index(publisher: string, number: number, key: string | undefined, offset: number): void {
     const previous = key === undefined ? undefined : this.#keys.get(key)
     if (key !== undefined) {
       // Re-insert the key to keep the map in offset order, so that retention can delete keys from the front.
       this.#keys.delete(key)
       this.#keys.set(key, offset)
     }
-    this.#numbersOf(publisher).set(number, offset)
     this.#undo.push({ offset, key, previous, publisher, number })
   }
 
-  addBatch({ offset, runs, keys }: ContentBatch): void {
-    // Skip records below `#end`. They are already in the index, because this replica added them while it was the
-    // leader.
-    let at = offset
+  addBatch({ offset, runs, keys, blocks }: ContentBatch): void {
+    let [at, index] = [offset, 0]
     for (const { publisher, first, count, floor } of runs) {
-      for (let i = 0; i < count; i++, at++) if (at >= this.#end) this.add(publisher, first + i, keys?.[at - offset])
+      for (let i = 0; i < count; i++, index++) {
+        const block = blocks?.[index]
+        // A record is already in the index if this replica wrote the batch as the leader.
+        const isNew = at >= this.#end
+        if (isNew && block !== undefined) this.addBlock(publisher, first + i, block)
+        else if (isNew) this.add(publisher, first + i, keys?.[index])
+        at += block?.header.span ?? 1
+      }
       this.forget(publisher, floor)
     }
   }

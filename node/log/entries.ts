@@ -19,6 +19,8 @@ export interface LogEntry extends Readonly<LogSettings> {
   /** The replica that created the log. It writes the first feed of each partition. */
   readonly creator: ReplicaId
   readonly created: number
+  /** For partitions that were added later: the replica that writes the first feed of the partitions from `from` on. */
+  readonly founders?: readonly { readonly from: number; readonly creator: ReplicaId }[]
 }
 
 const logEntries = 'log/'
@@ -27,7 +29,22 @@ const stored = z.object({
   replicas: z.union([z.literal(1), z.literal(3), z.literal(5)]),
   creator: z.string().transform(readReplicaId),
   created: z.number(),
+  keyHash: z.enum(['crc32', 'murmur2']).optional(),
+  keyIndex: z.boolean().optional(),
 })
+
+const growthEntries = 'log-partitions/'
+const growth = stored.pick({ partitions: true, creator: true })
+
+export const growthKind: EntryKind = {
+  prefix: growthEntries,
+  isRemoval: (value) => value === '',
+  problemOf: (path, value) => {
+    const from = /^[0-9a-f]{16}\/(\d{1,4})$/.exec(path)?.[1]
+    if (from === undefined) return invalidName
+    return value === '' || (parseValue(growth, value)?.partitions ?? 0) > Number(from) ? undefined : invalidValue
+  },
+}
 
 export const logKind: EntryKind = {
   prefix: logEntries,
@@ -65,9 +82,20 @@ export class LogEntries {
   }
 
   /** Returns the summary of a log. If several logs have the same name, all except the oldest are read-only. */
-  summaryOf({ name, id, partitions, replicas }: LogEntry): LogSummary {
+  summaryOf({ name, id, partitions, replicas, keyHash, keyIndex }: LogEntry): LogSummary {
     const isReadOnly = this.#named(name)[0]?.id !== id
-    return { name: isReadOnly ? `${name}@${id}` : name, partitions, replicas, isReadOnly }
+    const keys = { ...(keyHash !== undefined && { keyHash }), ...(keyIndex !== undefined && { keyIndex }) }
+    return { name: isReadOnly ? `${name}@${id}` : name, partitions, replicas, ...keys, isReadOnly }
+  }
+
+  /** An object that is replaced whenever the registry changes. */
+  get version(): object {
+    return this.#registry.total
+  }
+
+  /** Writes an entry about added partitions, and resolves when the connected peers have it. */
+  async put(name: string, value: string): Promise<void> {
+    await this.#tell(await this.#registry.put(name, value))
   }
 
   ofTopic(topic: TopicName): LogEntry | undefined {
@@ -118,6 +146,7 @@ export class LogEntries {
 
   /** Handles a changed registry entry. Returns the log's name and id, or undefined if the entry is not about a log. */
   onEntry({ name }: Entry): Pick<LogEntry, 'name' | 'id'> | undefined {
+    if (name.startsWith(growthEntries)) return this.ofTopic(logNameOf(name.split('/')[1] ?? ''))
     const ref = refOf(name)
     if (ref !== undefined) this.#byId.delete(ref.id)
     return ref
@@ -145,9 +174,33 @@ export class LogEntries {
     const entry = this.#registry.get(entryName)
     if (entry === undefined || entry.value === '') return undefined
     const known = this.#parsed.get(entry) ?? parse(entry)
-    if (known !== undefined) this.#parsed.set(entry, known)
-    return known
+    if (known === undefined) return undefined
+    const grown = this.#grown(known)
+    this.#parsed.set(entry, grown)
+    return grown
   }
+
+  /** Adds the partitions that were added after `log` was read. */
+  #grown(log: LogEntry): LogEntry {
+    const entry = this.#registry.get(growthNameOf(log.id, log.partitions))
+    const added = entry && parseValue(growth, entry.value)
+    if (added === undefined) return log
+    const founders = [...(log.founders ?? []), { from: log.partitions, creator: added.creator }]
+    return this.#grown({ ...log, partitions: added.partitions, founders })
+  }
+}
+
+export function growthNameOf(id: string, from: number): string {
+  return `${growthEntries}${id}/${from}`
+}
+
+/** Returns the replica that writes the first feed of a partition. */
+export function founderOf({ creator, founders }: LogEntry, topic: TopicName): ReplicaId {
+  return founders?.findLast(({ from }) => from <= partitionOf(topic))?.creator ?? creator
+}
+
+export function partitionOf(topic: TopicName): number {
+  return Number(topic.split('.')[2])
 }
 
 export function topicsOf({ id, partitions }: LogEntry): TopicName[] {

@@ -14,6 +14,7 @@ import type { PeerId } from '../types.ts'
 import { BodyBuilder, type RecordInput, recordSize } from '../wire/body.ts'
 import type { Batch } from '../wire/head.ts'
 import { type BatchNotes, encodeNotes, nothingRemoved, type Removal, type Run, removesMore } from './batch-notes.ts'
+import type { DescribedBlock } from './contents.ts'
 import { reachedByMajority } from './majority.ts'
 import type { AppendItem, AppendOutcome, RegisterRequest } from './message.ts'
 import type { Opening } from './opening.ts'
@@ -21,12 +22,14 @@ import type { Position } from './position.ts'
 import { QuickVoters } from './quick-voters.ts'
 import type { Register, RegisterChange } from './registers.ts'
 import type { ReplicaId } from './replica-id.ts'
-import type { StoredChain } from './stored-chain.ts'
+import { describeBlock, type StoredChain } from './stored-chain.ts'
 
 /** A request to append records. They come from one publisher, and are ordered by sequence number. */
 export interface Append {
   readonly publisher: string
   readonly floor: number
+  /** If true, the value of each record is a block (see `wire/block.ts`). */
+  readonly hasBlocks?: boolean | undefined
   readonly items: readonly (AppendItem & { readonly record: Omit<RecordInput, 'time'> })[]
 }
 
@@ -45,6 +48,8 @@ export interface LeadOptions {
   /** Called when a batch could not be written to disk. The replica then steps down. */
   onFailed(error: unknown): void
   onCommitted(): void
+  /** False if the replica is known to run a version that cannot store blocks. */
+  readsBlocks(replica: ReplicaId): boolean
 }
 
 interface Answer {
@@ -58,6 +63,8 @@ class OpenBatch {
   readonly body = new BodyBuilder()
   readonly runs: Run[] = []
   readonly keys: (string | undefined)[] = []
+  /** A batch has either blocks or ordinary records. */
+  readonly blocks: DescribedBlock[] = []
   readonly changes: RegisterChange[] = []
   bytes = 0
 
@@ -192,6 +199,14 @@ export class Lead {
   append(append: Append, onOutcomes: OnOutcomes): void {
     const { items } = append
     this.#options.stored.contents.forget(append.publisher, append.floor)
+    if (append.hasBlocks) for (const item of items) this.#appendBlock(append, item, onOutcomes)
+    else this.#appendRecords(append, onOutcomes)
+    this.#flush()
+    this.#run()
+  }
+
+  #appendRecords(append: Append, onOutcomes: OnOutcomes): void {
+    const { items } = append
     for (let from = 0, to = 0; from < items.length; from = to) {
       to = from + (items[from]?.together ?? 1)
       // Skip records that the publisher has sent before, then check the `expect` conditions of the remaining records.
@@ -200,8 +215,31 @@ export class Lead {
       while (first < to && this.#answerIfKnown(append, items[first] as Item, onOutcomes)) first++
       if (first < to && !this.#rejectIfConflict(items, first, to, onOutcomes)) this.#add(append, first, to, onOutcomes)
     }
-    this.#flush()
-    this.#run()
+  }
+
+  #appendBlock(append: Append, item: Item, onOutcomes: OnOutcomes): void {
+    if (this.#answerIfKnown(append, item, onOutcomes)) return
+    const { stored, readsBlocks } = this.#options
+    const { number, record } = item
+    const block = describeBlock(record.value, stored.hasKeyIndex)
+    const { voters, before } = this.#opening as Opening
+    const counted = [...voters, ...(this.isOpeningCommitted ? this.standbys : before)]
+    const verdict = stored.hasBlocks || counted.every(readsBlocks) ? stored.producers.check(block.header) : 'old-voter'
+    if (typeof verdict === 'number')
+      this.#answer({ end: verdict + 1, outcome: { number, offset: verdict }, onOutcomes })
+    // The refusal may be based on uncommitted blocks, or on the outdated log of a leader that has been replaced.
+    else if (verdict !== undefined) this.confirm(() => onOutcomes([{ number, refusal: verdict }]))
+    else {
+      const [bytes, offset] = [recordSize(record), stored.contents.end]
+      const batch = this.#batchFor(bytes, 1, 'blocks')
+      batch.add(append, number, record, bytes)
+      batch.blocks.push(block)
+      this.#queuedBytes += bytes
+      stored.hasBlocks = true
+      stored.contents.addBlock(append.publisher, number, block)
+      stored.producers.add(block.header, offset)
+      this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
+    }
   }
 
   #answerIfKnown({ publisher, floor }: Append, { number }: Item, onOutcomes: OnOutcomes): boolean {
@@ -245,16 +283,16 @@ export class Lead {
 
   /** Adds the records to a single batch, so that they are committed atomically. */
   #add(append: Append, from: number, to: number, onOutcomes: OnOutcomes): void {
-    const { contents } = this.#options.stored
+    const { contents, hasKeyIndex } = this.#options.stored
     let total = 0
     for (let at = from; at < to; at++) total += recordSize((append.items[at] as Item).record)
-    const batch = this.#batchFor(total, to - from)
+    const batch = this.#batchFor(total, to - from, 'records')
     this.#queuedBytes += total
     for (let at = from; at < to; at++) {
       const { number, record } = append.items[at] as Item
       batch.add(append, number, record, to - from === 1 ? total : recordSize(record))
       const offset = contents.end
-      contents.add(append.publisher, number, record.key)
+      contents.add(append.publisher, number, hasKeyIndex ? record.key : undefined)
       this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
     }
   }
@@ -332,9 +370,10 @@ export class Lead {
     else this.#announceCommitSoon()
   }
 
-  #batchFor(bytes: number, count = 1): OpenBatch {
+  #batchFor(bytes: number, count = 1, kind?: 'records' | 'blocks'): OpenBatch {
     const last = this.#queue.at(-1)
-    if (last?.hasRoom(bytes, count)) return last
+    const isSameKind = kind === undefined || last?.count === 0 || (kind === 'blocks') === Boolean(last?.blocks.length)
+    if (isSameKind && last?.hasRoom(bytes, count)) return last
     const batch = new OpenBatch()
     this.#queue.push(batch)
     return batch
@@ -420,6 +459,7 @@ export class Lead {
     const next = (isFirst ? undefined : this.#queue.shift()) ?? new OpenBatch()
     this.#queuedBytes -= next.bytes
     const opening = this.#opening as Opening
+    const hasBlocks = next.blocks.length > 0
     const notes: BatchNotes = {
       term: opening.term,
       committed: stored.chain.committed,
@@ -427,15 +467,18 @@ export class Lead {
       runs: next.runs,
       changes: next.changes,
       ...(isFirst && { opening }),
+      ...(hasBlocks && { hasBlocks }),
     }
     const record = { value: encodeNotes(notes) }
     next.body.add(record, recordSize(record))
     const writer = this.#writer as FeedWriter
-    const batch = next.body.use((raw) => writer.seal(raw, next.count + 1, stamp()))
+    // The producer of a block has chosen whether to compress it.
+    const batch = next.body.use((raw) => writer.seal(raw, next.count + 1, stamp(), { compresses: !hasBlocks }))
     this.#sealed++
     this.#announced = notes.committed
     this.#announcedRemoval = stored.contents.removal
-    stored.cacheOwnBatch(batch, { notes, keys: next.keys.some((key) => key !== undefined) ? next.keys : undefined })
+    const keys = stored.hasKeyIndex && next.keys.some((key) => key !== undefined) ? next.keys : undefined
+    stored.cacheOwnBatch(batch, { notes, keys, blocks: hasBlocks ? next.blocks : undefined })
     const sent = send(batch, this.#isPatient(batch), this.#recipients(batch, next))
     await write(batch)
     announce(batch, sent)

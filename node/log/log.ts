@@ -1,7 +1,7 @@
 /** The public `Log` API. It validates options, encodes values and selects the partition. */
-import { crc32 } from 'node:zlib'
 import { closedError, GrapevineError, isError } from '../errors.ts'
 import { endable } from '../inbox.ts'
+import { limits } from '../limits.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type {
   AppendManyOptions,
@@ -19,13 +19,14 @@ import type {
   RecoverOptions,
   TopicName,
 } from '../types.ts'
-import { checkSignal } from '../validate.ts'
+import { checkSignal, invalidOption } from '../validate.ts'
 import { logTopicOf } from '../wire/topic.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from './append-many.ts'
 import type { Appender } from './appender.ts'
 import type { LogEntry } from './entries.ts'
 import { PublicLogGroup } from './group/group.ts'
-import type { LogPart } from './log-part.ts'
+import { partitionOfKey } from './key-hash.ts'
+import { decodeValue, type LogPart } from './log-part.ts'
 import type { Logs } from './logs.ts'
 import type { Partition } from './partition.ts'
 import {
@@ -35,6 +36,7 @@ import {
   checkLatestOptions,
   checkReadOptions,
   checkRecoverOptions,
+  checkTrimOptions,
   keepingOf,
   type LogChange,
   type LogKeeping,
@@ -85,6 +87,7 @@ export class PublicLog<T> implements Log<T> {
     const { key, headers, partition: asked, expect, timeoutMs } = checkAppendOptions(options)
     const value = codec.encode(given)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
+    if (key !== undefined && expect !== undefined) this.#requireKeyIndex(entry, 'expect')
     const partition = this.#partitionOf(entry, asked, key)
     const offset = await this.#appenderOf(entry, partition).append({ value, key, headers }, expect, timeoutMs)
     this.#logs.naming.check(this.name, entry.id)
@@ -105,6 +108,8 @@ export class PublicLog<T> implements Log<T> {
   async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<true> {
     const { partition, timeoutMs } = checkAppendManyOptions(options)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
+    if (records.some(({ key, expect }) => key !== undefined && expect !== undefined))
+      this.#requireKeyIndex(entry, 'expect')
     const parts = Map.groupBy(records, ({ key }) => this.#partitionOf(entry, partition, key))
     const outcomes = await Promise.allSettled(
       [...parts].map(([number, part]) => this.#appenderOf(entry, number).appendAll(part, timeoutMs)),
@@ -146,6 +151,7 @@ export class PublicLog<T> implements Log<T> {
     const { linearizable, timeoutMs } = checkLatestOptions(key, options)
     const { reads, naming } = this.#logs
     const entry = await this.#find()
+    this.#requireKeyIndex(entry, 'key')
     const number = this.#partitionOf(entry, undefined, key)
     const partition = await this.#copyOf(entry, number)
     if (linearizable && (await this.#askLeader(entry, partition, key, timeoutMs)) === null) return undefined
@@ -153,7 +159,8 @@ export class PublicLog<T> implements Log<T> {
     naming.check(this.name, entry.id)
     const lastOffset = () => partition.stored.contents.lastBefore(key, partition.stored.chain.committedEnd)
     for (let offset = lastOffset(); offset !== undefined; offset = lastOffset()) {
-      const found = await partition.read(offset)
+      // The index has no keys of open transactions, so the record is visible even if an earlier transaction is open.
+      const found = await partition.read(offset, offset + 1)
       const record = found && recordsIn<T>(found, number, this.#codec, offset).next().value
       if (record?.offset === offset) return record
       // We could not read the record. If retention has just removed it, `lastOffset()` has changed, and the loop tries
@@ -202,6 +209,25 @@ export class PublicLog<T> implements Log<T> {
     const startOf = (partition: Partition, from: LogReadOptions['from']) => this.#logs.reads.startOf(partition, from)
     const parts = { logs: this.#logs, codec: this.#codec, find: () => this.#find(), startOf }
     return new PublicLogGroup<T>(this.name as TopicName, name, options, parts)
+  }
+
+  async grow(partitions: number): Promise<void> {
+    await this.#logs.grow(this.#writable(await this.#find()), partitions)
+  }
+
+  async trim(place: Parameters<Log<T>['trim']>[0]): Promise<void> {
+    const { partition, before } = checkTrimOptions(place)
+    const entry = await this.#find()
+    if (place.partition === undefined && entry.partitions > 1)
+      throw invalidOption('partition', `is required, because log ${this.name} has ${entry.partitions} partitions`)
+    const topic = logTopicOf(entry.id, this.#partitionOf(entry, partition, undefined))
+    const { start, end } = await this.#logs.blocks.removeBefore(topic, before, limits.confirmTimeoutMs)
+    if (start < before) throw invalidOption('before', `is ${before}, but partition ${partition} ends at offset ${end}`)
+  }
+
+  #requireKeyIndex({ keyIndex }: LogEntry, option: string): void {
+    if (keyIndex === false)
+      throw invalidOption(option, `needs a key index, but log ${this.name} was created without one`)
   }
 
   async delete(): Promise<void> {
@@ -261,13 +287,14 @@ export class PublicLog<T> implements Log<T> {
     return new GrapevineError('OffsetRemoved', message, { log: this.name, partition, offset, first })
   }
 
-  #partitionOf({ partitions }: LogEntry, asked: number | undefined, key: string | undefined): number {
+  #partitionOf(entry: LogEntry, asked: number | undefined, key: string | undefined): number {
+    const { partitions } = entry
     if (asked !== undefined) {
       if (asked < partitions) return asked
       const message = `partition ${asked} does not exist: log ${this.name} has partitions 0 to ${partitions - 1}`
       throw new GrapevineError('InvalidOption', message, { option: 'partition' })
     }
-    if (key !== undefined) return crc32(key) % partitions
+    if (key !== undefined) return partitionOfKey(key, entry)
     // The log may have been deleted and recreated with fewer partitions.
     if (this.#partition === undefined || this.#partition >= partitions)
       this.#partition = Math.floor(this.#logs.random.float() * partitions)
@@ -298,17 +325,16 @@ export class PublicLog<T> implements Log<T> {
     }
     const numbers =
       asked === undefined ? [...Array(entry.partitions).keys()] : [this.#partitionOf(entry, asked, undefined)]
-    const readers = await Promise.all(
-      numbers.map(async (number) => {
-        const partition = await this.#copyOf(entry, number)
-        const known = next.find(([read]) => read === number)?.[1]
-        // Retention may remove the first records before we read them. If the reader starts or resumes at a specific
-        // offset, it then fails. Otherwise `isFirst` is true, and the reader skips the removed records.
-        const isFirst = known === undefined && typeof from !== 'number'
-        const start = known ?? (await this.#logs.reads.startOf(partition, from))
-        return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }
-      }),
-    )
+    const readerOf = async (number: number, position: LogReadOptions['from']) => {
+      const partition = await this.#copyOf(entry, number)
+      const known = next.find(([read]) => read === number)?.[1]
+      // Retention may remove the first records before they are read. If the reader did not ask for a specific offset, it
+      // then skips ahead instead of failing.
+      const isFirst = known === undefined && typeof position !== 'number'
+      const start = known ?? (await this.#logs.reads.startOf(partition, position))
+      return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }
+    }
+    const readers = await Promise.all(numbers.map((number) => readerOf(number, from)))
     onStart?.(readers.map(({ number, next }) => [number, next]))
     let isOver = false
     let wake = () => {}
@@ -324,6 +350,13 @@ export class PublicLog<T> implements Log<T> {
         })
         let isIdle = true
         this.#logs.naming.check(this.name, entry.id)
+        const partitions =
+          asked === undefined ? (this.#logs.entries.ofTopic(logTopicOf(entry.id, 0))?.partitions ?? 0) : 0
+        while (readers.length < partitions) {
+          const added = await readerOf(readers.length, 'earliest')
+          readers.push(added)
+          offs.push(this.#logs.onChange(added.partition.topic, () => wake()))
+        }
         for (const reader of readers) {
           for (const end of reader.partition.rewinds.slice(reader.rewinds)) {
             if (end < reader.next) throw this.#rewound(reader.number, reader.next, end)
@@ -369,7 +402,7 @@ function* recordsIn<T>(
     yield {
       partition,
       offset: part.offsetOf(at),
-      value: codec.decode(records.value(at)) as T,
+      value: decodeValue(codec, records.value(at)) as T,
       key: records.key(at),
       headers: records.headers(at),
       time: part.timeOf(at),

@@ -32,18 +32,24 @@ import type { Topics } from '../topic/topics.ts'
 import type { CodecName, LogOptions, LogStatus, LogSummary, PeerId, TopicName } from '../types.ts'
 import { WireError } from '../wire/error.ts'
 import type { SigningKey } from '../wire/key.ts'
-import { isLogTopic } from '../wire/topic.ts'
+import { isLogTopic, isOwn } from '../wire/topic.ts'
 import { Appender, noMajority } from './appender.ts'
-import { LogEntries, type LogEntry, settingsNameOf, topicsOf } from './entries.ts'
+import { Blocks } from './blocks.ts'
+import { Coordination } from './coordination/coordination.ts'
+import { founderOf, LogEntries, type LogEntry, partitionOf, settingsNameOf, topicsOf } from './entries.ts'
+import { CoordinatedGroups } from './group/coordinated.ts'
 import { Coordinator } from './group/coordinator.ts'
 import { GroupEvents } from './group/events.ts'
 import type { LogMember } from './group/member.ts'
+import { forgetGrowth, type GrowthParts, grow } from './growth.ts'
 import type { Append } from './lead.ts'
+import { LeaderCalls } from './leader-calls.ts'
 import { Leaders } from './leaders.ts'
 import { PublicLog } from './log.ts'
 import { isMajority } from './majority.ts'
 import type { AppendOutcome, LogMessage, RegisterRequest } from './message.ts'
 import { Naming } from './naming.ts'
+import { Pacing } from './pacing.ts'
 import { Partition, type Promised } from './partition.ts'
 import { beginning } from './position.ts'
 import { Reads } from './reads.ts'
@@ -53,7 +59,14 @@ import type { Register } from './registers.ts'
 import { Remotes } from './remotes.ts'
 import { peerOf, type ReplicaId, replicaIdOf } from './replica-id.ts'
 import { appendOf, requestOf } from './requests.ts'
-import { type CheckedLogOptions, changedKeeping, checkLogOptions, type LogChange, logConflict } from './settings.ts'
+import {
+  type CheckedLogOptions,
+  changedKeeping,
+  checkKeySettings,
+  checkLogOptions,
+  type LogChange,
+  logConflict,
+} from './settings.ts'
 import { statusOf } from './status.ts'
 import type { BaseFiles } from './stored-base.ts'
 import type { PartitionView } from './views.ts'
@@ -128,6 +141,10 @@ export class Logs {
   readonly naming: Naming
   readonly reads: Reads
   readonly recovery: Recovery
+  readonly calls: LeaderCalls
+  readonly blocks: Blocks
+  readonly coordination: Coordination
+  readonly #pacing = new Pacing()
   /** The periodic timer. It starts on first use, so that a peer without logs runs no timer. */
   #ticking: Timer | undefined
   readonly #ageClock: AgeClock
@@ -171,11 +188,21 @@ export class Logs {
     this.#registerRequests = new RegisterRequests({
       clock: options.clock,
       send: (topic, id, request) => this.#sendRegister(topic, id, request),
-      lateError: (topic) => {
-        const [, , number] = topic.split('.')
-        return noMajority(this.entries.ofTopic(topic)?.name ?? topic, Number(number), [...this.#leaders.missing(topic)])
-      },
+      lateError: (topic) => this.#noMajority(topic),
     })
+    this.calls = new LeaderCalls({
+      clock: options.host.clock,
+      random,
+      me: () => this.me,
+      partition: (topic) => this.#partitions.get(topic),
+      findLeader: (topic) => this.#findLeader(topic),
+      send: (to, topic, message) => this.#remotes?.send(to, topic, message) === true,
+      redirect: (to, topic) => this.#leaders.sendView(to, topic),
+      lateError: (topic) => this.#noMajority(topic),
+      onFailed: options.onStorageError,
+    })
+    this.blocks = new Blocks(this)
+    this.coordination = new Coordination(this)
     this.#coordinator = new Coordinator({
       clock: options.host.clock,
       committed: (topic, name) => this.#partitions.get(topic)?.stored.registers.committed(name),
@@ -224,13 +251,19 @@ export class Logs {
   }
 
   list(): LogSummary[] {
-    const all = this.entries.all().map((entry) => this.entries.summaryOf(entry))
+    const all = this.entries
+      .all()
+      .filter(({ name }) => !isOwn(name))
+      .map((entry) => this.entries.summaryOf(entry))
     return all.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** Returns the status of a log as the leaders of its partitions report it. */
   async status(entry: LogEntry): Promise<LogStatus> {
-    return statusOf(this.entries.summaryOf(entry), await Promise.all(topicsOf(entry).map((topic) => this.view(topic))))
+    const views = Promise.all(topicsOf(entry).map((topic) => this.view(topic)))
+    const [known, coordinated] = await Promise.all([views, new CoordinatedGroups(this, entry).names()])
+    const status = statusOf(this.entries.summaryOf(entry), known)
+    return { ...status, groups: [...status.groups, ...coordinated].sort() }
   }
 
   /**
@@ -275,38 +308,79 @@ export class Logs {
   }
 
   /** Creates a log, or returns the existing log with this name. Rejects with `LogConflict` or `NoMajority`. */
-  async create(name: TopicName, { settings, isGiven, change, codec }: CheckedLogOptions): Promise<LogEntry> {
-    const { entry, unpublished } = await this.naming.claim(name, settings)
+  async create(name: TopicName, options: CheckedLogOptions): Promise<LogEntry & { isNew: boolean }> {
+    const { settings, isGiven, change, codec, stored } = options
+    const { entry, unpublished, isNew = false } = await this.naming.claim(name, settings)
     const topics = entry.creator === this.me && unpublished !== undefined ? topicsOf(entry) : []
-    await Promise.all(topics.map((topic) => this.open(topic, entry)))
-    const isOpen = () => topics.every((topic) => this.#partitions.get(topic)?.stored.chain.committed.term !== 0)
-    if (!(await this.#waits.until(isOpen, limits.confirmTimeoutMs)))
-      throw this.isClosed
-        ? closedError()
-        : new GrapevineError('StorageFailed', `log ${name} could not be written to disk`, { path: name })
+    await this.#found(entry, topics)
+    if (isNew && stored !== undefined) await this.store(entry, stored)
     if (unpublished !== undefined) {
       if (Object.keys(change).length > 0) await this.configure(entry, change, codec)
       await this.entries.publish(unpublished)
     }
     const conflict = isGiven ? logConflict(name, settings, entry) : undefined
     if (conflict !== undefined) throw conflict
-    // Wait for the full set of voters, so that the first appends after `create` are already replicated.
-    await this.#waits.until(() => topics.every((topic) => this.#hasEnoughVoters(topic)), limits.logLeaseMs)
+    checkKeySettings(name, settings, entry)
+    await this.#awaitVoters(topics)
     this.naming.forget(name)
-    return entry
+    return { ...entry, isNew }
+  }
+
+  /** Adds partitions to a log. Rejects with `InvalidOption` or `NoMajority`. */
+  async grow(entry: LogEntry, partitions: number): Promise<void> {
+    const grown = await grow(this.#growthParts, entry, partitions)
+    const added = topicsOf(grown).slice(entry.partitions)
+    const topics = added.filter((topic) => founderOf(grown, topic) === this.me)
+    await this.#found(grown, topics)
+    await this.#awaitVoters(topics)
+  }
+
+  get #growthParts(): GrowthParts {
+    const hasOutdatedPeers = () =>
+      this.#remotes?.alive().some((each) => this.#remotes?.isOutdated(peerOf(each))) === true
+    return { entries: this.entries, claims: this.#options.claims, me: () => this.me, hasOutdatedPeers }
+  }
+
+  /** Opens new partitions, and resolves when their first batches are on this peer's disk. */
+  async #found(entry: LogEntry, topics: readonly TopicName[]): Promise<void> {
+    await Promise.all(topics.map((topic) => this.open(topic, entry)))
+    const isOpen = () => topics.every((topic) => this.#partitions.get(topic)?.stored.chain.held.term !== 0)
+    if (await this.#waits.until(isOpen, limits.confirmTimeoutMs)) return
+    const { name } = entry
+    throw this.isClosed
+      ? closedError()
+      : new GrapevineError('StorageFailed', `log ${name} could not be written to disk`, { path: name })
+  }
+
+  /** Waits for the full set of voters, so that the first appends are already replicated. */
+  async #awaitVoters(topics: readonly TopicName[]): Promise<void> {
+    // Many partitions take longer, so the timeout restarts whenever another partition is ready.
+    for (let waiting = topics, before = topics.length + 1; waiting.length > 0 && waiting.length < before; ) {
+      before = waiting.length
+      const hasProgress = () => {
+        waiting = waiting.filter((topic) => !this.#hasEnoughVoters(topic))
+        return waiting.length < before
+      }
+      await this.#waits.until(hasProgress, limits.logLeaseMs)
+      await new Promise<void>((resolve) =>
+        waiting.length > 1 ? void this.clock.after(limits.logTellMs, resolve) : resolve(),
+      )
+    }
   }
 
   /**
-   * Opens the partitions of a log if this peer is the log's creator. Normally `create` has opened them before the log
-   * appears in the registry. But the log appears earlier if another peer publishes our registry entry for us.
+   * Opens the partitions that this peer has founded. Another peer may have published their registry entry before this
+   * peer opened them.
    */
   #openIfCreator(entry: LogEntry): void {
-    if (entry.creator === this.me) for (const topic of topicsOf(entry)) this.open(topic).catch(() => undefined)
+    for (const topic of topicsOf(entry))
+      if (founderOf(entry, topic) === this.me) this.open(topic).catch(() => undefined)
   }
 
   #hasEnoughVoters(topic: TopicName): boolean {
     const partition = this.#partitions.get(topic)
     if (partition === undefined) return true
+    if (partition.stored.chain.committed.term === 0) return false
     const desired = this.#desiredVoters(topic, partition.voters)
     return desired.length <= partition.voters.length || desired.length === 2
   }
@@ -318,6 +392,11 @@ export class Logs {
     await topicRegistry.configure(name, changedKeeping(topicRegistry.settings(name), change, codec))
   }
 
+  /** Replaces all settings that can be changed. */
+  async store(entry: LogEntry, settings: StoredSettings): Promise<void> {
+    await this.#options.topicRegistry.configure(settingsNameOf(entry), settings)
+  }
+
   settings(entry: LogEntry): StoredSettings {
     return this.#options.topicRegistry.settings(settingsNameOf(entry))
   }
@@ -325,6 +404,7 @@ export class Logs {
   async delete(entry: LogEntry): Promise<void> {
     await this.entries.remove(entry)
     await Promise.all(topicsOf(entry).map((topic) => this.#options.topicRegistry.delete(topic)))
+    await forgetGrowth(this.#growthParts, entry)
     this.naming.release(entry).catch(() => undefined)
   }
 
@@ -364,7 +444,24 @@ export class Logs {
     return this.#leaders.view(topic)
   }
 
-  appender(log: string, partition: number, topic: TopicName): Appender {
+  /** Returns the peer that leads a partition, as far as this peer knows without asking. */
+  leaderOf(topic: TopicName): PeerId | undefined {
+    const leader = this.#leaders.leaderOf(topic)
+    return leader !== undefined && this.isThere(leader) ? peerOf(leader) : undefined
+  }
+
+  hasOutdatedLeader(topic: TopicName): boolean {
+    const leader = this.leaderOf(topic)
+    return leader !== undefined && this.#remotes?.isOutdated(leader) === true
+  }
+
+  /** Whether a majority of the partition's voters has sent a message recently. */
+  hearsMajority({ voters }: Partition): boolean {
+    const silentMs = (voter: ReplicaId) => this.#remotes?.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY
+    return isMajority(voters, (voter) => voter === this.me || silentMs(voter) < limits.logHeardMs)
+  }
+
+  appender(log: string, partition: number, topic: TopicName, { hasBlocks = false } = {}): Appender {
     const { random, clock } = this.#options
     const publisher = Buffer.from(random.bytes(8)).toString('hex')
     const appender = new Appender({
@@ -376,7 +473,7 @@ export class Logs {
         if (this.isClosed) appender.close(closedError())
         this.#appenders.set(publisher, { topic, appender })
         this.#beginTicking()
-        return this.#send(topic, append, appender)
+        return this.#send(topic, { ...append, hasBlocks }, appender)
       },
       isSending: () => {
         const leader = this.#leaders.leaderOf(topic)
@@ -469,6 +566,8 @@ export class Logs {
     if (this.entries.find(name) === undefined) this.naming.forget(name)
     const error = new GrapevineError('NoLog', `log ${name} was deleted`, { log: name })
     for (const { topic, appender } of this.#appenders.values()) if (isOfLog(topic)) appender.close(error)
+    this.calls.fail(isOfLog, error)
+    this.blocks.forget(isOfLog)
     for (const topic of new Set([...this.#partitions.keys(), ...this.#leaders.remoteViews.keys()].filter(isOfLog))) {
       const partition = this.#partitions.get(topic)
       this.#partitions.delete(topic)
@@ -500,6 +599,7 @@ export class Logs {
     this.#ticking?.cancel()
     this.#leaders.views.close()
     this.#registerRequests.close(closedError())
+    this.calls.close()
     for (const { appender } of this.#appenders.values()) appender.close(closedError())
     await Promise.allSettled(this.#opening.values())
     await Promise.all([...this.#partitions.values()].map((partition) => partition.close()))
@@ -514,13 +614,15 @@ export class Logs {
   async #open(topic: TopicName, known?: LogEntry): Promise<Partition> {
     const { store, placement, key, clock, random, hybrid, sync, presence, syncEveryMs, onStorageError } = this.#options
     const entry = known ?? this.entries.ofTopic(topic)
-    if (entry === undefined) throw new GrapevineError('NoLog', 'the log was deleted', { log: topic })
+    if (entry === undefined || partitionOf(topic) >= entry.partitions)
+      throw new GrapevineError('NoLog', 'the log was deleted', { log: topic })
     const log = await placement.carry(topic, 'carried')
     const promised = readPromise(await store.state.get(`${promisePrefix}${topic}`))
     const partition = new Partition({
       topic,
       me: this.me,
-      creator: entry.creator,
+      creator: founderOf(entry, topic),
+      hasKeyIndex: entry.keyIndex !== false,
       key,
       log,
       clock,
@@ -532,13 +634,17 @@ export class Logs {
       save: (next) => store.state.put(`${promisePrefix}${topic}`, Buffer.from(JSON.stringify(next)), synced),
       baseFiles: filesIn(store.state, `${basePrefix}${topic}/`),
       retention: () => {
-        const { maxAgeMs, maxBytes, maxRecords, compact } = this.settings(entry)
-        return { rule: { maxAgeMs, maxBytes, maxRecords, compact }, now: this.#ageClock.look(clock.now()) }
+        const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs } = this.settings(entry)
+        const rule = { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs }
+        return { rule, now: this.#ageClock.look(clock.now()) }
       },
       others: () => presence.carriersOf(topic).flatMap((peer) => this.#remotes?.replicaOf(peer) ?? []),
       stamp: () => hybrid.stamp(),
       send: (to, message) => void this.#remotes?.send(to, topic, message),
       isAlive: (replica) => this.isThere(replica),
+      readsBlocks: (replica) => this.#remotes?.isOutdated(peerOf(replica)) !== true,
+      foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
+      mayTransfer: () => this.#pacing.mayTransfer(),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
       ranked: (replicas) => {
         const peers = presence.ranked(topic, replicas.map(peerOf))
@@ -572,9 +678,12 @@ export class Logs {
   }
 
   #tick(): void {
-    const { friends } = this.#options
+    const { friends, members } = this.#options
     if (this.#partitions.size > 0) this.#remotes?.tick()
-    for (const partition of this.#partitions.values()) {
+    const cluster = [this.me, ...(this.#remotes?.alive() ?? [])].map(
+      (each) => `${each} ${members.departureOf(peerOf(each))}`,
+    )
+    for (const partition of this.#pacing.due(this.#partitions.values(), cluster.join())) {
       partition.tick()
       if (!partition.isVoter) continue
       for (const voter of partition.voters) if (voter !== this.me && !this.isThere(voter)) friends.reach(peerOf(voter))
@@ -585,6 +694,8 @@ export class Logs {
     }
     this.#registerRequests.tick()
     this.#coordinator.tick()
+    this.calls.tick()
+    this.coordination.tick()
     if (this.#partitions.size > 0) void this.#ageClock.save(this.#options.store.state)
   }
 
@@ -613,7 +724,10 @@ export class Logs {
     // this method only signal a new commit.
     const isNew = isLinkNew || lead !== this.#leads.get(topic)
     this.#leads.set(topic, lead)
+    const partition = this.#partitions.get(topic)
+    if (partition !== undefined) this.#pacing.onNews(partition)
     if (isNew) this.#registerRequests.onLeader(topic)
+    if (isNew) this.calls.onLeader(topic)
     for (const { topic: its, appender } of this.#appenders.values()) {
       if (its !== topic) continue
       if (isNew) appender.onLeader()
@@ -623,7 +737,23 @@ export class Logs {
   }
 
   #desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
-    return this.#voterChoice.desiredVoters(topic, voters, this.entries.ofTopic(topic)?.replicas ?? 1)
+    const { replicas = 1 } = this.entries.ofTopic(topic) ?? {}
+    const hasBlocks = this.#partitions.get(topic)?.stored.hasBlocks
+    return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks })
+  }
+
+  #noMajority(topic: TopicName): Error {
+    return noMajority(this.entries.ofTopic(topic)?.name ?? topic, partitionOf(topic), [...this.#leaders.missing(topic)])
+  }
+
+  /** Returns the partition's leader if it is reachable. Otherwise asks other peers for the leader. */
+  #findLeader(topic: TopicName): ReplicaId | undefined {
+    this.#beginTicking()
+    if (this.#partitions.get(topic)?.isLeading) return this.me
+    const leader = this.#leaders.leaderOf(topic)
+    if (leader !== undefined && leader !== this.me && this.isThere(leader)) return leader
+    if (!this.#partitions.has(topic)) this.#leaders.ask(topic)
+    return undefined
   }
 
   /**
@@ -634,7 +764,10 @@ export class Logs {
     if (partition?.isLeading) return partition.append(append, (outcomes) => appender.onOutcomes(outcomes), this.me)
     const leader = this.#leaders.leaderOf(topic)
     if (leader !== undefined && leader !== this.me && this.isThere(leader))
-      if (this.#remotes?.send(leader, topic, { type: 'append', request: requestOf(append) })) return true
+      if (
+        this.#remotes?.send(leader, topic, { type: append.hasBlocks ? 'blocks' : 'append', request: requestOf(append) })
+      )
+        return true
     if (partition === undefined) this.#leaders.ask(topic)
     return false
   }
@@ -674,15 +807,14 @@ export class Logs {
     // Answer a read only if a majority of the voters has responded recently. Otherwise another replica may have become
     // the leader. This check also applies to the heartbeats of group members, which arrive as read requests. A member
     // stops delivering records when its heartbeats get no answer.
-    const isHeard = (voter: ReplicaId) =>
-      voter === this.me || (this.#remotes?.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY) < limits.logHeardMs
-    if (!isMajority(partition.voters, isHeard)) return true
+    if (!this.hearsMajority(partition)) return true
     if (member === undefined) answer(partition.stored.registers.committed(name))
     else void this.#coordinator.onReport(partition.topic, name, member).then(answer)
     return true
   }
 
   #onReachable(replica: ReplicaId): void {
+    this.calls.onReachable(replica)
     for (const [topic, partition] of this.#partitions) {
       partition.onReachable(replica)
       if (partition.leader === replica) this.#changed(topic, true)
@@ -692,12 +824,20 @@ export class Logs {
   #onMessage(from: ReplicaId, topic: TopicName, message: LogMessage): void {
     if (!isLogTopic(topic)) throw new WireError('not a partition of a log')
     const partition = this.#partitions.get(topic)
+    if (partition !== undefined && message.type !== 'ask' && message.type !== 'call') this.#pacing.onNews(partition)
     switch (message.type) {
       case 'copy':
         if (partition === undefined) void this.open(topic).catch(() => undefined)
         return
-      case 'append': {
-        const append = appendOf(message.request)
+      case 'call':
+        this.calls.onCall(from, topic, message)
+        return
+      case 'called':
+        this.calls.onCalled(from, message)
+        return
+      case 'append':
+      case 'blocks': {
+        const append = appendOf(message.request, message.type === 'blocks')
         const { publisher } = append
         const answer = (outcomes: AppendOutcome[]) =>
           void this.#remotes?.send(from, topic, { type: 'appended', publisher, outcomes })

@@ -9,6 +9,7 @@ import { MessageReader, MessageWriter } from '../wire/protobuf.ts'
 import { readTopic } from '../wire/topic.ts'
 import type { MemberReport } from './group/coordinator.ts'
 import type { Position } from './position.ts'
+import { type BlockRefusal, blockRefusals } from './producers.ts'
 import type { Register } from './registers.ts'
 import { type ReplicaId, readReplicaId } from './replica-id.ts'
 import type { PartitionView } from './views.ts'
@@ -50,6 +51,7 @@ export interface AppendItem {
 export type AppendOutcome =
   | { readonly number: number; readonly offset: number }
   | { readonly number: number; readonly conflict: number | null }
+  | { readonly number: number; readonly refusal: BlockRefusal }
 
 /** Asks the leader to change or to read a register, which is a small named value that the partition replicates. */
 export interface RegisterRequest {
@@ -88,6 +90,11 @@ export type LogMessage =
   | { type: 'behind'; held: Position; base: Position; piece: number }
   | { type: 'base'; base: Position; piece: number; count: number; bytes: Uint8Array }
   | { type: 'append'; request: AppendRequest }
+  /** Like `append`, but each record is a block. It is a separate message, which earlier versions ignore. */
+  | { type: 'blocks'; request: AppendRequest }
+  /** See `leader-calls.ts`. A response without `json` declines the call. */
+  | { type: 'call'; id: number; name: string; json: string }
+  | { type: 'called'; id: number; json: string | undefined; data: Uint8Array | undefined }
   | { type: 'appended'; publisher: string; outcomes: readonly AppendOutcome[] }
   | { type: 'register'; id: number; request: RegisterRequest }
   | { type: 'registered'; id: number; register: Register | undefined }
@@ -102,6 +109,8 @@ export interface Beat {
   readonly type: 'beat'
   readonly folder: string
   readonly hasDisk: boolean
+  /** Whether the sender's version stores blocks and answers calls. */
+  readonly readsBlocks?: boolean
 }
 
 /** One part of a split message. A message is split if it is too large for one frame. */
@@ -131,6 +140,9 @@ const kinds = {
   registered: 17,
   behind: 18,
   base: 19,
+  blocks: 20,
+  call: 21,
+  called: 22,
 } as const
 const pieceField = 15
 const topicField = 1
@@ -142,6 +154,7 @@ export function encodePiece({ bytes, isLast }: Piece): Uint8Array {
 export function encodeLogFrame(frame: Exclude<LogFrame, Piece>): Uint8Array {
   if (frame.type === 'beat') {
     const beat = new MessageWriter().text(1, frame.folder).bool(2, frame.hasDisk)
+    if (frame.readsBlocks) beat.bool(3, true)
     return new MessageWriter().bytes(kinds.beat, beat.finish()).finish()
   }
   const { partition, message } = frame
@@ -174,7 +187,14 @@ function bodyOf(message: LogMessage): Uint8Array {
     case 'invite':
       return out.int(1, message.term).finish()
     case 'append':
+    case 'blocks':
       return encodeRequest(message.request)
+    case 'call':
+      return out.int(1, message.id).text(2, message.name).text(3, message.json).finish()
+    case 'called':
+      if (message.json !== undefined) out.text(3, message.json)
+      if (message.data !== undefined) out.bytes(4, message.data)
+      return out.int(1, message.id).finish()
     case 'appended':
       out.bytes(1, Buffer.from(message.publisher, 'hex'))
       for (const outcome of message.outcomes) out.bytes(2, encodeOutcome(outcome))
@@ -214,7 +234,7 @@ export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
     const beat = new MessageReader(frame.bytes(kinds.beat))
     const folder = beat.text(1)
     if (!/^[0-9a-f]{16}$/.test(folder)) throw new WireError('invalid data directory id')
-    return { type: 'beat', folder, hasDisk: beat.bool(2) }
+    return { type: 'beat', folder, hasDisk: beat.bool(2), ...(beat.bool(3) && { readsBlocks: true }) }
   }
   if (frame.has(pieceField)) {
     const piece = new MessageReader(frame.bytes(pieceField))
@@ -243,6 +263,14 @@ const decoders: { [T in LogMessage['type']]: (m: MessageReader) => LogMessage } 
   behind: (m) => ({ type: 'behind', held: readPosition(m), base: { term: m.int(5), seq: m.int(6) }, piece: m.int(7) }),
   base: (m) => ({ type: 'base', base: readPosition(m), piece: m.int(5), count: m.int(6), bytes: m.bytes(7) }),
   append: (m) => ({ type: 'append', request: decodeRequest(m) }),
+  blocks: (m) => ({ type: 'blocks', request: decodeRequest(m) }),
+  call: (m) => ({ type: 'call', id: m.int(1), name: m.text(2), json: m.text(3) }),
+  called: (m) => ({
+    type: 'called',
+    id: m.int(1),
+    json: m.has(3) ? m.text(3) : undefined,
+    data: m.has(4) ? m.bytes(4) : undefined,
+  }),
   appended: (m) => ({ type: 'appended', publisher: readPublisher(m), outcomes: m.all(2).map(decodeOutcome) }),
   register: (m) => ({
     type: 'register',
@@ -346,12 +374,14 @@ function decodeRequest(m: MessageReader): AppendRequest {
 function encodeOutcome(outcome: AppendOutcome): Uint8Array {
   const out = new MessageWriter().int(1, outcome.number)
   if ('offset' in outcome) return out.int(2, outcome.offset).finish()
+  if ('refusal' in outcome) return out.int(4, blockRefusals.indexOf(outcome.refusal)).finish()
   return out.int(3, outcome.conflict === null ? nothing : outcome.conflict + firstOffset).finish()
 }
 
 function decodeOutcome(bytes: Uint8Array): AppendOutcome {
   const m = new MessageReader(bytes)
   const number = m.int(1)
+  if (m.has(4)) return { number, refusal: blockRefusals[m.int(4)] ?? 'old-voter' }
   if (!m.has(3)) return { number, offset: m.int(2) }
   const code = m.int(3)
   return { number, conflict: code === nothing ? null : code - firstOffset }

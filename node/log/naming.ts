@@ -7,6 +7,7 @@ import type { Claims } from '../claim/claims.ts'
 import { closedError, GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { LogSettings, PeerId, TopicName } from '../types.ts'
+import { logNameOf } from '../wire/topic.ts'
 import type { LogEntries, LogEntry } from './entries.ts'
 import type { ReplicaId } from './replica-id.ts'
 import type { Waits } from './waits.ts'
@@ -28,6 +29,8 @@ export interface NamingOptions {
 export interface Named {
   readonly entry: LogEntry
   readonly unpublished?: string
+  /** Whether this call has created the log. */
+  readonly isNew?: boolean
 }
 
 export class Naming {
@@ -50,14 +53,16 @@ export class Naming {
       if (waits.isClosed) throw closedError()
       const known = entries.find(name)
       if (known !== undefined) return { entry: known }
-      const signed = await this.#decide(name, settings)
+      const id = this.#options.newId()
+      const signed = await this.#decide(name, settings, id)
       const entry = signed === undefined ? undefined : entries.read(signed)
       if (signed === undefined || entry === undefined) continue
       // The log's creator publishes the registry entry after it has opened the partitions. If another peer is the
       // creator, give that peer some time to do so. If the entry is still missing, our caller publishes it.
       const isSettled = () => entries.isDeleted(entry) || entries.find(name) !== undefined
       if (entry.creator !== me()) await waits.until(isSettled, limits.logLeaseMs)
-      if (!isSettled()) return { entry, unpublished: signed }
+      if (!isSettled()) return { entry, unpublished: signed, isNew: entry.id === id }
+      if (entry.id === id && !entries.isDeleted(entry)) return { entry, isNew: true }
     }
   }
 
@@ -72,6 +77,16 @@ export class Naming {
     const entry = entries.find(name)
     if (entry !== undefined) return entry
     throw new GrapevineError('NoLog', `there is no log ${name} known to this peer. Create the log first`, { log: name })
+  }
+
+  /** Whether a log with this id exists. Waits briefly, in case another peer has just created the log. */
+  async awaitId(id: string): Promise<boolean> {
+    const { entries, waits, awaited } = this.#options
+    const isKnown = () => entries.ofTopic(logNameOf(id)) !== undefined
+    if (!(await waits.until(isKnown, limits.logKnownMs)))
+      await waits.until(() => isKnown() || awaited().length === 0, Number.POSITIVE_INFINITY)
+    if (waits.isClosed) throw closedError()
+    return isKnown()
   }
 
   /** Releases the claim on the name of a deleted log. */
@@ -120,10 +135,10 @@ export class Naming {
    * Claims the name for a new log. Returns the winner's signed registry entry, which may come from another peer.
    * Returns undefined if no winner was decided, but the registry now has a log with this name.
    */
-  async #decide(name: TopicName, settings: LogSettings): Promise<string | undefined> {
-    const { entries, claims, me, newId, now } = this.#options
+  async #decide(name: TopicName, settings: LogSettings, id: string): Promise<string | undefined> {
+    const { entries, claims, me, now } = this.#options
     if (name.includes('@')) throw new GrapevineError('NoLog', `there is no log ${name}`, { log: name })
-    const value = entries.draft({ ...settings, id: newId(), name, creator: me(), created: now() })
+    const value = entries.draft({ ...settings, id, name, creator: me(), created: now() })
     const isObsolete = (signed: string) => this.#isDeleted(signed)
     const result = await claims.claim(claimOf(name), { value, isObsolete, timeoutMs: limits.confirmTimeoutMs })
     if (result.outcome === 'won' || result.outcome === 'lost') return result.owner.value

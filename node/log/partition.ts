@@ -14,16 +14,17 @@ import type { SigningKey } from '../wire/key.ts'
 import type { Base } from './base.ts'
 import { BaseKeeper } from './base-keeper.ts'
 import { nothingRemoved, removesMore } from './batch-notes.ts'
+import { partOfRecords } from './block-part.ts'
 import { Campaign, type Promised, termsPerRecovery } from './campaign.ts'
 import { type Append, Lead, type OnOutcomes } from './lead.ts'
-import { type LogPart, partOf } from './log-part.ts'
+import { type LogPart, partsOf } from './log-part.ts'
 import { isMajority } from './majority.ts'
 import type { LogMessage, RegisterRequest } from './message.ts'
 import type { Opening } from './opening.ts'
 import { isLater, type Position } from './position.ts'
 import type { Register } from './registers.ts'
 import { type LogRule, removalBy } from './removal.ts'
-import type { ReplicaId } from './replica-id.ts'
+import { peerOf, type ReplicaId } from './replica-id.ts'
 import { RecordSources } from './sources.ts'
 import type { BaseFiles } from './stored-base.ts'
 import { type PartitionLog, StoredChain } from './stored-chain.ts'
@@ -35,6 +36,7 @@ export interface PartitionOptions {
   readonly topic: TopicName
   readonly me: ReplicaId
   readonly creator: ReplicaId
+  readonly hasKeyIndex: boolean
   readonly key: SigningKey
   readonly log: PartitionLog
   readonly clock: Clock
@@ -56,6 +58,8 @@ export interface PartitionOptions {
   others(): readonly ReplicaId[]
   /** Whether a message from the replica has arrived recently. */
   isAlive(replica: ReplicaId): boolean
+  /** False if the replica is known to run a version that cannot store blocks. */
+  readsBlocks(replica: ReplicaId): boolean
   /** Whether the replica's peer is shutting down or is being removed from the cluster. */
   isLeaving(replica: ReplicaId): boolean
   /**
@@ -64,6 +68,10 @@ export interface PartitionOptions {
   ranked(replicas: readonly ReplicaId[]): ReplicaId[]
   /** Returns the voters that the partition should have, given its current voters. */
   desiredVoters(voters: readonly ReplicaId[]): readonly ReplicaId[]
+  /** Returns the voters with which a new partition begins. */
+  foundingVoters(): readonly ReplicaId[]
+  /** Whether the leader may now hand over to a better replica. Such transfers are spread over time. */
+  mayTransfer(): boolean
   /**
    * Sends a batch to the peers that store the partition, and returns the peers that it was sent to. The leader calls
    * this before it writes the batch to its own disk. See `Sync.sendToCarriers` for the arguments.
@@ -106,10 +114,10 @@ export class Partition {
 
   constructor(options: PartitionOptions) {
     this.#options = options
-    const { topic, log, creator, clock, baseFiles: files, send, others } = options
+    const { topic, log, creator, clock, baseFiles: files, hasKeyIndex, send, others } = options
     this.#stored = this.#storedFrom(undefined)
     const onTaken = (base: Base) => this.#beginAt(base)
-    this.#bases = new BaseKeeper({ topic, creator, files, log, clock, send, others, onTaken })
+    this.#bases = new BaseKeeper({ topic, creator, hasKeyIndex, files, log, clock, send, others, onTaken })
     this.#campaign = new Campaign(options, {
       stored: () => this.#stored,
       isLeading: () => this.isLeading,
@@ -124,9 +132,9 @@ export class Partition {
   }
 
   #storedFrom(base: Base | undefined): StoredChain {
-    const { topic, log, creator, clock } = this.#options
+    const { topic, log, creator, clock, hasKeyIndex } = this.#options
     const breathe = () => clock.breathe()
-    return new StoredChain({ topic, log, creator, publishersMax: limits.logPublishersMax, breathe, base })
+    return new StoredChain({ topic, log, creator, hasKeyIndex, publishersMax: limits.logPublishersMax, breathe, base })
   }
 
   /**
@@ -285,20 +293,53 @@ export class Partition {
     return true
   }
 
-  /** Reads the next committed records from `offset`. Returns undefined if they are damaged or have not arrived yet. */
-  async read(offset: number): Promise<LogPart | undefined> {
-    const { chain } = this.#stored
-    const end = chain.endOf(chain.base)
-    try {
-      const kept = offset < end ? await this.#bases.read(offset) : undefined
-      if (kept !== undefined) return kept
-    } catch {
-      return undefined
+  /** Identifies this replica's time as the leader. Unlike the term, it stays the same during a change of voters. */
+  get leadership(): object | undefined {
+    return this.#lead
+  }
+
+  /**
+   * Commits one more batch, and then calls `act`. That proves that this replica was the leader at the time of the call,
+   * and that its earlier appends are committed. `act` is never called if this replica is not the leader, or steps down.
+   */
+  confirm(act: () => void): void {
+    this.#lead?.confirm(act)
+  }
+
+  /** Removes the records before `offset`, which must be committed. Has no effect unless this replica is the leader. */
+  removeBefore(offset: number): void {
+    const { newestRemoval } = this.#stored.contents
+    if (offset > newestRemoval.start) this.#lead?.remove({ ...newestRemoval, start: offset })
+  }
+
+  /**
+   * Reads the next committed records from `offset`, unless `offset` has reached `end`. Markers and aborted records are
+   * left out. Returns undefined if the records are damaged or have not arrived yet.
+   */
+  async read(offset: number, end = this.#stored.stableEnd): Promise<LogPart | undefined> {
+    if (offset >= end) return undefined
+    const { chain, producers } = this.#stored
+    const { base } = chain
+    const baseEnd = chain.endOf(base)
+    if (offset < baseEnd) {
+      const none = { ...partOfRecords([], baseEnd), author: peerOf(this.#options.me) }
+      return this.#bases.read(offset).then(
+        (kept) => kept ?? none,
+        () => undefined,
+      )
     }
-    const place = chain.find(Math.max(offset, end))
-    if (place === undefined) return undefined
-    const batch = await this.#options.log.read(place.feed, place.position.seq)
-    return batch && partOf(batch, place.offset)
+    const found = await this.batchAt(offset)
+    // A new base snapshot may have replaced the batch, and dropped the aborted transactions in it.
+    if (chain.base !== base) return this.read(offset, end)
+    const isHidden = producers.isHidden.bind(producers)
+    return found && partsOf(found.batch, { offset: found.offset, from: offset }, isHidden).next().value
+  }
+
+  /** Reads the committed batch that contains `offset`. The result's `offset` is that of the batch's first record. */
+  async batchAt(offset: number): Promise<{ batch: Batch; offset: number } | undefined> {
+    const place = this.#stored.chain.find(offset)
+    const batch = place && (await this.#options.log.read(place.feed, place.position.seq))
+    return batch && { batch, offset: place.offset }
   }
 
   onMessage(from: ReplicaId, message: LogMessage): void {
@@ -478,8 +519,9 @@ export class Partition {
   }
 
   #newLead(): Lead {
-    const { clock, log, sendBatch, announce, onChange, onFailed } = this.#options
+    const { clock, log, sendBatch, announce, onChange, onFailed, readsBlocks } = this.#options
     return new Lead({
+      readsBlocks,
       stored: this.#stored,
       clock,
       stamp: () => this.#stamp(),
@@ -533,6 +575,8 @@ export class Partition {
       this.#reelectSelf(lead, undefined).catch(this.#onBackgroundError)
       return
     }
+    // The voters of a new partition have no replica yet.
+    for (const voter of voters) if (voter !== me && lead.heldBy(voter) === 0) send(voter, { type: 'copy' })
     if (!lead.isOpeningCommitted) return
     const added = desired.filter((replica) => !voters.includes(replica))
     const isOther = desired.length !== voters.length || added.length > 0
@@ -550,7 +594,8 @@ export class Partition {
       first !== undefined &&
       first !== me &&
       (mustGo || now - this.#leadSince >= limits.logLeadMsMin) &&
-      isCaughtUp(first)
+      isCaughtUp(first) &&
+      (isLeaving(me) || this.#options.mayTransfer())
     ) {
       this.#leadSince = this.#invitedAt = now
       send(first, { type: 'invite', term })

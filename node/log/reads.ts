@@ -9,6 +9,7 @@ import { closedError, GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { LogReadOptions, TopicName } from '../types.ts'
+import { findByTime } from './block-reads.ts'
 import type { LogPart } from './log-part.ts'
 import { isMajority } from './majority.ts'
 import type { Partition } from './partition.ts'
@@ -63,9 +64,9 @@ export class Reads {
     await this.#compare(partition, timeoutMs)
     const has = () => partition.stored.chain.committedEnd
     // A large log can take long to fetch, so the timeout restarts whenever the replica makes progress.
-    for (let before = has(); has() < this.#endOf(partition); before = has()) {
-      await this.#nextChange(partition, () => has() !== before || has() >= this.#endOf(partition), timeoutMs)
-      if (has() === before && has() < this.#endOf(partition)) throw this.failure(partition)
+    for (let before = has(); has() < this.endOf(partition); before = has()) {
+      await this.#nextChange(partition, () => has() !== before || has() >= this.endOf(partition), timeoutMs)
+      if (has() === before && has() < this.endOf(partition)) throw this.failure(partition)
     }
   }
 
@@ -75,9 +76,15 @@ export class Reads {
     if (typeof from === 'number') return from
     if (!(from instanceof Date)) {
       await this.#compare(partition, limits.confirmTimeoutMs)
-      return this.#endOf(partition)
+      return this.endOf(partition)
     }
     await this.catchUp(partition, limits.confirmTimeoutMs)
+    if (partition.stored.hasBlocks) {
+      const found = await findByTime(partition, from.getTime())
+      if (found === undefined) throw this.failure(partition)
+      return found?.offset ?? partition.stored.chain.committedEnd
+    }
+    // Without blocks, all times come from leaders and never decrease.
     let [low, high] = [partition.start, partition.stored.chain.committedEnd]
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
@@ -100,7 +107,8 @@ export class Reads {
     return new GrapevineError('ReadTimeout', message, { topic: log, waitingFor })
   }
 
-  #endOf(partition: Partition): number {
+  /** Returns the offset before which this peer knows all records to be committed, even if its replica lacks some. */
+  endOf(partition: Partition): number {
     const known = this.#known.get(partition.topic)
     const end = known?.recoveryEpoch === partition.recoveryEpoch ? known.end : 0
     return Math.max(end, partition.stored.chain.committedEnd)
@@ -166,5 +174,5 @@ function isFinal(view: PartitionView | undefined): boolean {
 
 /** Returns the append time of the first record at or after `offset`. */
 function timeIn(part: LogPart | undefined, offset: number): number {
-  return part === undefined ? 0 : part.timeOf(Math.min(part.indexFrom(offset), part.count - 1))
+  return part === undefined || part.count === 0 ? 0 : part.timeOf(Math.min(part.indexFrom(offset), part.count - 1))
 }

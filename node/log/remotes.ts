@@ -33,6 +33,8 @@ interface Remote {
 }
 
 const heartbeatMs = 1_000
+/** These messages go through the outbox even if they are small, so that they stay in order. */
+const queuedTypes = new Set<LogMessage['type']>(['append', 'blocks', 'base'])
 
 export class Remotes {
   readonly #options: RemotesOptions
@@ -75,7 +77,8 @@ export class Remotes {
     const remote = this.#remotes.get(peerOf(to))
     if (remote === undefined || !remote.link.open) return false
     const frame = encodeLogFrame({ type: 'message', partition, message })
-    if (message.type === 'append' || message.type === 'base') remote.outbox.send(frame)
+    const isLargeCall = (message.type === 'call' || message.type === 'called') && frame.length > limits.chunkBytes
+    if (queuedTypes.has(message.type) || isLargeCall) remote.outbox.send(frame)
     else remote.link.send(frame)
     return true
   }
@@ -112,6 +115,17 @@ export class Remotes {
     })
   }
 
+  /** Whether the peer is known to run a version that cannot store blocks. */
+  isOutdated(peer: PeerId): boolean {
+    const beat = this.#remotes.get(peer)?.beat
+    return beat !== undefined && beat.readsBlocks !== true
+  }
+
+  /** Lists the replicas that are alive. */
+  alive(): ReplicaId[] {
+    return [...this.#remotes].flatMap(([peer, remote]) => idOf(peer, remote) ?? []).filter((each) => this.isAlive(each))
+  }
+
   replicaOf(peer: PeerId): ReplicaId | undefined {
     const remote = this.#remotes.get(peer)
     return remote && idOf(peer, remote)
@@ -123,7 +137,7 @@ export class Remotes {
 
   #sendHeartbeat(link: Link): void {
     const { folder, hasDisk } = this.#options
-    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk }))
+    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, readsBlocks: true }))
   }
 
   #onOpen(link: Link): void {

@@ -13,6 +13,10 @@ export interface LogRule extends RetentionRule {
    * If set, the log keeps the newest record of each key, and the retention limits apply only to records without a key.
    */
   readonly compact: CodecName | false | undefined
+  /** If true, the retention limits of a compacted log also apply to records with a key. */
+  readonly expiresKeys?: boolean | undefined
+  /** Records that are younger than this are not compacted. */
+  readonly compactAfterMs?: number | undefined
 }
 
 /**
@@ -29,12 +33,15 @@ export function removalBy(
   const before = stored.contents.newestRemoval
   if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, before.start) }
   const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart))
+  const start = rule.expiresKeys ? keylessStart : before.start
   const isDue = log.bytes > Math.max(limits.logCompactBytesMin, keptBytes)
-  // Compaction processes every segment except the last. To find where those segments end, ask how much the store could
-  // remove under a size limit of 0.
-  const arrived = isDue ? log.removable({ maxBytes: 0 }, now) : 0
-  const compacted = endOfArrived(stored, log, Math.max(before.start, before.compacted), arrived)
-  return { ...before, keylessStart, compacted, isJson: rule.compact === 'json' }
+  // Compact every segment except the last.
+  const finished = isDue ? log.removable({ maxBytes: 0 }, now) : 0
+  const arrived = isDue && rule.compactAfterMs ? Math.min(finished, log.offsetAt(now - rule.compactAfterMs)) : finished
+  const reached = endOfArrived(stored, log, Math.max(before.start, before.compacted), arrived)
+  // Compaction must know whether each record's transaction was aborted.
+  const compacted = Math.max(before.compacted, Math.min(reached, stored.stableEnd))
+  return { start, keylessStart, compacted, isJson: rule.compact === 'json' }
 }
 
 /** Returns the first offset that the retention limits keep. */

@@ -18,7 +18,7 @@ export function requestOf({ publisher, floor, items }: Append): AppendRequest {
 }
 
 /** Decodes and validates an append request. Throws `WireError`. */
-export function appendOf({ publisher, floor, body, items }: AppendRequest): Append {
+export function appendOf({ publisher, floor, body, items }: AppendRequest, hasBlocks = false): Append {
   if (items.length === 0) throw new WireError('an append request has no records')
   const records = openRecords(body, items.length)
   records.check()
@@ -30,6 +30,7 @@ export function appendOf({ publisher, floor, body, items }: AppendRequest): Appe
   return {
     publisher,
     floor,
+    ...(hasBlocks && { hasBlocks }),
     items: items.map((item, i) => {
       const record = { value: records.value(i), key: records.key(i), headers: records.headers(i) }
       // A request may be slightly larger than the size limit for a record, so a record in it can still be too large.

@@ -16,7 +16,7 @@ import type {
   TopicChange,
   TopicSettings,
 } from '../types.ts'
-import { checkObject, checkOptions, checkTexts } from '../validate.ts'
+import { checkObject, checkOptions, checkTexts, invalidOption } from '../validate.ts'
 import { parseTopic } from '../wire/topic.ts'
 
 const logOptions = z.strictObject({
@@ -30,6 +30,8 @@ const logOptions = z.strictObject({
     .union([z.literal(1), z.literal(3), z.literal(5)])
     .default(3)
     .describe('takes 1, 3 or 5'),
+  keyHash: z.enum(['crc32', 'murmur2']).optional().describe('takes crc32 or murmur2'),
+  keyIndex: z.boolean().optional().describe('takes true or false'),
   codec: z.enum(['json', 'text', 'bytes']).default('json').describe('takes json, text or bytes'),
   // This schema accepts any value for `retention` and `compact`. The function `changedKeeping` validates them later.
   retention: z.custom<LogChange['retention']>().optional(),
@@ -59,6 +61,11 @@ const flag = z.boolean().default(false).describe('takes true or false')
 const latestOptions = appendOptions.pick({ timeoutMs: true }).extend({ linearizable: flag })
 const recoverOptions = z.strictObject({ dryRun: flag })
 
+const trimOptions = z.strictObject({
+  partition: offset.default(0).describe('takes the number of a partition, from 0'),
+  before: offset.describe('takes an offset from 0'),
+})
+
 const readOptions = z.strictObject({
   from: z
     .union([z.literal('earliest'), z.literal('latest'), z.date(), offset])
@@ -77,6 +84,8 @@ export interface CheckedLogOptions {
   readonly isGiven: boolean
   readonly codec: CodecName
   readonly change: LogChange
+  /** The initial settings of a new log, in the form in which the registry stores them. */
+  readonly stored?: StoredSettings
 }
 
 /** Throws `InvalidTopic` if the name is invalid, and `InvalidOption` if an option is invalid. */
@@ -135,6 +144,25 @@ export function checkRecoverOptions(options: RecoverOptions = {}): z.output<type
 /** Throws `InvalidOption` if an option is invalid. */
 export function checkReadOptions(options: LogReadOptions): CheckedReadOptions {
   return checkOptions(readOptions, options)
+}
+
+/** Throws `InvalidOption`. */
+export function checkTrimOptions(options: object): z.output<typeof trimOptions> {
+  checkObject('options', options)
+  return checkOptions(trimOptions, options)
+}
+
+/** Throws `InvalidOption` if an existing log differs from a key setting that the caller has specified. */
+export function checkKeySettings(
+  log: string,
+  asked: LogSettings,
+  { keyHash = 'crc32', keyIndex = true }: LogSettings,
+): void {
+  for (const [option, has] of [
+    ['keyHash', keyHash],
+    ['keyIndex', keyIndex],
+  ] as const)
+    if ((asked[option] ?? has) !== has) throw invalidOption(option, `cannot be changed: log ${log} exists with ${has}`)
 }
 
 export function logConflict(

@@ -6,16 +6,20 @@
 import type { TopicLog } from '../store/topic-log.ts'
 import { recordsOf } from '../topic/message.ts'
 import type { FeedId, TopicName } from '../types.ts'
+import { blockHeaderOf, recordsOfBlock } from '../wire/block.ts'
 import { WireError } from '../wire/error.ts'
 import type { Batch } from '../wire/head.ts'
 import { type Base, openingOf } from './base.ts'
 import { type BatchNotes, decodeNotes, type Removal, removesMore } from './batch-notes.ts'
+import { keyTextOf } from './block-part.ts'
 import { Chain } from './chain.ts'
-import { type ContentBatch, Contents } from './contents.ts'
+import { type ContentBatch, Contents, type DescribedBlock } from './contents.ts'
 import { isElected, isFounder, type Opening } from './opening.ts'
 import { beginning, latest, type Position } from './position.ts'
+import { Producers } from './producers.ts'
 import { type RegisterChange, Registers } from './registers.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
+import { TimeIndex } from './time-index.ts'
 
 export type PartitionLog = Pick<
   TopicLog,
@@ -39,6 +43,7 @@ export interface Described {
   notes: BatchNotes
   /** The key of each record. Undefined if no record has a key. */
   keys: ContentBatch['keys']
+  blocks?: ContentBatch['blocks']
 }
 
 export interface StoredChainOptions {
@@ -47,6 +52,7 @@ export interface StoredChainOptions {
   /** The replica that created the log, and therefore writes the first feed. */
   creator: ReplicaId
   publishersMax: number
+  hasKeyIndex: boolean
   breathe(): Promise<void> | undefined
   base: Base | undefined
 }
@@ -54,12 +60,21 @@ export interface StoredChainOptions {
 interface Uncommitted extends ContentBatch {
   readonly changes: readonly RegisterChange[]
   readonly removal: Removal
+  /** The number of offsets in the batch, and the latest time of its records. */
+  readonly span: number
+  readonly timeMax: number
 }
 
 export class StoredChain {
   readonly chain: Chain
   readonly contents: Contents
   readonly registers = new Registers()
+  readonly producers: Producers
+  readonly times = new TimeIndex()
+  /** Whether the log has, or once had, blocks. Earlier versions cannot read such a log. */
+  hasBlocks: boolean
+  /** For each producer with an open transaction, the keys that the key index gains if the transaction commits. */
+  readonly #openKeys = new Map<number, Map<string, number>>()
   readonly #options: StoredChainOptions
   readonly #terms = new Map<FeedId, number>()
   readonly #ignoredFeeds = new Set<FeedId>()
@@ -78,6 +93,8 @@ export class StoredChain {
     this.#options = options
     const { base } = options
     this.contents = new Contents(options.publishersMax, base)
+    this.producers = new Producers(base?.producers)
+    this.hasBlocks = base?.producers !== undefined
     const isValid = (opening: Opening, previous: Opening | undefined) => {
       if (previous === undefined) return isFounder(opening, options.creator)
       return isElected(options.topic, opening, previous)
@@ -86,6 +103,15 @@ export class StoredChain {
     if (base === undefined) return
     this.registers.commit(base.registers)
     this.#terms.set(base.feed, base.position.term)
+  }
+
+  get hasKeyIndex(): boolean {
+    return this.#options.hasKeyIndex
+  }
+
+  /** All records before this offset are committed, and their transactions have ended. */
+  get stableEnd(): number {
+    return Math.max(this.contents.start, this.producers.firstOpen ?? this.chain.committedEnd)
   }
 
   /**
@@ -105,6 +131,8 @@ export class StoredChain {
    */
   startAfter(position: Position): void {
     this.chain.startAfter(position)
+    this.producers.startAt(this.chain.endOf(position))
+    this.times.startAt(this.chain.endOf(position))
     for (const [feed, term] of this.#terms)
       if (term < position.term) {
         this.#terms.delete(feed)
@@ -179,7 +207,7 @@ export class StoredChain {
     if (known !== undefined) return known >= held
     const batch = await this.#options.log.read(feed, seq)
     if (batch === undefined) return false
-    const term = describe(batch)?.notes.term ?? 0
+    const term = describe(batch, false)?.notes.term ?? 0
     if (term <= held) this.#ignoredFeeds.add(feed)
     return term > held
   }
@@ -196,7 +224,7 @@ export class StoredChain {
   #add(batch: Batch): boolean {
     const { feed, fields } = batch.head
     const id = `${feed}:${fields.seq}`
-    const { notes, keys } = this.#own.get(id) ?? describe(batch) ?? {}
+    const { notes, keys, blocks } = this.#own.get(id) ?? describe(batch, this.hasKeyIndex) ?? {}
     this.#own.delete(id)
     if (notes === undefined || (fields.seq === 1) !== (notes.opening !== undefined)) {
       this.#ignoredFeeds.add(feed)
@@ -213,13 +241,17 @@ export class StoredChain {
     const term = this.#terms.get(feed)
     // The term is missing if a base snapshot replaced this feed while we were reading the batch.
     if (term === undefined) return false
-    const records = fields.count - 1
+    const records = blocks?.reduce((sum, { header }) => sum + header.span, 0) ?? fields.count - 1
+    this.hasBlocks ||= blocks !== undefined
     if (fields.seq > 1) {
       if (records > 0 || changes.length > 0 || removesMore(removal, this.contents.removal))
         this.#uncommitted.set(`${term}:${fields.seq}`, {
           offset: this.chain.endOf({ term, seq: fields.seq }),
           runs,
           keys,
+          blocks,
+          span: records,
+          timeMax: blocks?.reduce((time, { header }) => Math.max(time, header.timeMax), -1) ?? fields.time,
           changes,
           removal,
         })
@@ -248,6 +280,8 @@ export class StoredChain {
       const batch = this.#uncommitted.get(`${term}:${seq}`)
       if (batch === undefined) continue
       contents.addBatch(batch)
+      for (const block of placed(batch.blocks, batch.offset)) this.#commitBlock(block)
+      if (batch.span > 0) this.times.add(batch.offset, batch.offset + batch.span, batch.timeMax)
       contents.settleRemoval(batch.removal)
       registers.commit(batch.changes)
       this.#uncommitted.delete(`${term}:${seq}`)
@@ -267,6 +301,7 @@ export class StoredChain {
       const batch = this.#uncommitted.get(`${term}:${seq}`)
       if (batch === undefined) continue
       contents.addBatch(batch)
+      for (const { header, offset } of placed(batch.blocks, batch.offset)) this.producers.add(header, offset)
       contents.remove(batch.removal)
       registers.add(batch.changes)
     }
@@ -279,6 +314,18 @@ export class StoredChain {
   rollBack(): void {
     this.contents.rollBack()
     this.registers.rollBack()
+    this.producers.rollBack()
+  }
+
+  #commitBlock({ header, keys, offset }: PlacedBlock): void {
+    const { producer, marker, isTransactional } = header
+    this.producers.commit(header, offset)
+    if (!isTransactional || !this.hasKeyIndex) return
+    const open = this.#openKeys.get(producer) ?? new Map<string, number>()
+    for (const [at, key] of keys.entries()) if (key !== undefined) open.set(key, offset + at)
+    if (marker === 'commit') for (const [key, last] of open) this.contents.addCommittedKey(key, last)
+    if (marker === undefined) this.#openKeys.set(producer, open)
+    else this.#openKeys.delete(producer)
   }
 
   /** Drops the uncommitted batches of earlier terms. A later leader continued the log without them. */
@@ -288,14 +335,36 @@ export class StoredChain {
   }
 }
 
-export function describe(batch: Batch): Described | undefined {
+type PlacedBlock = DescribedBlock & { readonly offset: number }
+
+/** Yields each block with its first offset. `first` is the offset of the first block. */
+export function* placed(blocks: ContentBatch['blocks'], first: number): Generator<PlacedBlock> {
+  let offset = first
+  for (const block of blocks ?? []) {
+    yield { ...block, offset }
+    offset += block.header.span
+  }
+}
+
+/** Throws `WireError`. */
+export function describeBlock(block: Uint8Array, withKeys: boolean): DescribedBlock {
+  const header = blockHeaderOf(block)
+  const records = withKeys && header.marker === undefined ? recordsOfBlock(block, 0) : []
+  return { header, keys: records.map(({ key }) => keyTextOf(key)) }
+}
+
+export function describe(batch: Batch, withKeys: boolean): Described | undefined {
   const records = recordsOf(batch)
   if (records === undefined) return undefined
   try {
     const count = records.count - 1
     const notes = decodeNotes(records.value(count))
     if (notes.runs.reduce((sum, run) => sum + run.count, 0) !== count) return undefined
-    const keys = Array.from({ length: count }, (_, i) => records.key(i))
+    if (notes.hasBlocks) {
+      const blocks = Array.from({ length: count }, (_, i) => describeBlock(records.value(i), withKeys))
+      return { notes, keys: undefined, blocks }
+    }
+    const keys = withKeys ? Array.from({ length: count }, (_, i) => records.key(i)) : []
     return { notes, keys: keys.some((key) => key !== undefined) ? keys : undefined }
   } catch (error) {
     if (error instanceof WireError) return undefined

@@ -7,7 +7,7 @@ import type { Members } from '../members/members.ts'
 import { chooseVoters } from '../members/voters.ts'
 import type { Clock } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
-import type { TopicName } from '../types.ts'
+import type { LogSettings, TopicName } from '../types.ts'
 import { isMajority } from './majority.ts'
 import type { Partition } from './partition.ts'
 import type { Remotes } from './remotes.ts'
@@ -23,6 +23,12 @@ export interface VoterChoiceOptions {
   isThere(replica: ReplicaId): boolean
 }
 
+interface Needs {
+  readonly replicas: number
+  /** If true, peers that cannot store blocks are not candidates. */
+  readonly hasBlocks?: boolean | undefined
+}
+
 export class VoterChoice {
   readonly #options: VoterChoiceOptions
   readonly #silentSince = new Map<ReplicaId, number>()
@@ -32,7 +38,7 @@ export class VoterChoice {
   }
 
   /** Returns the voters that the partition should have, given its current `voters`. */
-  desiredVoters(topic: TopicName, voters: readonly ReplicaId[], replicas: number): readonly ReplicaId[] {
+  desiredVoters(topic: TopicName, voters: readonly ReplicaId[], { replicas, hasBlocks }: Needs): readonly ReplicaId[] {
     const { hasDisk, members, presence, me, remotes, isThere } = this.#options
     const all = [{ replica: me(), hasDisk }, ...(remotes()?.candidates() ?? [])]
     const staying = all.filter(({ replica }) => members.departureOf(peerOf(replica)) === undefined)
@@ -41,6 +47,7 @@ export class VoterChoice {
     const candidates = (withDisk.length > 0 ? withDisk : staying)
       .map(({ replica }) => replica)
       .filter((replica) => members.cardOf(peerOf(replica))?.role === 'peer')
+      .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
     const ranks = presence.ranked(topic, candidates.map(peerOf))
     candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
     return chooseVoters({
@@ -72,6 +79,16 @@ export class VoterChoice {
     // a difference between `desired` and `voters` does not mean that the voters are about to change.
     const isChanging = (isOther && desired.length !== 2) || electors.length !== voters.length
     return isChanging || isLeading || leader === undefined
+  }
+
+  /**
+   * Returns the first voters of a new partition, which are the highest-ranked peers. In a cluster of one or two peers,
+   * and in a log with one partition and one replica, the founder starts alone.
+   */
+  foundingVoters(topic: TopicName, { replicas, partitions }: LogSettings): readonly ReplicaId[] {
+    const ranked = this.desiredVoters(topic, [], { replicas })
+    const isSpread = replicas === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
+    return isSpread ? ranked : [this.#options.me()]
   }
 
   #isGone(voter: ReplicaId): boolean {

@@ -11,6 +11,13 @@ export interface LogSettings {
    * elect a leader and commit records. A partition tolerates the failure of any minority of its voters. Default: 3.
    */
   replicas: 1 | 3 | 5
+  /** The hash that maps a key to a partition. Kafka's Java client and KafkaJS use `murmur2`. Default: `crc32`. */
+  keyHash?: 'crc32' | 'murmur2' | undefined
+  /**
+   * Whether each replica keeps all keys in memory. `latest`, and `expect` for a record with a key, need this index.
+   * Default: true.
+   */
+  keyIndex?: boolean | undefined
 }
 
 export interface LogOptions<C extends CodecName = 'json'>
@@ -266,6 +273,16 @@ export interface Log<T> {
    * partitions. A partition continues from its most complete surviving replica, so recovery can lose committed records.
    */
   recover(options?: RecoverOptions): Promise<RecoveredPartition[]>
+  /**
+   * Adds partitions until the log has `partitions` of them. Existing records stay where they are, so a key may then map
+   * to a partition that lacks its earlier records. Rejects with `InvalidOption` or `NoMajority`.
+   */
+  grow(partitions: number): Promise<void>
+  /**
+   * Removes the records before the offset `before` from a partition, on all peers. Rejects with `InvalidOption` if the
+   * offset is beyond the end of the partition.
+   */
+  trim(place: { partition?: number; before: number }): Promise<void>
   /** Deletes the log on all peers. A peer that is offline deletes its replica when it returns. */
   delete(): Promise<void>
 }

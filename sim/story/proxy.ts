@@ -79,6 +79,8 @@ export function logProxy<T>(ask: CallInside, inside: Log<T>): Log<T> {
     appendMany: (values, options) => ask(() => inside.appendMany(values, options)),
     read: (options) => iterableProxy(ask, inside.read(options)),
     latest: (key, options) => ask(() => inside.latest(key, options)),
+    grow: (partitions) => ask(() => inside.grow(partitions)),
+    trim: (place) => ask(() => inside.trim(place)),
     recover: (options) => ask(() => inside.recover(options)),
     group: (name, options) => logGroupProxy(ask, inside.group(name, options)),
     configure: (change) => ask(() => inside.configure(change)),

@@ -240,6 +240,10 @@ export class Machine {
       topic,
       me: this.id,
       creator: cluster.creator,
+      hasKeyIndex: true,
+      readsBlocks: () => true,
+      foundingVoters: () => [this.id],
+      mayTransfer: () => true,
       key: this.key,
       log,
       clock: {

@@ -200,6 +200,28 @@ export function logRoutes(broker: ApiBroker): Route[] {
     }),
     route({
       method: 'POST',
+      path: '/v1/log/grow',
+      summary: 'Adds partitions to a log, until the log has `partitions` of them.',
+      answers: '{}',
+      body: logRef.extend({ partitions: z.number() }),
+      async handle({ body }) {
+        await broker.log(body.log).grow(body.partitions)
+        return {}
+      },
+    }),
+    route({
+      method: 'POST',
+      path: '/v1/log/trim',
+      summary: 'Removes the records before an offset from one partition of a log.',
+      answers: '{}',
+      body: logRef.extend({ partition: z.int().optional(), before: z.number() }),
+      async handle({ body: { log, ...place } }) {
+        await broker.log(log).trim(place)
+        return {}
+      },
+    }),
+    route({
+      method: 'POST',
       path: '/v1/log/delete',
       summary: 'Deletes a log on all peers.',
       answers: '{}',

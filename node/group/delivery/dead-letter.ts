@@ -12,7 +12,10 @@ import type { DeliveryId } from './delivery.ts'
 
 export interface DeadRecord {
   delivery: Pick<DeliveryId, 'feed' | 'index'>
-  batch: Pick<Opened, 'records'> & { head: { author: PeerId; fields: { time: number } } }
+  batch: {
+    records: Pick<Opened['records'], 'value' | 'key' | 'headers' | 'timeDelta'>
+    head: { author: PeerId; fields: { time: number } }
+  }
   /** The position of the record within the batch. */
   at: number
 }

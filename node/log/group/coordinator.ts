@@ -120,7 +120,9 @@ export class Coordinator {
     const { topic, name } = group
     const { version, members } = decodeMembers(committed(topic, name))
     const wanted = this.#liveMembers(group, members).filter(({ id }) => id !== leaver)
-    if (wanted.length === members.length && wanted.every(({ id }, at) => id === members[at]?.id)) return
+    const assigned = members.reduce((sum, { partitions }) => sum + partitions.length, 0)
+    const hasGrown = members.length > 0 && assigned < partitionsOf(topic)
+    if (!hasGrown && wanted.length === members.length && wanted.every(({ id }, at) => id === members[at]?.id)) return
     const value = encodeMembers(assign(wanted, partitionsOf(topic)), version)
     const peers = new Set(wanted.map(({ id }) => peerOfMember(id)))
     group.changing = set(topic, name, version, value).then(

@@ -2,6 +2,7 @@
 import { GrapevineError } from '../../errors.ts'
 import { appendDeadLetter, moveToDeadLetters } from '../../group/delivery/dead-letter.ts'
 import { endable } from '../../inbox.ts'
+import { limits } from '../../limits.ts'
 import { deadLetterHeaders } from '../../message/headers.ts'
 import { browse } from '../../queue/browse.ts'
 import { browseMax } from '../../queue/queue.ts'
@@ -24,17 +25,19 @@ import type {
 import { invalidOption } from '../../validate.ts'
 import type { RecordInput } from '../../wire/body.ts'
 import type { RecordBatch } from '../../wire/record.ts'
+import { logTopicOf } from '../../wire/topic.ts'
 import { type LogEntry, topicsOf } from '../entries.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../partition.ts'
 import { LogConsumer } from './consumer.ts'
+import { CoordinatedGroups } from './coordinated.ts'
 import { watchMembers } from './events.ts'
 import { LogMember } from './member.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from './members.ts'
 import { Progress, progressPrefix, type Start } from './progress.ts'
 import { Redriver } from './redrive.ts'
 import { decodeRedriveList, type RedriveList, Redriven, redrivenAfter, redrivenPrefix } from './redriven.ts'
-import { checkLogGroupOptions, checkSeek } from './settings.ts'
+import { checkLogGroupOptions, checkSeek, coordinatedPrefix } from './settings.ts'
 
 export interface LogGroupParts {
   readonly logs: Logs
@@ -90,6 +93,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   async status(): Promise<LogGroupStatus> {
     const entry = await this.#parts.find()
     const { logs } = this.#parts
+    if (this.#isCoordinated) return new CoordinatedGroups(logs, entry).status(this.name)
     const topics = topicsOf(entry)
     const members = decodeMembers(await this.#readRegister(topics[0] as TopicName, `${memberPrefix}${this.name}`))
     const partitions = await Promise.all(
@@ -120,7 +124,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
 
   async seek(to: StartPosition, options: { partition?: number } = {}): Promise<void> {
     const { to: position, partition } = checkSeek(to, options)
-    const topics = topicsOf(await this.#parts.find())
+    const entry = await this.#parts.find()
+    const topics = topicsOf(entry)
     if (typeof position === 'number' && partition === undefined && topics.length > 1)
       throw invalidOption(
         'to',
@@ -129,7 +134,25 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     if (partition !== undefined && partition >= topics.length)
       throw invalidOption('partition', `is ${partition}: the log has partitions 0 to ${topics.length - 1}`)
     const moved = partition === undefined ? [...topics.keys()] : [partition]
-    await Promise.all(moved.map((number) => this.#move(topics[number] as TopicName, number, position)))
+    if (this.#isCoordinated) {
+      const offsetOf = async (number: number) =>
+        [number, await this.#offsetAt(topics[number] as TopicName, position)] as const
+      await new CoordinatedGroups(this.#parts.logs, entry).seek(this.name, await Promise.all(moved.map(offsetOf)))
+    } else await Promise.all(moved.map((number) => this.#move(topics[number] as TopicName, number, position)))
+  }
+
+  /** Whether this is a group of Kafka clients. */
+  get #isCoordinated(): boolean {
+    return this.name.startsWith(coordinatedPrefix)
+  }
+
+  async #offsetAt(topic: TopicName, position: StartPosition): Promise<number> {
+    const { blocks } = this.#parts.logs
+    if (typeof position === 'number') return position
+    if (!(position instanceof Date))
+      return (await blocks.bounds(topic, limits.confirmTimeoutMs))[position === 'latest' ? 'end' : 'start']
+    const { found, end } = await blocks.findByTime(topic, position.getTime(), limits.confirmTimeoutMs)
+    return found?.offset ?? end
   }
 
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
@@ -167,7 +190,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   async delete(): Promise<void> {
-    const topics = topicsOf(await this.#parts.find())
+    const entry = await this.#parts.find()
+    if (this.#isCoordinated) return new CoordinatedGroups(this.#parts.logs, entry).delete(this.name)
+    const topics = topicsOf(entry)
     const registers = [this.#register, `${redrivenPrefix}${this.name}`]
     // Delete the member list first, so that running members notice the deletion and do not recreate the group.
     await this.#change(topics[0] as TopicName, `${memberPrefix}${this.name}`, () => nothing)
@@ -194,7 +219,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   async #begin(): Promise<LogMember> {
     const { logs, find, startOf } = this.#parts
     const { leaseMs, maxReceives, deadLetter, from } = this.#settings
-    const topics = topicsOf(await find())
+    if (this.#isCoordinated) throw invalidOption('name', `is ${this.name}: only Kafka clients can join this group`)
+    const entry = await find()
+    const topics = topicsOf(entry)
     const members = await this.#readRegister(topics[0] as TopicName, `${memberPrefix}${this.name}`)
     // The group is new. Set its start position in all partitions now, so that it receives every record that is appended
     // from now on.
@@ -209,12 +236,12 @@ export class PublicLogGroup<T> implements LogGroup<T> {
       logs,
       log: this.log,
       group: this.name,
-      topics,
+      topicOf: (partition) => logTopicOf(entry.id, partition),
       leaseMs,
       maxReceives,
       startOf,
       sendToDeadLetters: (partition, { batch, at, offset }, reason, attempts) => {
-        const delivery = { feed: topics[partition] as string as FeedId, index: offset }
+        const delivery = { feed: logTopicOf(entry.id, partition) as string as FeedId, index: offset }
         const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts }
         const send = (letter: RecordInput) => appendDeadLetter(logs.topics, deadLetter, letter)
         return moveToDeadLetters({ delivery, batch, at }, { send, ...cause })

@@ -15,15 +15,15 @@ import { peerOf } from '../replica-id.ts'
 import { Holding, type LogDelivery } from './holding.ts'
 import { decodeMembers, type MemberList, memberIdOf, memberPrefix, peerOfMember } from './members.ts'
 import { Progress, progressPrefix } from './progress.ts'
-import { redrivenPrefix } from './redriven.ts'
+import { Redriven, redrivenPrefix } from './redriven.ts'
 import type { OpenRecord } from './window.ts'
 
 export interface LogMemberOptions {
   readonly logs: Logs
   readonly log: TopicName
   readonly group: string
-  /** The topic of each partition of the log. */
-  readonly topics: readonly TopicName[]
+  /** Returns the topic that stores a partition of the log. */
+  topicOf(partition: number): TopicName
   readonly leaseMs: number
   readonly maxReceives: number
   /** Returns the offset of the first record that was appended at or after `time`. */
@@ -114,7 +114,7 @@ export class LogMember {
    * the first partition stores the list, so a call for any other partition is ignored.
    */
   onMembersChanged(topic: TopicName): void {
-    if (topic !== this.#options.topics[0] || this.isLeaving) return
+    if (topic !== this.#options.topicOf(0) || this.isLeaving) return
     // `#report` sends the heartbeat, unless another heartbeat is still in flight. For that case, reset `#reportAt` so
     // that the next tick tries again.
     this.#reportAt = Number.NEGATIVE_INFINITY
@@ -178,8 +178,8 @@ export class LogMember {
   async #reportOnce(): Promise<void> {
     const now = this.#clock.now()
     this.#reportAt = now
-    const { logs, log, topics } = this.#options
-    const entry = logs.entries.ofTopic(topics[0] as TopicName)
+    const { logs, log, topicOf } = this.#options
+    const entry = logs.entries.ofTopic(topicOf(0))
     try {
       if (entry !== undefined) logs.naming.check(log, entry.id)
     } catch (error) {
@@ -201,22 +201,18 @@ export class LogMember {
     } catch {
       // If the log still exists, assume that the coordinator is temporarily unavailable. The next heartbeat tries
       // again.
-      if (logs.entries.ofTopic(topics[0] as TopicName) !== undefined) return
+      if (logs.entries.ofTopic(topicOf(0)) !== undefined) return
       this.fail(new GrapevineError('NoLog', `log ${log} was deleted`, { log }))
     }
   }
 
   #ask(isLeaving: boolean) {
-    const { logs, group, topics, leaseMs } = this.#options
+    const { logs, group, topicOf, leaseMs } = this.#options
     const member = { id: this.id, leaseMs, isNew: this.#list.version === 0, isLeaving }
     const request = { name: `${memberPrefix}${group}`, value: new Uint8Array(0), member }
     // Use a short timeout, because a late response cannot be trusted. By the time it arrives, the coordinator may have
     // removed this member from the group.
-    return logs.setRegister(
-      topics[0] as TopicName,
-      request,
-      Math.min(limits.logVoteMs, leaseMs * (1 - deliveryLeaseShare)),
-    )
+    return logs.setRegister(topicOf(0), request, Math.min(limits.logVoteMs, leaseMs * (1 - deliveryLeaseShare)))
   }
 
   #deleted(): GrapevineError<'GroupDeleted'> {
@@ -278,6 +274,11 @@ export class LogMember {
     // Read the stored progress from the leader, because the local replica may be out of date. Despite its name,
     // `setRegister` only reads the register if the request has no `expect` field.
     let { register } = await logs.setRegister(copy.topic, { name, value: new Uint8Array(0) })
+    // A group reads a partition that was added after the group began from its start.
+    if (register === undefined && (logs.entries.ofTopic(copy.topic)?.founders?.[0]?.from ?? number + 1) <= number) {
+      const value = new Progress({ offset: 0 }, undefined, new Redriven({ taken: 0, open: [] })).encode(0, undefined)
+      ;({ register } = await logs.setRegister(copy.topic, { name, expect: 0, value }))
+    }
     while (register !== undefined && !this.isLeaving) {
       const progress = Progress.decode(register)
       if (this.#isHeld(progress)) return
@@ -349,8 +350,8 @@ export class LogMember {
   #copyOf(number: number): Promise<Copy> {
     const known = this.#copies.get(number)
     if (known !== undefined) return known
-    const { logs, topics } = this.#options
-    const topic = topics[number] as TopicName
+    const { logs, topicOf } = this.#options
+    const topic = topicOf(number)
     const opening = logs.copyOf(topic).then((partition) => {
       const onCommitted = () => {
         const holding = this.#holdings.get(number)

@@ -4,6 +4,7 @@ import { receiptOf, Settlement } from '../../group/delivery/delivered-record.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { jsonOf } from '../../topic/plain.ts'
 import type { FeedId, Headers, LogGroupRecord, PeerId, PlainMessage, QueueRecord, TopicName } from '../../types.ts'
+import { decodeValue } from '../log-part.ts'
 import type { LogDelivery } from './holding.ts'
 
 /**
@@ -21,7 +22,7 @@ export class DeliveredLogRecord<T> implements LogGroupRecord<T>, QueueRecord<T> 
   constructor(log: TopicName, codec: Codec, delivery: LogDelivery, leaseMs: number) {
     const { batch, at } = delivery.record
     this.topic = log
-    this.value = codec.decode(batch.records.value(at)) as T
+    this.value = decodeValue(codec, batch.records.value(at)) as T
     this.visibilityMs = leaseMs
     this.#delivery = delivery
     this.#settlement = new Settlement(delivery.holding, delivery)

@@ -27,11 +27,14 @@ const seekShape = z.strictObject({
 
 export type CheckedLogGroupOptions = Required<Omit<LogGroupOptions, 'deadLetter'>> & { readonly deadLetter: TopicName }
 
+/** The prefix of the groups of Kafka clients. No other group has it, because a colon is not allowed in a name. */
+export const coordinatedPrefix = 'kafka:'
+
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 
 /** Throws `InvalidOption`. */
 export function checkLogGroupOptions(log: TopicName, name: string, options: LogGroupOptions): CheckedLogGroupOptions {
-  if (typeof name !== 'string' || !groupName.test(name)) {
+  if (typeof name !== 'string' || !(groupName.test(name) || name.startsWith(coordinatedPrefix))) {
     const sentence = `is ${shown(name)}: a group name must have 1 to ${groupNameMax} characters from A-Z a-z 0-9 _ -, and start with a letter or a digit`
     throw invalidOption('name', sentence)
   }

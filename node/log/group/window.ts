@@ -9,7 +9,7 @@
  */
 
 import type { PeerId } from '../../types.ts'
-import type { RecordBatch } from '../../wire/record.ts'
+import type { RecordView } from '../log-part.ts'
 
 /** The author and the time of a record. */
 export interface AppendHead {
@@ -22,7 +22,7 @@ export interface OpenRecord {
   /** The record's position in the list of redriven dead letters. Undefined for a record that was not redriven. */
   readonly redriven?: number
   readonly key: string | undefined
-  readonly batch: { readonly head: AppendHead; readonly records: RecordBatch }
+  readonly batch: { readonly head: AppendHead; readonly records: RecordView }
   /** The record's position in the batch. */
   readonly at: number
   /** The earliest time at which the record may be redelivered after a nack. */

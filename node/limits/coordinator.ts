@@ -1,0 +1,27 @@
+/** Limits for the coordinator of Kafka's groups and transactions. A request that would exceed a limit is refused. */
+import { MiB, second } from './units.ts'
+
+export const coordinatorLimits = {
+  coordinatorGroupsMax: 100_000,
+  coordinatorMembersMax: 2_000,
+  /** The size of one group's member data, of its assignment, or of one transaction. Each is stored in one record. */
+  coordinatorGroupBytesMax: 6 * MiB,
+  /** The committed offsets of all groups. */
+  coordinatorOffsetsMax: 1_000_000,
+  /** The offsets that one transaction commits. They are written in one batch. */
+  coordinatorCommitMax: 10_000,
+  coordinatorTransactionsMax: 100_000,
+  /** How long the offsets of an empty group and an unused transactional id are kept. Kafka has the same default. */
+  coordinatorKeepMs: 7 * 86_400 * second,
+  /** How often the coordinator looks for state that has expired. */
+  coordinatorSweepMs: 600 * second,
+  /**
+   * For groups whose assignment the coordinator computes: the session timeout, and the interval between heartbeats in a
+   * stable group and during a rebalance.
+   */
+  coordinatorSessionMs: 45 * second,
+  coordinatorBeatMs: 2 * second,
+  coordinatorBeatSoonMs: 250,
+  /** How long a peer waits for the coordinator. It allows for an election, and is below the timeouts of clients. */
+  coordinatorCallMs: 12 * second,
+} as const

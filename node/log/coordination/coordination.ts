@@ -1,0 +1,173 @@
+/**
+ * The coordinator keeps the state that spans partitions: the members and offsets of Kafka's groups, and transactions.
+ * The state is stored in one internal log with one partition, and the leader of that partition is the coordinator. Any
+ * peer calls it with `ask`. See docs/architecture/coordinator.md.
+ *
+ * - `state.ts` has the operations, and `journal.ts` stores their changes.
+ * - `classic-group.ts` and `assigned-group.ts` are the two kinds of group, and `offsets.ts` has their offsets.
+ * - `transactions.ts` commits and aborts transactions.
+ */
+import { GrapevineError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
+import type { TopicName } from '../../types.ts'
+import { NamePattern } from '../../wire/name-pattern.ts'
+import { nameOf, namespaceOf, storedNameOf } from '../../wire/namespace.ts'
+import { logTopicOf } from '../../wire/topic.ts'
+import type { LogEntry } from '../entries.ts'
+import type { LeaderCall } from '../leader-calls.ts'
+import type { Logs } from '../logs.ts'
+import type { Partition } from '../partition.ts'
+import type { Subscription } from './assigned-group.ts'
+import { Journal } from './journal.ts'
+import { placeOf } from './member.ts'
+import { type CoordinatorRefusal, CoordinatorRefused, refuse } from './refusal.ts'
+import { CoordinatorState, type StateParts } from './state.ts'
+
+export type Operation = Exclude<keyof CoordinatorState, 'tick'>
+export type RequestOf<O extends Operation> = Parameters<CoordinatorState[O]>[0]
+export type AnswerOf<O extends Operation> = Awaited<ReturnType<CoordinatorState[O]>>
+
+type Outcome = { answer: unknown } | { refusal: CoordinatorRefusal }
+
+interface Running {
+  readonly journal: Journal
+  readonly loading: Promise<CoordinatorState | undefined>
+  state?: CoordinatorState | undefined
+}
+
+const logName = '$coordinator' as TopicName
+const operationCall: LeaderCall<{ operation: Operation; request: unknown }, Outcome> = { name: 'coordinate' }
+/**
+ * These frequent operations are answered without a commit if nothing has changed. A deposed coordinator may then answer
+ * them for a few seconds, which does no harm: the next change or commit fails.
+ */
+const unconfirmed: readonly Operation[] = ['heartbeat', 'beat', 'addPartitions', 'groupsOn']
+
+/** Returns the name under which the coordinator knows a group or a transactional id. */
+export function coordinatedNameOf(namespace: string, name: string): string {
+  return `${encodeURIComponent(namespace)}/${name}`
+}
+
+export class Coordination {
+  readonly #logs: Logs
+  #creating: Promise<LogEntry> | undefined
+  #running: Running | undefined
+
+  constructor(logs: Logs) {
+    this.#logs = logs
+    logs.calls.serve(operationCall, (partition, { operation, request }) => this.#run(partition, operation, request))
+  }
+
+  /** Whether any peer has ever used the coordinator. */
+  get exists(): boolean {
+    return this.#logs.entries.find(logName) !== undefined
+  }
+
+  /** Creates the coordinator's log if necessary, and returns its only partition. Rejects with `NoMajority`. */
+  async open(): Promise<TopicName> {
+    const known = this.#logs.entries.find(logName)
+    if (known !== undefined) return logTopicOf(known.id, 0)
+    const settings = { partitions: 1, replicas: 3, keyIndex: false } as const
+    this.#creating ??= this.#logs
+      .create(logName, { settings, isGiven: false, codec: 'bytes', change: { compact: true } })
+      .finally(() => {
+        this.#creating = undefined
+      })
+    return logTopicOf((await this.#creating).id, 0)
+  }
+
+  /** Rejects with `CoordinatorRefused`. After `NoMajority`, the operation may still have taken effect. */
+  async ask<O extends Operation>(
+    operation: O,
+    request: RequestOf<O>,
+    timeoutMs: number = limits.coordinatorCallMs,
+  ): Promise<AnswerOf<O>> {
+    const outcome = await this.#logs.calls.ask(await this.open(), operationCall, { operation, request }, timeoutMs)
+    return 'refusal' in outcome ? refuse(outcome.refusal) : (outcome.answer as AnswerOf<O>)
+  }
+
+  /** Returns a random producer id. With 52 bits, a collision among the producers of one partition is negligible. */
+  newProducer(): number {
+    const bytes = Buffer.from(this.#logs.random.bytes(8))
+    return (bytes.readUInt32BE(0) >>> 12) * 2 ** 32 + bytes.readUInt32BE(4)
+  }
+
+  /** Call this every `limits.logTickMs`. A new coordinator must finish transactions even if no client calls it. */
+  tick(): void {
+    const entry = this.#logs.entries.find(logName)
+    const partition = entry && this.#logs.partition(logTopicOf(entry.id, 0))
+    if (partition?.isLeading) this.#runningOn(partition).state?.tick()
+    else this.#running = undefined
+  }
+
+  async #run(partition: Partition, operation: Operation, request: unknown): Promise<Outcome | undefined> {
+    if (this.#logs.entries.ofTopic(partition.topic) !== this.#logs.entries.find(logName)) return undefined
+    const { journal, loading } = this.#runningOn(partition)
+    const state = await loading
+    if (state === undefined || !journal.isCurrent || typeof state[operation] !== 'function') return undefined
+    let outcome: Outcome
+    try {
+      outcome = { answer: await state[operation](request as never) }
+    } catch (error) {
+      if (!(error instanceof CoordinatorRefused)) throw error
+      outcome = { refusal: error.refusal }
+    }
+    if (journal.isDirty || 'refusal' in outcome || !unconfirmed.includes(operation)) await journal.confirmed()
+    return journal.isCurrent ? outcome : undefined
+  }
+
+  #runningOn(partition: Partition): Running {
+    if (this.#running?.journal.isCurrent) return this.#running
+    const journal = new Journal(partition, Buffer.from(this.#logs.random.bytes(8)).toString('hex'))
+    const load = async () => {
+      const records = await journal.load().catch(() => undefined)
+      running.state = records && new CoordinatorState(this.#stateParts(), journal, records)
+      if (records === undefined && this.#running === running) this.#running = undefined
+      return running.state
+    }
+    const running: Running = { journal, loading: load() }
+    this.#running = running
+    return running
+  }
+
+  #stateParts(): StateParts {
+    const { clock, steady, entries, blocks } = this.#logs
+    return {
+      clock,
+      steady,
+      newProducer: () => this.newProducer(),
+      hasLog: (id) => entries.ofTopic(logTopicOf(id, 0)) !== undefined,
+      logsVersion: () => entries.version,
+      logsOf: (group, subscription) =>
+        this.#logsOf(decodeURIComponent(group.slice(0, group.indexOf('/'))), subscription),
+      append: async (key, marker) => {
+        const { log, partition } = placeOf(key)
+        const topic = logTopicOf(log, partition)
+        // The registry entry of a new log may still be on its way, so wait before taking the log for deleted.
+        if (!(await this.#logs.naming.awaitId(log))) throw new GrapevineError('NoLog', 'the log was deleted', { log })
+        return blocks.append(topic, marker, limits.confirmTimeoutMs)
+      },
+    }
+  }
+
+  #logsOf(namespace: string, { names, pattern, readable }: Subscription): Map<string, number> {
+    const { entries } = this.#logs
+    const named = names.flatMap((name) => entries.find(storedNameOf(namespace, name) ?? '') ?? [])
+    const patterns = pattern === '' ? [] : [patternOf(`^(?:${pattern})$`), patternOf(readable ?? '^')]
+    const isSelected = (entry: LogEntry) =>
+      entry.name !== logName &&
+      entries.find(entry.name) === entry &&
+      namespaceOf(entry.name) === namespace &&
+      patterns.every((each) => each.matches(nameOf(entry.name)))
+    const selected = pattern === '' ? [] : entries.all().filter(isSelected)
+    return new Map([...named, ...selected].map(({ id, partitions }) => [id, partitions]))
+  }
+}
+
+function patternOf(text: string): NamePattern {
+  try {
+    return new NamePattern(text)
+  } catch {
+    return refuse('invalid-pattern')
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * A block is a producer's batch of records, which a log stores as one entry without decoding or decompressing it. The
+ * format is Kafka's record batch, version 2. See docs/architecture/log-blocks.md.
+ *
+ * The checksum does not cover the first field, which has the first offset when a block is sent to a consumer. In a
+ * stored block, that field has the number of the producer's transaction instead.
+ */
+import { createRequire } from 'node:module'
+import { type BlockCompression, blockCompressions, decompressBlock } from './block-compression.ts'
+import { type BlockRecord, encodeBlockRecords, RecordCursor } from './block-record.ts'
+import { buffer } from './bytes.ts'
+import { WireError } from './error.ts'
+
+/** The position of each field of the header. The records follow the header. */
+const at = {
+  first: 0,
+  length: 8,
+  leaderEpoch: 12,
+  version: 16,
+  checksum: 17,
+  attributes: 21,
+  lastDelta: 23,
+  firstTime: 27,
+  timeMax: 35,
+  producer: 43,
+  epoch: 51,
+  sequence: 53,
+  count: 57,
+} as const
+export const blockHeaderBytes = 61
+const flags = { compression: 7, isAppendTime: 8, isTransactional: 16, isMarker: 32 } as const
+const formatVersion = 2
+
+export interface BlockHeader {
+  /** The number of offsets that the block occupies. */
+  readonly span: number
+  readonly timeMax: number
+  /** The producer's id, or -1 if the producer is not idempotent. */
+  readonly producer: number
+  readonly epoch: number
+  /** The producer's sequence number for the first record. */
+  readonly sequence: number
+  /** The number of the transaction, which increases with each transaction of the producer. 0 outside a transaction. */
+  readonly transaction: number
+  readonly isTransactional: boolean
+  /** Set for a marker, which is a block that ends a transaction. */
+  readonly marker: 'commit' | 'abort' | undefined
+  readonly compression: BlockCompression
+}
+
+export class BlockCorrupt extends WireError {}
+
+/** Throws `WireError`. */
+export function blockHeaderOf(block: Uint8Array): BlockHeader {
+  const bytes = buffer(block)
+  if (bytes.length < blockHeaderBytes) throw new BlockCorrupt('a batch is shorter than its header')
+  const attributes = bytes.readUInt16BE(at.attributes)
+  const compression = blockCompressions[attributes & flags.compression]
+  const span = bytes.readInt32BE(at.lastDelta) + 1
+  if (compression === undefined || span < 1) throw new WireError('a batch has an invalid header')
+  const isCommit = bytes[blockHeaderBytes + markerTypeAt] === 1
+  return {
+    span,
+    timeMax: readInt64(bytes, at.timeMax),
+    producer: readInt64(bytes, at.producer),
+    epoch: bytes.readInt16BE(at.epoch),
+    sequence: bytes.readInt32BE(at.sequence),
+    transaction: attributes & flags.isTransactional ? readInt64(bytes, at.first) : 0,
+    isTransactional: (attributes & flags.isTransactional) !== 0,
+    marker: attributes & flags.isMarker ? (isCommit ? 'commit' : 'abort') : undefined,
+    compression,
+  }
+}
+
+/**
+ * Validates a block from a client: its length, its checksum and every record. Returns the latest time of its records,
+ * and whether all records have a key. Throws `BlockCorrupt`, `BlockTooLarge` or `WireError`.
+ */
+export function checkBlock(block: Buffer): { timeMax: number; hasKeys: boolean } {
+  if (block.length > at.version && block[at.version] !== formatVersion)
+    throw new WireError(`only batches of version ${formatVersion} are accepted`)
+  if (block.length < blockHeaderBytes || block.readInt32BE(at.length) + at.leaderEpoch > block.length)
+    throw new BlockCorrupt('a batch is incomplete')
+  if (block.readInt32BE(at.length) + at.leaderEpoch < block.length)
+    throw new WireError('a request must have exactly one batch for each partition')
+  if (checksumOf(block) !== block.readUInt32BE(at.checksum)) throw new BlockCorrupt('a batch has a wrong checksum')
+  const { span, marker, producer, epoch, sequence, isTransactional } = blockHeaderOf(block)
+  if (marker !== undefined) throw new WireError('clients cannot write control records')
+  if (span !== block.readInt32BE(at.count)) throw new WireError('a batch has another count than its offsets')
+  if (producer >= 0 ? sequence < 0 || epoch < 0 || !Number.isSafeInteger(producer) : isTransactional)
+    throw new WireError('a batch has an invalid producer id, epoch or sequence number')
+  const cursor = cursorOf(block)
+  let [timeMax, hasKeys] = [-1, true]
+  for (let delta = 0; delta < span; delta++) {
+    cursor.next()
+    if (cursor.offsetDelta !== delta) throw new WireError('the records of a batch are not numbered consecutively')
+    timeMax = Math.max(timeMax, cursor.time)
+    hasKeys &&= cursor.hasKey
+  }
+  if (!cursor.isAtEnd) throw new WireError('a batch has bytes after its last record')
+  return { timeMax, hasKeys }
+}
+
+/** Decodes a block whose first offset is `first`. Throws `WireError`. */
+export function recordsOfBlock(block: Uint8Array, first: number = readInt64(buffer(block), at.first)): BlockRecord[] {
+  const bytes = buffer(block)
+  const cursor = cursorOf(bytes)
+  const time = bytes.readUInt16BE(at.attributes) & flags.isAppendTime ? readInt64(bytes, at.timeMax) : undefined
+  const records: BlockRecord[] = []
+  for (let left = bytes.readInt32BE(at.count); left > 0; left--) {
+    cursor.next()
+    records.push(cursor.record(first, time))
+  }
+  return records
+}
+
+/** Sets a block's latest time. With `isAppendTime`, that time replaces the producer's time in every record. */
+export function setBlockTime(block: Buffer, timeMax: number, isAppendTime: boolean): void {
+  const others = block.readUInt16BE(at.attributes) & ~flags.isAppendTime
+  const attributes = isAppendTime ? others | flags.isAppendTime : others
+  if (attributes === block.readUInt16BE(at.attributes) && timeMax === readInt64(block, at.timeMax)) return
+  block.writeUInt16BE(attributes, at.attributes)
+  writeInt64(block, at.timeMax, timeMax)
+  block.writeUInt32BE(checksumOf(block), at.checksum)
+}
+
+export function setBlockTransaction(block: Buffer, transaction: number): void {
+  writeInt64(block, at.first, transaction)
+}
+
+/** Returns a stored block in the form that consumers receive, as two parts, so that the records are not copied. */
+export function blockAt(block: Uint8Array, first: number): [Uint8Array, Uint8Array] {
+  const start = Buffer.from(block.subarray(0, at.version))
+  writeInt64(start, at.first, first)
+  start.writeInt32BE(-1, at.leaderEpoch)
+  return [start, block.subarray(at.version)]
+}
+
+export interface BlockOptions extends Partial<Pick<BlockHeader, 'producer' | 'epoch' | 'sequence' | 'marker'>> {
+  /** The first offset of the block, and the offset that follows the block. The records may leave gaps. */
+  readonly first: number
+  readonly next: number
+  readonly isTransactional?: boolean
+}
+
+/** Encodes records, which must be in offset order, as an uncompressed block. */
+export function encodeBlock(records: readonly BlockRecord[], options: BlockOptions): Buffer {
+  const { first, next, producer = -1, epoch = -1, sequence = -1, isTransactional, marker } = options
+  const firstTime = records[0]?.time ?? -1
+  const block = encodeBlockRecords(records, { first, firstTime, skipped: blockHeaderBytes })
+  writeInt64(block, at.first, first)
+  block.writeInt32BE(block.length - at.leaderEpoch, at.length)
+  block.writeInt32BE(-1, at.leaderEpoch)
+  block[at.version] = formatVersion
+  block.writeUInt16BE((isTransactional ? flags.isTransactional : 0) | (marker ? flags.isMarker : 0), at.attributes)
+  block.writeInt32BE(next - first - 1, at.lastDelta)
+  writeInt64(block, at.firstTime, firstTime)
+  const timeMax = records.reduce((latest, { time }) => Math.max(latest, time), -1)
+  writeInt64(block, at.timeMax, timeMax)
+  writeInt64(block, at.producer, producer)
+  block.writeInt16BE(epoch, at.epoch)
+  block.writeInt32BE(sequence, at.sequence)
+  block.writeInt32BE(records.length, at.count)
+  block.writeUInt32BE(checksumOf(block), at.checksum)
+  return block
+}
+
+/** The position in a marker's only record of the last byte of its key, which is 1 for a commit and 0 for an abort. */
+const markerTypeAt = 8
+
+/** Builds the block that ends a producer's transaction in one partition. */
+export function encodeMarker(
+  { producer, epoch, transaction, marker }: Pick<BlockHeader, 'producer' | 'epoch' | 'transaction' | 'marker'>,
+  time: number,
+): Buffer {
+  const key = Buffer.of(0, 0, 0, marker === 'commit' ? 1 : 0)
+  // The value has a version and a coordinator epoch, both of which are 0.
+  const record = { offset: 0, time, key, value: Buffer.alloc(6), headers: [] }
+  const block = encodeBlock([record], { first: 0, next: 1, producer, epoch, marker, isTransactional: true })
+  setBlockTransaction(block, transaction)
+  return block
+}
+
+function cursorOf(block: Buffer): RecordCursor {
+  const raw = decompressBlock(blockHeaderOf(block).compression, block.subarray(blockHeaderBytes))
+  return new RecordCursor(raw, readInt64(block, at.firstTime))
+}
+
+let crc32c: ((data: Uint8Array) => number) | undefined
+
+function checksumOf(block: Buffer): number {
+  crc32c ??= (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32c
+  return crc32c(block.subarray(at.attributes))
+}
+
+/** Reads a signed 64-bit integer. The result is exact up to 2^53. */
+export function readInt64(bytes: Buffer, position: number): number {
+  return bytes.readInt32BE(position) * 2 ** 32 + bytes.readUInt32BE(position + 4)
+}
+
+/** Writes a signed 64-bit integer. A value beyond that range becomes the largest or the smallest integer. */
+export function writeInt64(bytes: Buffer, position: number, value: number): void {
+  const high = Math.floor(value / 2 ** 32)
+  bytes.writeInt32BE(Math.max(-(2 ** 31), Math.min(high, 2 ** 31 - 1)), position)
+  bytes.writeUInt32BE(high >= 2 ** 31 ? 2 ** 32 - 1 : value - high * 2 ** 32, position + 4)
+}
