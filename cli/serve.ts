@@ -1,6 +1,7 @@
 /** The protocol gateways that `up --serve` starts. Each is loaded only when it is requested. */
 import { InvalidArgumentError } from 'commander'
 import type { Peer } from '../node/index.ts'
+import type { KafkaOptions } from '../node/kafka.ts'
 import type { SqsOptions } from '../node/sqs.ts'
 
 interface Served extends AsyncDisposable {
@@ -11,16 +12,22 @@ interface Served extends AsyncDisposable {
 /** The users and the certificate, which are the same for all protocols. */
 export type ServingOptions = Pick<SqsOptions, 'users' | 'tls'>
 
+export type KafkaServing = Pick<KafkaOptions, 'advertise' | 'partitions' | 'autoCreate'>
+
 type Serve = (options: ServingOptions & { peer: Peer; listen?: string }) => Promise<Served>
 
 const protocols: Readonly<Record<string, () => Promise<Serve>>> = {
   sqs: async () => (await import('../node/sqs.ts')).serveSqs,
   amqp: async () => (await import('../node/amqp.ts')).serveAmqp,
+  kafka: async () => (await import('../node/kafka.ts')).serveKafka,
   'rabbitmq-api': async () => (await import('../node/amqp.ts')).serveRabbitmqApi,
 }
 
-/** `all` leaves out the management API, because that API can read messages and delete queues. */
-const notInAll = 'rabbitmq-api'
+/**
+ * `all` leaves out the management API, because that API can read messages and delete queues. It leaves out Kafka
+ * because existing command lines must keep working on a machine where Kafka's port is taken.
+ */
+const inAll = ['sqs', 'amqp']
 
 /** The address to listen on for each protocol. Undefined means the protocol's default port. */
 export type Serving = ReadonlyMap<string, string | undefined>
@@ -33,8 +40,7 @@ export function serving(text: string): Serving {
   const asked = new Map<string, string | undefined>()
   for (const part of text.split(',')) {
     const [name = '', listen] = part.trim().split('=')
-    const all = Object.keys(protocols).filter((each) => each !== notInAll)
-    const names = name === 'all' && listen === undefined ? all : [name]
+    const names = name === 'all' && listen === undefined ? inAll : [name]
     for (const each of names) {
       if (!Object.hasOwn(protocols, each))
         throw new InvalidArgumentError(
@@ -52,13 +58,16 @@ export function serving(text: string): Serving {
 export async function serveAll(
   peer: Peer,
   asked: Serving,
-  options: ServingOptions,
+  { kafka, ...options }: ServingOptions & { kafka?: KafkaServing },
   opened: Map<string, Served>,
 ): Promise<void> {
   for (const [name, listen] of asked) {
     const serve = await protocols[name]?.()
     if (serve !== undefined)
-      opened.set(name, await serve({ peer, ...options, ...(listen !== undefined && { listen }) }))
+      opened.set(
+        name,
+        await serve({ peer, ...options, ...(name === 'kafka' && kafka), ...(listen !== undefined && { listen }) }),
+      )
   }
 }
 

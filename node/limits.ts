@@ -9,6 +9,7 @@ import { friendsLimits } from './limits/friends.ts'
 import { gatewayLimits } from './limits/gateway.ts'
 import { groupLimits } from './limits/group.ts'
 import { hostLimits } from './limits/host.ts'
+import { kafkaLimits } from './limits/kafka.ts'
 import { logLimits } from './limits/log.ts'
 import { membersLimits } from './limits/members.ts'
 import { presenceLimits } from './limits/presence.ts'
@@ -30,4 +31,5 @@ export const limits = {
   ...logLimits,
   ...coordinatorLimits,
   ...gatewayLimits,
+  ...kafkaLimits,
 } as const

@@ -28,7 +28,7 @@ const layers: string[][] = [
   ['gateway', 'metrics', 'tracing'],
   ['client'],
   ['create'],
-  ['index', 'sqs', 'amqp', 'streams'],
+  ['index', 'sqs', 'amqp', 'kafka', 'streams'],
 ]
 
 /** Files outside `node/` use the peer through its door, the ports that a simulator replaces and what starts one on these, the simulator's door, the entries that its judges read, and their own folder. */
@@ -36,6 +36,7 @@ const doors = [
   'node/index.ts',
   'node/sqs.ts',
   'node/amqp.ts',
+  'node/kafka.ts',
   'node/streams.ts',
   'node/namespace.ts',
   'node/diagnosis/diagnosis.ts',

@@ -18,7 +18,7 @@ import { age, atLeastOne, count, duration, each, folder, size, user } from '../a
 import { announce, defaultFolder, lastIn } from '../folder.ts'
 import { type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../open.ts'
 import { isBrokenPipe, note, paint, shellWord, tell, writeJson } from '../output.ts'
-import { isReadable, type Serving, type ServingOptions, serveAll, serving } from '../serve.ts'
+import { isReadable, type KafkaServing, type Serving, type ServingOptions, serveAll, serving } from '../serve.ts'
 import { networkOptions } from '../shared-options.ts'
 import { aborted, started, stopSignal } from '../stop.ts'
 
@@ -43,6 +43,9 @@ interface UpOptions extends PlaceOptions {
   serve?: Serving
   user?: Record<string, string>
   users?: string
+  kafkaAdvertise?: string
+  kafkaPartitions?: number
+  kafkaAutoCreate: boolean
   tlsCert?: string
   tlsKey?: string
   tlsCa?: string
@@ -122,12 +125,22 @@ export function addUp(program: Command): void {
     )
     .option(
       '--serve <list>',
-      'the protocols to serve, separated by commas: `sqs`, `amqp` or `rabbitmq-api` (the RabbitMQ management API). `all` means `sqs,amqp`. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`',
+      'the protocols to serve, separated by commas: `sqs`, `amqp`, `kafka` or `rabbitmq-api` (the RabbitMQ management API). `all` means `sqs,amqp`. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`',
       serving,
     )
     .option(
+      '--kafka-advertise <host[:port]>',
+      'the address at which Kafka clients reach this peer. Clients learn all peers that have this option, and fail over between them',
+    )
+    .option(
+      '--kafka-partitions <count>',
+      'the number of partitions of a Kafka topic that is created without a number (default: 1)',
+      Number,
+    )
+    .option('--no-kafka-auto-create', 'do not create a Kafka topic when a client first uses it')
+    .option(
       '--users <file>',
-      'a file of users that AMQP and SQS clients can log in as, with one NAME:PASSWORD per line',
+      'a file of users that AMQP, SQS and Kafka clients can log in as, with one NAME:PASSWORD per line',
     )
     .addOption(
       new Option(
@@ -155,6 +168,7 @@ export function addUp(program: Command): void {
 async function up(options: UpOptions): Promise<void> {
   const stop = stopSignal()
   const access = servingOptionsOf(options)
+  const kafka = kafkaOptionsOf(options)
   const asked = options.ephemeral ? null : resolve(options.data ?? defaultFolder())
   const peer = await start(asked, options, stop)
   // Listens early, because another peer may connect before the start is complete.
@@ -168,7 +182,7 @@ async function up(options: UpOptions): Promise<void> {
     const { id, addresses, data, mesh } = await peer.status()
     gateway = await openApi(peer, data, options.api)
     if (options.monitor !== undefined) monitor = await startMonitor({ peer, listen: options.monitor })
-    if (options.serve !== undefined) await serveAll(peer, options.serve, access, served)
+    if (options.serve !== undefined) await serveAll(peer, options.serve, { ...access, kafka }, served)
     const serves = Object.fromEntries([...served].map(([name, { endpoint }]) => [name, endpoint]))
     const ready = {
       id,
@@ -209,6 +223,14 @@ function servingOptionsOf({ user, users, tlsCert: cert, tlsKey: key, tlsCa: ca }
   if (cert !== undefined && key !== undefined) return { ...options, tls: { cert, key, ca } }
   const sentence = '--tls-cert and --tls-key need each other, and --tls-ca needs both'
   throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+}
+
+/** Throws `InvalidOption`. */
+function kafkaOptionsOf(options: UpOptions): KafkaServing {
+  const { kafkaAdvertise: advertise, kafkaPartitions: partitions, kafkaAutoCreate: autoCreate } = options
+  if (!options.serve?.has('kafka') && (advertise !== undefined || partitions !== undefined || autoCreate === false))
+    throw new GrapevineError('InvalidOption', 'the --kafka options need --serve kafka', { option: 'serve' })
+  return { advertise, partitions, autoCreate }
 }
 
 function start(data: string | null, options: UpOptions, stop: AbortSignal): Promise<Peer> {

@@ -1,5 +1,6 @@
 import { Broker } from '../broker/broker.ts'
 import { Connections } from '../broker/connections.ts'
+import { Endpoints } from '../broker/endpoints.ts'
 import { MeshNamespaces } from '../broker/namespaces.ts'
 import { quotaOf } from '../broker/quotas.ts'
 import { MeshUsers } from '../broker/users.ts'
@@ -10,6 +11,7 @@ import { Membership } from '../mesh/membership.ts'
 import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
 import type { Entry } from '../registry/entry.ts'
+import type { PeerId } from '../types.ts'
 import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
@@ -62,7 +64,9 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })
   const quota = (namespace: string) => quotaOf(entries, namespace)
-  const broker = new Broker({ ...rooms, clock, events, users, connections, quota })
+  const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
+  const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
+  const broker = new Broker({ ...rooms, clock, random, endpoints, events, users, connections, quota })
   return { ...rooms, mesh, membership, broker, namespaces: new MeshNamespaces({ ...rooms, users, tell }) }
 }
 

@@ -1,3 +1,4 @@
+import { endpointKind } from '../broker/endpoints.ts'
 import { namespaceKind } from '../broker/namespaces.ts'
 import { quotaKind } from '../broker/quotas.ts'
 import { userKinds } from '../broker/user-entries.ts'
@@ -111,6 +112,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       ...routingKinds,
       logKind,
       growthKind,
+      endpointKind,
       ...memberKinds,
       ...userKinds,
     ],

@@ -5,6 +5,7 @@
  * - `scope.ts` gives one client access to one namespace, and checks names and permissions.
  * - `queue-catalog.ts` finds and declares queues, and `queue.ts` has the operations on one queue.
  * - `exchanges.ts` manages exchanges and their bindings.
+ * - `logs.ts` has the ordered logs, and `coordinator.ts` has their transactions and Kafka's groups.
  * - `producer.ts` sends messages and applies the rules of each queue.
  * - `consumer.ts` defines deliveries, and the credit that limits a consumer's unacknowledged messages.
  */
@@ -18,6 +19,7 @@ import type { QueueRegistry } from '../registry/queues.ts'
 import type { PeerEvent, ServedProtocol, TopicName } from '../types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../wire/namespace.ts'
 import type { Connections } from './connections.ts'
+import type { Endpoints } from './endpoints.ts'
 import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
@@ -37,6 +39,7 @@ export class Broker {
   readonly users: MeshUsers
   /** The client connections on all peers. */
   readonly connections: Connections
+  readonly endpoints: Endpoints
   /** One function for each served protocol, which describes it for `status()`. See `gateway/served.ts`. */
   readonly serving: Set<() => ServedProtocol> = new Set()
   readonly #parts: BrokerParts
@@ -49,7 +52,13 @@ export class Broker {
     this.queueRegistry = parts.queueRegistry
     this.users = parts.users
     this.connections = parts.connections
+    this.endpoints = parts.endpoints
     this.#parts = parts
+  }
+
+  /** Returns 32 random hex digits. */
+  randomId(): string {
+    return Buffer.from(this.#parts.random.bytes(16)).toString('hex')
   }
 
   /** Yields all events of the peer. The buffered start-up events also remain available to the application. */

@@ -17,7 +17,7 @@ export type Refusal =
   | 'quota'
 
 export interface Subject {
-  readonly kind: 'queue' | 'exchange' | 'namespace'
+  readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction'
   readonly namespace: string
   readonly name: string
 }

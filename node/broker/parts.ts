@@ -1,7 +1,8 @@
 /** The modules of a peer that the broker uses, and the checks that all objects of one scope share. */
 import type { Groups } from '../group/groups.ts'
+import type { Logs } from '../log/logs.ts'
 import type { PeerEvents } from '../peer-events.ts'
-import type { Clock } from '../ports.ts'
+import type { Clock, Random } from '../ports.ts'
 import type { Policies } from '../queue/policies.ts'
 import type { Queues } from '../queue/queues.ts'
 import type { TemporaryQueues } from '../queue/temporary/queues.ts'
@@ -11,13 +12,17 @@ import type { Topics } from '../topic/topics.ts'
 import type { Quota, TopicName } from '../types.ts'
 import { namespaceOf, storedNameOf } from '../wire/namespace.ts'
 import type { Connections } from './connections.ts'
+import type { Endpoints } from './endpoints.ts'
 import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Right, User } from './permissions.ts'
 import type { MeshUsers } from './users.ts'
 
 export interface BrokerParts {
   readonly clock: Clock
+  readonly random: Random
   readonly topics: Topics
+  readonly logs: Logs
+  readonly endpoints: Endpoints
   readonly groups: Groups
   readonly queues: Queues
   readonly policies: Policies

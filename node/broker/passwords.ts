@@ -2,7 +2,7 @@
  * Creates and verifies salted password hashes. New passwords use scrypt. Users imported from RabbitMQ keep their
  * SHA-256 or SHA-512 hashes.
  */
-import { createHash, scrypt, scryptSync, timingSafeEqual } from 'node:crypto'
+import { createHash, createHmac, pbkdf2Sync, scrypt, scryptSync, timingSafeEqual } from 'node:crypto'
 import { z } from 'zod'
 import { limits } from '../limits.ts'
 import type { Clock, Random } from '../ports.ts'
@@ -18,6 +18,21 @@ export const passwordHash = z
   })
   .refine(({ algorithm, salted }) => Buffer.from(salted, 'base64').length === sizes[algorithm][0] + sizes[algorithm][1])
 export type PasswordHash = z.infer<typeof passwordHash>
+
+export const scramHashes = ['sha256', 'sha512'] as const
+export type ScramHash = (typeof scramHashes)[number]
+
+/** What a server needs to verify a SCRAM login (RFC 5802). The salt and the keys are base64. */
+export const scramKeys = z.object({
+  salt: z.base64(),
+  iterations: z.int(),
+  storedKey: z.base64(),
+  serverKey: z.base64(),
+})
+export type ScramKeys = z.infer<typeof scramKeys>
+
+/** Twice the minimum. Each client repeats this work for every connection. */
+const scramIterations = 8_192
 
 export class PasswordHasher {
   readonly #random: Random
@@ -47,6 +62,19 @@ export class PasswordHasher {
       return scryptSync(password, salt, sizes.scrypt[1])
     })
     return { algorithm: 'scrypt', salted: Buffer.concat([salt, hash]).toString('base64') }
+  }
+
+  scramKeysOf(password: string, hash: ScramHash): ScramKeys {
+    const salt = Buffer.from(this.#random.bytes(16))
+    const salted = pbkdf2Sync(password, salt, scramIterations, hash === 'sha256' ? 32 : 64, hash)
+    const keyOf = (name: string) => createHmac(hash, salted).update(name).digest()
+    const storedKey = createHash(hash).update(keyOf('Client Key')).digest('base64')
+    return {
+      salt: salt.toString('base64'),
+      iterations: scramIterations,
+      storedKey,
+      serverKey: keyOf('Server Key').toString('base64'),
+    }
   }
 
   /** Resolves with whether the password is correct. Also resolves with false if too many checks are already queued. */

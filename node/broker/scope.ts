@@ -1,6 +1,8 @@
 /** One client's access to one namespace. Every object that a scope returns validates names and checks permissions. */
 import type { Clock } from '../ports.ts'
+import { ScopeCoordinator } from './coordinator.ts'
 import { Exchanges } from './exchanges.ts'
+import { ScopeLogs } from './logs.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
 import { QueueCatalog, type SharedCatalogState } from './queue-catalog.ts'
@@ -10,6 +12,8 @@ export class Scope implements AsyncDisposable {
   readonly clock: Clock
   readonly queues: QueueCatalog
   readonly exchanges: Exchanges
+  readonly logs: ScopeLogs
+  readonly coordinator: ScopeCoordinator
   readonly #parts: BrokerParts
   readonly #guard: Guard
 
@@ -18,6 +22,8 @@ export class Scope implements AsyncDisposable {
     this.clock = parts.clock
     this.queues = new QueueCatalog(parts, guard, shared)
     this.exchanges = new Exchanges(parts, guard)
+    this.logs = new ScopeLogs(parts.logs, guard)
+    this.coordinator = new ScopeCoordinator(parts.logs, guard)
     this.#parts = parts
     this.#guard = guard
   }

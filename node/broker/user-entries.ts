@@ -8,7 +8,7 @@
 import { z } from 'zod'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
 import { NamePattern } from '../wire/name-pattern.ts'
-import { passwordHash } from './passwords.ts'
+import { passwordHash, scramHashes, scramKeys } from './passwords.ts'
 
 export const userEntries = 'user/'
 export const passwordEntries = 'password/'
@@ -22,7 +22,11 @@ export const administratorEntries = 'administrator/'
 export const userRecord = z.object({ isAdministrator: z.boolean() })
 
 /** `secret` is the plain password. It is stored only for users who may sign SQS requests. */
-export const passwordRecord = z.object({ hash: passwordHash, secret: z.string().optional() })
+export const passwordRecord = z.object({
+  hash: passwordHash,
+  secret: z.string().optional(),
+  scram: z.record(z.enum(scramHashes), scramKeys).optional(),
+})
 export type PasswordRecord = z.infer<typeof passwordRecord>
 
 // `NamePattern` throws if the pattern is invalid, and `parseValue` catches that error.

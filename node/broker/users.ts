@@ -9,7 +9,7 @@ import type { PasswordOptions, Quota, Rights, UserOptions, UserSummary, Users } 
 import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../validate.ts'
 import { NamePattern } from '../wire/name-pattern.ts'
 import { type Account, Accounts } from './accounts.ts'
-import { type PasswordHash, PasswordHasher } from './passwords.ts'
+import { type PasswordHash, PasswordHasher, type ScramHash, type ScramKeys } from './passwords.ts'
 import { quotaEntries, quotaOptions, quotasIn } from './quotas.ts'
 import {
   administratorEntries,
@@ -122,6 +122,11 @@ export class MeshUsers implements Users {
     await this.#put(entryNameOf(quotaEntries, namespace), hasLimits ? checked : undefined, 0)
   }
 
+  /** Derives the SCRAM keys for a password that is not stored in the registry. */
+  scramKeysOf(password: string, hash: ScramHash): ScramKeys {
+    return this.#hasher.scramKeysOf(password, hash)
+  }
+
   close(): void {
     this.#isClosed = true
   }
@@ -141,7 +146,11 @@ export class MeshUsers implements Users {
   async #recordOf(name: string, password: string, sqs: boolean): Promise<PasswordRecord> {
     // SQS clients send the user name inside a header in which these characters are separators.
     if (sqs && /[\s:,=]/.test(name)) throw invalidOption('sqs', 'needs a user name without spaces, `:`, `,` and `=`')
-    return { hash: await this.#hasher.hash(password), ...(sqs && { secret: password }) }
+    const scram = {
+      sha256: this.#hasher.scramKeysOf(password, 'sha256'),
+      sha512: this.#hasher.scramKeysOf(password, 'sha512'),
+    }
+    return { hash: await this.#hasher.hash(password), scram, ...(sqs && { secret: password }) }
   }
 
   async #find(name: string): Promise<Account> {

@@ -16,7 +16,7 @@ export interface Bounds {
 
 export interface BlockQuery {
   readonly offset: number
-  /** The first block is returned even if it is larger. */
+  /** The first block is returned even if it is larger, unless this is 0. */
   readonly bytesMax: number
   /** If true, reading stops at the stable offset. */
   readonly isStableOnly: boolean
@@ -54,7 +54,7 @@ export async function readBlocks(
   const bounds = boundsOf(partition)
   const { producers, chain } = partition.stored
   const { base } = chain
-  const end = offset < bounds.start ? 0 : isStableOnly ? bounds.stable : bounds.end
+  const end = offset < bounds.start || bytesMax <= 0 ? 0 : isStableOnly ? bounds.stable : bounds.end
   const data: Uint8Array[] = []
   let [next, bytes] = [offset, 0]
   for await (const found of blocksFrom(partition, offset, end, tombstones)) {

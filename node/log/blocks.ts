@@ -100,7 +100,7 @@ export class Blocks {
       const range = await this.#readFrom(replica, query)
       const isReadable = query.offset >= range.start && query.offset < (query.isStableOnly ? range.stable : range.end)
       // If readable records are missing, they are damaged on this replica.
-      if (range.data.length > 0 || !isReadable) return range
+      if (range.data.length > 0 || !isReadable || query.bytesMax <= 0) return range
     }
     return this.#logs.calls.ask(topic, readCall, query, timeoutMs)
   }

@@ -320,7 +320,7 @@ export class Logs {
     }
     const conflict = isGiven ? logConflict(name, settings, entry) : undefined
     if (conflict !== undefined) throw conflict
-    checkKeySettings(name, settings, entry)
+    if (stored === undefined) checkKeySettings(name, settings, entry)
     await this.#awaitVoters(topics)
     this.naming.forget(name)
     return { ...entry, isNew }
@@ -448,6 +448,21 @@ export class Logs {
   leaderOf(topic: TopicName): PeerId | undefined {
     const leader = this.#leaders.leaderOf(topic)
     return leader !== undefined && this.isThere(leader) ? peerOf(leader) : undefined
+  }
+
+  /** Returns the voters of a partition, as far as this peer knows without asking. */
+  votersOf(topic: TopicName): readonly ReplicaId[] {
+    return (this.#partitions.get(topic) ?? this.#leaders.remoteViews.get(topic))?.voters ?? []
+  }
+
+  /** Whether this peer had a link to the other peer, and no longer hears from it. */
+  hasLost(peer: PeerId): boolean {
+    const replica = this.#remotes?.replicaOf(peer)
+    return (
+      replica !== undefined &&
+      this.#options.presence.card(peer)?.topics.some(isLogTopic) === true &&
+      !this.isThere(replica)
+    )
   }
 
   hasOutdatedLeader(topic: TopicName): boolean {

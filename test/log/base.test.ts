@@ -6,8 +6,10 @@ import { BaseMove } from '../../node/log/base-move.ts'
 import { encodeNotes, nothingRemoved, type Removal } from '../../node/log/batch-notes.ts'
 import { Chain } from '../../node/log/chain.ts'
 import { Contents } from '../../node/log/contents.ts'
+import { type KeptPart, keptPartOf } from '../../node/log/log-part.ts'
 import type { Opening } from '../../node/log/opening.ts'
 import { beginning } from '../../node/log/position.ts'
+import { Producers } from '../../node/log/producers.ts'
 import { replicaIdOf } from '../../node/log/replica-id.ts'
 import { type BaseFiles, StoredBase } from '../../node/log/stored-base.ts'
 import type { FeedId, TopicName } from '../../node/types.ts'
@@ -103,10 +105,22 @@ test('of each key the newest record stays, and a removed key is forgotten after 
     const removal = { start: 0, keylessStart, compacted: 6, isJson: true }
     const log = { read: async (_: FeedId, seq: number) => batches[seq - 1] }
     const to = { term: 1, seq }
-    const move = new BaseMove({ topic, base: undefined, chain, log, removal, to, breathe: () => undefined })
+    const move = new BaseMove({
+      topic,
+      base: undefined,
+      chain,
+      producers: new Producers(),
+      log,
+      removal,
+      to,
+      breathe: () => undefined,
+    })
     assert.is((await move.state())?.offset, chain.endOf(to))
     const kept: number[] = []
-    for await (const { offset } of move.kept((async function* () {})())) kept.push(offset)
+    for await (const piece of move.kept((async function* () {})())) {
+      const { count, offsetOf } = keptPartOf(piece.encode(), 0) as KeptPart
+      for (let at = 0; at < count; at++) kept.push(offsetOf(at))
+    }
     return { kept, forgotten: move.forgotten }
   }
   assert.equal(await keptUpTo(3, 0), { kept: [1, 2, 3, 4], forgotten: [] })

@@ -110,6 +110,11 @@ export class ClientConnection implements OpenConnection {
     this.checkLogin()
   }
 
+  /** Cancels the login deadline of a client that needs no login. */
+  keepOpen(): void {
+    if (this.#login === undefined && !this.#isEnding) this.#timer.cancel()
+  }
+
   /** Closes the connection if its user was deleted, or no longer has access to the namespace. */
   checkLogin(): void {
     if (this.#login === undefined || this.#isEnding) return

@@ -4,6 +4,7 @@
  * loopback accepts any client.
  */
 import type { Account, Accounts } from '../../broker/accounts.ts'
+import type { ScramHash, ScramKeys } from '../../broker/passwords.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import { limits } from '../../limits.ts'
 import type { Broker } from '../contract.ts'
@@ -20,7 +21,7 @@ export interface Login {
 
 export interface Credentials {
   readonly name: string
-  /** Undefined if the client authenticated with a certificate. */
+  /** Undefined if the client has proved its name by other means, such as a certificate. */
   readonly password: string | undefined
 }
 
@@ -44,6 +45,8 @@ export class Logins {
   readonly #accounts: Accounts
   readonly #listeners = new Set<() => void>()
   readonly #unwatch: () => void
+  /** The SCRAM keys of the users from `--users`, which are expensive to derive. */
+  readonly #scramKeys = new Map<string, ScramKeys>()
   #reported = { second: 0, count: 0 }
 
   constructor(parts: LoginsParts) {
@@ -76,6 +79,24 @@ export class Logins {
     return this.#parts.passwords?.value.get(name) ?? this.#accounts.find(name)?.password?.secret
   }
 
+  /** Returns the keys for a SCRAM login. If the user has none, reports a failed login and returns undefined. */
+  scramKeysOf(name: string, hash: ScramHash, address: string): ScramKeys | undefined {
+    const { passwords, broker } = this.#parts
+    const password = passwords?.value.get(name)
+    if (password !== undefined) {
+      const key = `${hash} ${name} ${password}`
+      const keys = this.#scramKeys.get(key) ?? broker.users.scramKeysOf(password, hash)
+      this.#scramKeys.set(key, keys)
+      return keys
+    }
+    const account = this.#accounts.find(name)
+    const keys = account?.password?.scram?.[hash]
+    const reason =
+      account === undefined ? 'there is no such user' : 'the user has no SCRAM keys: set the password again'
+    if (keys === undefined) this.reportRefusal(name, address, reason)
+    return keys
+  }
+
   /** Returns the login of a user that the caller has already authenticated, or undefined for an unknown name. */
   loginOf(name: string): Login | undefined {
     const { passwords } = this.#parts
@@ -103,6 +124,7 @@ export class Logins {
   }
 
   announceChange(): void {
+    this.#scramKeys.clear()
     for (const listener of this.#listeners) listener()
   }
 

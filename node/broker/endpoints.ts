@@ -1,0 +1,69 @@
+/**
+ * Lets the peers that serve a protocol find each other, so that they can name each other to clients. Each peer writes
+ * the registry entry `endpoint/PROTOCOL/PEER`. The entry names the peer's run, so it stops counting when the peer
+ * restarts.
+ */
+import { z } from 'zod'
+import type { Presence } from '../presence/presence.ts'
+import type { Entry } from '../registry/entry.ts'
+import { type EntryKind, invalidValue, parseValue } from '../registry/kind.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { PeerId } from '../types.ts'
+
+const prefix = 'endpoint/'
+const stored = z.object({
+  address: z.string().regex(/^(\[[\da-fA-F:.]+\]|[\w.-]+):\d{1,5}$/),
+  run: z.number().optional(),
+})
+
+export const endpointKind: EntryKind = {
+  prefix,
+  isRemoval: (value) => value === '',
+  isTemporary: () => true,
+  problemOf: (_, value) => (value === '' || parseValue(stored, value) !== undefined ? undefined : invalidValue),
+}
+
+export interface EndpointsOptions {
+  readonly me: PeerId
+  readonly registry: Registry
+  readonly presence: Presence
+  /** Whether the peer seems to be running. */
+  isRunning(peer: PeerId): boolean
+  /** Sends the entry to the connected peers, and resolves when they have it. */
+  tell(entry: Entry): Promise<void>
+}
+
+export class Endpoints {
+  readonly me: PeerId
+  readonly #options: EndpointsOptions
+
+  constructor(options: EndpointsOptions) {
+    this.me = options.me
+    this.#options = options
+  }
+
+  /** `address` is `HOST:PORT`. */
+  announce(protocol: string, address: string): Promise<void> {
+    return this.#put(protocol, JSON.stringify({ address, run: this.#options.presence.self().run }))
+  }
+
+  withdraw(protocol: string): Promise<void> {
+    return this.#put(protocol, '')
+  }
+
+  /** Lists the other running peers that have announced an address for the protocol. */
+  others(protocol: string): { peer: PeerId; address: string }[] {
+    const { registry, presence, isRunning } = this.#options
+    return [...registry.names(`${prefix}${protocol}/`)].sort().flatMap((name) => {
+      const { author: peer, value } = registry.get(name) as Entry
+      const endpoint = parseValue(stored, value)
+      const isCurrent = endpoint !== undefined && peer !== this.me && endpoint.run === presence.card(peer)?.run
+      return isCurrent && isRunning(peer) ? [{ peer, address: endpoint.address }] : []
+    })
+  }
+
+  async #put(protocol: string, value: string): Promise<void> {
+    const { registry, tell } = this.#options
+    await tell(await registry.put(`${prefix}${protocol}/${this.me}`, value))
+  }
+}

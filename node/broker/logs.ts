@@ -1,0 +1,213 @@
+/** One client's access to the ordered logs of its namespace, for protocols that append and read whole batches. */
+import { limits } from '../limits.ts'
+import type { BlockQuery } from '../log/block-reads.ts'
+import type { Blocks } from '../log/blocks.ts'
+import { type PartitionKey, partitionKeyOf } from '../log/coordination/member.ts'
+import type { LogEntry } from '../log/entries.ts'
+import type { Logs } from '../log/logs.ts'
+import { peerOf } from '../log/replica-id.ts'
+import type { StoredSettings } from '../registry/topics.ts'
+import type { LogSettings, PeerId, TopicName } from '../types.ts'
+import { nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
+import { isOwn, logTopicOf } from '../wire/topic.ts'
+import type { Guard } from './parts.ts'
+import type { Right } from './permissions.ts'
+
+export { BlockRefused } from '../log/appender.ts'
+export { partitionKeyOf, placeOf } from '../log/coordination/member.ts'
+export type { CommittedOffset } from '../log/coordination/offsets.ts'
+export { type CoordinatorRefusal, CoordinatorRefused } from '../log/coordination/refusal.ts'
+export type { BlockRefusal } from '../log/producers.ts'
+
+export type LogStoredSettings = StoredSettings
+
+export interface NewLog extends Pick<LogSettings, 'partitions' | 'replicas'> {
+  readonly settings: StoredSettings
+}
+
+/** `see` is granted by any permission. */
+type Wanted = Right | 'see'
+
+/** The methods throw `BrokerError` if the user lacks a permission, whether or not the log exists. */
+export class ScopeLogs {
+  readonly #logs: Logs
+  readonly #guard: Guard
+
+  constructor(logs: Logs, guard: Guard) {
+    this.#logs = logs
+    this.#guard = guard
+  }
+
+  require(name: string, right: Wanted): void {
+    if (!this.#may(name, right)) throw this.#guard.refusal('forbidden', 'log', name)
+  }
+
+  find(name: string, right: Wanted): BrokerLog | undefined {
+    this.require(name, right)
+    const entry = this.#logs.entries.find(this.#storedNameOf(name))
+    return entry && new BrokerLog(this.#logs, this.#guard, entry)
+  }
+
+  byId(id: string, right: Wanted): BrokerLog | undefined {
+    const name = this.#nameOf(id)
+    return name === undefined ? undefined : this.find(name, right)
+  }
+
+  /** Returns the id of a log, without checking permissions. */
+  idOf(name: string): string | undefined {
+    return this.#logs.entries.find(storedNameOf(this.#guard.namespace, name) ?? '')?.id
+  }
+
+  /** Returns the name of the log with this id, if the user may see that log. */
+  nameOf(id: string): string | undefined {
+    const name = this.#nameOf(id)
+    return name !== undefined && this.#may(name, 'see') ? name : undefined
+  }
+
+  /** Lists the logs that the user may see. */
+  list(): BrokerLog[] {
+    const visible = this.#logs.entries.all().filter(({ id }) => this.nameOf(id) !== undefined)
+    return visible.map((entry) => new BrokerLog(this.#logs, this.#guard, entry))
+  }
+
+  /** Creates a log that has no key index and hashes keys as Kafka does. Resolves with undefined if the name is taken. */
+  async create(name: string, { settings: stored, ...shape }: NewLog): Promise<BrokerLog | undefined> {
+    this.require(name, 'configure')
+    const settings = { ...shape, keyHash: 'murmur2', keyIndex: false } as const
+    const { isNew, ...entry } = await this.#logs.create(this.#storedNameOf(name), {
+      settings,
+      stored,
+      isGiven: false,
+      codec: 'bytes',
+      change: {},
+    })
+    return isNew ? new BrokerLog(this.#logs, this.#guard, entry) : undefined
+  }
+
+  #may(name: string, right: Wanted): boolean {
+    const rights = right === 'see' ? (['read', 'write', 'configure'] as const) : [right]
+    return rights.some((each) => this.#guard.may(each, name))
+  }
+
+  #storedNameOf(name: string): TopicName {
+    const stored = this.#guard.storedName('log', name)
+    // A name that is too long for its namespace is stored as a hash, from which the name could not be listed.
+    if (nameOf(stored) !== name) throw this.#guard.refusal('invalid-name', 'log', name)
+    return stored
+  }
+
+  #nameOf(id: string): string | undefined {
+    const { entries } = this.#logs
+    const entry = id === '' ? undefined : entries.ofTopic(logTopicOf(id, 0))
+    if (entry === undefined || isOwn(entry.name) || entries.find(entry.name)?.id !== id) return undefined
+    return namespaceOf(entry.name) === this.#guard.namespace ? nameOf(entry.name) : undefined
+  }
+}
+
+export class BrokerLog {
+  readonly id: string
+  readonly name: string
+  readonly partitions: number
+  readonly #logs: Logs
+  readonly #guard: Guard
+  readonly #entry: LogEntry
+
+  constructor(logs: Logs, guard: Guard, entry: LogEntry) {
+    this.id = entry.id
+    this.name = nameOf(entry.name)
+    this.partitions = entry.partitions
+    this.#logs = logs
+    this.#guard = guard
+    this.#entry = entry
+  }
+
+  get settings(): StoredSettings {
+    return this.#logs.settings(this.#entry)
+  }
+
+  may(right: Right): boolean {
+    return this.#guard.may(right, this.name)
+  }
+
+  partition(number: number): BrokerPartition | undefined {
+    const require = (right: Right) => this.#guard.require(right, 'log', this.name)
+    return number >= 0 && number < this.partitions
+      ? new BrokerPartition(this.#logs, this.id, number, require)
+      : undefined
+  }
+
+  async configure(settings: StoredSettings): Promise<void> {
+    this.#guard.require('configure', 'log', this.name)
+    await this.#logs.store(this.#entry, settings)
+  }
+
+  async grow(partitions: number): Promise<void> {
+    this.#guard.require('configure', 'log', this.name)
+    await this.#logs.grow(this.#entry, partitions)
+  }
+
+  async delete(): Promise<void> {
+    this.#guard.require('configure', 'log', this.name)
+    await this.#logs.delete(this.#entry)
+  }
+}
+
+/** `Blocks` describes the methods and their errors. */
+export class BrokerPartition {
+  readonly key: PartitionKey
+  readonly #logs: Logs
+  readonly #topic: TopicName
+  readonly #require: (right: Right) => void
+
+  constructor(logs: Logs, id: string, number: number, require: (right: Right) => void) {
+    this.key = partitionKeyOf(id, number)
+    this.#logs = logs
+    this.#topic = logTopicOf(id, number)
+    this.#require = require
+  }
+
+  /** The first offset on this peer's replica, or -1 if this peer has no replica. */
+  get start(): number {
+    return this.#logs.partition(this.#topic)?.start ?? -1
+  }
+
+  /** Returns the leader and the voters, as far as this peer knows them without asking. */
+  placement(): { leader: PeerId | undefined; voters: { peer: PeerId; isThere: boolean }[] } {
+    const voters = this.#logs
+      .votersOf(this.#topic)
+      .map((voter) => ({ peer: peerOf(voter), isThere: this.#logs.isThere(voter) }))
+    return { leader: this.#logs.leaderOf(this.#topic), voters }
+  }
+
+  append(block: Uint8Array, timeoutMs: number): Promise<number> {
+    this.#require('write')
+    return this.#logs.blocks.append(this.#topic, block, timeoutMs)
+  }
+
+  read(query: BlockQuery, options: Parameters<Blocks['read']>[2]): ReturnType<Blocks['read']> {
+    this.#require('read')
+    return this.#logs.blocks.read(this.#topic, query, options)
+  }
+
+  watch(awaited: Parameters<Blocks['watch']>[1], act: () => void): () => void {
+    return this.#logs.blocks.watch(this.#topic, awaited, act)
+  }
+
+  bounds(timeoutMs: number = limits.coordinatorCallMs, isConfirmed = false): ReturnType<Blocks['bounds']> {
+    return this.#logs.blocks.bounds(this.#topic, timeoutMs, isConfirmed)
+  }
+
+  findByTime(time: number | 'latest'): ReturnType<Blocks['findByTime']> {
+    return this.#logs.blocks.findByTime(this.#topic, time, limits.confirmTimeoutMs)
+  }
+
+  removeBefore(offset: number | 'end'): ReturnType<Blocks['removeBefore']> {
+    this.#require('configure')
+    return this.#logs.blocks.removeBefore(this.#topic, offset, limits.coordinatorCallMs)
+  }
+
+  producers(): ReturnType<Blocks['producers']> {
+    this.#require('read')
+    return this.#logs.blocks.producers(this.#topic, limits.coordinatorCallMs)
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Describes the cluster to Kafka clients. Every peer that serves the protocol answers for every partition and group, so
+ * the leaders in this description are only hints that save a hop. See docs/kafka.md, "Brokers".
+ */
+import { crc32 } from 'node:zlib'
+import type { BrokerLog, NewLog } from '../../broker/logs.ts'
+import type { Scope } from '../../broker/scope.ts'
+import { limits } from '../../limits.ts'
+import type { PeerId } from '../../types.ts'
+import type { Broker } from '../contract.ts'
+import { type ListenAddress, parseHostPort } from '../http/guard.ts'
+import type { StreamEnds } from '../kit/stream.ts'
+import { settingsOf } from './configs.ts'
+import { fail } from './errors.ts'
+
+export interface ClusterOptions {
+  readonly broker: Broker
+  readonly defaultPartitions: number
+  readonly autoCreate: boolean
+}
+
+export interface Node extends Pick<ListenAddress, 'host' | 'port'> {
+  readonly nodeId: number
+}
+
+export const protocol = 'kafka'
+
+export function nodeIdOf(peer: PeerId): number {
+  return crc32(peer) & 0x7fffffff
+}
+
+export class Cluster {
+  readonly options: ClusterOptions
+  readonly nodeId: number
+  /** The address under which this peer is listed to the clients of all peers. */
+  advertised: ListenAddress | undefined
+  /** The topics that are being created automatically, by namespace and name. */
+  readonly #creating = new Map<string, Promise<unknown>>()
+
+  constructor(options: ClusterOptions) {
+    this.options = options
+    this.nodeId = nodeIdOf(options.broker.endpoints.me)
+  }
+
+  /** Lists the brokers, with this peer first. Without an advertised address, a peer lists only itself. */
+  nodes({ localHost, localPort }: StreamEnds): [Node, ...Node[]] {
+    const { broker } = this.options
+    const { nodeId, advertised } = this
+    if (advertised === undefined) return [{ nodeId, host: localHost.replace(/^::ffff:/, ''), port: localPort }]
+    const others = broker.endpoints.others(protocol).map(({ peer, address }) => {
+      return { nodeId: nodeIdOf(peer), ...parseHostPort(address, 'advertise') }
+    })
+    return [{ nodeId, ...advertised }, ...others]
+  }
+
+  /** Resolves with null while the cluster has no majority to agree on its id. */
+  async id(scope: Scope): Promise<string | null> {
+    const id = await this.#briefly(scope.coordinator.clusterId().catch(() => undefined))
+    return id === undefined ? null : Buffer.from(id).toString('base64url')
+  }
+
+  /** Creates a topic with the default settings. Throws if that takes long, and the client then asks again. */
+  async createOnFirstUse(scope: Scope, name: string): Promise<BrokerLog> {
+    const key = `${scope.namespace}\n${name}`
+    let creating = this.#creating.get(key)
+    if (creating === undefined && this.#creating.size < limits.kafkaCreatingMax) {
+      const log: NewLog = { partitions: this.options.defaultPartitions, replicas: 3, settings: settingsOf(new Map()) }
+      creating = scope.logs
+        .create(name, log)
+        .catch(() => undefined)
+        .finally(() => this.#creating.delete(key))
+      this.#creating.set(key, creating)
+    }
+    if (creating !== undefined) await this.#briefly(creating)
+    return scope.logs.find(name, 'see') ?? fail('LEADER_NOT_AVAILABLE')
+  }
+
+  async #briefly<R>(result: Promise<R>): Promise<R | undefined> {
+    const late = Promise.withResolvers<undefined>()
+    const timer = this.options.broker.clock.after(limits.kafkaMetadataMs, () => late.resolve(undefined))
+    return Promise.race([result, late.promise]).finally(() => timer.cancel())
+  }
+}

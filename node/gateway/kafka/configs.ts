@@ -1,0 +1,125 @@
+/** Translates between the configs of a Kafka topic and the settings of a log. See docs/kafka.md, "Topic configs". */
+import type { LogStoredSettings } from '../../broker/logs.ts'
+import { limits } from '../../limits.ts'
+import { fail } from './errors.ts'
+
+/** Kafka's numbers for the types of configs. */
+export const configTypes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
+
+interface Config {
+  readonly type: keyof typeof configTypes
+  readonly initial: string
+  isValid(value: string): boolean
+}
+
+const longMax = '9223372036854775807'
+const whole = (type: 'int' | 'long', initial: string | number, min = 0): Config => ({
+  type,
+  initial: String(initial),
+  isValid: (value) =>
+    /^-?\d{1,19}$/.test(value) && Number(value) >= min && (type === 'long' || Number(value) < 2 ** 31),
+})
+const oneOf = (initial: string, ...others: string[]): Config => ({
+  type: initial === 'false' ? 'boolean' : 'string',
+  initial,
+  isValid: (value) => [initial, ...others].includes(initial === 'false' ? value.toLowerCase() : value),
+})
+const anyList: Config = { type: 'list', initial: '', isValid: (value) => value.length <= 200 }
+
+export const topicConfigs: Readonly<Record<string, Config>> = {
+  'cleanup.policy': {
+    type: 'list',
+    initial: 'delete',
+    isValid: (value) => value.length <= 40 && listIn(value).every((each) => each === 'compact' || each === 'delete'),
+  },
+  'retention.ms': whole('long', 604_800_000, -1),
+  'retention.bytes': whole('long', -1, -1),
+  'min.compaction.lag.ms': whole('long', 0),
+  'max.message.bytes': whole('int', 1_048_588),
+  'message.timestamp.type': oneOf('CreateTime', 'LogAppendTime'),
+  'message.timestamp.after.max.ms': whole('long', 3_600_000),
+  // The other configs are stored and shown, but have no effect.
+  'compression.type': oneOf('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
+  'compression.gzip.level': whole('int', -1, -1),
+  'compression.lz4.level': whole('int', 9, 1),
+  'compression.zstd.level': whole('int', 3, -131_072),
+  'delete.retention.ms': whole('long', limits.logRemovalMsMin),
+  'file.delete.delay.ms': whole('long', 60_000),
+  'flush.messages': whole('long', longMax, 1),
+  'flush.ms': whole('long', longMax),
+  'follower.replication.throttled.replicas': anyList,
+  'leader.replication.throttled.replicas': anyList,
+  'index.interval.bytes': whole('int', 4_096),
+  'max.compaction.lag.ms': whole('long', longMax, 1),
+  'message.timestamp.before.max.ms': whole('long', longMax),
+  'min.cleanable.dirty.ratio': {
+    type: 'double',
+    initial: '0.5',
+    isValid: (value) => /^(0?\.\d{1,20}|0|1(\.0*)?)$/.test(value),
+  },
+  'min.insync.replicas': whole('int', 1, 1),
+  preallocate: oneOf('false', 'true'),
+  'segment.bytes': whole('int', 1_073_741_824, 1_048_576),
+  'segment.index.bytes': whole('int', 10_485_760, 4),
+  'segment.jitter.ms': whole('long', 0),
+  'segment.ms': whole('long', 604_800_000, 1),
+  'unclean.leader.election.enable': oneOf('false', 'true'),
+}
+
+export function listIn(value: string): string[] {
+  return value
+    .split(',')
+    .map((each) => each.trim())
+    .filter((each) => each !== '')
+}
+
+export function configOf(name: string): Config {
+  return (
+    (Object.hasOwn(topicConfigs, name) && topicConfigs[name]) ||
+    fail('INVALID_CONFIG', `Unknown topic config name: ${name}`)
+  )
+}
+
+/** Returns the value of a config that only this gateway interprets. */
+export function propertyOf({ properties }: LogStoredSettings, name: string): string {
+  return properties?.[name] ?? configOf(name).initial
+}
+
+/**
+ * Returns the settings for a topic with these configs, where every other config has its default. `before` are the
+ * current settings of an existing log. Throws `KafkaError` for an invalid config.
+ */
+export function settingsOf(configs: ReadonlyMap<string, string>, before: LogStoredSettings = {}): LogStoredSettings {
+  for (const [name, value] of configs)
+    if (!configOf(name).isValid(value)) fail('INVALID_CONFIG', `Invalid value ${value} for configuration ${name}`)
+  const textOf = (name: string) => configs.get(name) ?? configOf(name).initial
+  const policies = listIn(textOf('cleanup.policy'))
+  const limitOf = (name: string, min: number) => {
+    const limit = Number(textOf(name))
+    return limit < 0 || policies.length === 0 ? undefined : Math.max(min, limit)
+  }
+  const isCompacted = policies.includes('compact')
+  return {
+    ...before,
+    maxAgeMs: limitOf('retention.ms', 1_000),
+    maxBytes: limitOf('retention.bytes', 2 * limits.segmentBytesMin),
+    compact: isCompacted ? before.compact || 'bytes' : before.compact && false,
+    expiresKeys: isCompacted && policies.includes('delete'),
+    compactAfterMs: Number(textOf('min.compaction.lag.ms')),
+    properties: Object.fromEntries(configs),
+  }
+}
+
+/**
+ * Returns the configs that were set for a log. If the log's retention or compaction was changed by other means than
+ * Kafka's protocol, the result shows the current values.
+ */
+export function configsOf(settings: LogStoredSettings): Map<string, string> {
+  const configs = new Map(Object.entries(settings.properties ?? {}))
+  const implied = settingsOf(configs, settings)
+  if (implied.maxAgeMs !== settings.maxAgeMs) configs.set('retention.ms', String(Math.ceil(settings.maxAgeMs ?? -1)))
+  if (implied.maxBytes !== settings.maxBytes) configs.set('retention.bytes', String(settings.maxBytes ?? -1))
+  if (Boolean(implied.compact) !== Boolean(settings.compact))
+    configs.set('cleanup.policy', settings.compact ? 'compact' : 'delete')
+  return configs
+}

@@ -1,0 +1,99 @@
+/** Decides when a connection gets its session: immediately, by its client certificate, or after a SASL login. */
+import { BrokerError } from '../../broker/errors.ts'
+import { defaultNamespace } from '../../wire/namespace.ts'
+import type { Login, Logins } from '../kit/login.ts'
+import type { Request, Response } from './codec.ts'
+import { codes } from './errors.ts'
+import { type Mechanism, mechanismNames, mechanismOf } from './sasl.ts'
+import type { Session } from './session.ts'
+
+export interface GateParts extends Pick<Session, 'broker' | 'cluster' | 'client' | 'closed'> {
+  readonly logins: Logins
+}
+
+export class Gate {
+  readonly #parts: GateParts
+  #mechanism: Mechanism | undefined
+  session: Session | undefined
+  /** The namespace that the client uses, or will use once it is admitted. */
+  namespace = defaultNamespace
+  /** After version 0 of the handshake, the client sends its SASL messages as plain frames, without a request header. */
+  expectsRawSasl = false
+  /** If true, the connection must close after the response that it is about to send. */
+  hasRefused = false
+
+  constructor(parts: GateParts) {
+    this.#parts = parts
+  }
+
+  get admitsWithoutSasl(): boolean {
+    return this.#parts.logins.isOpen || this.#parts.client.ends.certifiedName !== undefined
+  }
+
+  /** Returns the session. A client that has not used SASL gets one if it has a certificate, or if the port is open. */
+  async admit(): Promise<Session | undefined> {
+    const { logins, client, broker } = this.#parts
+    if (this.session !== undefined || this.#mechanism !== undefined) return this.session
+    // A peer that has just started must first learn whether the cluster has users, and which topics exist.
+    await broker.users.accounts.ready()
+    const { certifiedName: name, remoteHost } = client.ends
+    if (this.admitsWithoutSasl)
+      await this.#enter(await logins.logIn({ name: name ?? '', password: undefined }, remoteHost))
+    else logins.reportRefusal('', remoteHost, 'the client did not log in with SASL')
+    return this.session
+  }
+
+  async handshake({ mechanism }: Request<'saslHandshake'>, version: number): Promise<Response<'saslHandshake'>> {
+    const { logins, client, broker } = this.#parts
+    await broker.users.accounts.ready()
+    const mechanisms = mechanismNames(logins)
+    const isLate = this.session !== undefined || this.#mechanism !== undefined
+    this.#mechanism = isLate
+      ? undefined
+      : mechanismOf(mechanism, { logins, address: client.ends.remoteHost, nonce: () => broker.randomId() })
+    this.hasRefused = this.#mechanism === undefined
+    if (this.hasRefused)
+      return { errorCode: isLate ? codes.ILLEGAL_SASL_STATE : codes.UNSUPPORTED_SASL_MECHANISM, mechanisms }
+    this.expectsRawSasl = version === 0
+    return { mechanisms }
+  }
+
+  async authenticate(message: Buffer): Promise<Response<'saslAuthenticate'> & { authBytes?: Buffer }> {
+    const refuse = (errorCode: number, errorMessage: string) => {
+      this.hasRefused = true
+      return { errorCode, errorMessage }
+    }
+    if (this.#mechanism === undefined) return refuse(codes.ILLEGAL_SASL_STATE, 'Send SaslHandshake first.')
+    const step = await this.#mechanism(message)
+    if (step === undefined)
+      return refuse(codes.SASL_AUTHENTICATION_FAILED, 'Authentication failed: Invalid username or password')
+    if (step.login !== undefined) {
+      this.#mechanism = undefined
+      this.expectsRawSasl = false
+      await this.#enter(step.login)
+      if (this.session === undefined)
+        return refuse(
+          codes.SASL_AUTHENTICATION_FAILED,
+          'The user has no permissions, or its namespace has too many connections.',
+        )
+    }
+    return { errorMessage: null, authBytes: step.reply }
+  }
+
+  /** A user works in the default namespace if it has permissions there, and otherwise in its first namespace. */
+  async #enter(login: Login | undefined): Promise<void> {
+    if (login === undefined) return
+    const { broker, client, logins } = this.#parts
+    const { user } = login
+    this.namespace = user.mayEnter(defaultNamespace) ? defaultNamespace : (user.namespaces[0] ?? defaultNamespace)
+    try {
+      const scope = broker.enter(user, this.namespace)
+      client.open(login)
+      await broker.checkConnectionQuota(this.namespace)
+      this.session = { ...this.#parts, login, scope, ends: new Map() }
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error
+      logins.reportRefusal(user.name, client.ends.remoteHost, error.message)
+    }
+  }
+}

@@ -1,0 +1,110 @@
+/** The requests that list, describe and delete consumer groups. */
+import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
+import { byTopic } from './groups.ts'
+import { bitsOf, each, type Handlers, uuidOf } from './session.ts'
+
+const authorized = bitsOf('read', 'describe', 'delete')
+const consumerMember = 1
+
+export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'consumerGroupDescribe' | 'deleteGroups'> =
+  {
+    listGroups: ({ statesFilter, typesFilter }, { session }) =>
+      attempt(async () => {
+        const [states, types] = [statesFilter, typesFilter].map(
+          (filter) => new Set(filter.map((each) => each.toLowerCase())),
+        )
+        const isIn = (filter: Set<string> | undefined, value: string) =>
+          !filter?.size || filter.has(value.toLowerCase())
+        const groups = (await session.scope.coordinator.groups()).filter(
+          ({ state, type }) => isIn(states, state) && isIn(types, type),
+        )
+        return {
+          groups: groups.map(({ group, state, type, protocolType }) => ({
+            groupId: group,
+            groupState: state,
+            groupType: type,
+            protocolType,
+          })),
+        }
+      }, ofCoordinator),
+
+    describeGroups: async ({ groups, includeAuthorizedOperations }, { session, version }) => ({
+      groups: await each([...new Set(groups)], async (groupId) => {
+        const group = await attempt(async () => {
+          const found = await session.scope.coordinator.forGroup(groupId, 'describe', {})
+          return found.type === 'classic'
+            ? found
+            : fail('GROUP_ID_NOT_FOUND', `Group ${groupId} is not a classic group.`)
+        }, ofCoordinator)
+        if (isFailure(group)) {
+          const isMissing = group.errorCode === codes.GROUP_ID_NOT_FOUND
+          return { groupId, groupState: isMissing ? 'Dead' : '', ...(!(isMissing && version < 6) && group) }
+        }
+        const isStable = group.state === 'Stable'
+        const bytesOf = (text = '') => Buffer.from(isStable ? text : '', 'base64')
+        return {
+          groupId,
+          groupState: group.state,
+          protocolType: group.protocolType,
+          protocolData: isStable ? group.protocol : '',
+          authorizedOperations: includeAuthorizedOperations ? authorized : undefined,
+          members: group.members.map(({ id, instance, client, host, protocols, assignment }) => ({
+            memberId: id,
+            groupInstanceId: instance,
+            clientId: client,
+            clientHost: host,
+            memberMetadata: bytesOf(protocols.find(({ name }) => name === group.protocol)?.metadata),
+            memberAssignment: bytesOf(assignment),
+          })),
+        }
+      }),
+    }),
+
+    consumerGroupDescribe: async ({ groupIds, includeAuthorizedOperations }, { session }) => ({
+      groups: await each([...new Set(groupIds)], async (groupId) => {
+        const { coordinator, logs } = session.scope
+        const group = await attempt(async () => {
+          const found = await coordinator.forGroup(groupId, 'describe', {})
+          return found.type === 'consumer'
+            ? found
+            : fail('GROUP_ID_NOT_FOUND', `Group ${groupId} is not a consumer group.`)
+        }, ofCoordinator)
+        if (isFailure(group)) return { groupId, ...group }
+        const assignmentOf = (keys: readonly string[]) => ({
+          topicPartitions: byTopic(keys).flatMap(({ log, partitions }) => {
+            const topicName = logs.nameOf(log)
+            return topicName === undefined ? [] : [{ topicId: uuidOf(log), topicName, partitions }]
+          }),
+        })
+        return {
+          groupId,
+          groupState: group.state,
+          groupEpoch: group.generation,
+          assignmentEpoch: group.generation,
+          assignorName: group.assignor,
+          authorizedOperations: includeAuthorizedOperations ? authorized : undefined,
+          members: group.members.map((member) => ({
+            memberId: member.id,
+            instanceId: member.instance,
+            memberEpoch: member.generation,
+            clientId: member.client,
+            clientHost: member.host,
+            subscribedTopicNames: member.names,
+            subscribedTopicRegex: member.pattern || null,
+            assignment: assignmentOf(member.partitions),
+            targetAssignment: assignmentOf(member.target),
+            memberType: consumerMember,
+          })),
+        }
+      }),
+    }),
+
+    deleteGroups: async ({ groupsNames }, { session }) => ({
+      results: await each([...new Set(groupsNames)], async (groupId) => {
+        return {
+          groupId,
+          ...(await attempt(() => session.scope.coordinator.forGroup(groupId, 'deleteGroup', {}), ofCoordinator)),
+        }
+      }),
+    }),
+  }

@@ -1,0 +1,167 @@
+/** The requests with which members join, keep and leave their consumer groups, in both of Kafka's protocols. */
+import { partitionKeyOf, placeOf } from '../../broker/logs.ts'
+import { limits } from '../../limits.ts'
+import { readStruct } from './codec.ts'
+import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
+import { type Call, each, type Handlers, logIdOf, type Session, uuidOf } from './session.ts'
+import { MalformedRequest, Reader } from './wire.ts'
+
+/** The beginnings of the member data of Kafka's consumers. Later versions only add fields. */
+const subscription = { version: 'int16', topics: '[]string' } as const
+const assignment = { version: 'int16', topics: ['[]', { name: 'string', partitions: '[]int32' }] } as const
+
+export const groupHandlers: Handlers<
+  'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | 'consumerGroupHeartbeat'
+> = {
+  async joinGroup(request, call) {
+    const { session, version } = call
+    const { memberId, groupInstanceId, sessionTimeoutMs: sessionMs, protocolType } = request
+    const rebalanceMs = request.rebalanceTimeoutMs < 0 ? sessionMs : request.rebalanceTimeoutMs
+    const joined = await attempt(() => {
+      if (sessionMs < limits.kafkaSessionMsMin || sessionMs > limits.kafkaSessionMsMax) fail('INVALID_SESSION_TIMEOUT')
+      const topics =
+        protocolType === 'consumer'
+          ? parsed(() => readStruct(subscription, new Reader(request.protocols[0]?.metadata ?? Buffer.alloc(0))).topics)
+          : []
+      const join = {
+        ...infoOf(call, memberId, groupInstanceId),
+        newId: `${(groupInstanceId ?? call.clientId).slice(0, limits.servedNameCharsMax)}-${session.broker.randomId()}`,
+        confirmsId: version >= 4,
+        sessionMs,
+        rebalanceMs,
+        protocolType,
+        protocols: request.protocols.map(({ name, metadata }) => ({ name, metadata: metadata.toString('base64') })),
+        logs: topics.flatMap((name) => session.scope.logs.idOf(name) ?? []),
+      }
+      return session.scope.coordinator.forGroup(request.groupId, 'join', join, rebalanceMs + limits.coordinatorCallMs)
+    }, ofCoordinator)
+    if (isFailure(joined)) return { errorCode: joined.errorCode, memberId, protocolName: null }
+    if (joined.generation < 0) return { errorCode: codes.MEMBER_ID_REQUIRED, memberId: joined.id, protocolName: null }
+    // Before version 9, the only way to keep a returning leader from assigning is to tell it that it is not the leader.
+    const hidesLeader = joined.keepsAssignment === true && version < 9
+    return {
+      generationId: joined.generation,
+      protocolType: joined.protocolType,
+      protocolName: joined.protocol,
+      leader: hidesLeader ? `${joined.leader}-before` : joined.leader,
+      skipAssignment: joined.keepsAssignment,
+      memberId: joined.id,
+      members: (hidesLeader ? [] : joined.members).map(({ id, instance, metadata }) => {
+        return { memberId: id, groupInstanceId: instance, metadata: Buffer.from(metadata, 'base64') }
+      }),
+    }
+  },
+
+  async syncGroup(request, { session }) {
+    const { memberId: id, groupInstanceId: instance, generationId: generation, protocolType } = request
+    const shares = request.assignments.map((share) => {
+      return {
+        id: share.memberId,
+        assignment: share.assignment.toString('base64'),
+        partitions: partitionsIn(session, share.assignment),
+      }
+    })
+    const sync = { id, instance, generation, protocolType, protocol: request.protocolName, shares }
+    const synced = await attempt(
+      () => session.scope.coordinator.forGroup(request.groupId, 'sync', sync, limits.kafkaSessionMsMax),
+      ofCoordinator,
+    )
+    if (isFailure(synced)) return synced
+    return {
+      protocolType: synced.protocolType,
+      protocolName: synced.protocol,
+      assignment: Buffer.from(synced.assignment, 'base64'),
+    }
+  },
+
+  heartbeat: ({ groupId, memberId: id, groupInstanceId: instance, generationId: generation }, { session }) =>
+    attempt(
+      () => session.scope.coordinator.forGroup(groupId, 'heartbeat', { id, instance, generation }),
+      ofCoordinator,
+    ),
+
+  async leaveGroup({ groupId, memberId, members }, { session, version }) {
+    const leave = (id: string, instance: string | null) =>
+      attempt(() => session.scope.coordinator.forGroup(groupId, 'leave', { id, instance }), ofCoordinator)
+    if (version < 3) return leave(memberId, null)
+    const results = await each(members, async (member) => ({
+      errorCode: 0,
+      ...member,
+      ...(await leave(member.memberId, member.groupInstanceId)),
+    }))
+    const ofMembers: number[] = [0, codes.UNKNOWN_MEMBER_ID, codes.FENCED_INSTANCE_ID]
+    const ofGroup = results.find(({ errorCode }) => !ofMembers.includes(errorCode))
+    return ofGroup === undefined ? { members: results } : { errorCode: ofGroup.errorCode }
+  },
+
+  async consumerGroupHeartbeat(request, call) {
+    const { coordinator, logs } = call.session.scope
+    const { memberEpoch: generation, subscribedTopicNames: names, subscribedTopicRegex: pattern } = request
+    const memberId = request.memberId || (generation === 0 && call.version === 0 ? call.session.broker.randomId() : '')
+    const answer = await attempt(
+      () => {
+        if (memberId === '') fail('INVALID_REQUEST', 'the member id is empty')
+        if (generation === 0 && (request.rebalanceTimeoutMs < 0 || (names === null && pattern === null)))
+          fail('INVALID_REQUEST', 'the first heartbeat must have a rebalance timeout and a subscription')
+        for (const name of names ?? []) logs.require(name, 'see')
+        return coordinator.forGroup(request.groupId, 'beat', {
+          ...infoOf(call, memberId, request.instanceId),
+          generation,
+          names,
+          pattern,
+          readable: coordinator.readable,
+          rebalanceMs: request.rebalanceTimeoutMs < 0 ? null : request.rebalanceTimeoutMs,
+          assignor: request.serverAssignor,
+          owned:
+            request.topicPartitions?.flatMap(({ topicId, partitions }) =>
+              partitions.map((at) => partitionKeyOf(logIdOf(topicId), at)),
+            ) ?? null,
+        })
+      },
+      { ...ofCoordinator, INCONSISTENT_GROUP_PROTOCOL: 'GROUP_ID_NOT_FOUND' },
+    )
+    if (isFailure(answer)) return answer
+    const topicPartitions =
+      answer.partitions &&
+      byTopic(answer.partitions).map(({ log, partitions }) => ({ topicId: uuidOf(log), partitions }))
+    return {
+      memberId,
+      memberEpoch: answer.generation,
+      heartbeatIntervalMs: answer.intervalMs,
+      assignment: topicPartitions && { topicPartitions },
+    }
+  },
+}
+
+/** Groups partitions by the id of their log. */
+export function byTopic(keys: readonly string[]): { log: string; partitions: number[] }[] {
+  const places = Map.groupBy(keys.map(placeOf), ({ log }) => log)
+  return [...places].map(([log, all]) => ({
+    log,
+    partitions: all.map(({ partition }) => partition).sort((a, b) => a - b),
+  }))
+}
+
+function infoOf({ session, clientId }: Call, id: string, instance: string | null) {
+  if (Math.max(id.length, instance?.length ?? 0) > limits.kafkaNameCharsMax)
+    fail('INVALID_REQUEST', 'a member id is too long')
+  const client = clientId.slice(0, limits.kafkaNameCharsMax)
+  return { id, instance, client, host: `/${session.client.ends.remoteHost}`, peer: session.broker.endpoints.me }
+}
+
+function partitionsIn({ scope }: Session, bytes: Buffer): string[] {
+  return parsed(() => readStruct(assignment, new Reader(bytes)).topics).flatMap(({ name, partitions }) => {
+    const log = scope.logs.idOf(name)
+    return log === undefined ? [] : partitions.map((partition) => partitionKeyOf(log, partition))
+  })
+}
+
+/** Returns no items for data in another format, such as that of Kafka Connect. */
+function parsed<T>(parse: () => readonly T[]): readonly T[] {
+  try {
+    return parse()
+  } catch (error) {
+    if (error instanceof MalformedRequest) return []
+    throw error
+  }
+}

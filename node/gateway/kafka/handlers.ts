@@ -1,0 +1,52 @@
+/** The table of requests that a client may send after its login, and the versions that the peer advertises. */
+import { aclHandlers } from './acls.ts'
+import { apis } from './apis.ts'
+import type { ApiName, Response } from './codec.ts'
+import { configAdminHandlers } from './config-admin.ts'
+import { fetchHandlers } from './fetch.ts'
+import { groupAdminHandlers } from './group-admin.ts'
+import { groupHandlers } from './groups.ts'
+import { metadataHandlers } from './metadata.ts'
+import { offsetHandlers } from './offsets.ts'
+import { produceHandlers } from './produce.ts'
+import type { Handlers } from './session.ts'
+import { topicAdminHandlers } from './topic-admin.ts'
+import { transactionHandlers } from './transactions.ts'
+
+export type SessionApi = Exclude<ApiName, 'apiVersions' | 'saslHandshake' | 'saslAuthenticate'>
+
+export const handlers: Handlers<SessionApi> = {
+  ...metadataHandlers,
+  ...produceHandlers,
+  ...fetchHandlers,
+  ...groupHandlers,
+  ...offsetHandlers,
+  ...transactionHandlers,
+  ...groupAdminHandlers,
+  ...topicAdminHandlers,
+  ...configAdminHandlers,
+  ...aclHandlers,
+}
+
+export const apiNames: ReadonlyMap<number, ApiName> = new Map(
+  Object.entries(apis).map(([name, { key }]) => [key, name as ApiName]),
+)
+
+/** Clients use KIP-848 and KIP-890 only if the cluster announces these features. */
+const features = [
+  { name: 'group.version', level: 1 },
+  { name: 'transaction.version', level: 2 },
+]
+
+export const versions: Response<'apiVersions'> = {
+  // Like Kafka, advertise `Produce` from version 0. Otherwise librdkafka turns compression off. No client that can read
+  // from a peer sends those versions.
+  apiKeys: Object.values(apis).map(({ key, min, max }) => ({
+    apiKey: key,
+    minVersion: key === apis.produce.key ? 0 : min,
+    maxVersion: max,
+  })),
+  supportedFeatures: features.map(({ name, level }) => ({ name, minVersion: 1, maxVersion: level })),
+  finalizedFeaturesEpoch: 1,
+  finalizedFeatures: features.map(({ name, level }) => ({ name, minVersionLevel: level, maxVersionLevel: level })),
+}

@@ -1,0 +1,152 @@
+/** The requests that commit, fetch and delete the offsets of groups. */
+import { type CommittedOffset, placeOf } from '../../broker/logs.ts'
+import { limits } from '../../limits.ts'
+import type { Request } from './codec.ts'
+import { attempt, codes, type Failure, fail, isFailure, ofCoordinator, type Replacements } from './errors.ts'
+import { byTopic } from './groups.ts'
+import { each, type Handlers, partitionOf, type Session, topicOf } from './session.ts'
+import { ofTransactions } from './transactions.ts'
+
+type Asked = readonly { name: string; partitionIndexes: readonly number[] }[]
+
+/** From this version on, committing offsets adds them to the producer's transaction (KIP-890). */
+const implicitAddFrom = 5
+
+export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offsetFetch' | 'offsetDelete'> = {
+  offsetCommit({ groupId, topics, ...request }, { session, version }) {
+    const member = {
+      id: request.memberId,
+      instance: request.groupInstanceId,
+      generation: request.generationIdOrMemberEpoch,
+    }
+    const replacements: Replacements = {
+      ...ofCoordinator,
+      ...(version < 9 && { STALE_MEMBER_EPOCH: 'UNSUPPORTED_VERSION' }),
+    }
+    return commit(session, topics, (offsets) =>
+      attempt(() => session.scope.coordinator.forGroup(groupId, 'commit', { member, offsets }), replacements),
+    )
+  },
+
+  txnOffsetCommit({ groupId, topics, transactionalId, ...request }, { session, version }) {
+    const member = { id: request.memberId, instance: request.groupInstanceId, generation: request.generationId }
+    const sent = {
+      member,
+      producer: request.producerId,
+      epoch: request.producerEpoch,
+      adds: version >= implicitAddFrom,
+    }
+    return commit(session, topics, (offsets) => {
+      const act = () => session.scope.coordinator.commitInTransaction(transactionalId, groupId, { ...sent, offsets })
+      return attempt(act, { ...ofTransactions(false), CONCURRENT_TRANSACTIONS: 'COORDINATOR_NOT_AVAILABLE' })
+    })
+  },
+
+  async offsetFetch({ groupId, topics, groups, requireStable }, { session, version }) {
+    const fetchOf = (group: string, asked: Asked | null) =>
+      attempt(() => committedOf(session, group, asked, requireStable), ofCoordinator)
+    if (version >= 8)
+      return {
+        groups: await each(groups, async (group) => ({
+          groupId: group.groupId,
+          ...(await fetchOf(group.groupId, group.topics)),
+        })),
+      }
+    const found = await fetchOf(groupId, topics)
+    if (!isFailure(found) || version >= 2) return found
+    // Version 1 has no error for the whole group.
+    const partitionsOf = (numbers: readonly number[]) =>
+      numbers.map((partitionIndex) => ({ ...found, partitionIndex, committedOffset: -1 }))
+    return {
+      topics: topics?.map(({ name, partitionIndexes }) => ({ name, partitions: partitionsOf(partitionIndexes) })),
+    }
+  },
+
+  offsetDelete: ({ groupId, topics }, { session }) =>
+    attempt(async () => {
+      const found = await each(topics, ({ name, partitions }) =>
+        each(partitions, ({ partitionIndex }) =>
+          attempt(() => partitionOf(topicOf(session, { name }, 'read'), partitionIndex)),
+        ),
+      )
+      const partitions = found.flat().flatMap((partition) => (isFailure(partition) ? [] : partition.key))
+      const { inUse } = await session.scope.coordinator.forGroup(groupId, 'deleteOffsets', { partitions })
+      const codeOf = (partition: { key: string } | Failure) =>
+        isFailure(partition)
+          ? partition.errorCode
+          : inUse.includes(placeOf(partition.key).log)
+            ? codes.GROUP_SUBSCRIBED_TO_TOPIC
+            : 0
+      return {
+        topics: topics.map(({ name, partitions }, topic) => ({
+          name,
+          partitions: partitions.map(({ partitionIndex }, at) => ({
+            partitionIndex,
+            errorCode: codeOf(found[topic]?.[at] as Failure),
+          })),
+        })),
+      }
+    }, ofCoordinator),
+}
+
+/** Validates each offset, stores the valid offsets together, and returns the result for each partition. */
+async function commit(
+  session: Session,
+  topics: Request<'txnOffsetCommit'>['topics'],
+  store: (offsets: CommittedOffset[]) => Promise<object>,
+) {
+  const checked = await each(topics, ({ name, partitions }) =>
+    each(partitions, ({ partitionIndex, committedOffset: offset, committedMetadata }) =>
+      attempt((): CommittedOffset => {
+        const { key } = partitionOf(topicOf(session, { name }, 'read'), partitionIndex)
+        const metadata = committedMetadata ?? ''
+        return metadata.length > limits.kafkaOffsetMetadataMax
+          ? fail('OFFSET_METADATA_TOO_LARGE')
+          : { partition: key, offset, metadata }
+      }),
+    ),
+  )
+  const valid = new Map(
+    checked.flat().flatMap((offset) => (isFailure(offset) ? [] : [[offset.partition, offset] as const])),
+  )
+  const stored = valid.size === 0 ? {} : await store([...valid.values()])
+  return {
+    topics: topics.map(({ name, partitions }, topic) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }, at) => {
+        return { partitionIndex, errorCode: [checked[topic]?.[at] ?? {}, stored].find(isFailure)?.errorCode }
+      }),
+    })),
+  }
+}
+
+/** `asked` null means all partitions for which the group has offsets. */
+async function committedOf(session: Session, group: string, asked: Asked | null, isStableOnly: boolean) {
+  const { logs, coordinator } = session.scope
+  const keyOf = (name: string, number: number) => `${logs.idOf(name)}.${number}`
+  const partitions = asked && [
+    ...new Set(asked.flatMap(({ name, partitionIndexes }) => partitionIndexes.map((number) => keyOf(name, number)))),
+  ]
+  const answer = await coordinator.forGroup(group, 'offsets', { partitions })
+  const offsets = new Map(answer.offsets.map((each) => [each.partition, each]))
+  const pending = new Set(isStableOnly ? answer.pending : [])
+  const all = () =>
+    byTopic([...offsets.keys()]).flatMap(({ log, partitions: partitionIndexes }) => {
+      const name = logs.nameOf(log)
+      return name === undefined ? [] : [{ name, partitionIndexes }]
+    })
+  const topics = await each(asked ?? all(), async ({ name, partitionIndexes }) => {
+    const allowed = await attempt(() => {
+      logs.require(name, 'see')
+      return {}
+    })
+    const partitionOf = (partitionIndex: number) => {
+      const key = keyOf(name, partitionIndex)
+      const errorCode = isFailure(allowed) ? allowed.errorCode : pending.has(key) ? codes.UNSTABLE_OFFSET_COMMIT : 0
+      const { offset = -1, metadata = '' } = (errorCode === 0 && offsets.get(key)) || {}
+      return { partitionIndex, committedOffset: offset, metadata, errorCode }
+    }
+    return { name, partitions: partitionIndexes.map(partitionOf) }
+  })
+  return { topics }
+}

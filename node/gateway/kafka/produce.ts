@@ -1,0 +1,128 @@
+/** The `Produce` request. Each batch is validated, and then appended to its partition unchanged. */
+import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
+import { limits } from '../../limits.ts'
+import { type BlockHeader, blockHeaderOf, checkBlock, setBlockTime, setBlockTransaction } from '../../wire/block.ts'
+import type { Request } from './codec.ts'
+import { propertyOf } from './configs.ts'
+import { attempt, codes, type Failure, fail, isFailure, type Replacements } from './errors.ts'
+import { type Call, each, type Handlers, partitionOf, topicOf } from './session.ts'
+
+interface Checked {
+  readonly partition: BrokerPartition
+  readonly block: Buffer
+  readonly header: BlockHeader
+  /** -1 unless the topic replaces the producer's times. */
+  readonly logAppendTimeMs: number
+}
+
+type Outcome = Checked | Failure
+
+const zstdFrom = 7
+/** From this version on, writing to a partition adds that partition to the producer's transaction (KIP-890). */
+const implicitAddFrom = 12
+
+/** The batch has not been appended, so these codes make the producer either try again or give up its transaction. */
+const ofVerification: Replacements = {
+  NOT_LEADER_OR_FOLLOWER: 'NOT_ENOUGH_REPLICAS',
+  REQUEST_TIMED_OUT: 'NOT_ENOUGH_REPLICAS',
+  CONCURRENT_TRANSACTIONS: 'NOT_ENOUGH_REPLICAS',
+  PRODUCER_FENCED: 'INVALID_PRODUCER_EPOCH',
+}
+
+export const produceHandlers: Handlers<'produce'> = {
+  async produce(request, call) {
+    const { session, release } = call
+    const { acks, topicData } = request
+    const checked: Outcome[] = []
+    for (const topic of topicData)
+      for (const { index, records } of topic.partitionData) {
+        const check = () => {
+          if (acks < -1 || acks > 1) fail('INVALID_REQUIRED_ACKS')
+          return checkedOf(topicOf(session, topic, 'write'), index, records, call)
+        }
+        checked.push(await attempt(check))
+        await session.scope.clock.breathe()
+      }
+    const verified = await inTransaction(checked, request, call)
+    const timeoutMs = Math.min(Math.max(request.timeoutMs, limits.kafkaProduceMsMin), limits.confirmTimeoutMs)
+    const appending = verified.map((outcome) => appendedOf(outcome, timeoutMs))
+    // The batches are now in the order of their partitions, so the next request cannot overtake them.
+    release()
+    const results = await Promise.all(appending)
+    if (acks === 0) {
+      // The producer reads no responses. Like Kafka, close the connection to make it refresh its metadata.
+      if (results.some(isFailure)) session.client.end()
+      return undefined
+    }
+    let at = 0
+    const responses = await each(topicData, ({ name, topicId, partitionData }) => {
+      return { name, topicId, partitionResponses: partitionData.map(({ index }) => ({ index, ...results[at++] })) }
+    })
+    return { responses }
+  },
+}
+
+function checkedOf(log: BrokerLog, index: number, block: Buffer | null, { session, version }: Call): Checked {
+  const partition = partitionOf(log, index)
+  const { settings } = log
+  const bytesMax = Math.min(Number(propertyOf(settings, 'max.message.bytes')), limits.logBatchBytesMax)
+  if (block === null || block.length === 0) fail('INVALID_RECORD', 'the request has no batch for the partition')
+  if (block.length > bytesMax)
+    fail('MESSAGE_TOO_LARGE', `the batch has ${block.length} bytes, and the topic allows ${bytesMax}`)
+  const { timeMax, hasKeys } = checkBlock(block)
+  if (settings.compact && !hasKeys) fail('INVALID_RECORD', 'a compacted topic accepts only records with a key')
+  const now = Math.floor(session.scope.clock.now())
+  const isAppendTime = propertyOf(settings, 'message.timestamp.type') === 'LogAppendTime'
+  if (!isAppendTime && timeMax - now > Number(propertyOf(settings, 'message.timestamp.after.max.ms')))
+    fail('INVALID_TIMESTAMP', `the timestamp ${timeMax} is too far in the future`)
+  setBlockTime(block, isAppendTime ? now : timeMax, isAppendTime)
+  const header = blockHeaderOf(block)
+  if (header.compression === 'zstd' && version < zstdFrom) fail('UNSUPPORTED_COMPRESSION_TYPE')
+  return { partition, block, header, logAppendTimeMs: isAppendTime ? now : -1 }
+}
+
+/**
+ * Asks the coordinator which transaction the transactional batches belong to, and writes its number into them. A leader
+ * can then refuse a delayed batch whose transaction has ended.
+ */
+async function inTransaction(
+  outcomes: Outcome[],
+  { transactionalId }: Request<'produce'>,
+  { session, version }: Call,
+): Promise<Outcome[]> {
+  const batches = outcomes.filter(
+    (outcome): outcome is Checked => !isFailure(outcome) && outcome.header.isTransactional,
+  )
+  if (batches[0] === undefined) return outcomes
+  const { producer, epoch } = batches[0].header
+  const verified = await attempt(() => {
+    if (transactionalId === null) fail('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'the request has no transactional id')
+    if (batches.some(({ header }) => header.producer !== producer || header.epoch !== epoch))
+      fail('INVALID_RECORD', 'the batches of a request are from different producers')
+    const partitions = batches.map(({ partition }) => partition.key)
+    return session.scope.coordinator.forTransaction(transactionalId, 'addPartitions', {
+      producer,
+      epoch,
+      partitions,
+      adds: version >= implicitAddFrom,
+    })
+  }, ofVerification)
+  if (isFailure(verified))
+    return outcomes.map((outcome) => (isFailure(outcome) || !outcome.header.isTransactional ? outcome : verified))
+  for (const { block } of batches) setBlockTransaction(block, verified.transaction)
+  return outcomes
+}
+
+async function appendedOf(outcome: Outcome, timeoutMs: number): Promise<Partial<Failure> & { baseOffset: number }> {
+  if (isFailure(outcome)) return { ...outcome, baseOffset: -1 }
+  const { partition, block, logAppendTimeMs } = outcome
+  const appended = await attempt(async () => ({
+    baseOffset: await partition.append(block, timeoutMs),
+    logAppendTimeMs,
+    logStartOffset: partition.start,
+  }))
+  if (!isFailure(appended)) return appended
+  // Clients take an unknown error for a definite failure, but the batch may have been stored.
+  const isUnknown = appended.errorCode === codes.UNKNOWN_SERVER_ERROR
+  return { ...appended, ...(isUnknown && { errorCode: codes.REQUEST_TIMED_OUT }), baseOffset: -1 }
+}

@@ -1,0 +1,99 @@
+/**
+ * A Kafka-compatible server, which lets applications written for Kafka use the logs of a peer. See docs/kafka.md.
+ *
+ * `connection.ts` reads requests with `codec.ts`, and `gate.ts` logs the client in. `handlers.ts` lists the handlers,
+ * which translate each request into calls of `broker/logs.ts` and `broker/coordinator.ts`.
+ */
+import { z } from 'zod'
+import { GrapevineError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
+import type { Peer } from '../../types.ts'
+import { Access, type AccessOptions } from '../access.ts'
+import { brokerOf } from '../contract.ts'
+import { isLoopback, parseHostPort } from '../http/guard.ts'
+import { Listener } from '../kit/listener.ts'
+import { Cluster, protocol } from './cluster.ts'
+import { Connection } from './connection.ts'
+
+export interface KafkaOptions extends Partial<AccessOptions> {
+  /** The peer to serve, which must run in this process. */
+  peer: Peer
+  /**
+   * The address at which clients reach this peer, as `HOST:PORT`, or as `HOST` for the port that it listens on. Clients
+   * learn all peers that have this option, and fail over between them. By default, a peer lists only itself.
+   */
+  advertise?: string | undefined
+  /** The number of partitions of a topic that is created without a number. Default: 1. */
+  partitions?: number | undefined
+  /** Whether a topic is created when a client first uses it. Default: true. */
+  autoCreate?: boolean | undefined
+}
+
+export interface KafkaServer extends AsyncDisposable {
+  /** The address that the server listens on, as `HOST:PORT`. Use it as the bootstrap server of a client. */
+  readonly address: string
+  /** `kafka://HOST:PORT` or `kafkas://HOST:PORT`. */
+  readonly endpoint: string
+  /** Closes the server and all of its connections. The peer keeps running. */
+  close(): Promise<void>
+}
+
+/**
+ * Starts a Kafka server. Throws `InvalidOption` if an option or a file is invalid, or if the address is not a loopback
+ * address and users or a certificate are missing. Throws `ListenFailed` if the address is in use.
+ */
+export async function serveKafka(options: KafkaOptions): Promise<KafkaServer> {
+  const { listener, cluster } = await openKafka(options)
+  const { endpoints } = brokerOf(options.peer, protocol)
+  const close = async () => {
+    if (cluster.advertised !== undefined) await endpoints.withdraw(protocol).catch(() => undefined)
+    await listener.close()
+  }
+  try {
+    const where = await listener.listen()
+    const { advertise } = options
+    if (advertise !== undefined) {
+      const address = /:\d+$/.test(advertise)
+        ? advertise
+        : `${advertise}:${parseHostPort(where.address, 'listen').port}`
+      cluster.advertised = parseHostPort(address, 'advertise')
+      await endpoints.announce(protocol, address)
+    }
+    return { ...where, close, [Symbol.asyncDispose]: close }
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+/** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
+export async function openKafka(options: KafkaOptions): Promise<{ listener: Listener; cluster: Cluster }> {
+  const { peer, listen = '127.0.0.1:9092', users, tls, partitions: defaultPartitions = 1, autoCreate = true } = options
+  if (!z.int().min(1).max(limits.logPartitionsMax).safeParse(defaultPartitions).success)
+    throw invalid(
+      'partitions',
+      `the default number of partitions must be a whole number from 1 to ${limits.logPartitionsMax}`,
+    )
+  const broker = brokerOf(peer, protocol)
+  const access = await Access.open('Kafka', { listen, users, tls }, broker)
+  if (access.certificate === undefined && !isLoopback(access.where.host)) {
+    access.close()
+    throw invalid(
+      'tls',
+      `Kafka cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`,
+    )
+  }
+  const cluster = new Cluster({ broker, defaultPartitions, autoCreate })
+  const { logins } = access
+  const listener = new Listener({
+    protocol,
+    broker,
+    access,
+    converse: (client) => new Connection({ client, broker, cluster, logins }),
+  })
+  return { listener, cluster }
+}
+
+function invalid(option: string, sentence: string): GrapevineError<'InvalidOption'> {
+  return new GrapevineError('InvalidOption', sentence, { option })
+}

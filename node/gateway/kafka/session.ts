@@ -1,0 +1,91 @@
+/** The state that the request handlers of one connection share, and the lookup of topics. */
+import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
+import type { Right } from '../../broker/permissions.ts'
+import type { Scope } from '../../broker/scope.ts'
+import type { Broker } from '../contract.ts'
+import type { ClientConnection } from '../kit/connection.ts'
+import type { Login } from '../kit/login.ts'
+import type { Cluster } from './cluster.ts'
+import { type ApiName, noUuid, type Request, type Response } from './codec.ts'
+import { fail } from './errors.ts'
+
+export interface Session {
+  readonly broker: Broker
+  readonly cluster: Cluster
+  readonly client: ClientConnection
+  readonly login: Login
+  readonly scope: Scope
+  /** Aborts when the connection closes. */
+  readonly closed: AbortSignal
+  /** For each partition that the client has fetched, the offset at which its leader said that it ends. */
+  readonly ends: Map<string, number>
+}
+
+export interface Call {
+  readonly session: Session
+  readonly version: number
+  readonly clientId: string
+  /** Lets the connection begin its next request before this request has its response. */
+  release(): void
+}
+
+/** Each handler resolves with the response, or with undefined if the client expects no response. */
+export type Handlers<A extends ApiName> = {
+  readonly [Name in A]: (request: Request<Name>, call: Call) => Promise<Response<Name> | undefined> | Response<Name>
+}
+
+/** A topic's UUID is this prefix and the id of its log. */
+const uuidPrefix = Buffer.from('grapevin').toString('hex')
+
+export function uuidOf(logId: string): string {
+  return uuidPrefix + logId
+}
+
+export function logIdOf(uuid: string): string {
+  return uuid.startsWith(uuidPrefix) ? uuid.slice(uuidPrefix.length) : ''
+}
+
+export function isTopicName(name: string): boolean {
+  return /^[A-Za-z0-9._-]{1,249}$/.test(name) && name !== '.' && name !== '..'
+}
+
+/** Names a topic. Later versions of several requests use the UUID instead of the name. */
+export interface TopicRef {
+  readonly name?: string | null
+  readonly topicId?: string
+}
+
+/** Finds a topic on which the user has the permission. `see` accepts any permission. */
+export function topicOf({ scope }: Session, { name, topicId = noUuid }: TopicRef, right: Right | 'see'): BrokerLog {
+  if (topicId !== noUuid) return scope.logs.byId(logIdOf(topicId), right) ?? fail('UNKNOWN_TOPIC_ID')
+  const log = name && isTopicName(name) ? scope.logs.find(name, right) : undefined
+  return log ?? fail('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
+}
+
+export function partitionOf(log: BrokerLog, number: number): BrokerPartition {
+  return log.partition(number) ?? fail('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
+}
+
+/** Calls `answer` for all items at once, and resolves with the results in order. */
+export function each<I, R>(items: readonly I[], answer: (item: I) => Promise<R> | R): Promise<R[]> {
+  return Promise.all(items.map(answer))
+}
+
+/** Kafka's numbers for the operations of access control lists. */
+export const operations = {
+  all: 2,
+  read: 3,
+  write: 4,
+  create: 5,
+  delete: 6,
+  alter: 7,
+  describe: 8,
+  describeConfigs: 10,
+  alterConfigs: 11,
+  idempotentWrite: 12,
+} as const
+
+/** Encodes a set of operations as bits, for the fields `authorizedOperations`. */
+export function bitsOf(...names: (keyof typeof operations | false)[]): number {
+  return names.reduce((bits, name) => (name === false ? bits : bits | (1 << operations[name])), 0)
+}

@@ -1,0 +1,119 @@
+/** The requests that create, grow, trim and delete topics. */
+import { limits } from '../../limits.ts'
+import { noUuid, type Request } from './codec.ts'
+import { describeConfigs } from './config-admin.ts'
+import { settingsOf } from './configs.ts'
+import { attempt, fail, isFailure, ofAdministration } from './errors.ts'
+import { each, type Handlers, isTopicName, partitionOf, type Session, topicOf, uuidOf } from './session.ts'
+
+type NewTopic = Request<'createTopics'>['topics'][number]
+
+const noMessage = { errorMessage: null }
+
+export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'createPartitions' | 'deleteRecords'> = {
+  createTopics: async ({ topics, validateOnly }, { session }) => ({
+    topics: await eachOnce(topics, async (topic) => ({
+      ...noMessage,
+      ...(await create(session, topic, validateOnly)),
+    })),
+  }),
+
+  async deleteTopics({ topics, topicNames }, { session }) {
+    const refs = [...topics, ...[...new Set(topicNames)].map((name) => ({ name, topicId: noUuid }))]
+    const remove = async (ref: (typeof refs)[number]) => {
+      const log = topicOf(session, ref, 'configure')
+      await log.delete()
+      return { name: log.name, topicId: uuidOf(log.id) }
+    }
+    return {
+      responses: await each(refs, async (ref) => ({ ...ref, ...(await attempt(() => remove(ref), ofAdministration)) })),
+    }
+  },
+
+  createPartitions: async ({ topics, validateOnly }, { session }) => ({
+    results: await eachOnce(topics, async ({ name, count, assignments }) => {
+      const log = topicOf(session, { name }, 'configure')
+      if (count <= log.partitions)
+        fail('INVALID_PARTITIONS', `The topic ${name} currently has ${log.partitions} partition(s), and can only grow.`)
+      checkPartitions(count)
+      if (assignments !== null && assignments.length !== count - log.partitions)
+        fail('INVALID_REPLICA_ASSIGNMENT', 'Each new partition needs one assignment.')
+      if (!validateOnly) await log.grow(count)
+      return {}
+    }),
+  }),
+
+  deleteRecords: async ({ topics }, { session }) => ({
+    topics: await each(topics, async ({ name, partitions }) => ({
+      name,
+      partitions: await each(partitions, async ({ partitionIndex, offset }) => {
+        const removed = await attempt(async () => {
+          const log = topicOf(session, { name }, 'configure')
+          const partition = partitionOf(log, partitionIndex)
+          if (log.settings.compact && !log.settings.expiresKeys) fail('POLICY_VIOLATION')
+          if (offset < -1) fail('OFFSET_OUT_OF_RANGE')
+          const { start } = await partition.removeBefore(offset === -1 ? 'end' : offset)
+          return start < offset ? fail('OFFSET_OUT_OF_RANGE') : { lowWatermark: start }
+        }, ofAdministration)
+        return { partitionIndex, lowWatermark: -1, ...removed }
+      }),
+    })),
+  }),
+}
+
+/** Changes a few topics at a time, and refuses a topic that the request names twice. */
+async function eachOnce<T extends { name: string }, R extends object>(
+  topics: readonly T[],
+  change: (topic: T) => Promise<R>,
+) {
+  const byName = [...Map.groupBy(topics, ({ name }) => name)]
+  const results = []
+  for (let at = 0; at < byName.length; at += limits.kafkaCreatingMax) {
+    const some = await each(byName.slice(at, at + limits.kafkaCreatingMax), async ([name, [topic, twin]]) => {
+      const changed = await attempt(
+        () => (twin === undefined ? change(topic as T) : fail('INVALID_REQUEST', 'Duplicate topic name.')),
+        ofAdministration,
+      )
+      return isFailure(changed) ? { name, ...changed, configs: null } : { name, ...changed }
+    })
+    results.push(...some)
+  }
+  return results
+}
+
+async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecked: boolean) {
+  const { name, assignments, configs } = topic
+  const exists = () => fail('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
+  if (!isTopicName(name)) fail('INVALID_TOPIC_EXCEPTION', 'A topic name has 1 to 249 characters from A-Z a-z 0-9 . _ -')
+  if (scope.logs.find(name, 'configure') !== undefined) exists()
+  if (assignments.length > 0 && (topic.numPartitions !== -1 || topic.replicationFactor !== -1))
+    fail('INVALID_REQUEST', 'A topic cannot have both an assignment and a number of partitions or replicas.')
+  const partitions =
+    assignments.length || (topic.numPartitions === -1 ? cluster.options.defaultPartitions : topic.numPartitions)
+  const factor = assignments[0]?.brokerIds.length ?? (topic.replicationFactor === -1 ? 3 : topic.replicationFactor)
+  checkPartitions(partitions)
+  if (factor < 1 || factor > 5) fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
+  const settings = settingsOf(
+    new Map(
+      configs.map(({ name, value }) => [
+        name,
+        value ?? fail('INVALID_CONFIG', `Null value not supported for topic configs: ${name}`),
+      ]),
+    ),
+  )
+  const replicas = factor === 1 ? 1 : factor <= 3 ? 3 : 5
+  const log = isOnlyChecked
+    ? undefined
+    : ((await scope.logs.create(name, { partitions, replicas, settings })) ?? exists())
+  return {
+    topicId: log && uuidOf(log.id),
+    numPartitions: partitions,
+    replicationFactor: replicas,
+    configs: describeConfigs(settings),
+  }
+}
+
+function checkPartitions(count: number): void {
+  if (count < 1 || count > limits.logPartitionsMax)
+    fail('INVALID_PARTITIONS', `The number of partitions must be from 1 to ${limits.logPartitionsMax}.`)
+}

@@ -1,0 +1,31 @@
+/** Limits for Kafka clients. Unless a comment says otherwise, a request beyond a limit gets one of Kafka's errors. */
+import { MiB, second } from './units.ts'
+
+export const kafkaLimits = {
+  /** The size of one request, and the number of array items in it. A larger request closes the connection. */
+  kafkaRequestBytesMax: 64 * MiB,
+  kafkaItemsMax: 100_000,
+  /** The size of the records in one response to `Fetch`, unless a single batch is larger. */
+  kafkaFetchBytesMax: 16 * MiB,
+  /** The length of a group id, a transactional id or a member id. */
+  kafkaNameCharsMax: 1_000,
+  kafkaOffsetMetadataMax: 4_096,
+  /** The range of session timeouts, and the longest transaction timeout. Kafka has the same defaults. */
+  kafkaSessionMsMin: 6 * second,
+  kafkaSessionMsMax: 1_800 * second,
+  kafkaTransactionMsMax: 900 * second,
+  /** A connection without requests is closed after this time, as in Kafka. */
+  kafkaIdleMs: 600 * second,
+  /** The shortest time that `Produce` waits for a commit, whatever timeout the client has set. */
+  kafkaProduceMsMin: 1 * second,
+  /** How long `Fetch` waits for a partition's leader. The other partitions of the request wait as long. */
+  kafkaLeaderMs: 2 * second,
+  /** How long `Metadata` waits for a topic that it creates. After that time, the client asks again. */
+  kafkaMetadataMs: 2 * second,
+  /** The topics that are created at the same time. Further topics wait. */
+  kafkaCreatingMax: 32,
+  /** The partitions in one page of `DescribeTopicPartitions`. */
+  kafkaDescribedMax: 2_000,
+  /** The partitions whose ends a connection remembers. Above the limit, the connection asks their leaders again. */
+  kafkaEndsMax: 20_000,
+} as const
