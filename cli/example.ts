@@ -91,8 +91,20 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   'log list': ['grapevine log list'],
   'log show': ['grapevine log show accounts', 'grapevine log show accounts --group audit'],
-  'log create': ['grapevine log create accounts', 'grapevine log create events --partitions 8 --replicas 5'],
-  'log set': ['grapevine log set events --max-age 30d --max-bytes 10GB', 'grapevine log set prices --compact'],
+  'log create': [
+    'grapevine log create accounts',
+    'grapevine log create events --partitions 8 --replicas 5',
+    'grapevine log create clicks --key-hash murmur2 --no-key-index',
+  ],
+  'log set': [
+    'grapevine log set events --max-age 30d --max-bytes 10GB',
+    'grapevine log set prices --compact',
+    'grapevine log set events --partitions 16',
+  ],
+  'log trim': [
+    'grapevine log trim accounts --before 1000',
+    'grapevine log trim events --partition 3 --before 500 --yes',
+  ],
   'log append': [
     'grapevine log append accounts first second',
     'grapevine log append names ann --key admin --expect none     # fails if the key exists',

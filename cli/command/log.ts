@@ -4,7 +4,7 @@ import { atLeastOne, count, header, period, start } from '../argument.ts'
 import { addConsumerOptions, execVariables, groupOptions } from '../consume/options.ts'
 import { addKeepingOptions } from '../keeping.ts'
 import { append } from '../log/append.ts'
-import { create, remove, set } from '../log/change.ts'
+import { create, remove, set, trim } from '../log/change.ts'
 import { consume } from '../log/consume.ts'
 import { dead, redrive, seek } from '../log/group.ts'
 import { read } from '../log/read.ts'
@@ -45,11 +45,28 @@ export const log: Noun = {
             'how many peers store and vote on each partition: 1, 3 or 5 (default: 3)',
             atLeastOne,
           )
+          .addOption(
+            new Option(
+              '--key-hash <hash>',
+              "the hash that maps a key to a partition. Kafka's Java client uses murmur2 (default: crc32)",
+            ).choices(['crc32', 'murmur2']),
+          )
+          .option(
+            '--no-key-index',
+            'do not keep the keys in memory. You can then neither look up a record by its key, nor make an append with a key conditional',
+          )
           .action(create),
     },
     set: {
-      description: 'Change the retention of a log on all peers. The value `none` removes a limit.',
-      define: (command) => addKeepingOptions(command.argument('<log>')).action(set),
+      description: 'Change the retention of a log on all peers, or add partitions. The value `none` removes a limit.',
+      define: (command) =>
+        addKeepingOptions(command.argument('<log>'))
+          .option(
+            '--partitions <n>',
+            'add partitions until the log has this many. Existing records stay where they are, so a key may then map to a partition that lacks its earlier records',
+            atLeastOne,
+          )
+          .action(set),
     },
     delete: {
       description: 'Delete a log and its records on all peers.',
@@ -62,6 +79,16 @@ export const log: Noun = {
     },
     append: { description: 'Append records to a log.', mayCreateData: true, define: defineAppend },
     read: { description: 'Print the records of a log, one value per line.', mayCreateData: true, define: defineRead },
+    trim: {
+      description: 'Remove the records before an offset from one partition of a log, on all peers.',
+      define: (command) =>
+        command
+          .argument('<log>')
+          .requiredOption('--before <offset>', 'the offset of the first record to keep', count)
+          .option('--partition <n>', 'the partition to trim, which is required if the log has several', count)
+          .option('--yes', 'do not ask for confirmation')
+          .action(trim),
+    },
     consume: {
       description: `Consume a log as a member of a consumer group. Prints each record, or runs a command for it. The options --max-receives, --dead-letter and --lease-ms apply only to this member. ${execVariables({ hasGroup: true })}`,
       define: (command) =>

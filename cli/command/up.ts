@@ -145,7 +145,7 @@ export function addUp(program: Command): void {
     .addOption(
       new Option(
         '--user <name:password>',
-        'a user that AMQP and SQS clients can log in as (repeatable). Use this option only for testing, because `ps` shows the password to everyone',
+        'a user that AMQP, SQS and Kafka clients can log in as (repeatable). Use this option only for testing, because `ps` shows the password to everyone',
       )
         .argParser(user)
         .conflicts('users'),
@@ -154,7 +154,7 @@ export function addUp(program: Command): void {
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
     .option(
       '--tls-ca <file>',
-      'the CA certificate (PEM) for verifying AMQP clients that log in with a client certificate',
+      'the CA certificate (PEM) for verifying AMQP and Kafka clients that log in with a client certificate',
     )
     .addOption(
       new Option('--log <level>', 'write diagnostic messages of this level to stderr')

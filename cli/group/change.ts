@@ -5,7 +5,15 @@ import { mayDelete } from '../confirm.ts'
 import { noteCreated, requireSameSettings } from '../existing.ts'
 import { withPeer } from '../open.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
-import { findGroup, type GroupArguments, groupOptionsOf, logGroupNames, withGroup } from './find.ts'
+import {
+  findGroup,
+  type GroupArguments,
+  groupOptionsOf,
+  isKafkaGroup,
+  logGroupNames,
+  stoppedConsumers,
+  withGroup,
+} from './find.ts'
 import { settingRows } from './show.ts'
 
 export async function create(source: string, name: string, options: GroupArguments & GroupOptions): Promise<void> {
@@ -37,7 +45,13 @@ async function createOnLog(
 ): Promise<void> {
   const group = peer.log<Uint8Array>(log, { codec: 'bytes' }).group(name)
   // Rejects with `NoLog` or `NoMajority`, which a consumer only reports when it is asked for a record.
-  await group.status()
+  const { partitions } = await group.status()
+  if (isKafkaGroup(name)) {
+    // Only Kafka clients can join this group, so create it by giving it offsets. The group may already have offsets,
+    // because the status of a log omits Kafka's groups while their coordinator is slow to respond.
+    if (partitions.every(({ next }) => next === undefined)) await group.seek(from ?? 'latest')
+    return
+  }
   const consumer = group.consume()[Symbol.asyncIterator]()
   try {
     const end = Date.now() + limits.confirmTimeoutMs
@@ -73,8 +87,8 @@ function noSharedSettings(log: string): GrapevineError<'InvalidOption'> {
 export async function remove(source: string, name: string, options: GroupArguments & { yes?: boolean }): Promise<void> {
   await withGroup(source, name, options, async (found, _, stop) => {
     const { members } = found.kind === 'topic' ? found.summary : await found.open().status()
-    const reasons =
-      members.length === 0 ? [] : [`group ${name} on ${source} has ${countOf(members.length, 'consumer')}`]
+    const stopped = stoppedConsumers(name, members)
+    const reasons = stopped === 0 ? [] : [`group ${name} on ${source} has ${countOf(stopped, 'consumer')}`]
     if (!(await mayDelete({ reasons, yes: options.yes, stop }))) return
     await found.open().delete()
     if (options.json) await writeJson({ [found.kind]: source, deleted: name })

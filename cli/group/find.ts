@@ -19,6 +19,19 @@ export type FoundGroup =
   | { kind: 'topic'; summary: GroupSummary; open(change?: GroupOptions): Group<Uint8Array> }
   | { kind: 'log'; open(): LogGroup<Uint8Array> }
 
+/** Whether a group on a log belongs to Kafka clients. Only those clients can join it. */
+export function isKafkaGroup(name: string): boolean {
+  return name.startsWith('kafka:')
+}
+
+/**
+ * Returns the number of consumers that the deletion of a group would stop. A Kafka group is never deleted while its
+ * consumers read the log, so there is nothing to confirm.
+ */
+export function stoppedConsumers(name: string, members: readonly object[]): number {
+  return isKafkaGroup(name) ? 0 : members.length
+}
+
 /** Returns the group settings among a command's options. Options that were not given are left out. */
 export function groupOptionsOf({ type, from, maxReceives, deadLetter, leaseMs, quorum }: GroupOptions): GroupOptions {
   const given = { type, from, maxReceives, deadLetter, leaseMs, quorum: quorum || undefined }

@@ -1,14 +1,17 @@
-/** `grapevine log create`, `set` and `delete`. */
+/** `grapevine log create`, `set`, `trim` and `delete`. */
 import { GrapevineError, type LogSettings } from '../../node/index.ts'
-import { mayDelete } from '../confirm.ts'
+import { mayDelete, mayLose } from '../confirm.ts'
 import { noteCreated, reportDeleted } from '../existing.ts'
 import { changeOf, type KeepingOptions, keepingRows } from '../keeping.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
-import { countOf, table, write, writeJson } from '../output.ts'
+import { countOf, note, table, write, writeJson } from '../output.ts'
 import { removeGroup } from './group.ts'
 
 export async function create(name: string, options: PlaceOptions & Partial<LogSettings>): Promise<void> {
-  const { partitions, replicas } = options
+  const { partitions, replicas, keyHash } = options
+  // Commander sets `keyIndex` to true unless --no-key-index is given. That default must not conflict with an
+  // existing log.
+  const keyIndex = options.keyIndex ? undefined : options.keyIndex
   await withPeer(options, async ({ peer, kind }) => {
     if (kind !== 'running') {
       const sentence = 'no peer runs here, and only a running peer can create a log: start one with `grapevine up`'
@@ -16,15 +19,52 @@ export async function create(name: string, options: PlaceOptions & Partial<LogSe
     }
     const find = async () => (await peer.logs()).find((log) => log.name === name)
     const isNew = (await find()) === undefined
-    await peer.log(name, { partitions, replicas }).create()
+    await peer.log(name, { partitions, replicas, keyHash, keyIndex }).create()
     if (options.json) await writeJson(await find())
     else noteCreated('log', name, isNew)
   })
 }
 
-export async function set(name: string, options: PlaceOptions & KeepingOptions): Promise<void> {
-  const settings = await withPeer(options, ({ peer }) => peer.log(name).configure(changeOf(options)))
-  await (options.json ? writeJson(settings) : write(table(['LOG', name], keepingRows(settings))))
+export async function set(
+  name: string,
+  options: PlaceOptions & KeepingOptions & { partitions?: number },
+): Promise<void> {
+  const { partitions } = options
+  const settings = await withPeer(options, async ({ peer }) => {
+    const log = peer.log(name)
+    // Partitions cannot be removed again, so add them only after the other settings were accepted.
+    const changed = await log.configure(changeOf(options))
+    if (partitions !== undefined) await log.grow(partitions)
+    return changed
+  })
+  if (options.json) return writeJson({ ...settings, partitions })
+  const grown = partitions === undefined ? [] : [['partitions', String(partitions)]]
+  await write(table(['LOG', name], [...grown, ...keepingRows(settings)]))
+}
+
+interface TrimOptions extends PlaceOptions {
+  before: number
+  partition?: number
+  yes?: boolean
+}
+
+export async function trim(name: string, options: TrimOptions): Promise<void> {
+  const { before, partition = 0 } = options
+  await withPeer(options, async ({ peer }, stop) => {
+    const log = peer.log(name)
+    const { partitions } = await log.status()
+    if (options.partition === undefined && partitions > 1) {
+      const sentence = `log ${name} has ${partitions} partitions, each with its own offsets: choose one with --partition`
+      throw new GrapevineError('InvalidOption', sentence, { option: 'partition' })
+    }
+    const records = `the records before offset ${before} in partition ${partition} of log ${name}`
+    const reasons = before === 0 ? [] : [`${records} cannot be read again after they are removed`]
+    const question = { verb: 'remove them', object: 'on all peers', declined: 'nothing was removed' }
+    if (!(await mayLose({ reasons, yes: options.yes, stop }, question))) return
+    await log.trim({ partition, before })
+    if (options.json) await writeJson({ log: name, partition, before })
+    else note(`removed ${records}`)
+  })
 }
 
 export async function remove(name: string, options: PlaceOptions & { group?: string; yes?: boolean }): Promise<void> {

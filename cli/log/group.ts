@@ -2,6 +2,7 @@
 import type { LogGroupStatus, Peer, StartPosition } from '../../node/index.ts'
 import { mayDelete } from '../confirm.ts'
 import { notFound } from '../existing.ts'
+import { stoppedConsumers } from '../group/find.ts'
 import { reportRedriven } from '../group/records.ts'
 import { jsonLine } from '../json-line.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
@@ -51,8 +52,8 @@ async function knownGroup(peer: Peer, log: string, name: string, { deadLetter }:
 export async function removeGroup(log: string, name: string, options: PlaceOptions & { yes?: boolean }): Promise<void> {
   const isDeleted = await withPeer(options, async ({ peer }, stop) => {
     const group = peer.log(log).group(name)
-    const { members } = await group.status()
-    const reasons = members.length === 0 ? [] : [`group ${name} has ${countOf(members.length, 'consumer')}`]
+    const stopped = stoppedConsumers(name, (await group.status()).members)
+    const reasons = stopped === 0 ? [] : [`group ${name} has ${countOf(stopped, 'consumer')}`]
     if (!(await mayDelete({ reasons, yes: options.yes, stop }))) return false
     await group.delete()
     return true

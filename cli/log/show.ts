@@ -27,6 +27,8 @@ export async function show(name: string, options: PlaceOptions & { group?: strin
     const rows = [
       ['partitions', String(status.partitions)],
       ['replicas', String(status.replicas)],
+      ['key hash', status.keyHash ?? 'crc32'],
+      ['key index', status.keyIndex === false ? 'no' : 'yes'],
       ...keepingRows(settings),
       ['groups', status.groups.join(', ') || '-'],
     ]

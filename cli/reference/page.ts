@@ -13,7 +13,7 @@ const background: Readonly<Record<string, string>> = {
   'Consumer groups': '[Groups](groups.md)',
   Queues: '[Queues](queues.md)',
   Exchanges: '[Routing](routing.md) and [AMQP](amqp.md)',
-  Logs: '[Logs](logs.md)',
+  Logs: '[Logs](logs.md) and [Kafka](kafka.md)',
   Users: '[Users](users.md)',
   Namespaces: '[Users](users.md)',
   Tools: '[Simulator](simulator.md) and [Performance](performance.md)',
