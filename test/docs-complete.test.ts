@@ -128,6 +128,7 @@ for (const [name, door] of [
   ['grapevine/sim', 'sim/index.ts'],
   ['grapevine/sqs', 'node/sqs.ts'],
   ['grapevine/amqp', 'node/amqp.ts'],
+  ['grapevine/kafka', 'node/kafka.ts'],
 ] as const)
   test(`each name that ${name} exports has one place in the docs`, async () => {
     const file = join(root, door)

@@ -44,8 +44,12 @@ export const modules: Record<string, string> = {
   'grapevine/sim': pathToFileURL(packaged('sim/index')).href,
   'grapevine/sqs': pathToFileURL(packaged('node/sqs')).href,
   'grapevine/amqp': pathToFileURL(packaged('node/amqp')).href,
+  'grapevine/kafka': pathToFileURL(packaged('node/kafka')).href,
   ...Object.fromEntries(
-    ['@aws-sdk/client-sqs', 'amqplib', 'it-pipe', 'uvu', 'uvu/assert'].map((name) => [name, import.meta.resolve(name)]),
+    ['@aws-sdk/client-sqs', 'amqplib', 'it-pipe', 'kafkajs', 'uvu', 'uvu/assert'].map((name) => [
+      name,
+      import.meta.resolve(name),
+    ]),
   ),
 }
 
