@@ -2,6 +2,7 @@
  * Implements the public `Peer` interface for an embedded peer. `assemble/` starts the peer's modules, and this class
  * passes each call on to the responsible module.
  */
+
 import type { Readable } from 'node:stream'
 import { assemble } from './assemble/assemble.ts'
 import { type Assembly, type PeerParts, type Rooms, roomsOf } from './assemble/assembly.ts'
@@ -11,6 +12,7 @@ import type { MeshUsers } from './broker/users.ts'
 import type { Claims } from './claim/claims.ts'
 import { closedError } from './errors.ts'
 import { limits } from './limits.ts'
+import { groupsCoordinatedHere } from './log/group/coordinated.ts'
 import { NamespaceView } from './namespace.ts'
 import { PeerEvents } from './peer-events.ts'
 import type { Bindings } from './queue/queue.ts'
@@ -338,7 +340,7 @@ class RunningPeer implements Peer {
   }
 
   async #measure(): Promise<string> {
-    const { groups, queues, membership } = this.#running
+    const { groups, queues, logs, membership } = this.#running
     const shortfalls = await membership.list.shortfalls(true)
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
     const snapshot = {
@@ -347,6 +349,7 @@ class RunningPeer implements Peer {
       topics,
       shortfalls,
       groups: await groups.joined(),
+      logGroups: await groupsCoordinatedHere(logs),
       queues: await queues.counts(),
     }
     return (await this.#assembly.ports.meter?.expose(snapshot)) ?? ''

@@ -8,6 +8,7 @@ import type { Logger } from 'pino'
 import type {
   FriendStatus,
   GroupStatus,
+  LogGroupStatus,
   PeerEvent,
   PeerId,
   PeerStatus,
@@ -124,6 +125,8 @@ export interface Snapshot {
   shortfalls: Shortfall[]
   /** The groups that have a consumer on this peer. */
   groups: GroupStatus[]
+  /** The groups of Kafka clients, if this peer is their coordinator. */
+  logGroups: Pick<LogGroupStatus, 'log' | 'name' | 'lag' | 'members'>[]
   queues: { name: TopicName; ready: number; inFlight: number; delayed: number }[]
 }
 

@@ -1,4 +1,4 @@
-import type { Member, RecoveredPartition } from '../../node/index.ts'
+import { isError, type Member, type Peer, type RecoveredPartition } from '../../node/index.ts'
 import { mayLose } from '../confirm.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { note, peerText, writeJson } from '../output.ts'
@@ -14,7 +14,7 @@ export async function recover(name: string | undefined, options: PlaceOptions & 
     }
     const members = await peer.peers()
     const riskOf = (stuck: Stuck) => describe(stuck, members)
-    let names = name === undefined ? (await peer.logs()).map((log) => log.name) : [name]
+    let names = name === undefined ? await allLogs(peer) : [name]
     if (!options.yes) {
       const stuck = await run(names, true)
       const question = { verb: 'recover', object: 'without these records', declined: 'nothing was recovered' }
@@ -31,6 +31,23 @@ export async function recover(name: string | undefined, options: PlaceOptions & 
     if (lost.length > 0)
       note(`Do not start ${lost.map(peerText).join(', ')} again. Remove each with \`grapevine peer delete\``)
   })
+}
+
+/** Lists the logs of applications, and the internal log of Kafka's groups and transactions if that log exists. */
+async function allLogs(peer: Peer): Promise<string[]> {
+  const coordinator = '$coordinator'
+  const exists = await peer
+    .log(coordinator)
+    .status()
+    .then(
+      () => true,
+      (error) => {
+        // A peer of an earlier version refuses the name.
+        if (isError(error, 'NoLog') || isError(error, 'InvalidTopic')) return false
+        throw error
+      },
+    )
+  return [...(await peer.logs()).map((log) => log.name), ...(exists ? [coordinator] : [])]
 }
 
 function describe({ log, partition, end, missing }: Stuck, members: readonly Member[]): string {

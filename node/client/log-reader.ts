@@ -103,5 +103,7 @@ function recordsIn(bytes: Buffer) {
       time: head.time + batch.timeDelta(at),
     }),
   )
+  for (const [at, key, headers] of head.unusual ?? [])
+    Object.assign(records[at] ?? {}, { key: key ?? undefined, headers: Object.fromEntries(headers) })
   return { head, records }
 }

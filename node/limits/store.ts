@@ -50,6 +50,9 @@ export const storeLimits = {
    * the groups never became idle again.
    */
   openFilesMax: 2_048,
+  /** Beyond `idleFilesMax` open files, a file is closed when it has not been used for one to two `idleFileMs`. */
+  idleFilesMax: 128,
+  idleFileMs: 10 * second,
   /**
    * Feeds per topic that retention has emptied, which are remembered so that they are not fetched again. Above the
    * limit, the oldest feeds are forgotten and may be fetched again.

@@ -20,7 +20,7 @@ import type {
   TopicName,
 } from '../types.ts'
 import { checkSignal, invalidOption } from '../validate.ts'
-import { logTopicOf } from '../wire/topic.ts'
+import { coordinatorLog, logTopicOf, parseTopic } from '../wire/topic.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from './append-many.ts'
 import type { Appender } from './appender.ts'
 import type { LogEntry } from './entries.ts'
@@ -74,6 +74,7 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async create(codec: CodecName = this.#codec.name): Promise<void> {
+    this.#refuseCoordinator()
     const { id } = await this.#logs.create(this.name as TopicName, { ...this.#options, codec })
     this.#usedId = id
     this.#use(this.#logs.entries.find(this.name))
@@ -225,6 +226,11 @@ export class PublicLog<T> implements Log<T> {
     if (start < before) throw invalidOption('before', `is ${before}, but partition ${partition} ends at offset ${end}`)
   }
 
+  /** The coordinator's log allows only `status` and `recover`. */
+  #refuseCoordinator(): void {
+    if (this.name === coordinatorLog) parseTopic(this.name)
+  }
+
   #requireKeyIndex({ keyIndex }: LogEntry, option: string): void {
     if (keyIndex === false)
       throw invalidOption(option, `needs a key index, but log ${this.name} was created without one`)
@@ -251,6 +257,7 @@ export class PublicLog<T> implements Log<T> {
   #use<E extends LogEntry | undefined>(entry: E): E {
     const { naming, isClosed } = this.#logs
     if (isClosed) throw closedError()
+    this.#refuseCoordinator()
     if (entry === undefined || this.name !== entry.name) return entry
     if (this.#usedId !== entry.id) {
       if (this.#usedId !== undefined) naming.check(this.name, this.#usedId)
@@ -334,7 +341,8 @@ export class PublicLog<T> implements Log<T> {
       const start = known ?? (await this.#logs.reads.startOf(partition, position))
       return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }
     }
-    const readers = await Promise.all(numbers.map((number) => readerOf(number, from)))
+    // If a reader resumes and `next` lacks a partition, that partition was added meanwhile.
+    const readers = await Promise.all(numbers.map((number) => readerOf(number, next.length > 0 ? 'earliest' : from)))
     onStart?.(readers.map(({ number, next }) => [number, next]))
     let isOver = false
     let wake = () => {}

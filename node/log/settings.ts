@@ -17,7 +17,7 @@ import type {
   TopicSettings,
 } from '../types.ts'
 import { checkObject, checkOptions, checkTexts, invalidOption } from '../validate.ts'
-import { parseTopic } from '../wire/topic.ts'
+import { coordinatorLog, parseTopic } from '../wire/topic.ts'
 
 const logOptions = z.strictObject({
   partitions: z
@@ -91,7 +91,7 @@ export interface CheckedLogOptions {
 /** Throws `InvalidTopic` if the name is invalid, and `InvalidOption` if an option is invalid. */
 export function checkLogOptions(name: string, options: object): CheckedLogOptions {
   const [base = ''] = String(name).split('@')
-  parseTopic(base)
+  if (name !== coordinatorLog) parseTopic(base)
   const { partitions, replicas }: LogOptions = options
   const isGiven = partitions !== undefined || replicas !== undefined
   const { codec, retention, compact, ...settings } = checkOptions(logOptions, options)

@@ -61,6 +61,7 @@ export class Exposition {
     )
     const members = gauge('group_members', 'Members of a group that this peer is a member of', 'topic', 'group')
     const slots = gauge('group_slots_held', 'Slots of a group that this peer holds', 'topic', 'group')
+    const logLag = gauge('log_group_lag_records', 'Records of a log after the offsets of a Kafka group', 'log', 'group')
     const served = gauge('served_info', 'A protocol that this peer serves to clients', 'protocol', 'endpoint')
     const ofClient = ['protocol', 'address', 'client', 'user'] as const
     const connections = gauge('client_connections', 'Open connections of a client', ...ofClient)
@@ -81,7 +82,8 @@ export class Exposition {
       stored.set(status.bytes.stored)
       setTotal(sent, {}, status.bytes.sent)
       setTotal(received, {}, status.bytes.received)
-      for (const each of [roundTrip, ...Object.values(ofTopic), appended, lag, members, slots, queue]) each.reset()
+      for (const each of [roundTrip, ...Object.values(ofTopic), appended, lag, logLag, members, slots, queue])
+        each.reset()
       for (const { id, rttMs } of snapshot.friends) if (rttMs !== undefined) roundTrip.set({ friend: id }, rttMs / 1000)
       for (const each of largest(snapshot.topics)) {
         const of = { topic: each.name }
@@ -94,6 +96,7 @@ export class Exposition {
         members.set(of, each.members.length)
         slots.set(of, each.members.find(({ peer }) => peer === status.id)?.slots ?? 0)
       }
+      for (const { log, name, lag } of snapshot.logGroups) logLag.set({ log, group: name }, lag)
       for (const each of snapshot.queues) {
         queue.set({ queue: each.name, state: 'ready' }, each.ready)
         queue.set({ queue: each.name, state: 'in_flight' }, each.inFlight)

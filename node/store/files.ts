@@ -1,9 +1,12 @@
 /** The open files of all logs. The least recently used files are closed, so that idle topics use no descriptors. */
-import type { Disk, DiskFile } from '../ports.ts'
+import { limits } from '../limits.ts'
+import type { Clock, Disk, DiskFile, Timer } from '../ports.ts'
 
 interface OpenFile {
   file: Promise<DiskFile>
   users: number
+  /** Whether the file was used since the last look for idle files. */
+  wasUsed: boolean
   isClosing: boolean
   closed: PromiseWithResolvers<void>
 }
@@ -15,7 +18,12 @@ export class OpenFiles {
   /** Files that are being closed. Closing may truncate a file, so reopening it waits until the close has finished. */
   readonly #closing = new Map<string, OpenFile>()
 
-  constructor(disk: Disk, max: number) {
+  readonly #clock: Pick<Clock, 'after'> | undefined
+  #idleTimer: Timer | undefined
+
+  /** With a `clock`, files that are not used are closed after a while. */
+  constructor(disk: Disk, max: number, clock?: Pick<Clock, 'after'>) {
+    this.#clock = clock
     this.#disk = disk
     this.#max = max
   }
@@ -25,6 +33,8 @@ export class OpenFiles {
     this.#open.delete(path)
     this.#open.set(path, entry)
     entry.users++
+    entry.wasUsed = true
+    this.#closeIdleLater()
     try {
       return await act(await entry.file)
     } catch (error) {
@@ -40,6 +50,7 @@ export class OpenFiles {
   async close(prefix = ''): Promise<void> {
     const isMeant = ([path]: [string, OpenFile]) => path.startsWith(prefix)
     for (const [path, entry] of [...this.#open].filter(isMeant)) this.#retire(path, entry)
+    if (prefix === '') this.#idleTimer?.cancel()
     await Promise.all([...this.#closing].filter(isMeant).map(([, entry]) => entry.closed.promise))
   }
 
@@ -51,7 +62,7 @@ export class OpenFiles {
       })
     const before = this.#closing.get(path)?.closed.promise
     const file = before === undefined ? open() : before.then(open)
-    return { file, users: 0, isClosing: false, closed: Promise.withResolvers() }
+    return { file, users: 0, wasUsed: true, isClosing: false, closed: Promise.withResolvers() }
   }
 
   /**
@@ -64,6 +75,18 @@ export class OpenFiles {
     const unused = [...this.#closing.values()].filter(({ users }) => users === 0)
     await Promise.all(unused.map(({ closed }) => closed.promise))
     return this.#disk.open(path, { grows: true })
+  }
+
+  #closeIdleLater(): void {
+    if (this.#open.size <= limits.idleFilesMax) return
+    this.#idleTimer ??= this.#clock?.after(limits.idleFileMs, () => {
+      this.#idleTimer = undefined
+      for (const [path, entry] of [...this.#open]) {
+        if (!entry.wasUsed && entry.users === 0 && this.#open.size > limits.idleFilesMax) this.#retire(path, entry)
+        entry.wasUsed = false
+      }
+      this.#closeIdleLater()
+    })
   }
 
   #shrink(): void {

@@ -102,7 +102,7 @@ class SegmentStore implements Store {
     this.#marks = marks
     this.#options = options
     this.#cache = new BatchCache(limits.cacheBytesMax, ports.clock)
-    this.#files = new OpenFiles(ports.disk, limits.openFilesMax)
+    this.#files = new OpenFiles(ports.disk, limits.openFilesMax, ports.clock)
   }
 
   async openAll(): Promise<void> {

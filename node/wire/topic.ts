@@ -50,6 +50,8 @@ export function isSummed(kind: PassingKind): boolean {
 }
 
 const logTopics = '$logs.'
+/** The log that stores transactions and the groups of Kafka clients. */
+export const coordinatorLog = '$coordinator' as TopicName
 
 /** Returns the name that refers to all partitions of the log with this id. */
 export function logNameOf(id: string): TopicName {

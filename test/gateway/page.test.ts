@@ -76,7 +76,7 @@ for (const look of looks)
   test(`programs that use a protocol are shown: ${look.colorScheme}, ${look.viewport.width} wide`, async (tools) => {
     const { peers, page, wrong, go } = await open(tools, look)
     await go('clients')
-    await page.getByText('This peer serves neither AMQP nor SQS').waitFor()
+    await page.getByText('This peer serves no protocol').waitFor()
     const endpoint = await endpointOf(tools.use, peers[0])
     await queueIn(endpoint, 'jobs')
     await page.getByText(`Clients connect to ${endpoint.server.endpoint}. 1 connection is open.`).waitFor()

@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/limits.ts'
 import { OpenFiles } from '../../node/store/files.ts'
 import { memoryDisk } from '../../node/store/memory.ts'
+import { handClock } from '../helper/clock.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('store')
@@ -79,6 +81,26 @@ test('without a free descriptor, files that nobody uses are closed', async () =>
   assert.is(read.toString(), '12')
   await files.close()
   assert.is(count, 0)
+})
+
+test('idle files are closed, and files in use stay open', async () => {
+  const clock = handClock()
+  const disk = memoryDisk()
+  const opened: string[] = []
+  const open: typeof disk.open = (path, options) => {
+    opened.push(path)
+    return disk.open(path, options)
+  }
+  const files = new OpenFiles({ ...disk, open }, 1_000, clock)
+  const touch = (path: string) => files.use(path, async () => undefined)
+  for (let at = 0; at < 2 * limits.idleFilesMax; at++) await touch(`file${at}`)
+  clock.pass(limits.idleFileMs)
+  await touch('file0')
+  clock.pass(limits.idleFileMs)
+  opened.length = 0
+  await Promise.all([touch('file0'), touch('file1')])
+  assert.equal(opened, ['file1'])
+  await files.close()
 })
 
 test.run()

@@ -30,10 +30,9 @@ export function logRecordsRoute(broker: ApiBroker): Route {
 
 async function search(log: BrokerLog, query: z.infer<typeof logQuery>): Promise<Found<ShownLogRecord> & Range> {
   const { partition, offset } = query
-  // Find `startOffset` with a lookup by time, because such a lookup also waits until this peer's replica has caught up.
-  // The scan below then sees every committed record.
+  // A lookup by time waits until this peer's replica has caught up, so that the scan sees every committed record.
   const [startOffset, endOffset] = await Promise.all([
-    offsetAt(log, partition, new Date(0)),
+    offsetAt(log, partition, new Date(0)).then(() => offsetAt(log, partition, 'earliest')),
     offsetAt(log, partition, 'latest'),
   ])
   const found = await scan(

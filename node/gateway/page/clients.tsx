@@ -20,7 +20,7 @@ export function Clients() {
       ))}
       {serves.every(({ protocol }) => protocol === 'api') && (
         <Empty>
-          This peer serves neither AMQP nor SQS. To accept clients of RabbitMQ or Amazon SQS, start the peer with{' '}
+          This peer serves no protocol. To accept clients of RabbitMQ, Amazon SQS or Kafka, start the peer with{' '}
           <code>--serve amqp</code> or <code>--serve sqs</code>.
         </Empty>
       )}

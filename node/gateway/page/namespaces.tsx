@@ -86,7 +86,8 @@ export function Namespace({ name }: { name: string }) {
           <SettingsForm act={save}>
             <QuotaFields {...namespace.quota} />
             <p class="soft wide">
-              The quota applies to AMQP and SQS clients on all peers together. Existing queues and connections remain.
+              The quota applies to AMQP, SQS and Kafka clients on all peers together. Existing queues and connections
+              remain.
             </p>
           </SettingsForm>
           <h2>Permissions</h2>

@@ -1,4 +1,4 @@
-/** Lists the user accounts for AMQP and SQS clients. */
+/** Lists the user accounts for AMQP, SQS and Kafka clients. */
 import type { UserSummary } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
@@ -16,7 +16,9 @@ export function Users() {
       <Title text="Users">
         <Create existing={users} />
       </Title>
-      <p class="soft">AMQP and SQS clients log in as these users. Permissions do not restrict peers or this console.</p>
+      <p class="soft">
+        AMQP, SQS and Kafka clients log in as these users. Permissions do not restrict peers or this console.
+      </p>
       {users === undefined && <Loading />}
       {users?.length === 0 && <Empty>There are no users yet.</Empty>}
       {users !== undefined && users.length > 0 && (
@@ -72,7 +74,7 @@ function Create({ existing }: { existing: UserSummary[] | undefined }) {
     <Ask label="New user…" title="New user" verb="Create" act={create}>
       {existing?.length === 0 && (
         <p class="bad">
-          Once the cluster has had a user, every new AMQP and SQS connection must log in. This cannot be undone.
+          Once the cluster has had a user, every new AMQP, SQS and Kafka connection must log in. This cannot be undone.
         </p>
       )}
       <label>

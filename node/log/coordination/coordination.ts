@@ -12,7 +12,7 @@ import { limits } from '../../limits.ts'
 import type { TopicName } from '../../types.ts'
 import { NamePattern } from '../../wire/name-pattern.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../wire/namespace.ts'
-import { logTopicOf } from '../../wire/topic.ts'
+import { coordinatorLog as logName, logTopicOf } from '../../wire/topic.ts'
 import type { LogEntry } from '../entries.ts'
 import type { LeaderCall } from '../leader-calls.ts'
 import type { Logs } from '../logs.ts'
@@ -35,7 +35,6 @@ interface Running {
   state?: CoordinatorState | undefined
 }
 
-const logName = '$coordinator' as TopicName
 const operationCall: LeaderCall<{ operation: Operation; request: unknown }, Outcome> = { name: 'coordinate' }
 /**
  * These frequent operations are answered without a commit if nothing has changed. A deposed coordinator may then answer

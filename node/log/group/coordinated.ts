@@ -3,6 +3,7 @@ import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { LogGroupStatus, PeerId } from '../../types.ts'
 import { namespaceOf } from '../../wire/namespace.ts'
+import { coordinatorLog, logTopicOf } from '../../wire/topic.ts'
 import { coordinatedNameOf } from '../coordination/coordination.ts'
 import { partitionKeyOf, placeOf } from '../coordination/member.ts'
 import { CoordinatorRefused } from '../coordination/refusal.ts'
@@ -23,24 +24,13 @@ export class CoordinatedGroups {
   /** Returns no names if the coordinator does not respond. */
   async names(): Promise<string[]> {
     const groups = await this.#all(limits.logKnownMs).catch(() => [])
-    return groups.map(({ group }) => coordinatedPrefix + group.slice(group.indexOf('/') + 1))
+    return groups.map(({ group }) => shownNameOf(group))
   }
 
   async status(name: string): Promise<LogGroupStatus> {
-    const views = Promise.all(topicsOf(this.#entry).map((topic) => this.#logs.view(topic)))
-    const [all, ends] = await Promise.all([this.#all(limits.confirmTimeoutMs), views])
-    const { members = [], offsets = [] } = all.find(({ group }) => group === this.#nameOf(name)) ?? {}
-    const holders = members.map(({ peer, partitions }) => {
-      return { peer: peer as PeerId, partitions: partitions.map((key) => placeOf(key).partition) }
-    })
-    const committed = new Map(offsets.map(({ partition, offset }) => [placeOf(partition).partition, offset]))
-    const partitions = ends.map((view, partition) => {
-      const [next, end] = [committed.get(partition), view?.end ?? 0]
-      const holder = holders.find(({ partitions }) => partitions.includes(partition))?.peer
-      return { partition, holder, next, end, lag: Math.max(0, end - (next ?? end)), missed: 0 }
-    })
-    const lag = partitions.reduce((sum, { lag }) => sum + lag, 0)
-    return { log: this.#entry.name, name, members: holders, partitions, lag }
+    const [all, ends] = await Promise.all([this.#all(limits.confirmTimeoutMs), endsOf(this.#logs, this.#entry)])
+    const group = this.#nameOf(name)
+    return statusOf(this.#entry, all.find((each) => each.group === group) ?? { group, members: [], offsets: [] }, ends)
   }
 
   /** Sets the group's offsets. The group must have no members. */
@@ -75,6 +65,49 @@ export class CoordinatedGroups {
   #nameOf(name: string): string {
     return coordinatedNameOf(namespaceOf(this.#entry.name), name.slice(coordinatedPrefix.length))
   }
+}
+
+/** Returns the status of each group on each log, if this peer is the coordinator. */
+export async function groupsCoordinatedHere(logs: Logs): Promise<LogGroupStatus[]> {
+  const coordinator = logs.entries.find(coordinatorLog)
+  if (coordinator === undefined || !logs.partition(logTopicOf(coordinator.id, 0))?.isLeading) return []
+  const { groups } = await logs.coordination
+    .ask('groupsOn', { log: '' }, limits.logKnownMs)
+    .catch(() => ({ groups: [] }))
+  const ids = new Set(groups.flatMap(({ offsets }) => offsets.map(({ partition }) => placeOf(partition).log)))
+  const entries = [...ids].flatMap((id) => logs.entries.ofTopic(logTopicOf(id, 0)) ?? [])
+  const statusesOf = async (entry: LogEntry) => {
+    const ends = await endsOf(logs, entry)
+    const reading = groups.filter(({ offsets }) => offsets.some(({ partition }) => partition.startsWith(entry.id)))
+    return reading.map((group) => statusOf(entry, group, ends))
+  }
+  return (await Promise.all(entries.map(statusesOf))).flat()
+}
+
+async function endsOf(logs: Logs, entry: LogEntry): Promise<number[]> {
+  return (await Promise.all(topicsOf(entry).map((topic) => logs.view(topic)))).map((view) => view?.end ?? 0)
+}
+
+function statusOf(
+  { id, name: log }: LogEntry,
+  { group, members, offsets }: GroupOnLog,
+  ends: readonly number[],
+): LogGroupStatus {
+  const numbersIn = (keys: readonly string[]) =>
+    keys.filter((key) => key.startsWith(id)).map((key) => placeOf(key).partition)
+  const holders = members.map(({ peer, partitions }) => ({ peer: peer as PeerId, partitions: numbersIn(partitions) }))
+  const committed = new Map(offsets.map(({ partition, offset }) => [partition, offset]))
+  const partitions = ends.map((end, partition) => {
+    const next = committed.get(partitionKeyOf(id, partition))
+    const holder = holders.find(({ partitions }) => partitions.includes(partition))?.peer
+    return { partition, holder, next, end, lag: Math.max(0, end - (next ?? end)), missed: 0 }
+  })
+  const lag = partitions.reduce((sum, { lag }) => sum + lag, 0)
+  return { log, name: shownNameOf(group), members: holders, partitions, lag }
+}
+
+function shownNameOf(group: string): string {
+  return coordinatedPrefix + group.slice(group.indexOf('/') + 1)
 }
 
 function inUse(name: string): GrapevineError<'InvalidOption'> {
