@@ -5,6 +5,7 @@
 import { createRequire } from 'node:module'
 import { gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { limits } from '../limits.ts'
+import { readLz4Frame } from './block-lz4.ts'
 import { WireError } from './error.ts'
 
 /** The methods, in the order of their numbers in a block's attributes. */
@@ -35,8 +36,16 @@ const methods: Record<BlockCompression, (data: Buffer) => Buffer> = {
   none: (data) => data,
   gzip: (data) => gunzipSync(data, { maxOutputLength }),
   snappy: fromSnappy,
-  lz4: fromLz4,
-  zstd: (data) => zstdDecompressSync(data, { maxOutputLength }),
+  lz4: (data) => readLz4Frame(data, new Chunks()),
+  zstd: fromZstd,
+}
+
+/** Node.js stops after the first frame, but consumers would also read the bytes that follow it. */
+function fromZstd(data: Buffer): Buffer {
+  const result: unknown = zstdDecompressSync(data, { maxOutputLength, info: true })
+  const { buffer, engine } = result as { buffer: Buffer; engine: { bytesWritten: number } }
+  if (engine.bytesWritten !== data.length) throw new Error('there are bytes after the frame')
+  return buffer
 }
 
 /** Java's Snappy library writes this prefix and two version numbers, and then chunks that each have a length. */
@@ -45,21 +54,20 @@ const javaSnappyHeaderBytes = 16
 
 function fromSnappy(data: Buffer): Buffer {
   const { uncompressSync } = require('snappy') as typeof import('snappy')
-  const chunks: Buffer[] = []
-  let total = 0
+  const chunks = new Chunks()
   const add = (chunk: Buffer) => {
-    total += snappyLengthOf(chunk)
-    if (total > maxOutputLength) throw new BlockTooLarge()
-    chunks.push(uncompressSync(chunk, { asBuffer: true }) as Buffer)
+    chunks.expect(snappyLengthOf(chunk))
+    chunks.add(uncompressSync(chunk, { asBuffer: true }) as Buffer)
   }
   if (!data.subarray(0, javaSnappyMark.length).equals(javaSnappyMark)) add(data)
   else
     for (let at = javaSnappyHeaderBytes; at < data.length; ) {
       const end = at + 4 + data.readUInt32BE(at)
+      if (end > data.length) throw new Error('a chunk is incomplete')
       add(data.subarray(at + 4, end))
       at = end
     }
-  return joined(chunks)
+  return chunks.whole()
 }
 
 /** A Snappy chunk begins with its decompressed length, as a varint. */
@@ -73,33 +81,23 @@ function snappyLengthOf(chunk: Buffer): number {
   return length
 }
 
-const lz4Magic = 0x184d2204
-const lz4Flags = { isIndependent: 0x20, hasBlockSums: 0x10, hasSize: 0x08 } as const
-const lz4WindowBytes = 64 * 1024
+/** Collects the decompressed parts of a block, up to the limits. */
+class Chunks {
+  readonly #all: Buffer[] = []
+  #bytes = 0
 
-/** Decompresses an LZ4 frame block by block, because the library's function for whole frames has no size limit. */
-function fromLz4(data: Buffer): Buffer {
-  const { uncompressSync } = require('lz4-napi') as typeof import('lz4-napi')
-  if (data.readUInt32LE(0) !== lz4Magic) throw new Error('not an LZ4 frame')
-  const flags = data.readUInt8(4)
-  const room = Buffer.alloc(4)
-  room.writeUInt32LE(2 ** (8 + 2 * ((data.readUInt8(5) >> 4) & 7)))
-  const chunks: Buffer[] = []
-  let total = 0
-  for (let at = flags & lz4Flags.hasSize ? 15 : 7, size = data.readUInt32LE(at); size !== 0; ) {
-    const end = at + 4 + (size & 0x7fffffff)
-    const stored = data.subarray(at + 4, end)
-    const window = flags & lz4Flags.isIndependent ? undefined : chunks.at(-1)?.subarray(-lz4WindowBytes)
-    // Copy the result, which occupies the frame's maximum block size however short it is.
-    const chunk = size >>> 31 ? stored : Buffer.from(uncompressSync(Buffer.concat([room, stored]), window))
-    total += chunk.length
-    if (total > maxOutputLength || chunks.push(chunk) > limits.blockChunksMax) throw new BlockTooLarge()
-    at = end + (flags & lz4Flags.hasBlockSums ? 4 : 0)
-    size = data.readUInt32LE(at)
+  /** Throws `BlockTooLarge` unless there is room for one more chunk of this size. */
+  expect(bytes: number): void {
+    if (this.#bytes + bytes > maxOutputLength || this.#all.length >= limits.blockChunksMax) throw new BlockTooLarge()
   }
-  return joined(chunks)
-}
 
-function joined(chunks: readonly Buffer[]): Buffer {
-  return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks)
+  add(chunk: Buffer): void {
+    this.expect(chunk.length)
+    this.#bytes += chunk.length
+    this.#all.push(chunk)
+  }
+
+  whole(): Buffer {
+    return this.#all.length === 1 ? (this.#all[0] as Buffer) : Buffer.concat(this.#all)
+  }
 }

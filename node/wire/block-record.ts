@@ -15,6 +15,9 @@ export interface BlockRecord {
   readonly headers: readonly (readonly [name: Uint8Array, value: Uint8Array | null])[]
 }
 
+/** Consumers refuse a varint of more than five bytes, or of more than ten bytes for a time. */
+const [intScaleMax, longScaleMax] = [128 ** 4, 128 ** 9]
+
 /** Steps through the records of a block without allocating memory. The methods throw `WireError`. */
 export class RecordCursor {
   readonly #bytes: Buffer
@@ -32,6 +35,11 @@ export class RecordCursor {
     this.#firstTime = firstTime
   }
 
+  /** The size of all records. */
+  get size(): number {
+    return this.#bytes.length
+  }
+
   get isAtEnd(): boolean {
     return this.#at === this.#bytes.length
   }
@@ -42,7 +50,7 @@ export class RecordCursor {
     const end = this.#at + length
     if (length < 0 || end > this.#bytes.length) throw new WireError('a record is longer than its batch')
     this.#at++
-    this.time = this.#firstTime + this.#number()
+    this.time = this.#firstTime + this.#number(longScaleMax)
     this.offsetDelta = this.#number()
     this.#keyAt = this.#at
     this.hasKey = this.#skip(end) >= 0
@@ -79,15 +87,15 @@ export class RecordCursor {
     return length
   }
 
-  #number(): number {
+  #number(scaleMax = intScaleMax): number {
     let value = 0
-    for (let scale = 1; scale < 2 ** 70; scale *= 128) {
+    for (let scale = 1; scale <= scaleMax; scale *= 128) {
       const byte = this.#bytes[this.#at++]
       if (byte === undefined) break
       value += (byte & 127) * scale
       if (byte < 128) return value % 2 === 0 ? value / 2 : -(value + 1) / 2
     }
-    throw new WireError('a record ends inside a number')
+    throw new WireError('a number in a record is incomplete or too long')
   }
 }
 

@@ -73,10 +73,11 @@ export function blockHeaderOf(block: Uint8Array): BlockHeader {
 }
 
 /**
- * Validates a block from a client: its length, its checksum and every record. Returns the latest time of its records,
- * and whether all records have a key. Throws `BlockCorrupt`, `BlockTooLarge` or `WireError`.
+ * Validates a block from a client: its length, its checksum and every record. Returns the earliest and the latest
+ * time of its records, whether all records have a key, and their decompressed size. A time of -1 means none. Throws
+ * `BlockCorrupt`, `BlockTooLarge` or `WireError`.
  */
-export function checkBlock(block: Buffer): { timeMax: number; hasKeys: boolean } {
+export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; hasKeys: boolean; rawBytes: number } {
   if (block.length > at.version && block[at.version] !== formatVersion)
     throw new WireError(`only batches of version ${formatVersion} are accepted`)
   if (block.length < blockHeaderBytes || block.readInt32BE(at.length) + at.leaderEpoch > block.length)
@@ -90,15 +91,16 @@ export function checkBlock(block: Buffer): { timeMax: number; hasKeys: boolean }
   if (producer >= 0 ? sequence < 0 || epoch < 0 || !Number.isSafeInteger(producer) : isTransactional)
     throw new WireError('a batch has an invalid producer id, epoch or sequence number')
   const cursor = cursorOf(block)
-  let [timeMax, hasKeys] = [-1, true]
+  let [timeMin, timeMax, hasKeys] = [Number.POSITIVE_INFINITY, -1, true]
   for (let delta = 0; delta < span; delta++) {
     cursor.next()
     if (cursor.offsetDelta !== delta) throw new WireError('the records of a batch are not numbered consecutively')
+    if (cursor.time !== -1) timeMin = Math.min(timeMin, cursor.time)
     timeMax = Math.max(timeMax, cursor.time)
     hasKeys &&= cursor.hasKey
   }
   if (!cursor.isAtEnd) throw new WireError('a batch has bytes after its last record')
-  return { timeMax, hasKeys }
+  return { timeMin, timeMax, hasKeys, rawBytes: cursor.size }
 }
 
 /** Decodes a block whose first offset is `first`. Throws `WireError`. */

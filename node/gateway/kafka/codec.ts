@@ -149,6 +149,7 @@ function skipTags(input: Reader, onTag: (tag: number) => void = () => undefined)
     const [tag, size] = [input.varint(), input.varint()]
     const start = input.at
     onTag(tag)
+    if (input.at > start + size) throw new MalformedRequest('a tagged field is longer than its size')
     input.at = start
     input.raw(size)
   }

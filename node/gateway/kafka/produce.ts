@@ -1,7 +1,14 @@
 /** The `Produce` request. Each batch is validated, and then appended to its partition unchanged. */
 import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
 import { limits } from '../../limits.ts'
-import { type BlockHeader, blockHeaderOf, checkBlock, setBlockTime, setBlockTransaction } from '../../wire/block.ts'
+import {
+  BlockCorrupt,
+  type BlockHeader,
+  blockHeaderOf,
+  checkBlock,
+  setBlockTime,
+  setBlockTransaction,
+} from '../../wire/block.ts'
 import type { Request } from './codec.ts'
 import { propertyOf } from './configs.ts'
 import { attempt, codes, type Failure, fail, isFailure, type Replacements } from './errors.ts'
@@ -17,6 +24,13 @@ interface Checked {
 
 type Outcome = Checked | Failure
 
+/** The number of bytes that the remaining batches of a request may have when they are decompressed. */
+interface Allowance {
+  rawBytes: number
+}
+
+/** Bounds the time that a small request full of highly compressed batches can take. */
+const requestRawBytesMax = 4 * limits.blockRawBytesMax
 const zstdFrom = 7
 /** From this version on, writing to a partition adds that partition to the producer's transaction (KIP-890). */
 const implicitAddFrom = 12
@@ -34,11 +48,12 @@ export const produceHandlers: Handlers<'produce'> = {
     const { session, release } = call
     const { acks, topicData } = request
     const checked: Outcome[] = []
+    const allowance = { rawBytes: requestRawBytesMax }
     for (const topic of topicData)
       for (const { index, records } of topic.partitionData) {
         const check = () => {
           if (acks < -1 || acks > 1) fail('INVALID_REQUIRED_ACKS')
-          return checkedOf(topicOf(session, topic, 'write'), index, records, call)
+          return checkedOf(topicOf(session, topic, 'write'), index, records, { ...call, allowance })
         }
         checked.push(await attempt(check))
         await session.scope.clock.breathe()
@@ -62,23 +77,43 @@ export const produceHandlers: Handlers<'produce'> = {
   },
 }
 
-function checkedOf(log: BrokerLog, index: number, block: Buffer | null, { session, version }: Call): Checked {
+function checkedOf(
+  log: BrokerLog,
+  index: number,
+  block: Buffer | null,
+  { session, version, allowance }: Call & { allowance: Allowance },
+): Checked {
   const partition = partitionOf(log, index)
   const { settings } = log
   const bytesMax = Math.min(Number(propertyOf(settings, 'max.message.bytes')), limits.logBatchBytesMax)
   if (block === null || block.length === 0) fail('INVALID_RECORD', 'the request has no batch for the partition')
   if (block.length > bytesMax)
     fail('MESSAGE_TOO_LARGE', `the batch has ${block.length} bytes, and the topic allows ${bytesMax}`)
-  const { timeMax, hasKeys } = checkBlock(block)
+  const { timeMin, timeMax, hasKeys } = checkWithin(allowance, block)
   if (settings.compact && !hasKeys) fail('INVALID_RECORD', 'a compacted topic accepts only records with a key')
   const now = Math.floor(session.scope.clock.now())
   const isAppendTime = propertyOf(settings, 'message.timestamp.type') === 'LogAppendTime'
   if (!isAppendTime && timeMax - now > Number(propertyOf(settings, 'message.timestamp.after.max.ms')))
     fail('INVALID_TIMESTAMP', `the timestamp ${timeMax} is too far in the future`)
+  if (!isAppendTime && now - timeMin > Number(propertyOf(settings, 'message.timestamp.before.max.ms')))
+    fail('INVALID_TIMESTAMP', `the timestamp ${timeMin} is too far in the past`)
   setBlockTime(block, isAppendTime ? now : timeMax, isAppendTime)
   const header = blockHeaderOf(block)
   if (header.compression === 'zstd' && version < zstdFrom) fail('UNSUPPORTED_COMPRESSION_TYPE')
   return { partition, block, header, logAppendTimeMs: isAppendTime ? now : -1 }
+}
+
+function checkWithin(allowance: Allowance, block: Buffer): ReturnType<typeof checkBlock> {
+  if (allowance.rawBytes <= 0) fail('MESSAGE_TOO_LARGE', 'the batches of the request are too large when decompressed')
+  try {
+    const checked = checkBlock(block)
+    allowance.rawBytes -= checked.rawBytes
+    return checked
+  } catch (error) {
+    // An invalid batch may have been decompressed up to the limit. The checksum is tested before that.
+    if (!(error instanceof BlockCorrupt)) allowance.rawBytes -= limits.blockRawBytesMax
+    throw error
+  }
 }
 
 /**
