@@ -27,11 +27,11 @@ const changes = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
 export const configAdminHandlers: Handlers<'describeConfigs' | 'alterConfigs' | 'incrementalAlterConfigs'> = {
   describeConfigs: async ({ resources, includeSynonyms }, { session }) => ({
-    results: await eachResource(resources, (resource) => {
+    results: await eachResource(distinct(resources), (resource) => {
       const keys = new Set(resource.configurationKeys)
       const all =
         resource.resourceType === resourceTypes.broker
-          ? brokerConfigs(session)
+          ? brokerConfigs(session, resource)
           : describeConfigs(logOf(session, resource, 'see').settings)
       const configs = all
         .filter(({ name }) => keys.size === 0 || keys.has(name))
@@ -79,6 +79,11 @@ export function describeConfigs(settings: LogStoredSettings): Described[] {
   })
 }
 
+/** Keeps one entry for each resource, so that a small request cannot ask for a huge response. */
+function distinct<T extends Resource>(resources: readonly T[]): T[] {
+  return [...new Map(resources.map((each) => [`${each.resourceType} ${each.resourceName}`, each])).values()]
+}
+
 function eachResource<T extends Resource, R extends object>(
   resources: readonly T[],
   act: (resource: T) => Promise<R> | R,
@@ -115,7 +120,11 @@ function changed(configs: Map<string, string>, all: readonly Change[]): Map<stri
 }
 
 /** The broker configs that clients and tools look for. */
-function brokerConfigs({ cluster }: Session): Described[] {
+function brokerConfigs({ cluster, client }: Session, { resourceName }: Resource): Described[] {
+  // The empty name stands for the changed defaults of all brokers.
+  if (resourceName === '') return []
+  if (!cluster.nodes(client.ends).some(({ nodeId }) => String(nodeId) === resourceName))
+    fail('INVALID_REQUEST', `There is no broker with the id ${resourceName}.`)
   const ofTopic = (name: string) => configOf(name).initial
   const values = {
     'node.id': cluster.nodeId,

@@ -9,56 +9,78 @@ export const configTypes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, 
 interface Config {
   readonly type: keyof typeof configTypes
   readonly initial: string
-  isValid(value: string): boolean
+  /** Takes a value without spaces around it. Returns the value as Kafka shows it, or undefined if it is invalid. */
+  parse(value: string): string | undefined
 }
 
 const longMax = '9223372036854775807'
-const whole = (type: 'int' | 'long', initial: string | number, min = 0): Config => ({
+const whole = (
+  type: 'int' | 'long',
+  initial: string | number,
+  min = 0,
+  max = type === 'int' ? 2 ** 31 - 1 : longMax,
+): Config => ({
   type,
   initial: String(initial),
-  isValid: (value) =>
-    /^-?\d{1,19}$/.test(value) && Number(value) >= min && (type === 'long' || Number(value) < 2 ** 31),
+  parse(value) {
+    const number = /^[+-]?\d{1,19}$/.test(value) ? BigInt(value) : undefined
+    return number !== undefined && number >= min && number <= BigInt(max) ? String(number) : undefined
+  },
 })
 const oneOf = (initial: string, ...others: string[]): Config => ({
   type: initial === 'false' ? 'boolean' : 'string',
   initial,
-  isValid: (value) => [initial, ...others].includes(initial === 'false' ? value.toLowerCase() : value),
+  parse: (value) => [initial, ...others].find((each) => each === (initial === 'false' ? value.toLowerCase() : value)),
 })
-const anyList: Config = { type: 'list', initial: '', isValid: (value) => value.length <= 200 }
+const listOf = (initial: string, item: RegExp): Config => ({
+  type: 'list',
+  initial,
+  parse: (value) =>
+    value.length <= 200 && listIn(value).every((each) => item.test(each)) ? listIn(value).join() : undefined,
+})
+const replicas = listOf('', /^(\*|\d+:\d+)$/)
+const gzipLevel = whole('int', -1, -1, 9)
 
 export const topicConfigs: Readonly<Record<string, Config>> = {
-  'cleanup.policy': {
-    type: 'list',
-    initial: 'delete',
-    isValid: (value) => value.length <= 40 && listIn(value).every((each) => each === 'compact' || each === 'delete'),
-  },
+  'cleanup.policy': listOf('delete', /^(compact|delete)$/),
   'retention.ms': whole('long', 604_800_000, -1),
-  'retention.bytes': whole('long', -1, -1),
+  'retention.bytes': whole('long', -1, -(2 ** 63)),
   'min.compaction.lag.ms': whole('long', 0),
   'max.message.bytes': whole('int', 1_048_588),
   'message.timestamp.type': oneOf('CreateTime', 'LogAppendTime'),
   'message.timestamp.after.max.ms': whole('long', 3_600_000),
+  'message.timestamp.before.max.ms': whole('long', longMax),
   // The other configs are stored and shown, but have no effect.
   'compression.type': oneOf('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
-  'compression.gzip.level': whole('int', -1, -1),
-  'compression.lz4.level': whole('int', 9, 1),
-  'compression.zstd.level': whole('int', 3, -131_072),
+  'compression.gzip.level': {
+    ...gzipLevel,
+    parse: (value) => (Number(value) === 0 ? undefined : gzipLevel.parse(value)),
+  },
+  'compression.lz4.level': whole('int', 9, 1, 17),
+  'compression.zstd.level': whole('int', 3, -131_072, 22),
   'delete.retention.ms': whole('long', limits.logRemovalMsMin),
   'file.delete.delay.ms': whole('long', 60_000),
   'flush.messages': whole('long', longMax, 1),
   'flush.ms': whole('long', longMax),
-  'follower.replication.throttled.replicas': anyList,
-  'leader.replication.throttled.replicas': anyList,
+  'follower.replication.throttled.replicas': replicas,
+  'leader.replication.throttled.replicas': replicas,
   'index.interval.bytes': whole('int', 4_096),
+  'local.retention.bytes': whole('long', -2, -2),
+  'local.retention.ms': whole('long', -2, -2),
   'max.compaction.lag.ms': whole('long', longMax, 1),
-  'message.timestamp.before.max.ms': whole('long', longMax),
   'min.cleanable.dirty.ratio': {
     type: 'double',
     initial: '0.5',
-    isValid: (value) => /^(0?\.\d{1,20}|0|1(\.0*)?)$/.test(value),
+    parse(value) {
+      const ratio = /^[\d.][\d.eE+-]*$/.test(value) ? Number(value) : Number.NaN
+      return ratio <= 1 ? String(ratio).replace(/^\d$/, '$&.0') : undefined
+    },
   },
   'min.insync.replicas': whole('int', 1, 1),
   preallocate: oneOf('false', 'true'),
+  'remote.log.copy.disable': oneOf('false', 'true'),
+  'remote.log.delete.on.disable': oneOf('false', 'true'),
+  'remote.storage.enable': oneOf('false'),
   'segment.bytes': whole('int', 1_073_741_824, 1_048_576),
   'segment.index.bytes': whole('int', 10_485_760, 4),
   'segment.jitter.ms': whole('long', 0),
@@ -89,10 +111,16 @@ export function propertyOf({ properties }: LogStoredSettings, name: string): str
  * Returns the settings for a topic with these configs, where every other config has its default. `before` are the
  * current settings of an existing log. Throws `KafkaError` for an invalid config.
  */
-export function settingsOf(configs: ReadonlyMap<string, string>, before: LogStoredSettings = {}): LogStoredSettings {
-  for (const [name, value] of configs)
-    if (!configOf(name).isValid(value)) fail('INVALID_CONFIG', `Invalid value ${value} for configuration ${name}`)
+export function settingsOf(given: ReadonlyMap<string, string>, before: LogStoredSettings = {}): LogStoredSettings {
+  const configs = new Map<string, string>()
+  for (const [name, value] of given)
+    configs.set(
+      name,
+      configOf(name).parse(value.trim()) ?? fail('INVALID_CONFIG', `Invalid value ${value} for configuration ${name}`),
+    )
   const textOf = (name: string) => configs.get(name) ?? configOf(name).initial
+  if (Number(textOf('min.compaction.lag.ms')) > Number(textOf('max.compaction.lag.ms')))
+    fail('INVALID_CONFIG', 'min.compaction.lag.ms must not exceed max.compaction.lag.ms')
   const policies = listIn(textOf('cleanup.policy'))
   const limitOf = (name: string, min: number) => {
     const limit = Number(textOf(name))

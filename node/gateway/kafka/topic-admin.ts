@@ -91,6 +91,13 @@ async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecke
   const partitions =
     assignments.length || (topic.numPartitions === -1 ? cluster.options.defaultPartitions : topic.numPartitions)
   const factor = assignments[0]?.brokerIds.length ?? (topic.replicationFactor === -1 ? 3 : topic.replicationFactor)
+  if (
+    assignments
+      .map(({ partitionIndex }) => partitionIndex)
+      .sort((a, b) => a - b)
+      .some((index, at) => index !== at)
+  )
+    fail('INVALID_REPLICA_ASSIGNMENT', 'The partitions of an assignment must be numbered consecutively from 0.')
   checkPartitions(partitions)
   if (factor < 1 || factor > 5) fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
   const settings = settingsOf(
