@@ -1,11 +1,22 @@
 /**
  * The entry point through which the simulator uses the gateways. It exports servers that run without a TCP port, and
- * the AMQP codec for the simulator's own client.
+ * the codecs for the simulator's own clients.
  */
 export { ByteReader, ByteWriter } from './gateway/amqp091/bytes.ts'
 export { type Method, readMethod, readProperties, writeMethod, writeProperties } from './gateway/amqp091/codec.ts'
 export { FrameReader, frameTypes, writeFrame } from './gateway/amqp091/frames.ts'
 export type { Fields, MethodName, Properties } from './gateway/amqp091/methods.ts'
 export { openAmqp } from './gateway/amqp091/server.ts'
+export {
+  type ApiName,
+  type ReceivedResponse,
+  readResponse,
+  requestFrame,
+  type SentRequest,
+} from './gateway/kafka/codec.ts'
+export { codes as kafkaCodes } from './gateway/kafka/errors.ts'
+export { openKafka } from './gateway/kafka/server.ts'
+export { FrameReader as KafkaFrameReader, Reader as KafkaReader } from './gateway/kafka/wire.ts'
 export type { ByteStream, StreamEvents } from './gateway/kit/stream.ts'
 export { openSqs } from './gateway/sqs/server.ts'
+export { blockHeaderOf, encodeBlock, recordsOfBlock } from './wire/block.ts'

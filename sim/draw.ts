@@ -11,7 +11,7 @@ const secondsUsual = 60
 /** Workloads that use consumer groups, whose members coordinate through a control log. */
 const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request', 'gateways']
 /** The minimum and maximum number of peers, for workloads that do not use the default range. */
-const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = { names: [2, 9], gateways: [3, 5] }
+const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = { names: [2, 9], gateways: [3, 5], kafka: [3, 5] }
 /** The time limit for recovery after the faults: twice the longest back-off, stall or repair wait in limits.ts. */
 const livenessMs = 120_000
 
@@ -34,17 +34,19 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const span = { names, safetyMs }
   const faults = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
-  const isAllowed = ({ kind }: FaultEvent) => kind !== 'rollback' || (workload.logs ?? workload.names) === undefined
+  const isAllowed = ({ kind }: FaultEvent) =>
+    kind !== 'rollback' || (workload.logs ?? workload.names ?? workload.kafka) === undefined
   const timeline = [...faults, ...drawLapses(seed, workload, span)].filter(isAllowed).sort((a, b) => a.at - b.at)
   // With `expectPeers`, peers must agree even if faults hit during startup, so move the first two faults there.
   if (workload.names?.expectsPeers) for (const event of timeline.slice(0, 2)) event.at = Math.floor(event.at / 20)
   const blackout = wish.faults !== 'none' && random.chance(0.6)
   const shared = sharing.some((kind) => kinds.includes(kind))
-  const strain = kinds.includes('log')
-    ? drawLeases(new Rng(`${seed}/leases`))
-    : shared
-      ? drawStrain(new Rng(`${seed}/strain`))
-      : drawSegments(new Rng(`${seed}/segments`))
+  const strain =
+    kinds.includes('log') || kinds.includes('kafka')
+      ? drawLeases(new Rng(`${seed}/leases`), kinds.includes('kafka'))
+      : shared
+        ? drawStrain(new Rng(`${seed}/strain`))
+        : drawSegments(new Rng(`${seed}/segments`))
   const plan: Plan = { seed, peers, quality, ...strain, workload, timeline, safetyMs, livenessMs, blackout }
   return wish.focus === undefined ? plan : focusOn(wish.focus, plan)
 }
@@ -70,7 +72,7 @@ function drawStrain(random: Rng): { strain?: Strain } {
  * Lowers the limits of logs. Short leases cause more leader changes, and small segments let a short run remove old
  * records.
  */
-function drawLeases(random: Rng): { strain?: Strain } {
+function drawLeases(random: Rng, hasCoordinator: boolean): { strain?: Strain } {
   const logLeaseMs = random.pick([1_000, 2_000, 5_000])
   const bounds = {
     logLeaseMs,
@@ -80,6 +82,7 @@ function drawLeases(random: Rng): { strain?: Strain } {
     logCompactBytesMin: random.pick([2, 16]) * KiB,
     logRemovalMsMin: random.pick([1_000, 10_000]),
     logBasePieceBytes: random.pick([0.5, 4, 512]) * KiB,
+    ...(hasCoordinator && { coordinatorSessionMs: 4_000, kafkaSessionMsMin: 4_000 }),
   }
   return { strain: { bounds } }
 }

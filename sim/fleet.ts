@@ -17,8 +17,8 @@ export class Fleet {
   constructor(world: World, history: History, { peers, workload }: Pick<Plan, 'peers' | 'workload'>) {
     this.world = world
     this.history = history
-    const { amnesic = [], names } = workload
-    const expectPeers = names?.expectsPeers ? peers.filter(({ role }) => role !== 'guest').length : 1
+    const { amnesic = [], names, kafka } = workload
+    const expectPeers = names?.expectsPeers || kafka ? peers.filter(({ role }) => role !== 'guest').length : 1
     for (const { name, join, role, ephemeral, skewMs, driftPerMille } of peers) {
       const peer = world.addPeer({
         name,

@@ -3,11 +3,13 @@
  * outside the system under test, and the judges (`sim/check`) check the guarantees against it. Times are virtual
  * milliseconds since the start of the run.
  */
+
 import type { FeedId, PeerEvent, PeerId } from '../node/index.ts'
 import { DeletionHistory } from './deletion-history.ts'
 import type { FaultEvent } from './fault/kinds.ts'
 import { GatewayHistory } from './gateway/history.ts'
 import { GroupHistory } from './group-history.ts'
+import { KafkaHistory } from './kafka/history.ts'
 import { LogHistory } from './log-history.ts'
 import { NameHistory } from './name-history.ts'
 import { RequestHistory } from './request-history.ts'
@@ -128,6 +130,7 @@ export class History {
   readonly logs: LogHistory
   readonly logNames: NameHistory
   readonly gateways: GatewayHistory
+  readonly kafka: KafkaHistory
   readonly names = new Map<PeerId, string>()
   confirmed = 0
   delivered = 0
@@ -142,6 +145,7 @@ export class History {
     this.logs = new LogHistory(now)
     this.logNames = new NameHistory(now)
     this.gateways = new GatewayHistory(now)
+    this.kafka = new KafkaHistory(now)
   }
 
   get now(): number {

@@ -2,8 +2,10 @@
  * The plan of a run, as plain JSON. The same plan always produces the same run, event for event. Times are virtual
  * milliseconds since the start of the run, and peers are identified by name.
  */
+
 import type { GroupType, limits } from '../node/index.ts'
 import type { FaultEvent, FaultKind } from './fault/kinds.ts'
+import type { KafkaPlan } from './kafka/draw.ts'
 import type { LinkQuality } from './world/network.ts'
 
 export interface PeerPlan {
@@ -36,6 +38,7 @@ export const workloadKinds = [
   'log',
   'names',
   'gateways',
+  'kafka',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
 
@@ -203,6 +206,7 @@ export interface WorkloadPlan {
   logs?: LogPlan[]
   names?: NamesPlan
   gateways?: GatewaysPlan
+  kafka?: KafkaPlan
 }
 
 /** AMQP and SQS clients. All queues share one dead-letter queue, which a client on the peer `deadReader` consumes. */

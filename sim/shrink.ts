@@ -90,7 +90,7 @@ export function withPeers(plan: Plan, names: string[]): Plan {
       return { ...peer, join: join.length > 0 || other === undefined ? join : [other] }
     })
   const here = ({ peer }: { peer: string }) => left.has(peer)
-  const { publishers, readers, hostile, amnesic = [], deleters, logs, kinds } = plan.workload
+  const { publishers, readers, hostile, amnesic = [], deleters, logs, kafka, kinds } = plan.workload
   const { groups } = withConsumers(plan, new Set(consumersOf(plan).filter(here))).workload
   return {
     ...plan,
@@ -104,6 +104,7 @@ export function withPeers(plan: Plan, names: string[]): Plan {
       ...(groups === undefined ? {} : { groups }),
       ...(plan.workload.names && { names: plan.workload.names }),
       ...(plan.workload.gateways && { gateways: withClients(plan.workload.gateways, left) }),
+      ...(kafka && { kafka: { ...kafka, readers: kafka.readers.filter(here) } }),
       ...(logs === undefined ? {} : { logs: logs.map((log) => withAppenders(log, left)) }),
       ...(deleters === undefined ? {} : { deleters: deleters.filter(here) }),
     },

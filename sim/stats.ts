@@ -51,12 +51,19 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
     }
   }
   const { messages } = history.gateways
+  const { records, scans } = history.kafka
   const first = copies.histogram.reduce((sum, count) => sum + count, 0)
   return {
     peers: plan.peers.length,
-    published: history.publications.length + messages.length,
-    confirmed: history.publications.filter(isStored).length + messages.filter(({ isConfirmed }) => isConfirmed).length,
-    delivered: delivered + messages.filter(({ isDone, deaths }) => isDone || deaths.length > 0).length,
+    published: history.publications.length + messages.length + records.length,
+    confirmed:
+      history.publications.filter(isStored).length +
+      messages.filter(({ isConfirmed }) => isConfirmed).length +
+      records.filter(({ isAcknowledged }) => isAcknowledged).length,
+    delivered:
+      delivered +
+      messages.filter(({ isDone, deaths }) => isDone || deaths.length > 0).length +
+      scans.reduce((sum, { offsets }) => sum + offsets.size, 0),
     lost,
     duplicated: duplicatedIn(history.readings),
     outOfOrder,

@@ -18,6 +18,7 @@ import {
   present,
   type Violation,
 } from './judge.ts'
+import { Kafka } from './kafka.ts'
 import { Latency } from './latency.ts'
 import { Named } from './named.ts'
 import { Ordered } from './ordered.ts'
@@ -62,6 +63,7 @@ export class Judges {
       ['G8', new Repaired(evidence)],
       ['G9', new Ordered(evidence)],
       ['G9', new Named(evidence)],
+      ['G9', new Kafka(evidence)],
       ['deletion', this.#deleted],
     ]
   }

@@ -1,4 +1,5 @@
 /** Checks G9: a log has the same order and the same offsets on every peer, and committed records are not lost. */
+import type { History } from '../history.ts'
 import { type LogAppend, removes } from '../log-history.ts'
 import type { LogPlan } from '../plan.ts'
 import { type Evidence, isHonest, type Judge, some, type Violation } from './judge.ts'
@@ -31,23 +32,9 @@ export class Ordered implements Judge {
     return this.#plans().flatMap((plan) => [...this.#unanswered(plan), ...this.#unread(plan), ...this.#unhandled(plan)])
   }
 
-  /** Returns the logs to check. A log is skipped if the disks of at least half of a partition's voters were lost. */
+  /** Returns the logs to check. */
   #plans(): LogPlan[] {
-    return (this.#evidence.plan.workload.logs ?? []).filter((plan) => !this.#isLost(plan))
-  }
-
-  #isLost({ name }: LogPlan): boolean {
-    const { peerNotes, logs } = this.#evidence.history
-    const losers = new Set<string>()
-    for (const { peer, at, what } of peerNotes) {
-      if (what !== 'lost') continue
-      losers.add(peer)
-      // The history has no voters until a writer has queried them. Before that, assume that this peer was a voter.
-      const partitions = logs.voters.get(name)?.findLast((known) => known.at <= at)?.partitions ?? [[peer]]
-      if (partitions.some((voters) => 2 * voters.filter((voter) => losers.has(voter)).length >= voters.length))
-        return true
-    }
-    return false
+    return (this.#evidence.plan.workload.logs ?? []).filter(({ name }) => !isLogLost(this.#evidence.history, name))
   }
 
   #appends({ name }: LogPlan): LogAppend[] {
@@ -167,4 +154,18 @@ export class Ordered implements Judge {
       return [`${peer} has read ${ends[lacking] ?? 0} records of partition ${lacking} of ${plan.name}`]
     })
   }
+}
+
+/** Returns whether the disks of at least half of a partition's voters were lost. */
+export function isLogLost({ peerNotes, logs }: History, name: string): boolean {
+  const losers = new Set<string>()
+  for (const { peer, at, what } of peerNotes) {
+    if (what !== 'lost') continue
+    losers.add(peer)
+    // The history has no voters until a writer has queried them. Before that, assume that this peer was a voter.
+    const partitions = logs.voters.get(name)?.findLast((known) => known.at <= at)?.partitions ?? [[peer]]
+    if (partitions.some((voters) => 2 * voters.filter((voter) => losers.has(voter)).length >= voters.length))
+      return true
+  }
+  return false
 }

@@ -1,6 +1,7 @@
 /** All mutants. A mutant is a planted bug that breaks one of the guarantees G1 to G9, or the rules for deletion. */
 import { gatewayMutants } from './gateways.ts'
 import { groupMutants } from './group.ts'
+import { kafkaMutants } from './kafka.ts'
 import type { Mutant } from './mutant.ts'
 import { nameMutants } from './names.ts'
 import { queueMutants } from './queue.ts'
@@ -18,4 +19,5 @@ export const mutants: readonly Mutant[] = [
   ...registryMutants,
   ...nameMutants,
   ...gatewayMutants,
+  ...kafkaMutants,
 ]

@@ -26,6 +26,7 @@ export type RunKind =
   | 'log'
   | 'names'
   | 'gateways'
+  | 'kafka'
   | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {

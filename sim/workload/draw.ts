@@ -1,5 +1,7 @@
 /** Generates the random applications of a run. */
+
 import { drawGateways } from '../gateway/draw.ts'
+import { drawKafka } from '../kafka/draw.ts'
 import type { PeerPlan, PublisherPlan, ReaderPlan, WorkloadKind, WorkloadPlan } from '../plan.ts'
 import { Rng } from '../world/random.ts'
 import { drawDeletions } from './draw-deletion.ts'
@@ -151,6 +153,9 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   },
   gateways: ({ seed, names, plan }) => {
     plan.gateways = drawGateways(new Rng(`${seed}/gateways`), names)
+  },
+  kafka: ({ seed, names, safetyMs, plan }) => {
+    plan.kafka = drawKafka(new Rng(`${seed}/kafka`), names, safetyMs)
   },
   names: ({ seed, plan }) => {
     const random = new Rng(`${seed}/names`)

@@ -1,7 +1,9 @@
 /**
  * The applications of a run. Each application starts and stops with its peer's process, and has its own random stream.
  */
+
 import { runClients } from '../gateway/clients.ts'
+import { KafkaClients } from '../kafka/clients.ts'
 import { PayloadCheck } from '../payload.ts'
 import type { Plan } from '../plan.ts'
 import { SimPeer } from '../world/peer.ts'
@@ -28,6 +30,7 @@ export class Workload {
   readonly #askers: Asker[]
   readonly #deleters: Deleter[]
   readonly #logWriters: LogWriter[]
+  readonly #kafka: KafkaClients | undefined
   /** All readers share one payload checker and its cache, because most readers receive the same records. */
   readonly #check: PayloadCheck
 
@@ -62,6 +65,7 @@ export class Workload {
     this.#logWriters = (plan.workload.logs ?? []).flatMap((log) =>
       log.writers.map((each, at) => new LogWriter(stage, log, each, `${plan.seed}/log/${log.name}/${at}`)),
     )
+    this.#kafka = plan.workload.kafka && new KafkaClients(stage.history, plan, plan.workload.kafka)
     stage.onUp((peer) => this.#onUp(peer))
   }
 
@@ -81,6 +85,7 @@ export class Workload {
         void new Namer(this.#stage, this.#plan, peer, name).run()
     const { gateways } = this.#plan.workload
     if (peer instanceof SimPeer && gateways !== undefined) void runClients(this.#stage, this.#plan, gateways, peer)
+    if (peer instanceof SimPeer) void this.#kafka?.onUp(peer)
     for (const each of [...this.#responders, ...this.#askers])
       if (each.options.plan.peer === peer.name) void each.run(peer)
   }

@@ -1,0 +1,76 @@
+import type { Mutant } from './mutant.ts'
+
+const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
+  {
+    name: 'remember-one-batch-of-a-producer',
+    file: 'node/log/producers.ts',
+    find: '[...recent.slice(1 - recentMax), [sequence, span, offset] as const]',
+    replace: '[[sequence, span, offset] as const]',
+    why: 'a producer with several batches in flight cannot repeat the first batch',
+  },
+  {
+    name: 'store-a-repeated-batch',
+    file: 'node/log/producers.ts',
+    find: 'if (repeated !== undefined) return repeated[2]',
+    replace: 'if (repeated !== undefined) return undefined',
+    why: 'a batch that is sent again through another peer is stored twice',
+  },
+  {
+    name: 'read-beyond-the-stable-offset',
+    file: 'node/log/block-reads.ts',
+    find: 'isStableOnly ? bounds.stable : bounds.end',
+    replace: 'bounds.end',
+    why: 'consumers receive the records of open transactions',
+  },
+  {
+    name: 'list-only-the-first-aborted-transaction',
+    file: 'node/log/producers.ts',
+    find: 'if (range.laterFrom >= to) break',
+    replace: 'break',
+    why: 'consumers receive aborted records',
+  },
+  {
+    name: 'mark-only-the-first-partition',
+    file: 'node/log/coordination/transactions.ts',
+    find: 'ending.partitions.map(mark)',
+    replace: 'ending.partitions.slice(0, 1).map(mark)',
+    why: 'a transaction ends in only one of its partitions',
+  },
+  {
+    name: 'commit-the-offsets-of-an-aborted-transaction',
+    file: 'node/log/coordination/transactions.ts',
+    find: "outcome === 'commit' ? known.offsets",
+    replace: 'true ? known.offsets',
+    why: 'a group skips the records whose results were discarded',
+  },
+  {
+    name: 'never-time-out-a-transaction',
+    file: 'node/log/coordination/transactions.ts',
+    find: "this.#end(known, { outcome: 'abort', raisesEpoch: true })",
+    replace: 'continue',
+    why: 'the transaction of a producer that has died blocks consumers for ever',
+  },
+  {
+    name: 'keep-offsets-only-in-memory',
+    file: 'node/log/coordination/state.ts',
+    find: 'this.#offsets.restore(value)',
+    replace: 'continue',
+    why: 'a new coordinator has no offsets',
+  },
+  {
+    name: 'accept-offsets-from-a-former-member',
+    file: 'node/log/coordination/state.ts',
+    find: 'group?.checkCommit(member, isTransactional)',
+    replace: '',
+    why: "a member that has lost a partition overwrites its successor's offset",
+  },
+  {
+    name: 'report-a-timeout-as-a-refusal',
+    file: 'node/gateway/kafka/errors.ts',
+    find: "ConfirmTimeout: 'REQUEST_TIMED_OUT'",
+    replace: "ConfirmTimeout: 'NOT_ENOUGH_REPLICAS'",
+    why: 'a batch is stored although its producer was told that it failed',
+  },
+]
+
+export const kafkaMutants: readonly Mutant[] = faults.map((fault) => ({ ...fault, breaks: 'G9', workload: 'kafka' }))
