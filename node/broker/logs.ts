@@ -70,7 +70,9 @@ export class ScopeLogs {
     return visible.map((entry) => new BrokerLog(this.#logs, this.#guard, entry))
   }
 
-  /** Creates a log that has no key index and hashes keys as Kafka does. Resolves with undefined if the name is taken. */
+  /**
+   * Creates a log that has no key index and hashes keys as Kafka does. Resolves with undefined if the name is taken.
+   */
   async create(name: string, { settings: stored, ...shape }: NewLog): Promise<BrokerLog | undefined> {
     this.require(name, 'configure')
     const settings = { ...shape, keyHash: 'murmur2', keyIndex: false } as const

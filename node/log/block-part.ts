@@ -1,4 +1,6 @@
-/** Presents the records of a block to readers that expect text keys and headers, and converts in the other direction. */
+/**
+ * Presents the records of a block to readers that expect text keys and headers, and converts in the other direction.
+ */
 import { isUtf8 } from 'node:buffer'
 import { isRemoval } from '../topic/compaction-scan.ts'
 import type { CodecName, Headers } from '../types.ts'

@@ -132,7 +132,9 @@ export class Contents {
     this.#end = offset + header.span
   }
 
-  /** Adds the key of a record whose transaction has just been committed. Later records with that key take precedence. */
+  /**
+   * Adds the key of a record whose transaction has just been committed. Later records with that key take precedence.
+   */
   addCommittedKey(key: string, offset: number): void {
     const last = this.#keys.get(key) ?? -1
     if (last < offset) this.#keys.set(key, offset)

@@ -335,8 +335,8 @@ export class PublicLog<T> implements Log<T> {
     const readerOf = async (number: number, position: LogReadOptions['from']) => {
       const partition = await this.#copyOf(entry, number)
       const known = next.find(([read]) => read === number)?.[1]
-      // Retention may remove the first records before they are read. If the reader did not ask for a specific offset, it
-      // then skips ahead instead of failing.
+      // Retention may remove the first records before they are read. If the reader did not ask for a specific offset,
+      // it then skips ahead instead of failing.
       const isFirst = known === undefined && typeof position !== 'number'
       const start = known ?? (await this.#logs.reads.startOf(partition, position))
       return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }

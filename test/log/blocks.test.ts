@@ -1,43 +1,17 @@
 /** Blocks, producers and transactions in the core, as a gateway uses them, and what other readers see of them. */
 import * as assert from 'uvu/assert'
 import type { BrokerPartition } from '../../node/broker/logs.ts'
-import { anybody } from '../../node/broker/permissions.ts'
-import { brokerOf } from '../../node/gateway/contract.ts'
 import { partitionOfKey } from '../../node/log/key-hash.ts'
 import type { Log, LogRecord, Peer } from '../../node/types.ts'
-import { type BlockOptions, encodeBlock, recordsOfBlock, setBlockTransaction } from '../../node/wire/block.ts'
+import { setBlockTransaction } from '../../node/wire/block.ts'
 import type { BlockRecord } from '../../node/wire/block-record.ts'
 import { acquainted, codeOf, meshOf, peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
+import { blockOf, fetchAll, keyed, partitionOf, refusalOf, scopeOf } from './block-tools.ts'
 
 const test = suite('log blocks')
 const slow = { deadlineMs: 120_000 }
-const scopeOf = (peer: Peer) => brokerOf(peer, 'test').enter(anybody, '/')
-
-async function partitionOf(peer: Peer, name: string, number = 0): Promise<BrokerPartition> {
-  await peer.log(name).settings()
-  return scopeOf(peer).logs.find(name, 'see')?.partition(number) as BrokerPartition
-}
-
-function blockOf(records: Partial<BlockRecord>[], options: Partial<BlockOptions> = {}): Buffer {
-  const whole = records.map((record, offset) => ({ offset, time: 1, key: null, value: null, headers: [], ...record }))
-  return encodeBlock(whole, { first: 0, next: records.length, ...options })
-}
-
-const keyed = (key: string, value: string) => ({ key: Buffer.from(key), value: Buffer.from(value) })
-
-async function fetchAll(partition: BrokerPartition): Promise<BlockRecord[]> {
-  const { start, end } = await partition.bounds()
-  const records: BlockRecord[] = []
-  for (let offset = start; offset < end; ) {
-    const query = { offset, bytesMax: 1, isStableOnly: false }
-    const block = Buffer.concat((await partition.read(query, { endMin: end, timeoutMs: 10_000 })).data)
-    records.push(...recordsOfBlock(block).filter((record) => record.offset >= offset))
-    offset = Number(block.readBigInt64BE()) + block.readInt32BE(23) + 1
-  }
-  return records
-}
 
 async function readSome<T>(log: Log<T>, count: number): Promise<LogRecord<T>[]> {
   const records: LogRecord<T>[] = []
@@ -65,8 +39,6 @@ async function producerOf(peer: Peer, id: string, partition: BrokerPartition) {
       coordinator.forTransaction(id, 'endTransaction', { ...ref, outcome, raisesEpoch: false }),
   }
 }
-
-const refusalOf = (act: Promise<unknown>) => act.then(String, (error) => error.refusal)
 
 test(
   'a block that is sent again through another peer, after its leader has stopped, is stored once',

@@ -49,7 +49,9 @@ export const logHead = z.object({
   offset: whole,
   count: z.int().min(1),
   time: z.number(),
-  /** The keys and headers that a batch body cannot hold, by the record's index. Kafka clients can write such records. */
+  /**
+   * The keys and headers that a batch body cannot hold, by the record's index. Kafka clients can write such records.
+   */
   unusual: z.array(z.tuple([whole, z.string().nullable(), z.array(z.tuple([z.string(), z.string()]))])).optional(),
 })
 

@@ -1,7 +1,7 @@
 /**
  * One connection of a Kafka client. Requests begin in order, and each waits for the previous request to finish. The
- * exception is `Produce`, which lets the next request begin while its batches are being replicated. Responses are always
- * sent in the order of the requests.
+ * exception is `Produce`, which lets the next request begin while its batches are being replicated. Responses are
+ * always sent in the order of the requests.
  */
 import { limits } from '../../limits.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
@@ -113,13 +113,15 @@ export class Connection implements Conversation {
       this.#isBusy = false
       this.#beginNext()
     }
-    void this.#answer(pending.frame, release)
-      .catch((error) => this.#abort(error))
+    const abort = (error: unknown) => this.#abort(error)
+    this.#answer(pending.frame, release)
+      .catch(abort)
       .then((response) => {
         pending.response = response ?? []
         this.#sendFinished()
         release()
       })
+      .catch(abort)
   }
 
   #sendFinished(): void {
