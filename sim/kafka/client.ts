@@ -159,7 +159,7 @@ export class Client {
     this.#connection?.close()
   }
 
-  /** Returns whether a request succeeded. Reports an error that is not `allowed`, because it would stop a real client. */
+  /** Returns whether a request succeeded. Reports errors that are not `allowed`, which would stop a client. */
   isOk(what: string, code: Code, allowed: readonly Code[] = []): boolean {
     if (code !== 'NONE' && !isRetriable(code) && !allowed.includes(code))
       this.history.report(`${what} of ${this.name} failed with ${code}`)

@@ -1,6 +1,6 @@
 /**
- * A member of a consumer group, in either of Kafka's protocols. It commits offsets for its partitions. During the faults
- * it sometimes leaves, or stays silent for longer than its session and then continues as if it were still a member.
+ * A member of a consumer group, in either of Kafka's protocols. It commits offsets for its partitions. During the
+ * faults it sometimes leaves, or stays silent for longer than its session and then continues as if it were a member.
  */
 import { limits } from '../../node/index.ts'
 import { type Client, type Code, isRetriable, ofPartitions, own } from './client.ts'

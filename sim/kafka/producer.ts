@@ -60,8 +60,8 @@ export function runIdempotentProducer(client: Client, everyMs: number): Promise<
 }
 
 /**
- * Sends several batches at once, and repeats the failed batches through other peers. Resolves with false if the producer
- * was fenced or gave up, which it does at random during the faults.
+ * Sends several batches at once, and repeats the failed batches through other peers. Resolves with false if the
+ * producer was fenced or gave up, which it does at random during the faults.
  */
 export async function produce(client: Client, partition: KafkaPartition, sending: Sending): Promise<boolean> {
   const { random } = client
