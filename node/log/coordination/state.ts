@@ -5,7 +5,6 @@
  * is URI-encoded.
  */
 import { limits } from '../../limits.ts'
-import type { Clock } from '../../ports.ts'
 import {
   AssignedGroup,
   type Heartbeat,
@@ -35,9 +34,7 @@ import {
   transactionPrefix,
 } from './transactions.ts'
 
-export interface StateParts extends Pick<TransactionsParts, 'clock' | 'newProducer' | 'append'> {
-  /** A monotonic clock. */
-  readonly steady: Clock
+export interface StateParts extends Pick<TransactionsParts, 'clock' | 'steady' | 'newProducer' | 'append'> {
   logsOf(group: string, subscription: Subscription): Map<string, number>
   logsVersion(): object
   /** Whether the log with this id is known. */

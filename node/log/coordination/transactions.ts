@@ -43,6 +43,8 @@ export interface TransactionsParts {
   readonly journal: Journal
   readonly offsets: Offsets
   readonly clock: Clock
+  /** A monotonic clock. */
+  readonly steady: Clock
   newProducer(): number
   append(partition: PartitionKey, marker: Uint8Array): Promise<unknown>
 }
@@ -56,6 +58,8 @@ export class Transactions {
   readonly #all = new Map<string, StoredTransaction>()
   /** The transactions that are open or ending. */
   readonly #active = new Map<string, StoredTransaction>()
+  /** For each open transaction, the time on the monotonic clock at which this coordinator learned of it. */
+  readonly #seenAt = new Map<string, number>()
   /** For each transaction whose markers are being written, a promise that resolves after the current attempt. */
   readonly #ending = new Map<string, Promise<void>>()
 
@@ -145,7 +149,7 @@ export class Transactions {
   tick(): void {
     for (const known of this.#active.values()) {
       if (known.state === 'ending') this.#finishSoon(known)
-      else if (this.#now - known.startedAt > known.timeoutMs) this.#end(known, { outcome: 'abort', raisesEpoch: true })
+      else if (this.#ageOf(known) > known.timeoutMs) this.#end(known, { outcome: 'abort', raisesEpoch: true })
     }
   }
 
@@ -160,6 +164,12 @@ export class Transactions {
 
   get #now(): number {
     return this.#parts.clock.now()
+  }
+
+  /** `startedAt` may lie in the future, if it is from another coordinator or if the clock was set back. */
+  #ageOf({ id, startedAt }: StoredTransaction): number {
+    const now = this.#parts.steady.now()
+    return Math.max(this.#now - startedAt, now - (this.#seenAt.get(id) ?? now))
   }
 
   #end(
@@ -244,6 +254,8 @@ export class Transactions {
     this.#all.set(stored.id, stored)
     if (stored.state === 'open' || stored.state === 'ending') this.#active.set(stored.id, stored)
     else this.#active.delete(stored.id)
+    if (stored.state !== 'open') this.#seenAt.delete(stored.id)
+    else if (!this.#seenAt.has(stored.id)) this.#seenAt.set(stored.id, this.#parts.steady.now())
   }
 }
 
