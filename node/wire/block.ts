@@ -72,6 +72,11 @@ export function blockHeaderOf(block: Uint8Array): BlockHeader {
   }
 }
 
+/** Whether the bytes are at least as long as the block that they begin. */
+export function hasWholeBlock(bytes: Buffer): boolean {
+  return bytes.length >= at.leaderEpoch && bytes.readInt32BE(at.length) + at.leaderEpoch <= bytes.length
+}
+
 /**
  * Validates a block from a client: its length, its checksum and every record. Returns the earliest and the latest
  * time of its records, whether all records have a key, and their decompressed size. A time of -1 means none. Throws
@@ -80,8 +85,7 @@ export function blockHeaderOf(block: Uint8Array): BlockHeader {
 export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; hasKeys: boolean; rawBytes: number } {
   if (block.length > at.version && block[at.version] !== formatVersion)
     throw new WireError(`only batches of version ${formatVersion} are accepted`)
-  if (block.length < blockHeaderBytes || block.readInt32BE(at.length) + at.leaderEpoch > block.length)
-    throw new BlockCorrupt('a batch is incomplete')
+  if (block.length < blockHeaderBytes || !hasWholeBlock(block)) throw new BlockCorrupt('a batch is incomplete')
   if (block.readInt32BE(at.length) + at.leaderEpoch < block.length)
     throw new WireError('a request must have exactly one batch for each partition')
   if (checksumOf(block) !== block.readUInt32BE(at.checksum)) throw new BlockCorrupt('a batch has a wrong checksum')

@@ -47,28 +47,33 @@ export const configAdminHandlers: Handlers<'describeConfigs' | 'alterConfigs' | 
   }),
 
   alterConfigs: async ({ resources, validateOnly }, { session }) => ({
-    responses: await eachResource(resources, async (resource) => {
-      const log = logOf(session, resource, 'configure')
-      const settings = settingsOf(
-        changed(
-          new Map(),
-          resource.configs.map((config) => ({ ...config, configOperation: changes.set })),
-        ),
-        log.settings,
-      )
-      if (!validateOnly) await log.configure(settings)
-      return {}
+    responses: await eachResource(resources, (resource) => {
+      const all = resource.configs.map((config) => ({ ...config, configOperation: changes.set }))
+      return alter(session, resource, () => changed(new Map(), all), validateOnly)
     }),
   }),
 
   incrementalAlterConfigs: async ({ resources, validateOnly }, { session }) => ({
-    responses: await eachResource(resources, async (resource) => {
-      const log = logOf(session, resource, 'configure')
-      const settings = settingsOf(changed(configsOf(log.settings), resource.configs), log.settings)
-      if (!validateOnly) await log.configure(settings)
-      return {}
-    }),
+    responses: await eachResource(resources, (resource) =>
+      alter(session, resource, (current) => changed(current, resource.configs), validateOnly),
+    ),
   }),
+}
+
+async function alter(
+  session: Session,
+  resource: Resource,
+  change: (current: Map<string, string>) => Map<string, string>,
+  isOnlyChecked: boolean,
+): Promise<object> {
+  const { resourceType, resourceName: name } = resource
+  // Like Kafka, report an invalid config even if the topic does not exist.
+  if (resourceType === resourceTypes.topic && isTopicName(name) && !session.scope.logs.find(name, 'configure'))
+    settingsOf(change(new Map()))
+  const log = logOf(session, resource, 'configure')
+  const settings = settingsOf(change(configsOf(log.settings)), log.settings)
+  if (!isOnlyChecked) await log.configure(settings)
+  return {}
 }
 
 export function describeConfigs(settings: LogStoredSettings): Described[] {

@@ -68,6 +68,7 @@ export const codes = {
   UNSUPPORTED_ASSIGNOR: 112,
   STALE_MEMBER_EPOCH: 113,
   UNSUPPORTED_ENDPOINT_TYPE: 115,
+  TRANSACTION_ABORTABLE: 120,
   INVALID_REGULAR_EXPRESSION: 128,
 } as const
 export type CodeName = keyof typeof codes

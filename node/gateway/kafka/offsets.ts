@@ -2,12 +2,13 @@
 import { type CommittedOffset, placeOf } from '../../broker/logs.ts'
 import { limits } from '../../limits.ts'
 import type { Request } from './codec.ts'
-import { attempt, codes, type Failure, fail, isFailure, ofCoordinator, type Replacements } from './errors.ts'
+import { attempt, codes, type Failure, fail, failureOf, isFailure, ofCoordinator, type Replacements } from './errors.ts'
 import { byTopic } from './groups.ts'
 import { each, type Handlers, partitionOf, type Session, topicOf } from './session.ts'
 import { ofTransactions } from './transactions.ts'
 
 type Asked = readonly { name: string; partitionIndexes: readonly number[] }[]
+type Asker = Request<'offsetFetch'>['groups'][number]
 
 /** From this version on, committing offsets adds them to the producer's transaction (KIP-890). */
 const implicitAddFrom = 5
@@ -43,13 +44,16 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
   },
 
   async offsetFetch({ groupId, topics, groups, requireStable }, { session, version }) {
-    const fetchOf = (group: string, asked: Asked | null) =>
-      attempt(() => committedOf(session, group, asked, requireStable), ofCoordinator)
+    const fetchOf = (group: string, asked: Asked | null, member?: Asker) =>
+      attempt(async () => {
+        if (member !== undefined) await checkMember(session, member)
+        return committedOf(session, group, asked, requireStable)
+      }, ofCoordinator)
     if (version >= 8)
       return {
         groups: await each(groups, async (group) => ({
           groupId: group.groupId,
-          ...(await fetchOf(group.groupId, group.topics)),
+          ...(await fetchOf(group.groupId, group.topics, group)),
         })),
       }
     const found = await fetchOf(groupId, topics)
@@ -118,6 +122,17 @@ async function commit(
       }),
     })),
   }
+}
+
+/** A member of a KIP-848 group names itself, so that it does not start reading with an outdated assignment. */
+async function checkMember({ scope }: Session, { groupId, memberId, memberEpoch }: Asker): Promise<void> {
+  if (memberId === null && memberEpoch < 0) return
+  const group = await scope.coordinator.forGroup(groupId, 'describe', {}).catch((error) => {
+    if (failureOf(error).errorCode !== codes.GROUP_ID_NOT_FOUND) throw error
+  })
+  if (group?.type !== 'consumer') return
+  const member = group.members.find(({ id }) => id === memberId) ?? fail('UNKNOWN_MEMBER_ID')
+  if (member.generation !== memberEpoch) fail('STALE_MEMBER_EPOCH')
 }
 
 /** `asked` null means all partitions for which the group has offsets. */

@@ -6,6 +6,7 @@ import {
   type BlockHeader,
   blockHeaderOf,
   checkBlock,
+  hasWholeBlock,
   setBlockTime,
   setBlockTransaction,
 } from '../../wire/block.ts'
@@ -32,6 +33,7 @@ interface Allowance {
 /** Bounds the time that a small request full of highly compressed batches can take. */
 const requestRawBytesMax = 4 * limits.blockRawBytesMax
 const zstdFrom = 7
+const abortableFrom = 11
 /** From this version on, writing to a partition adds that partition to the producer's transaction (KIP-890). */
 const implicitAddFrom = 12
 
@@ -51,10 +53,7 @@ export const produceHandlers: Handlers<'produce'> = {
     const allowance = { rawBytes: requestRawBytesMax }
     for (const topic of topicData)
       for (const { index, records } of topic.partitionData) {
-        const check = () => {
-          if (acks < -1 || acks > 1) fail('INVALID_REQUIRED_ACKS')
-          return checkedOf(topicOf(session, topic, 'write'), index, records, { ...call, allowance })
-        }
+        const check = () => checkedOf(topicOf(session, topic, 'write'), index, records, { ...call, acks, allowance })
         checked.push(await attempt(check))
         await session.scope.clock.breathe()
       }
@@ -81,25 +80,27 @@ function checkedOf(
   log: BrokerLog,
   index: number,
   block: Buffer | null,
-  { session, version, allowance }: Call & { allowance: Allowance },
+  { session, version, acks, allowance }: Call & { acks: number; allowance: Allowance },
 ): Checked {
   const partition = partitionOf(log, index)
   const { settings } = log
   const bytesMax = Math.min(Number(propertyOf(settings, 'max.message.bytes')), limits.logBatchBytesMax)
-  if (block === null || block.length === 0) fail('INVALID_RECORD', 'the request has no batch for the partition')
+  if (block === null || !hasWholeBlock(block))
+    fail('INVALID_RECORD', 'the request has no whole batch for the partition')
+  if (version < zstdFrom && blockHeaderOf(block).compression === 'zstd') fail('UNSUPPORTED_COMPRESSION_TYPE')
+  if (acks < -1 || acks > 1) fail('INVALID_REQUIRED_ACKS')
   if (block.length > bytesMax)
     fail('MESSAGE_TOO_LARGE', `the batch has ${block.length} bytes, and the topic allows ${bytesMax}`)
   const { timeMin, timeMax, hasKeys } = checkWithin(allowance, block)
-  if (settings.compact && !hasKeys) fail('INVALID_RECORD', 'a compacted topic accepts only records with a key')
   const now = Math.floor(session.scope.clock.now())
   const isAppendTime = propertyOf(settings, 'message.timestamp.type') === 'LogAppendTime'
   if (!isAppendTime && timeMax - now > Number(propertyOf(settings, 'message.timestamp.after.max.ms')))
     fail('INVALID_TIMESTAMP', `the timestamp ${timeMax} is too far in the future`)
   if (!isAppendTime && now - timeMin > Number(propertyOf(settings, 'message.timestamp.before.max.ms')))
     fail('INVALID_TIMESTAMP', `the timestamp ${timeMin} is too far in the past`)
+  if (settings.compact && !hasKeys) fail('INVALID_RECORD', 'a compacted topic accepts only records with a key')
   setBlockTime(block, isAppendTime ? now : timeMax, isAppendTime)
   const header = blockHeaderOf(block)
-  if (header.compression === 'zstd' && version < zstdFrom) fail('UNSUPPORTED_COMPRESSION_TYPE')
   return { partition, block, header, logAppendTimeMs: isAppendTime ? now : -1 }
 }
 
@@ -130,18 +131,21 @@ async function inTransaction(
   )
   if (batches[0] === undefined) return outcomes
   const { producer, epoch } = batches[0].header
-  const verified = await attempt(() => {
-    if (transactionalId === null) fail('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'the request has no transactional id')
-    if (batches.some(({ header }) => header.producer !== producer || header.epoch !== epoch))
-      fail('INVALID_RECORD', 'the batches of a request are from different producers')
-    const partitions = batches.map(({ partition }) => partition.key)
-    return session.scope.coordinator.forTransaction(transactionalId, 'addPartitions', {
-      producer,
-      epoch,
-      partitions,
-      adds: version >= implicitAddFrom,
-    })
-  }, ofVerification)
+  const verified = await attempt(
+    () => {
+      if (transactionalId === null) fail('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'the request has no transactional id')
+      if (batches.some(({ header }) => header.producer !== producer || header.epoch !== epoch))
+        fail('INVALID_RECORD', 'the batches of a request are from different producers')
+      const partitions = batches.map(({ partition }) => partition.key)
+      return session.scope.coordinator.forTransaction(transactionalId, 'addPartitions', {
+        producer,
+        epoch,
+        partitions,
+        adds: version >= implicitAddFrom,
+      })
+    },
+    version >= abortableFrom ? { ...ofVerification, INVALID_TXN_STATE: 'TRANSACTION_ABORTABLE' } : ofVerification,
+  )
   if (isFailure(verified))
     return outcomes.map((outcome) => (isFailure(outcome) || !outcome.header.isTransactional ? outcome : verified))
   for (const { block } of batches) setBlockTransaction(block, verified.transaction)

@@ -7,6 +7,7 @@ import { attempt, fail, isFailure, ofAdministration } from './errors.ts'
 import { each, type Handlers, isTopicName, partitionOf, type Session, topicOf, uuidOf } from './session.ts'
 
 type NewTopic = Request<'createTopics'>['topics'][number]
+type Deleted = Request<'deleteTopics'>['topics'][number]
 
 const noMessage = { errorMessage: null }
 
@@ -19,15 +20,20 @@ export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'cre
   }),
 
   async deleteTopics({ topics, topicNames }, { session }) {
-    const refs = [...topics, ...[...new Set(topicNames)].map((name) => ({ name, topicId: noUuid }))]
-    const remove = async (ref: (typeof refs)[number]) => {
+    const refs = [...topics, ...topicNames.map((name) => ({ name, topicId: noUuid }))]
+    const remove = async (ref: Deleted, isRepeated: boolean) => {
+      if (isRepeated) fail('INVALID_REQUEST', 'The request names the topic twice.')
+      if ((ref.name === null) === (ref.topicId === noUuid)) fail('INVALID_REQUEST', 'Give either a name or an id.')
       const log = topicOf(session, ref, 'configure')
       await log.delete()
       return { name: log.name, topicId: uuidOf(log.id) }
     }
-    return {
-      responses: await each(refs, async (ref) => ({ ...ref, ...(await attempt(() => remove(ref), ofAdministration)) })),
-    }
+    const same = [...Map.groupBy(refs, ({ name, topicId }) => `${name} ${topicId}`).values()]
+    const responses = await each(same, async ([ref, twin]) => ({
+      ...ref,
+      ...(await attempt(() => remove(ref as Deleted, twin !== undefined), ofAdministration)),
+    }))
+    return { responses }
   },
 
   createPartitions: async ({ topics, validateOnly }, { session }) => ({
@@ -100,14 +106,13 @@ async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecke
     fail('INVALID_REPLICA_ASSIGNMENT', 'The partitions of an assignment must be numbered consecutively from 0.')
   checkPartitions(partitions)
   if (factor < 1 || factor > 5) fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
-  const settings = settingsOf(
-    new Map(
-      configs.map(({ name, value }) => [
-        name,
-        value ?? fail('INVALID_CONFIG', `Null value not supported for topic configs: ${name}`),
-      ]),
-    ),
+  const given = new Map(
+    configs.map(({ name, value }) => [
+      name,
+      value ?? fail('INVALID_CONFIG', `Null value not supported for topic configs: ${name}`),
+    ]),
   )
+  const settings = settingsOf(given)
   const replicas = factor === 1 ? 1 : factor <= 3 ? 3 : 5
   const log = isOnlyChecked
     ? undefined
@@ -116,7 +121,8 @@ async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecke
     topicId: log && uuidOf(log.id),
     numPartitions: partitions,
     replicationFactor: replicas,
-    configs: describeConfigs(settings),
+    // Kafka repeats the values as they were given.
+    configs: describeConfigs(settings).map((config) => ({ ...config, value: given.get(config.name) ?? config.value })),
   }
 }
 

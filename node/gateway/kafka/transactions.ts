@@ -44,6 +44,7 @@ export const transactionHandlers: Handlers<
     const { coordinator } = session.scope
     const started = await attempt(
       () => {
+        if ((producerId === -1) !== (producerEpoch === -1)) fail('INVALID_REQUEST')
         if (transactionalId === null) return { producer: coordinator.newProducer(), epoch: 0 }
         if (timeoutMs <= 0 || timeoutMs > limits.kafkaTransactionMsMax) fail('INVALID_TRANSACTION_TIMEOUT')
         return coordinator.forTransaction(transactionalId, 'startProducer', {

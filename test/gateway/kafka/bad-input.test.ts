@@ -40,12 +40,11 @@ async function brokerOf(use: TestTools['use']) {
   return { client, connect, produce, assertUnharmed }
 }
 
-test('a batch with a wrong checksum or a missing end is corrupt', async ({ use }) => {
+test('a batch with a wrong checksum is corrupt', async ({ use }) => {
   const { produce, assertUnharmed } = await brokerOf(use)
   const changed = valid()
   changed[changed.length - 2] ^= 1
   assert.equal(await produce(changed), [codes.CORRUPT_MESSAGE])
-  assert.equal(await produce(valid().fill(0x7f, 8, 9)), [codes.CORRUPT_MESSAGE])
   await assertUnharmed()
 })
 
@@ -60,6 +59,7 @@ test('a batch that has the right checksum but breaks the format is invalid', asy
   }
   const batches = {
     'no batch': null,
+    'a length that exceeds the request': valid().fill(0x7f, 8, 9),
     'two batches': Buffer.concat([valid(), valid()]),
     'an old format': valid().fill(1, 16, 17),
     'an unknown compression': sealed(valid().fill(5, 22, 23)),
