@@ -101,6 +101,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'grapevine log set prices --compact',
     'grapevine log set events --partitions 16',
   ],
+  'log bind': ['grapevine log bind accounts --queue audit --from earliest'],
+  'log unbind': ['grapevine log unbind accounts --queue audit'],
   'log trim': [
     'grapevine log trim accounts --before 1000',
     'grapevine log trim events --partition 3 --before 500 --yes',

@@ -72,6 +72,15 @@ export class NamespaceView implements Namespace {
     return withOverrides(log, {
       name,
       group: (group, asked = {}) => log.group(group, this.#withStored(asked, 'deadLetter')),
+      bind: async (asked) => log.bind(this.#withStored(this.#withStored(asked, 'queue'), 'exchange')),
+      unbind: async (asked) => log.unbind(this.#withStored(this.#withStored(asked, 'queue'), 'exchange')),
+      status: async () => {
+        const { bindings, ...status } = await log.status()
+        return {
+          ...status,
+          ...(bindings && { bindings: bindings.map((each) => ({ ...each, name: plain(each.name) })) }),
+        }
+      },
     })
   }
 

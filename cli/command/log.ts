@@ -4,6 +4,7 @@ import { atLeastOne, count, header, period, start } from '../argument.ts'
 import { addConsumerOptions, execVariables, groupOptions } from '../consume/options.ts'
 import { addKeepingOptions } from '../keeping.ts'
 import { append } from '../log/append.ts'
+import { bind, unbind } from '../log/bind.ts'
 import { create, remove, set, trim } from '../log/change.ts'
 import { consume } from '../log/consume.ts'
 import { dead, redrive, seek } from '../log/group.ts'
@@ -88,6 +89,18 @@ export const log: Noun = {
           .option('--partition <n>', 'the partition to trim, which is required if the log has several', count)
           .option('--yes', 'do not ask for confirmation')
           .action(trim),
+    },
+    bind: {
+      description: 'Send each record of a log to a queue or an exchange, at least once.',
+      define: (command) =>
+        withTarget(command)
+          .option('--route <key>', 'the routing key for the exchange (default: the name of the log)')
+          .addOption(groupOptions.from())
+          .action(bind),
+    },
+    unbind: {
+      description: 'Stop sending the records of a log to a queue or an exchange.',
+      define: (command) => withTarget(command).action(unbind),
     },
     consume: {
       description: `Consume a log as a member of a consumer group. Prints each record, or runs a command for it. The options --max-receives, --dead-letter and --lease-ms apply only to this member. ${execVariables({ hasGroup: true })}`,
@@ -183,4 +196,11 @@ function expectedOffset(text: string): number | 'none' {
   if (text === 'none') return text
   if (/^\d+$/.test(text)) return count(text)
   throw new InvalidArgumentError('Give the offset of a record, or none.')
+}
+
+function withTarget(command: Command): Command {
+  return command
+    .argument('<log>')
+    .option('--queue <name>', 'the queue that receives the records')
+    .option('--exchange <name>', 'the exchange that receives the records')
 }

@@ -31,6 +31,7 @@ export async function show(name: string, options: PlaceOptions & { group?: strin
       ['key index', status.keyIndex === false ? 'no' : 'yes'],
       ...keepingRows(settings),
       ['groups', status.groups.join(', ') || '-'],
+      ...(status.bindings ?? []).map(({ to, name, group }) => ['bound to', `${to} ${name}, with group ${group}`]),
     ]
     const partitions = partitionRows(status, await peerNamer(peer), 'unreachable')
     const headings = ['PARTITION', 'LEADER', 'VOTERS', 'IN-SYNC REPLICAS', 'RECORDS']

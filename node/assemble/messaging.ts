@@ -174,6 +174,7 @@ export function assembleMessaging(
     placement,
     topics,
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
+    routing,
     sync,
     presence,
     members,
@@ -190,5 +191,6 @@ export function assembleMessaging(
     onMisbehaved,
   })
   onClose(() => logs.close())
+  onClose(() => logs.bindings.close())
   return { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
 }

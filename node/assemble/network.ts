@@ -10,6 +10,7 @@ import { createFriends, type Friends } from '../friends/friends.ts'
 import { Pulses } from '../group/membership/pulses.ts'
 import { createHost } from '../host/host.ts'
 import { limits } from '../limits.ts'
+import { logBindingKind } from '../log/binding/entries.ts'
 import { growthKind, logKind } from '../log/entries.ts'
 import { Calls } from '../members/calls.ts'
 import { MemberEntries, memberKinds } from '../members/entries.ts'
@@ -112,6 +113,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       ...routingKinds,
       logKind,
       growthKind,
+      logBindingKind,
       endpointKind,
       ...memberKinds,
       ...userKinds,

@@ -4,6 +4,7 @@ import type { LogRecordJson } from '../gateway/http/log.ts'
 import { base64Of } from '../gateway/http/respond.ts'
 import { endable } from '../inbox.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from '../log/append-many.ts'
+import { checkBindOptions, checkTarget } from '../log/binding/entries.ts'
 import type { InternalReadOptions } from '../log/log.ts'
 import { decodeValue } from '../log/log-part.ts'
 import {
@@ -22,12 +23,14 @@ import type {
   CodecName,
   LatestOptions,
   Log,
+  LogBindOptions,
   LogGroupOptions,
   LogOptions,
   LogPlace,
   LogRecord,
   LogStatus,
   LogSummary,
+  LogTarget,
   OutgoingLogRecord,
   RecoveredPartition,
   RecoverOptions,
@@ -169,6 +172,16 @@ export class RemoteLog<T> implements Log<T> {
   async trim(place: Parameters<Log<T>['trim']>[0]): Promise<void> {
     checkTrimOptions(place)
     await this.#ask('trim', place)
+  }
+
+  async bind(options: LogBindOptions): Promise<void> {
+    const { from } = checkBindOptions(options)
+    await this.#ask('bind', { ...options, from: from instanceof Date ? from.getTime() : from })
+  }
+
+  async unbind(target: LogTarget): Promise<void> {
+    checkTarget(target)
+    await this.#ask('unbind', target)
   }
 
   async delete(): Promise<void> {

@@ -11,6 +11,16 @@ export const logLimits = {
    * fails with `InvalidOption`.
    */
   logPartitionsMax: 1_000,
+  /** The bindings from logs to queues and exchanges, in the whole cluster. */
+  logBindingsMax: 1_000,
+  /** The number of peers that share the forwarding of a log's bindings. */
+  logBindingPeers: 3,
+  /** The records that one peer is sending for one binding at the same time. */
+  logBindingInFlightMax: 1_000,
+  /** How long a binding waits for a peer or for the confirmation of a message, before it sends the record again. */
+  logBindingLeaseMs: 10_000,
+  /** The pause before a binding retries after a failure, and between the checks of which peers forward a binding. */
+  logBindingRetryMs: 1_000,
   /**
    * An application's records that are waiting to be appended to one partition. At the limit, `append` fails with
    * `QueueFull`, and `appendMany` waits.

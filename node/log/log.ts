@@ -9,11 +9,13 @@ import type {
   CodecName,
   LatestOptions,
   Log,
+  LogBindOptions,
   LogGroupOptions,
   LogPlace,
   LogReadOptions,
   LogRecord,
   LogStatus,
+  LogTarget,
   OutgoingLogRecord,
   RecoveredPartition,
   RecoverOptions,
@@ -23,6 +25,7 @@ import { checkSignal, invalidOption } from '../validate.ts'
 import { coordinatorLog, logTopicOf, parseTopic } from '../wire/topic.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from './append-many.ts'
 import type { Appender } from './appender.ts'
+import { checkBindOptions, checkTarget } from './binding/entries.ts'
 import type { LogEntry } from './entries.ts'
 import { PublicLogGroup } from './group/group.ts'
 import { partitionOfKey } from './key-hash.ts'
@@ -224,6 +227,16 @@ export class PublicLog<T> implements Log<T> {
     const topic = logTopicOf(entry.id, this.#partitionOf(entry, partition, undefined))
     const { start, end } = await this.#logs.blocks.removeBefore(topic, before, limits.confirmTimeoutMs)
     if (start < before) throw invalidOption('before', `is ${before}, but partition ${partition} ends at offset ${end}`)
+  }
+
+  async bind(options: LogBindOptions): Promise<void> {
+    const checked = checkBindOptions(options)
+    await this.#logs.bindings.bind(await this.#find(), checked)
+  }
+
+  async unbind(target: LogTarget): Promise<void> {
+    const destination = checkTarget(target)
+    await this.#logs.bindings.unbind(await this.#find(), destination)
   }
 
   /** The coordinator's log allows only `status` and `recover`. */

@@ -34,6 +34,7 @@ import { WireError } from '../wire/error.ts'
 import type { SigningKey } from '../wire/key.ts'
 import { isLogTopic, isOwn } from '../wire/topic.ts'
 import { Appender, noMajority } from './appender.ts'
+import { LogBindings, type LogBindingsOptions } from './binding/bindings.ts'
 import { Blocks } from './blocks.ts'
 import { Coordination } from './coordination/coordination.ts'
 import { founderOf, LogEntries, type LogEntry, partitionOf, settingsNameOf, topicsOf } from './entries.ts'
@@ -87,6 +88,7 @@ export interface LogsOptions {
   topics: Topics
   /** Opens a dead-letter queue. */
   deadLettersIn(name: TopicName): Promise<RedriveParts['dead']>
+  routing: LogBindingsOptions['routing']
   sync: Sync
   presence: Presence
   members: Members
@@ -144,6 +146,7 @@ export class Logs {
   readonly calls: LeaderCalls
   readonly blocks: Blocks
   readonly coordination: Coordination
+  readonly bindings: LogBindings
   readonly #pacing = new Pacing()
   /** The periodic timer. It starts on first use, so that a peer without logs runs no timer. */
   #ticking: Timer | undefined
@@ -203,6 +206,7 @@ export class Logs {
     })
     this.blocks = new Blocks(this)
     this.coordination = new Coordination(this)
+    this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
     this.#coordinator = new Coordinator({
       clock: options.host.clock,
       committed: (topic, name) => this.#partitions.get(topic)?.stored.registers.committed(name),
@@ -243,6 +247,7 @@ export class Logs {
       if (this.entries.ofTopic(topic) !== undefined) void this.open(topic).catch(() => undefined)
     }
     for (const entry of this.entries.all()) this.#openIfCreator(entry)
+    this.bindings.watch()
   }
 
   log<T>(name: string, options: LogOptions<CodecName> = {}): PublicLog<T> {
@@ -263,7 +268,8 @@ export class Logs {
     const views = Promise.all(topicsOf(entry).map((topic) => this.view(topic)))
     const [known, coordinated] = await Promise.all([views, new CoordinatedGroups(this, entry).names()])
     const status = statusOf(this.entries.summaryOf(entry), known)
-    return { ...status, groups: [...status.groups, ...coordinated].sort() }
+    const bindings = this.bindings.list(entry)
+    return { ...status, groups: [...status.groups, ...coordinated].sort(), ...(bindings.length > 0 && { bindings }) }
   }
 
   /**
@@ -534,6 +540,7 @@ export class Logs {
 
   /** Makes all local group members hand over their partitions and leave their groups. */
   async drain(): Promise<void> {
+    this.bindings.close()
     await Promise.all([...this.members].map((member) => member.leave()))
   }
 
@@ -563,6 +570,7 @@ export class Logs {
   }
 
   onEntry(registryEntry: Entry): void {
+    this.bindings.onEntry(registryEntry)
     const ref = this.entries.onEntry(registryEntry)
     if (ref === undefined) return
     const entry = this.entries.find(`${ref.name}@${ref.id}`)

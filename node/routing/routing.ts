@@ -10,6 +10,7 @@ import { routingHeaders } from '../message/headers.ts'
 import type { TypedBindOptions } from '../message/properties.ts'
 import type { Clock } from '../ports.ts'
 import { headersOf, headersToResend } from '../queue/headers.ts'
+import type { Letter } from '../queue/intake.ts'
 import type { Bindings } from '../queue/queue.ts'
 import type { RuleKeeping } from '../queue/rule-keeping.ts'
 import type { TemporaryQueue } from '../queue/temporary/queue.ts'
@@ -32,6 +33,7 @@ import type {
   RouteOptions,
   TopicName,
 } from '../types.ts'
+import { invalidOption } from '../validate.ts'
 import { nameOf, storedNameOf } from '../wire/namespace.ts'
 import { parseTopic } from '../wire/topic.ts'
 import { AutoDeletion } from './auto-deletion.ts'
@@ -344,6 +346,32 @@ export class Routing {
     if (!mandatory) return { queues: 0, copies: 0 }
     const sentence = `no queue is bound to exchange ${exchange} for routing key ${JSON.stringify(route)}, so the message was discarded`
     throw new GrapevineError('NoRoute', sentence, { exchange, route })
+  }
+
+  /** Prepares a destination for the records of a log: creates the queue, or checks that the exchange exists. */
+  async prepare({ to, name }: Destination): Promise<void> {
+    await this.#meet()
+    if (to === 'exchange' && this.#table.settings(name) === undefined) throw noExchange(name)
+    if (to === 'exchange') return
+    if (this.#options.temporary().has(name)) throw invalidOption('queue', `is ${name}, which is not a durable queue`)
+    await this.#options.topicRegistry.use(name)
+  }
+
+  /** Returns the time at which a queue or an exchange was last deleted, or 0. */
+  deletedAt({ to, name }: Destination): number {
+    return this.#existence[to](name)
+  }
+
+  /** Sends a record of a log. Rejects with `QueueTooLong` if the destination is a queue that refuses messages. */
+  async sendTo({ to, name }: Destination, letter: Letter, route: string): Promise<void> {
+    const { value, key, headers } = letter
+    const { intake } = this.#options.rules()
+    if (to === 'exchange') {
+      await this.#publish(name, codecOf('bytes'), value, { route, key, groupId: key, headers })
+      return
+    }
+    if (intake.mustAdmit(name, undefined)) await intake.requireRoom(name, letter)
+    await this.#sendToQueue(name, value, { key, headers: { ...headers, ...intake.headersFor(name, {}) } }).copies
   }
 
   #sendToQueue(queue: TopicName, value: Uint8Array, options: PublishOptions): Sent {

@@ -220,6 +220,25 @@ export interface LogStatus extends LogSummary {
   state: LogPartition[]
   /** The names of the log's consumer groups, up to 500. */
   groups: string[]
+  /** The queues and exchanges that receive the log's records. Omitted if there are none. */
+  bindings?: LogBinding[]
+}
+
+export type LogTarget = { queue: string } | { exchange: string }
+
+export type LogBindOptions = LogTarget & {
+  /** The routing key, which applies only to an exchange. Default: the name of the log. */
+  route?: string | undefined
+  /** The first record to send. Ignored if the binding exists. Default: `latest`. */
+  from?: GroupPosition | undefined
+}
+
+export interface LogBinding {
+  to: 'queue' | 'exchange'
+  name: string
+  route?: string
+  /** The consumer group that tracks the binding's progress. Its lag is the number of records that are not sent yet. */
+  group: string
 }
 
 /**
@@ -283,6 +302,13 @@ export interface Log<T> {
    * offset is beyond the end of the partition.
    */
   trim(place: { partition?: number; before: number }): Promise<void>
+  /**
+   * Makes the cluster send each record of the log to a queue or an exchange, at least once. Creates the queue if it does
+   * not exist. Rejects with `NoExchange`, `NoMajority` or `InvalidOption`.
+   */
+  bind(options: LogBindOptions): Promise<void>
+  /** Removes a binding, if it exists. Records that have not been sent yet stay in the log. */
+  unbind(target: LogTarget): Promise<void>
   /** Deletes the log on all peers. A peer that is offline deletes its replica when it returns. */
   delete(): Promise<void>
 }

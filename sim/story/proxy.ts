@@ -81,6 +81,8 @@ export function logProxy<T>(ask: CallInside, inside: Log<T>): Log<T> {
     latest: (key, options) => ask(() => inside.latest(key, options)),
     grow: (partitions) => ask(() => inside.grow(partitions)),
     trim: (place) => ask(() => inside.trim(place)),
+    bind: (options) => ask(() => inside.bind(options)),
+    unbind: (target) => ask(() => inside.unbind(target)),
     recover: (options) => ask(() => inside.recover(options)),
     group: (name, options) => logGroupProxy(ask, inside.group(name, options)),
     configure: (change) => ask(() => inside.configure(change)),

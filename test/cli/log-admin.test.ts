@@ -37,6 +37,22 @@ test(
 )
 
 test(
+  'a log is bound to a queue and unbound',
+  async (tools) => {
+    const { run, printed } = await start(tools)
+    await printed('log create orders')
+    await printed('log append orders one')
+    assert.match((await run('log bind orders')).stderr, 'either --queue or --exchange')
+    await printed('log bind orders --queue jobs --from 2020-01-01T00:00:00Z')
+    assert.match(await printed('log show orders'), /^bound to +queue jobs, with group binding-/m)
+    assert.is(await printed('queue consume jobs --count 1'), 'one\n')
+    await printed('log unbind orders --queue jobs')
+    assert.not.match(await printed('log show orders'), 'bound to')
+  },
+  { deadlineMs: 120_000 },
+)
+
+test(
   'a group of Kafka clients is created, listed, moved and deleted',
   async (tools) => {
     const { printed } = await start(tools)

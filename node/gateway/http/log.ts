@@ -1,7 +1,7 @@
 /** The routes for logs. The core validates the options. */
 import { z } from 'zod'
 import { limits } from '../../limits.ts'
-import type { Log, LogOptions, LogRecord, StartPosition } from '../../types.ts'
+import type { Log, LogOptions, LogRecord, LogTarget, StartPosition } from '../../types.ts'
 import type { ApiBroker } from './broker.ts'
 import { positionOf } from './frame.ts'
 import { type DeadLettersJson, deadLettersJsonOf } from './group.ts'
@@ -47,6 +47,7 @@ const appendManyBody = logRef.extend({
   timeoutMs: z.number().optional(),
 })
 
+const targetBody = logRef.extend({ queue: z.string().optional(), exchange: z.string().optional() })
 const groupRef = logRef.extend({ group: z.string() })
 const deadBody = groupRef.extend({ deadLetter: z.string().optional(), max: z.number().optional() })
 
@@ -217,6 +218,31 @@ export function logRoutes(broker: ApiBroker): Route[] {
       body: logRef.extend({ partition: z.int().optional(), before: z.number() }),
       async handle({ body: { log, ...place } }) {
         await broker.log(log).trim(place)
+        return {}
+      },
+    }),
+    route({
+      method: 'POST',
+      path: '/v1/log/bind',
+      summary: "Sends a log's records to a queue or an exchange. `from` is `earliest`, `latest` or a time in ms.",
+      answers: '{}',
+      body: targetBody.extend({
+        route: z.string().optional(),
+        from: z.union([z.enum(['earliest', 'latest']), z.number()]).optional(),
+      }),
+      async handle({ body: { log, from, ...target } }) {
+        await broker.log(log).bind({ ...(target as LogTarget), from: typeof from === 'number' ? new Date(from) : from })
+        return {}
+      },
+    }),
+    route({
+      method: 'POST',
+      path: '/v1/log/unbind',
+      summary: 'Removes the binding from a log to a queue or an exchange.',
+      answers: '{}',
+      body: targetBody,
+      async handle({ body: { log, ...target } }) {
+        await broker.log(log).unbind(target as LogTarget)
         return {}
       },
     }),
