@@ -117,7 +117,10 @@ test(
   'records wait in the log while the queue is full',
   async ({ use }) => {
     const peer = await peerOf(use)
-    const [log, queue] = [peer.log<number>('orders'), peer.queue<number>('jobs', { maxLength: 2, overflow: 'reject-publish' })]
+    const [log, queue] = [
+      peer.log<number>('orders'),
+      peer.queue<number>('jobs', { maxLength: 2, overflow: 'reject-publish' }),
+    ]
     await Promise.all([log.create(), queue.stats()])
     await log.bind({ queue: 'jobs' })
     await log.appendMany([0, 1, 2, 3, 4].map((value) => ({ value, key: 'one' })))
