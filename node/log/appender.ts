@@ -50,8 +50,8 @@ interface Pending {
   readonly last: number
   readonly endsAt: number
   readonly timeoutMs: number
-  /** True if the record was sent at least once, so a leader may have appended it. */
-  wasSent: boolean
+  /** How often the record was sent. After the first time, a leader may have appended it. */
+  sends: number
   resolve(offset: number): void
   reject(error: unknown): void
 }
@@ -114,7 +114,7 @@ export class Appender {
     const before = this.#pending.get(this.#next - 1)
     const endsAt = before?.last === last ? before.endsAt : now + timeoutMs
     return new Promise((resolve, reject) => {
-      this.#pending.set(this.#next++, { record, expect, last, endsAt, timeoutMs, wasSent: false, resolve, reject })
+      this.#pending.set(this.#next++, { record, expect, last, endsAt, timeoutMs, sends: 0, resolve, reject })
       this.#flushSoon()
     })
   }
@@ -132,8 +132,16 @@ export class Appender {
         last = Math.max(last, 'offset' in outcome ? outcome.offset : (outcome.conflict ?? -1))
       const pending = this.#pending.get(outcome.number)
       if (pending === undefined) continue
+      const isOutOfOrder = 'refusal' in outcome && outcome.refusal === 'out-of-order'
+      if (isOutOfOrder && this.#pending.keys().next().value !== outcome.number) {
+        // The leader may have missed an earlier block, so send all blocks again.
+        this.onLeader()
+        continue
+      }
       this.#pending.delete(outcome.number)
       if ('offset' in outcome) pending.resolve(outcome.offset)
+      // The leader may still accept a later copy of the block, so the outcome is unknown.
+      else if (isOutOfOrder && pending.sends > 1) pending.reject(this.#timeout(pending))
       else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
       else pending.reject(this.#conflict(pending, outcome.conflict))
     }
@@ -162,11 +170,11 @@ export class Appender {
     for (const [number, pending] of this.#pending) {
       if (now < pending.endsAt) continue
       this.#pending.delete(number)
-      pending.reject(pending.wasSent ? this.#timeout(pending) : this.#noMajority())
+      pending.reject(pending.sends > 0 ? this.#timeout(pending) : this.#noMajority())
     }
     if (this.#isLeaderless(now)) {
       for (const [number, pending] of this.#pending) {
-        if (pending.wasSent) continue
+        if (pending.sends > 0) continue
         this.#pending.delete(number)
         pending.reject(this.#noMajority())
       }
@@ -214,7 +222,7 @@ export class Appender {
       this.#leaderlessSince = undefined
       for (const { number } of part) {
         const pending = this.#pending.get(number)
-        if (pending !== undefined) pending.wasSent = true
+        if (pending !== undefined) pending.sends++
       }
       this.#unsent = (part.at(-1)?.number ?? 0) + 1
     }

@@ -317,7 +317,12 @@ export class Campaign {
     // Run a pre-vote first, so that a replica that returns from a network partition does not disrupt a healthy leader.
     const term = Math.max(this.election.ballot.term, this.higherTerm) + 1
     this.#preVote = { term, granted: new Set([me]), askedAt: now }
-    for (const voter of electors) if (voter !== me) this.#requestPreVote(voter, term)
+    for (const voter of electors) {
+      if (voter === me) continue
+      // A voter of a new partition may have no replica yet, and cannot vote without a replica.
+      if (this.#tries > 1) this.#options.send(voter, { type: 'copy' })
+      this.#requestPreVote(voter, term)
+    }
     this.#startElectionIfPreVoteWon()
   }
 

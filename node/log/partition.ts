@@ -555,6 +555,9 @@ export class Partition {
     const now = clock.now()
     const { voters, term } = lead.opening as Opening
     const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
+    // The voters of a new partition have no replica yet. They may seem absent, because a peer without any replica sends
+    // no heartbeats.
+    for (const voter of voters) if (voter !== me && lead.heldBy(voter) === 0) send(voter, { type: 'copy' })
     if (!isMajority(voters, isThere)) {
       this.#campaign.silentSince ??= now
       if (now - this.#campaign.silentSince >= limits.logLeaseMs) this.#stepDown()
@@ -575,8 +578,6 @@ export class Partition {
       this.#reelectSelf(lead, undefined).catch(this.#onBackgroundError)
       return
     }
-    // The voters of a new partition have no replica yet.
-    for (const voter of voters) if (voter !== me && lead.heldBy(voter) === 0) send(voter, { type: 'copy' })
     if (!lead.isOpeningCommitted) return
     const added = desired.filter((replica) => !voters.includes(replica))
     const isOther = desired.length !== voters.length || added.length > 0

@@ -303,8 +303,8 @@ export interface Log<T> {
    */
   trim(place: { partition?: number; before: number }): Promise<void>
   /**
-   * Makes the cluster send each record of the log to a queue or an exchange, at least once. Creates the queue if it does
-   * not exist. Rejects with `NoExchange`, `NoMajority` or `InvalidOption`.
+   * Makes the cluster send each record of the log to a queue or an exchange, at least once. Creates the queue if it
+   * does not exist. Rejects with `NoExchange`, `NoMajority` or `InvalidOption`.
    */
   bind(options: LogBindOptions): Promise<void>
   /** Removes a binding, if it exists. Records that have not been sent yet stay in the log. */

@@ -1,6 +1,8 @@
 /** Blocks, producers and transactions in the core, as a gateway uses them, and what other readers see of them. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import type { BrokerPartition } from '../../node/broker/logs.ts'
+import { limits } from '../../node/limits.ts'
 import { partitionOfKey } from '../../node/log/key-hash.ts'
 import type { Log, LogRecord, Peer } from '../../node/types.ts'
 import { setBlockTransaction } from '../../node/wire/block.ts'
@@ -218,5 +220,18 @@ test("murmur2 chooses the partitions that Kafka's clients choose", async () => {
     assert.is(partitionOfKey(key, { partitions: 97, replicas: 3, keyHash: 'murmur2' }), expected)
   }
 })
+
+test(
+  'the first log of a cluster gets a leader, although idle peers send no heartbeats for logs',
+  async ({ use }) => {
+    const peers = await meshOf(use, 3)
+    await acquainted(peers)
+    await sleep(2 * limits.logLeaseMs)
+    const log = peers[0].log('first')
+    await log.create()
+    assert.is((await log.append('tea', { timeoutMs: 60_000 })).offset, 0)
+  },
+  slow,
+)
 
 test.run()
