@@ -90,6 +90,7 @@ export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; h
     throw new WireError('a request must have exactly one batch for each partition')
   if (checksumOf(block) !== block.readUInt32BE(at.checksum)) throw new BlockCorrupt('a batch has a wrong checksum')
   const { span, marker, producer, epoch, sequence, isTransactional } = blockHeaderOf(block)
+  if (readInt64(block, at.first) !== 0) throw new WireError('the first offset of a batch must be 0')
   if (marker !== undefined) throw new WireError('clients cannot write control records')
   if (span !== block.readInt32BE(at.count)) throw new WireError('a batch has another count than its offsets')
   if (producer >= 0 ? sequence < 0 || epoch < 0 || !Number.isSafeInteger(producer) : isTransactional)

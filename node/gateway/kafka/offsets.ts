@@ -24,9 +24,18 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
       ...ofCoordinator,
       ...(version < 9 && { STALE_MEMBER_EPOCH: 'UNSUPPORTED_VERSION' }),
     }
-    return commit(session, topics, (offsets) =>
-      attempt(() => session.scope.coordinator.forGroup(groupId, 'commit', { member, offsets }), replacements),
-    )
+    const store = async (offsets: CommittedOffset[]) => {
+      const { coordinator } = session.scope
+      try {
+        return await coordinator.forGroup(groupId, 'commit', { member, offsets })
+      } catch (error) {
+        // From version 9, a group that does not exist has its own error, which `describe` throws.
+        if (version >= 9 && failureOf(error).errorCode === codes.ILLEGAL_GENERATION)
+          await coordinator.forGroup(groupId, 'describe', {})
+        throw error
+      }
+    }
+    return commit(session, topics, (offsets) => attempt(() => store(offsets), replacements))
   },
 
   txnOffsetCommit({ groupId, topics, transactionalId, ...request }, { session, version }) {
@@ -103,22 +112,24 @@ async function commit(
     each(partitions, ({ partitionIndex, committedOffset: offset, committedMetadata }) =>
       attempt((): CommittedOffset => {
         const { key } = partitionOf(topicOf(session, { name }, 'read'), partitionIndex)
-        const metadata = committedMetadata ?? ''
-        return metadata.length > limits.kafkaOffsetMetadataMax
-          ? fail('OFFSET_METADATA_TOO_LARGE')
-          : { partition: key, offset, metadata }
+        return { partition: key, offset, metadata: committedMetadata ?? '' }
       }),
     ),
   )
-  const valid = new Map(
-    checked.flat().flatMap((offset) => (isFailure(offset) ? [] : [[offset.partition, offset] as const])),
-  )
-  const stored = valid.size === 0 ? {} : await store([...valid.values()])
+  const known = checked.flat().filter((offset): offset is CommittedOffset => !isFailure(offset))
+  const fits = ({ metadata }: CommittedOffset) => metadata.length <= limits.kafkaOffsetMetadataMax
+  const valid = new Map(known.filter(fits).map((offset) => [offset.partition, offset]))
+  const stored = known.length === 0 ? {} : await store([...valid.values()])
+  const codeOf = (offset: CommittedOffset | Failure) => {
+    if (isFailure(offset)) return offset.errorCode
+    if (isFailure(stored)) return stored.errorCode
+    return fits(offset) ? 0 : codes.OFFSET_METADATA_TOO_LARGE
+  }
   return {
     topics: topics.map(({ name, partitions }, topic) => ({
       name,
       partitions: partitions.map(({ partitionIndex }, at) => {
-        return { partitionIndex, errorCode: [checked[topic]?.[at] ?? {}, stored].find(isFailure)?.errorCode }
+        return { partitionIndex, errorCode: codeOf(checked[topic]?.[at] as CommittedOffset | Failure) }
       }),
     })),
   }
