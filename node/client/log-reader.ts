@@ -1,6 +1,7 @@
 /** Reads a log over the local API. After a reconnect, each partition resumes after the last record received from it. */
 import { errorOf, openFrame, parseJson } from '../gateway/http/frame.ts'
 import { logHead, logMessage } from '../gateway/http/log-frame.ts'
+import { restoreUnusual } from '../gateway/http/unusual-records.ts'
 import { endable, Inbox } from '../inbox.ts'
 import type { InternalReadOptions } from '../log/log.ts'
 import { checkReadOptions } from '../log/settings.ts'
@@ -103,7 +104,6 @@ function recordsIn(bytes: Buffer) {
       time: head.time + batch.timeDelta(at),
     }),
   )
-  for (const [at, key, headers] of head.unusual ?? [])
-    Object.assign(records[at] ?? {}, { key: key ?? undefined, headers: Object.fromEntries(headers) })
+  restoreUnusual(records, head.unusual)
   return { head, records }
 }

@@ -1,6 +1,7 @@
 /** Decodes the records that arrive over the local API. */
 import { inspect } from 'node:util'
 import type { DeliveryHead } from '../gateway/http/frame.ts'
+import { restoreUnusual } from '../gateway/http/unusual-records.ts'
 import type { Codec } from '../topic/codec.ts'
 import { jsonOf, shownOf } from '../topic/plain.ts'
 import type { FeedId, Headers, Message, PeerId, PlainMessage, TopicName } from '../types.ts'
@@ -89,5 +90,6 @@ export function fieldsOf(head: DeliveryHead, body: Uint8Array, opened: TopicName
       })
     }
   }
+  restoreUnusual(all, head.unusual)
   return all
 }

@@ -154,8 +154,8 @@ async function timesFrom(
   }
   let first = stored.offset
   for (const block of blocks) {
-    const { span, timeMax, marker } = blockHeaderOf(block)
-    if (first + span > offset && timeMax >= timeMin && marker === undefined)
+    const { span, timeMax } = blockHeaderOf(block)
+    if (first + span > offset && timeMax >= timeMin)
       return { found: recordsOfBlock(block, first).map(({ offset, time }) => ({ offset, time })), next: first + span }
     first += span
   }

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import type { BrokerPartition } from '../../node/broker/logs.ts'
+import { connectPeer, startGateway } from '../../node/index.ts'
 import { limits } from '../../node/limits.ts'
 import { partitionOfKey } from '../../node/log/key-hash.ts'
 import type { Log, LogRecord, Peer } from '../../node/types.ts'
@@ -53,8 +54,12 @@ test(
     const { leader } = (await peers[0].log('orders').status()).state[0] ?? {}
     await peers.find(({ id }) => id === leader)?.close()
     const partition = await partitionOf(peers.findLast(({ id }) => id !== leader) as Peer, 'orders')
-    const append = (epoch: number, sequence: number) =>
-      refusalOf(partition.append(blockOf([keyed('c', '3')], { producer: 7, epoch, sequence }), 30_000))
+    // As a producer does, try once more if a change of leader has left the outcome unknown.
+    const append = async (epoch: number, sequence: number) => {
+      const send = () =>
+        refusalOf(partition.append(blockOf([keyed('c', '3')], { producer: 7, epoch, sequence }), 30_000))
+      return (await send()) ?? send()
+    }
     await until(async () => (await partition.append(block, 30_000).catch(() => -1)) === 0, 60_000, 'the first offset')
     assert.equal([await append(1, 3), await append(0, 2), await append(1, 2)], ['out-of-order', 'fenced', '2'])
   },
@@ -230,6 +235,30 @@ test(
     const log = peers[0].log('first')
     await log.create()
     assert.is((await log.append('tea', { timeoutMs: 60_000 })).offset, 0)
+  },
+  slow,
+)
+
+test(
+  'a client in another process reads, consumes and rejects a record with a large binary key and large headers',
+  async ({ use }) => {
+    const peer = await peerOf(use)
+    await peer.log('orders').create()
+    const headers = [[Buffer.from('large'), Buffer.alloc(100_000, 'x')] as const]
+    const block = blockOf([{ key: Buffer.alloc(5_000, 255), value: Buffer.from('tea'), headers }])
+    await (await partitionOf(peer, 'orders')).append(block, 30_000)
+    const { address, token } = use(await startGateway({ peer, port: 0 }))
+    const log = use(await connectPeer({ api: address, token })).log('orders', { codec: 'text' })
+    const group = log.group('workers', { from: 'earliest' })
+    const records: Pick<LogRecord<string>, 'key' | 'headers'>[] = await readSome(log, 1)
+    for await (const record of group.consume()) {
+      records.push(record)
+      await record.reject()
+      break
+    }
+    for (const { key, headers } of records)
+      assert.equal([key, headers.large?.length], ['\udcff'.repeat(5_000), 100_000])
+    await until(async () => (await group.deadLetters())[0]?.value === 'tea', 30_000, 'the dead letter')
   },
   slow,
 )

@@ -20,6 +20,7 @@ import { encodeRecords, type RecordInput } from '../../wire/body.ts'
 import { reasonOf } from '../../wire/reason.ts'
 import { openRecords } from '../../wire/record.ts'
 import type { BrokerRecord } from './broker.ts'
+import { encodeAnyRecords, unusualRecords } from './unusual-records.ts'
 
 const confirm = z.union([z.literal('auto'), z.int().min(0)]).optional()
 const timeoutMs = z
@@ -163,6 +164,7 @@ export const deliveryHead = z.object({
   time: z.number(),
   runs: z.array(run),
   topic: topicName.optional(),
+  unusual: unusualRecords,
 })
 export type DeliveryHead = z.infer<typeof deliveryHead>
 /**
@@ -281,8 +283,8 @@ export function packDelivery(
 ): Uint8Array {
   const time = messages.reduce((least, message) => Math.min(least, message.time), Number.POSITIVE_INFINITY)
   const topic = messages[0]?.topic
-  const head = { first, time, runs: runsOf(messages), ...(topic !== opened && { topic }), ...more }
-  return packFrame(head, encodeRecords(messages, time))
+  const { body, unusual } = encodeAnyRecords(messages, time)
+  return packFrame({ first, time, runs: runsOf(messages), ...(topic !== opened && { topic }), unusual, ...more }, body)
 }
 
 /** Encodes messages that were received from one queue. */

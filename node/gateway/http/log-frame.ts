@@ -2,8 +2,8 @@
 import { z } from 'zod'
 import { limits } from '../../limits.ts'
 import type { LogRecord } from '../../types.ts'
-import { encodeRecords, recordSize } from '../../wire/body.ts'
 import { packFrame } from './frame.ts'
+import { encodeAnyRecords, unusualRecords } from './unusual-records.ts'
 
 const whole = z.int().min(0)
 const offsets = z.array(z.tuple([whole, whole])).max(limits.logPartitionsMax)
@@ -49,30 +49,12 @@ export const logHead = z.object({
   offset: whole,
   count: z.int().min(1),
   time: z.number(),
-  /**
-   * The keys and headers that a batch body cannot hold, by the record's index. Kafka clients can write such records.
-   */
-  unusual: z.array(z.tuple([whole, z.string().nullable(), z.array(z.tuple([z.string(), z.string()]))])).optional(),
+  unusual: unusualRecords,
 })
 
 export function packLogRecords(records: readonly [LogRecord<Uint8Array>, ...LogRecord<Uint8Array>[]]): Uint8Array {
   const [{ partition, offset }] = records
   const time = records.reduce((least, record) => Math.min(least, record.time), Number.POSITIVE_INFINITY)
-  const unusual: NonNullable<z.infer<typeof logHead>['unusual']> = []
-  const usual = records.map((record, at) => {
-    if (fitsBody(record)) return record
-    unusual.push([at, record.key ?? null, Object.entries(record.headers)])
-    return { value: record.value, time: record.time }
-  })
-  const head = { partition, offset, count: records.length, time, ...(unusual.length > 0 && { unusual }) }
-  return packFrame(head, encodeRecords(usual, time))
-}
-
-function fitsBody(record: LogRecord<Uint8Array>): boolean {
-  try {
-    recordSize(record)
-    return record.key?.isWellFormed() !== false
-  } catch {
-    return false
-  }
+  const { body, unusual } = encodeAnyRecords(records, time)
+  return packFrame({ partition, offset, count: records.length, time, unusual }, body)
 }

@@ -2,6 +2,7 @@
  * Publishes dead letters. A dead letter is a copy of a record, with extra headers that give its origin and the reason.
  */
 import { isError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
 import { deadLetterHeaders, earlierPrefix } from '../../message/headers.ts'
 import type { Opened } from '../../topic/message.ts'
 import type { Topics } from '../../topic/topics.ts'
@@ -63,7 +64,9 @@ export async function moveToDeadLetters(
     value,
   ])
   const headers = { ...records.headers(at), ...Object.fromEntries(earlier), ...about }
-  const record = { value, key: records.key(at), headers }
+  // A record from a Kafka client can have a key that is too large for a dead letter.
+  const key = records.key(at)
+  const record = { value, key: Buffer.byteLength(key ?? '') > limits.keyBytesMax ? undefined : key, headers }
   await cause.send(record).catch((error) => {
     // The record's own headers and the dead-letter headers are too large together, so send only the dead-letter
     // headers. A redrive restores the other headers from the original record.
