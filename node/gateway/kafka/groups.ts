@@ -52,8 +52,10 @@ export const groupHandlers: Handlers<
     }
   },
 
-  async syncGroup(request, { session }) {
+  async syncGroup(request, { session, version }) {
     const { memberId: id, groupInstanceId: instance, generationId: generation, protocolType } = request
+    if (version >= 5 && (protocolType === null || request.protocolName === null))
+      return { errorCode: codes.INCONSISTENT_GROUP_PROTOCOL }
     const shares = request.assignments.map((share) => {
       return {
         id: share.memberId,
@@ -103,6 +105,11 @@ export const groupHandlers: Handlers<
         if (memberId === '') fail('INVALID_REQUEST', 'the member id is empty')
         if (generation === 0 && (request.rebalanceTimeoutMs < 0 || (names === null && pattern === null)))
           fail('INVALID_REQUEST', 'the first heartbeat must have a rebalance timeout and a subscription')
+        if (generation === 0 && request.topicPartitions?.length !== 0)
+          fail('INVALID_REQUEST', 'the first heartbeat must have an empty list of partitions')
+        if ([request.groupId, request.instanceId, request.rackId].includes(''))
+          fail('INVALID_REQUEST', 'a group id, an instance id or a rack id is empty')
+        if (generation < (request.instanceId === null ? -1 : -2)) fail('INVALID_REQUEST', 'the epoch is invalid')
         for (const name of names ?? []) logs.require(name, 'see')
         return coordinator.forGroup(request.groupId, 'beat', {
           ...infoOf(call, memberId, request.instanceId),

@@ -96,8 +96,6 @@ export class AssignedGroup {
   }
 
   heartbeat(beat: Heartbeat): HeartbeatAnswer {
-    if (beat.assignor !== null && !Object.hasOwn(assignors, beat.assignor)) refuse('unknown-assignor')
-    if (beat.pattern) this.#parts.logsOf({ names: [], pattern: beat.pattern })
     if (beat.generation < 0) return this.#leave(beat)
     const member = beat.generation === joins ? this.#join(beat) : this.#currentMemberOf(beat)
     const before = JSON.stringify(member.stored)
@@ -250,7 +248,8 @@ export class AssignedGroup {
   }
 
   #memberOf({ id, instance }: Heartbeat): Member {
-    if ((this.#staticMember(instance)?.stored.id ?? id) !== id) refuse('replaced')
+    if (instance !== null && (this.#staticMember(instance) ?? refuse('unknown-member')).stored.id !== id)
+      refuse('replaced')
     return this.#members.get(id) ?? refuse('unknown-member')
   }
 

@@ -308,7 +308,8 @@ export class ClassicGroup {
 
   /** Finds the member and renews its session. */
   #memberOf({ id, instance }: Omit<MemberRef, 'generation'>): Member {
-    if ((this.#staticMember(instance)?.stored.id ?? id) !== id) refuse('replaced')
+    if (instance !== null && (this.#staticMember(instance) ?? refuse('unknown-member')).stored.id !== id)
+      refuse('replaced')
     const member = this.#members.get(id) ?? refuse('unknown-member')
     member.heardAt = this.#parts.now()
     return member

@@ -12,6 +12,7 @@ import {
   type StoredAssignedGroup,
   type Subscription,
 } from './assigned-group.ts'
+import { assignors } from './assignors.ts'
 import {
   ClassicGroup,
   type Joined,
@@ -98,6 +99,9 @@ export class CoordinatorState {
 
   /** The heartbeat of a group whose assignment the coordinator computes. It also joins and leaves the group. */
   beat({ group: name, ...beat }: Named & Heartbeat): HeartbeatAnswer {
+    // Validate first, so that a refused heartbeat creates no group.
+    if (beat.assignor !== null && !Object.hasOwn(assignors, beat.assignor)) refuse('unknown-assignor')
+    if (beat.pattern) this.#parts.logsOf(name, { names: [], pattern: beat.pattern })
     const group = this.#groups.get(name)?.group
     if (group instanceof AssignedGroup) return group.heartbeat(beat)
     if (group?.isEmpty === false) refuse('other-protocol')

@@ -103,6 +103,8 @@ export class Transactions {
     if (known.state !== 'open') return this.#save({ ...next, state: 'none', outcome: undefined })
     this.#decide(next, 'abort', { producer: known.producer, epoch: known.epoch + 1 })
     await this.#awaitMarkers(id)
+    const ended = this.#all.get(id)
+    if (ended?.state === 'ended' && isSame(next, ended)) this.#save({ ...ended, state: 'none', outcome: undefined })
     return next
   }
 
@@ -139,6 +141,8 @@ export class Transactions {
     const found = this.#all.get(id)
     const asBefore = raisesEpoch ? found?.previous : found
     const isRepeat = found?.outcome === outcome && isSame(request, asBefore)
+    if (raisesEpoch && !isRepeat && found?.outcome !== undefined && isSame(request, asBefore))
+      refuse('transaction-state')
     const next = isRepeat ? found : this.#end(ownedBy(this.#settled(id), request), request)
     // Wait for the markers, so that consumers can read the records when the producer learns of the commit.
     await this.#awaitMarkers(id)
