@@ -1,9 +1,9 @@
 /**
  * Encodes and decodes Kafka's messages in every version, by the descriptions in `apis.ts`.
  *
- * A field is described by its type and by options, as in `string? from=3 null=5 tag=1 default=null`. The type `[]` is an
- * array of structures, `{}` is one structure, and `?` allows null. `from` and `to` are the versions that have the field,
- * and `null` is the first version that allows null. A decoded message has the default value in each absent field.
+ * A field is described by its type and by options, as in `string? from=3 null=5 tag=1 default=null`. The type `[]` is
+ * an array of structures, `{}` is one structure, and `?` allows null. `from` and `to` are the versions that have the
+ * field, and `null` is the first version that allows null. A decoded message has the default in each absent field.
  */
 import { apis } from './apis.ts'
 import { MalformedRequest, type Reader, Writer } from './wire.ts'

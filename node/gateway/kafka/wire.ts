@@ -3,7 +3,7 @@ import { limits } from '../../limits.ts'
 import { readInt64, writeInt64 } from '../../wire/block.ts'
 import { ByteReader, ByteWriter } from '../kit/bytes.ts'
 
-/** A request that cannot be parsed. Like Kafka, the peer closes the connection, because no response has a known form. */
+/** A request that cannot be parsed. Like Kafka, the peer closes the connection, because no response fits. */
 export class MalformedRequest extends Error {}
 
 export class Reader extends ByteReader {
