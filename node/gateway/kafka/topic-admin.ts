@@ -21,14 +21,15 @@ export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'cre
 
   async deleteTopics({ topics, topicNames }, { session }) {
     const refs = [...topics, ...topicNames.map((name) => ({ name, topicId: noUuid }))]
+    const isClear = ({ name, topicId }: Deleted) => (name === null) !== (topicId === noUuid)
     const remove = async (ref: Deleted, isRepeated: boolean) => {
       if (isRepeated) fail('INVALID_REQUEST', 'The request names the topic twice.')
-      if ((ref.name === null) === (ref.topicId === noUuid)) fail('INVALID_REQUEST', 'Give either a name or an id.')
+      if (!isClear(ref)) fail('INVALID_REQUEST', 'Give either a name or an id.')
       const log = topicOf(session, ref, 'configure')
       await log.delete()
       return { name: log.name, topicId: uuidOf(log.id) }
     }
-    const same = [...Map.groupBy(refs, ({ name, topicId }) => `${name} ${topicId}`).values()]
+    const same = [...Map.groupBy(refs, (ref, at) => (isClear(ref) ? `${ref.name} ${ref.topicId}` : at)).values()]
     const responses = await each(same, async ([ref, twin]) => ({
       ...ref,
       ...(await attempt(() => remove(ref as Deleted, twin !== undefined), ofAdministration)),
