@@ -101,8 +101,8 @@ export const storeMutants: Mutant[] = [
   {
     name: 'one-cache-for-all-topics',
     file: 'node/store/reader.ts',
-    find: 'this.#parts.topic}/',
-    replace: "'any'}/",
+    find: 'parts.cache.newPrefix()',
+    replace: "'any/'",
     breaks: 'G6',
     why: 'a record of one topic is delivered in another',
   },
