@@ -43,8 +43,6 @@ const rightOperations: Record<Right, readonly number[]> = {
   configure: [operations.create, operations.delete, operations.alter, operations.alterConfigs],
 }
 const rights = Object.keys(rightOperations) as Right[]
-/** A user with any permission on a name may also do these. */
-const implied: readonly number[] = [operations.describe, operations.describeConfigs]
 
 export const aclHandlers: Handlers<'describeAcls' | 'createAcls' | 'deleteAcls'> = {
   describeAcls: (filter, { session }) =>
@@ -57,9 +55,7 @@ export const aclHandlers: Handlers<'describeAcls' | 'createAcls' | 'deleteAcls'>
   async createAcls({ creations }, { session }) {
     const results = new Map<object, object>()
     // Implied operations come last, because they need another entry for the same name.
-    for (const creation of creations.toSorted(
-      (a, b) => Number(implied.includes(a.operation)) - Number(implied.includes(b.operation)),
-    ))
+    for (const creation of creations.toSorted((a, b) => Number(isImpliedOperation(a)) - Number(isImpliedOperation(b))))
       results.set(
         creation,
         await attempt(
@@ -75,8 +71,9 @@ export const aclHandlers: Handlers<'describeAcls' | 'createAcls' | 'deleteAcls'>
     for (const filter of filters) {
       const removed = await attempt(async () => {
         const grants = (await grantsOf(session)).filter((grant) => aclsOf(grant).some((acl) => matches(filter, acl)))
-        for (const grant of grants) await change(session, grant, 'remove')
-        return grants.flatMap(aclsOf).map((acl) => ({ ...acl, errorMessage: null }))
+        const acls: Acl[] = []
+        for (const grant of grants) acls.push(...(await revoke(session, grant, filter)))
+        return acls.map((acl) => ({ ...acl, errorMessage: null }))
       }, ofAdministration)
       filterResults.push(isFailure(removed) ? removed : { errorMessage: null, matchingAcls: removed })
     }
@@ -102,16 +99,43 @@ async function create(session: Session, acl: Acl): Promise<object> {
   const isAll = resourceName === '*' && patternType === patternTypes.literal
   // A topic's prefix must not match the names of groups and transactional ids.
   const end = patternType === patternTypes.literal ? '$' : resourceType === topics ? '[^:]*$' : ''
-  const alternative = isAll ? (prefix === '' ? allTopics : `^${prefix}`) : `^${prefix}${escaped}${end}`
+  const alternative = isAll ? everyNameOf(resourceType) : `^${prefix}${escaped}${end}`
   if (resourceType === topics && resourceName.includes(':'))
     fail('INVALID_REQUEST', 'A topic name cannot have a colon.')
-  const granted = rights.filter((right) => operation === operations.all || rightOperations[right].includes(operation))
+  const granted = rightsOn(resourceType).filter(
+    (right) => operation === operations.all || rightOperations[right].includes(operation),
+  )
   const isImplied =
-    implied.includes(operation) && known.some((grant) => grant.user === user && grant.alternative === alternative)
+    isImpliedOperation(acl) && known.some((grant) => grant.user === user && grant.alternative === alternative)
   if (granted.length === 0 && !isImplied)
     fail('INVALID_REQUEST', 'This operation cannot be granted on its own: grant Read, Write or Create.')
-  for (const right of granted) await change(session, { user, right, alternative }, 'add')
+  for (const right of granted) await replace(session, { user, right, alternative }, [alternative])
   return {}
+}
+
+/** Removes a grant from the resources that the filter matches, and returns the entries that no longer exist. */
+async function revoke(session: Session, grant: Grant, filter: Filter): Promise<Acl[]> {
+  const acls = aclsOf(grant)
+  const revoked = new Set(acls.filter((acl) => matches(filter, acl)).map(({ resourceType }) => resourceType))
+  // Only `.*` stands for several types of resource. The user keeps the types that the filter does not match.
+  const kept = acls.map(({ resourceType }) => resourceType).filter((type) => !revoked.has(type))
+  await replace(session, grant, kept.map(everyNameOf))
+  return acls.filter(({ resourceType }) => revoked.has(resourceType))
+}
+
+function everyNameOf(resourceType: number): string {
+  return resourceType === topics ? allTopics : `^${prefixes.get(resourceType)}`
+}
+
+/** Returns the permissions that have an effect on a type of resource. */
+function rightsOn(resourceType: number): readonly Right[] {
+  return resourceType === topics ? rights : resourceType === groups ? ['read'] : ['write']
+}
+
+/** Whether a user with any permission on the resource may also perform the operation. */
+function isImpliedOperation({ resourceType, operation }: Pick<Acl, 'resourceType' | 'operation'>): boolean {
+  if (operation === operations.describe || operation === operations.describeConfigs) return true
+  return resourceType === groups && operation === operations.delete
 }
 
 /** Lists the alternatives in the permissions of all users, for the session's namespace. */
@@ -125,10 +149,11 @@ async function grantsOf({ broker, scope, login }: Session): Promise<Grant[]> {
   })
 }
 
-async function change(
+/** Replaces the grant's alternative, if the user has it, with the `added` alternatives. */
+async function replace(
   { broker, scope }: Session,
   { user, right, alternative }: Grant,
-  how: 'add' | 'remove',
+  added: readonly string[],
 ): Promise<void> {
   const {
     configure = '',
@@ -142,7 +167,7 @@ async function change(
   const others = alternativesIn(patterns[right]).filter((each) => each !== alternative)
   await broker.users.setRights(user, scope.namespace, {
     ...patterns,
-    [right]: [...others, ...(how === 'add' ? [alternative] : [])].join('|'),
+    [right]: [...new Set([...others, ...added])].join('|'),
   })
 }
 
@@ -161,11 +186,9 @@ function alternativesIn(pattern: string): string[] {
 /** Returns the entries that an alternative stands for. An alternative that no entry can express has none. */
 function aclsOf({ user, right, alternative }: Grant): Acl[] {
   const common = { principal: `User:${user}`, host: '*', permissionType: allow }
-  return resourcesOf(alternative).flatMap((resource) => {
-    const isTopic = resource.resourceType === topics
-    const isUsed = isTopic || right === (resource.resourceType === groups ? 'read' : 'write')
-    return isUsed ? rightOperations[right].map((operation) => ({ ...common, ...resource, operation })) : []
-  })
+  return resourcesOf(alternative)
+    .filter(({ resourceType }) => rightsOn(resourceType).includes(right))
+    .flatMap((resource) => rightOperations[right].map((operation) => ({ ...common, ...resource, operation })))
 }
 
 function resourcesOf(alternative: string): Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>[] {
