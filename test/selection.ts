@@ -11,6 +11,11 @@ export interface Selection {
 /** Tests that need Python, Go, Java or the AWS command line. They run with `--clients`, or when they are named. */
 const clients = [
   'test/client/amqp091/programs.test.ts',
+  'test/client/kafka/connect.test.ts',
+  'test/client/kafka/java.test.ts',
+  'test/client/kafka/programs.test.ts',
+  'test/client/kafka/streams.test.ts',
+  'test/client/kafka/tools.test.ts',
   'test/client/sqs/boto3.test.ts',
   'test/client/sqs/celery.test.ts',
   'test/client/sqs/java.test.ts',

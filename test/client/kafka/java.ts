@@ -1,0 +1,46 @@
+/** Declares tests that run Kafka's own programs and libraries, which Maven downloads or has in its cache. */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Suite, TestTools } from '../../helper/suite.ts'
+import { type Command, place, run, works } from './program.ts'
+
+/** Returns the command for a main class or a source file, and its arguments. */
+export type Java = (...args: string[]) => Command
+
+/** These flags shorten the start, which is most of the life of these programs. */
+const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx400m']
+/** Spring logs through Log4j, which would write to the standard output. */
+const logging = ['-Dorg.slf4j.simpleLogger.defaultLogLevel=warn', '-Dlog4j2.level=off']
+
+const missing = await whatIsMissing()
+let classpath: string | undefined
+
+export function testWithJava(test: Suite, name: string, act: (tools: TestTools, java: Java) => Promise<void>): void {
+  const prepared = async (tools: TestTools) => {
+    const path = classpath ?? (await classpathOf(tools))
+    classpath = path
+    await act(tools, (...args) => [
+      'java',
+      ...flags,
+      ...logging,
+      `-Djava.io.tmpdir=${tools.dir()}`,
+      '-cp',
+      path,
+      ...args,
+    ])
+  }
+  if (missing === undefined) test(name, prepared, { deadlineMs: 400_000 })
+  else test.skip(name, missing)
+}
+
+async function whatIsMissing(): Promise<string | undefined> {
+  if (process.env.GRAPEVINE_JAVA !== '1') return 'it downloads libraries for long: set GRAPEVINE_JAVA=1'
+  return (await works(['mvn', '--version'])) ? undefined : 'Maven and Java are not here'
+}
+
+async function classpathOf(tools: TestTools): Promise<string> {
+  const file = join(tools.dir(), 'classpath')
+  const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`]
+  await run(tools, ['mvn', '-q', '-B', '-f', place('java/pom.xml'), ...goal])
+  return readFile(file, 'utf8')
+}
