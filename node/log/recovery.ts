@@ -14,7 +14,7 @@ import type { Clock } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { Sync } from '../sync/sync.ts'
 import type { PeerId, RecoveredPartition, TopicName } from '../types.ts'
-import { type LogEntry, topicsOf } from './entries.ts'
+import { type LogEntries, type LogEntry, topicsOf } from './entries.ts'
 import { isMajority } from './majority.ts'
 import type { Partition } from './partition.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
@@ -29,6 +29,7 @@ export interface RecoveryOptions {
   readonly friends: Pick<Friends, 'reach'>
   readonly clock: Clock
   readonly waits: Waits
+  readonly entries: Pick<LogEntries, 'isDeleted'>
   open(topic: TopicName): Promise<Partition>
   isThere(replica: ReplicaId): boolean
 }
@@ -65,7 +66,7 @@ export class Recovery {
    * with `NoMajority` if a recovery fails.
    */
   async recover(entry: LogEntry, isDryRun: boolean): Promise<RecoveredPartition[]> {
-    const { me, calls, members, presence, clock, waits } = this.#options
+    const { me, entries, calls, members, presence, clock, waits } = this.#options
     await members.met()
     const able = members.known().filter(({ peer, isPresent }) => isPresent && !members.departureOf(peer))
     const withDisk = able.filter(({ hasDisk }) => hasDisk)
@@ -73,9 +74,17 @@ export class Recovery {
     const recoverOne = async (topic: TopicName, partition: number): Promise<RecoveredPartition[]> => {
       const [peer = me] = presence.ranked(topic, peers)
       const ask = (signal: AbortSignal) => calls.call(peer, recoverCalls, { topic, isDryRun }, signal)
-      const { stuck, failure } = (await within(clock, limits.logRecoverMs, ask)) ?? {
-        failure: 'the peer did not respond',
+      let isAnswered = false
+      const answer = within(clock, limits.logRecoverMs, ask)
+      const onAnswer = () => {
+        isAnswered = true
       }
+      answer.then(onAnswer, onAnswer)
+      // The other peer may wait a long time for the records of a partition that was deleted meanwhile.
+      await waits.until(() => isAnswered || entries.isDeleted(entry), limits.logRecoverMs)
+      if (entries.isDeleted(entry))
+        throw new GrapevineError('NoLog', `log ${entry.name} was deleted`, { log: entry.name })
+      const { stuck, failure } = (await answer) ?? { failure: 'the peer did not respond' }
       if (waits.isClosed) throw closedError()
       if (failure === undefined) return stuck ? [{ partition, end: stuck.end, missing: stuck.missing as PeerId[] }] : []
       const message = `peer ${peer} could not recover partition ${partition} of log ${entry.name}: ${failure}`
