@@ -7,6 +7,7 @@ import {
   blockHeaderOf,
   checkBlock,
   hasWholeBlock,
+  recordsOfBlock,
   setBlockTime,
   setBlockTransaction,
 } from '../../wire/block.ts'
@@ -81,7 +82,7 @@ function checkedOf(
   index: number,
   block: Buffer | null,
   { session, version, acks, allowance }: Call & { acks: number; allowance: Allowance },
-): Checked {
+): Outcome {
   const partition = partitionOf(log, index)
   const { settings } = log
   const bytesMax = Math.min(Number(propertyOf(settings, 'max.message.bytes')), limits.logBatchBytesMax)
@@ -98,10 +99,19 @@ function checkedOf(
     fail('INVALID_TIMESTAMP', `the timestamp ${timeMax} is too far in the future`)
   if (!isAppendTime && now - timeMin > Number(propertyOf(settings, 'message.timestamp.before.max.ms')))
     fail('INVALID_TIMESTAMP', `the timestamp ${timeMin} is too far in the past`)
-  if (settings.compact && !hasKeys) fail('INVALID_RECORD', 'a compacted topic accepts only records with a key')
+  if (settings.compact && !hasKeys) return missingKeysIn(block)
   setBlockTime(block, isAppendTime ? now : timeMax, isAppendTime)
   const header = blockHeaderOf(block)
   return { partition, block, header, logAppendTimeMs: isAppendTime ? now : -1 }
+}
+
+/** Names the records without a key, so that the producer can tell them from the valid records of the same batch. */
+function missingKeysIn(block: Buffer): Failure & { recordErrors: { batchIndex: number }[] } {
+  return {
+    errorCode: codes.INVALID_RECORD,
+    errorMessage: 'a compacted topic accepts only records with a key',
+    recordErrors: recordsOfBlock(block, 0).flatMap(({ key, offset }) => (key === null ? [{ batchIndex: offset }] : [])),
+  }
 }
 
 function checkWithin(allowance: Allowance, block: Buffer): ReturnType<typeof checkBlock> {
