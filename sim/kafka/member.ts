@@ -200,7 +200,7 @@ export class AssignedMember extends Member {
         memberEpoch: this.generation,
         rebalanceTimeoutMs,
         subscribedTopicNames: [...topicIds.keys()],
-        topicPartitions,
+        topicPartitions: topicPartitions.filter(({ partitions }) => partitions.length > 0),
       },
       own,
     )

@@ -124,6 +124,12 @@ export class Transactor {
     const { raisesEpoch } = this.#plan
     const request = { ...identity, transactionalId: this.#transactionalId, committed }
     const { code, response } = await client.insist(['endTxn', raisesEpoch ? 5 : 3], request, own)
+    // With KIP-890, this error says that the transaction has timed out, so none of its records may become visible.
+    if (raisesEpoch && committed && code === 'INVALID_TXN_STATE') {
+      transaction.askedAt = never
+      if (transaction.committedAt !== never) client.history.report(`${transaction.name} was refused, and is committed`)
+      return false
+    }
     if (!client.isOk('endTxn', code, fenced)) return false
     if (committed) client.history.onVisible(transaction, 'a commit succeeded')
     if (raisesEpoch) this.#identity = identityOf(response)
