@@ -1,0 +1,27 @@
+/** Replays scenarios on three peers, and compares them with the traces of Kafka 4.1.1 in `recorded.jsonl`. */
+import * as assert from 'uvu/assert'
+import { main } from '../../helper/process.ts'
+import { suite } from '../../helper/suite.ts'
+import { startPeers } from './brokers.ts'
+import { differenceFrom } from './scenario.ts'
+import { eachSeed, readTraces } from './traces.ts'
+
+const test = suite('differential')
+const traces = readTraces(new URL('recorded.jsonl', import.meta.url))
+
+test(
+  'three peers answer as a Kafka broker did',
+  async (tools) => {
+    assert.ok(traces.size >= 15)
+    const addresses = await startPeers(tools, main)
+    const differences = []
+    await eachSeed([...traces.keys()], 4, async (seed) => {
+      const difference = await differenceFrom(traces.get(seed), seed, addresses)
+      if (difference !== undefined) differences.push({ ...difference, history: undefined })
+    })
+    assert.equal(differences, [])
+  },
+  { deadlineMs: 300_000 },
+)
+
+test.run()
