@@ -73,7 +73,7 @@ export const codes = {
 } as const
 export type CodeName = keyof typeof codes
 
-export class KafkaError extends Error {
+class KafkaError extends Error {
   readonly code: CodeName
 
   constructor(code: CodeName, message: string = code) {
