@@ -10,6 +10,7 @@ const past = 1_700_000_000_000
 const oddTimes = [-1, 0, 1, 2 ** 31, 2 ** 32 + 5, past - 1, 8_000_000_000_000]
 const plenty = 10_000_000
 const zstdFrom = 7
+const timedOut = 7
 
 /** Each of these makes a valid batch invalid. */
 const damages: ((batch: Buffer) => Buffer | null)[] = [
@@ -40,7 +41,9 @@ export function drawRecords({ rng }: Run, count = rng.pick([1, 1, 2, 3, 7])) {
 export async function produce(run: Run, { topic, index }, records, fields = {}, asking: Asking = {}): Promise<boolean> {
   const topicData = [{ name: topic.name, topicId: topic.id, partitionData: [{ index, records }] }]
   const request = { acks: -1, timeoutMs: 30_000, topicData, ...fields }
-  return codesIn(await run.ask('produce', request, { view: producedOf, ...asking })).length === 0
+  // After a timeout the outcome is unknown, so an idempotent producer sends the batch again.
+  const isCurrent = (response) => !(codesIn(response).includes(timedOut) && blockHeaderOf(records).producer >= 0)
+  return codesIn(await run.ask('produce', request, { view: producedOf, isCurrent, ...asking })).length === 0
 }
 
 export const recordSteps = {
