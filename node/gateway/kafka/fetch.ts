@@ -123,15 +123,17 @@ async function readAll(
   const limit = Math.min(bytesMax, limits.kafkaFetchBytesMax)
   const results: Fetched[] = []
   let [next, bytes, isFull] = [0, 0, false]
+  let previous: Promise<unknown> | undefined
   const readNext = async () => {
     for (let at = next++; at < wanted.length; at = next++) {
       const one = wanted[at] as Wanted
       const room = isFull ? 0 : Math.min(one.bytesMax, limit - bytes)
       // The first batch of a response may exceed the limits, so that the consumer can always make progress.
-      const { size, ...result } = await readOne(session, one, {
-        isStableOnly,
-        bytesMax: bytes === 0 ? Math.max(1, room) : room,
-      })
+      const reading = readOne(session, one, { isStableOnly, bytesMax: bytes === 0 ? Math.max(1, room) : room })
+      // Partitions get room in the order of the request. Otherwise a partition that is slow to read could starve.
+      const inTurn = Promise.all([reading, previous]).then(([read]) => read)
+      previous = inTurn
+      const { size, ...result } = await inTurn
       const fits = bytes === 0 || (size <= one.bytesMax && bytes + size <= limit)
       results[at] = fits ? result : { ...result, records: [], abortedTransactions: null }
       if (fits) bytes += size
