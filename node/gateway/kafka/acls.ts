@@ -1,6 +1,6 @@
 /**
  * Maps Kafka's access control lists onto the permissions of users. A permission is a regular expression, and each entry
- * of a list is one alternative in it: `^orders$` for a name, or `^orders` for a prefix. See docs/kafka.md, "Permissions".
+ * of a list is one alternative in it: `^orders$` for a name, or `^orders` for a prefix. See docs/kafka.md, "ACLs".
  */
 import type { Right } from '../../broker/permissions.ts'
 import type { Request } from './codec.ts'
