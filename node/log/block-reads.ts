@@ -95,7 +95,9 @@ async function* blocksFrom(
   }
 }
 
-/** Encodes records that are not stored as a producer's block: appended records, and records that compaction has kept. */
+/**
+ * Encodes records that are not stored as a producer's block: appended records, and records that compaction has kept.
+ */
 async function encodedFrom(
   partition: Partition,
   offset: number,

@@ -1,4 +1,6 @@
-/** The reasons why the coordinator refuses a request. A gateway translates each reason into an error of its protocol. */
+/**
+ * The reasons why the coordinator refuses a request. A gateway translates each reason into an error of its protocol.
+ */
 
 export type CoordinatorRefusal =
   | 'no-group'

@@ -1,8 +1,8 @@
 /**
  * The coordinator's state during one period of leadership. Each public method is one operation that other peers can
  * call. A method changes the state in memory immediately, and `coordination.ts` holds back the response until the
- * journal has committed the change. Names of groups and transactions have the form `NAMESPACE/NAME`, where the namespace
- * is URI-encoded.
+ * journal has committed the change. Names of groups and transactions have the form `NAMESPACE/NAME`, where the
+ * namespace is URI-encoded.
  */
 import { limits } from '../../limits.ts'
 import {

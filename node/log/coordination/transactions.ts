@@ -50,7 +50,9 @@ export interface TransactionsParts {
 }
 
 export const transactionPrefix = 'transaction/'
-/** An epoch is a 16-bit number. The highest value is reserved for the markers that end a producer's last transaction. */
+/**
+ * An epoch is a 16-bit number. The highest value is reserved for the markers that end a producer's last transaction.
+ */
 const epochMax = 2 ** 15 - 2
 
 export class Transactions {
