@@ -141,7 +141,7 @@ export class Appender {
       this.#pending.delete(outcome.number)
       if ('offset' in outcome) pending.resolve(outcome.offset)
       // The leader may still accept a later copy of the block, so the outcome is unknown.
-      else if (isOutOfOrder && pending.sends > 1) pending.reject(this.#timeout(pending))
+      else if (isOutOfOrder && pending.sends > 1) pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
       else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
       else pending.reject(this.#conflict(pending, outcome.conflict))
     }
@@ -269,9 +269,12 @@ export class Appender {
     return noMajority(log, partition, [...missing()])
   }
 
-  #timeout({ timeoutMs }: Pending): GrapevineError<'ConfirmTimeout'> {
+  #timeout(
+    { timeoutMs }: Pending,
+    reason = `did not commit the record within ${timeoutMs} ms`,
+  ): GrapevineError<'ConfirmTimeout'> {
     const { log, partition } = this.#options
-    const message = `partition ${partition} of log ${log} did not commit the record within ${timeoutMs} ms. The record may still be committed later`
+    const message = `partition ${partition} of log ${log} ${reason}. The record may still be committed later`
     return new GrapevineError('ConfirmTimeout', message, { wanted: 0, copies: 0, timeoutMs, feed: '', seq: 0 })
   }
 }
