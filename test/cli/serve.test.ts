@@ -18,7 +18,7 @@ test('protocols are asked for by name, with an address or all together', () => {
     ],
   )
   for (const wrong of ['', 'sqs,', 'SQS', 'constructor', 'all=127.0.0.1:1'])
-    assert.throws(() => serving(wrong), /Give sqs, amqp, rabbitmq-api or all/, wrong)
+    assert.throws(() => serving(wrong), /Give sqs, amqp, kafka, rabbitmq-api or all/, wrong)
 })
 
 test('users are a name and a password, and several of them stand on lines of their own', () => {
