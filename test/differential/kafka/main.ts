@@ -32,7 +32,7 @@ const seeds = values.seeds.split(',').flatMap((range) => {
 const jobs = Number(values.jobs)
 const traces = readTraces(values.traces)
 const root = mkdtempSync(join(tmpdir(), 'grapevine-differential-'))
-process.on('exit', () => rmSync(root, { recursive: true, force: true }))
+process.on('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 5 }))
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
 const dir = () => mkdtempSync(join(root, 'run-'))
 
@@ -60,7 +60,7 @@ if (missing.length > 0) {
 }
 if (values['only-record']) process.exit()
 
-const addresses = await startPeers({ dir, use: () => undefined })
+const addresses = await startPeers({ dir, use: (stop) => process.prependListener('exit', stop) })
 let [agreed, responses] = [0, 0]
 const recorded = seeds.filter((seed) => traces.has(seed))
 await eachSeed(recorded, jobs, async (seed) => {
