@@ -84,7 +84,7 @@ function recordsIn({ entries }: KafkaPartition): SentRecord[] {
   return [...entries].sort(([a], [b]) => a - b).flatMap(([, entry]) => (typeof entry === 'string' ? [] : entry))
 }
 
-/** Compaction may remove an aborted record, and a record whose key has a later committed record. */
+/** Lists the records that compaction may remove: aborted records, and those whose key has a later committed record. */
 function removableIn(partition: KafkaPartition): SentRecord[] {
   const records = partition.isCompacted ? recordsIn(partition) : []
   const newest = new Map(records.filter(isCommitted).map((record) => [record.key, record]))

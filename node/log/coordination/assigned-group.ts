@@ -76,7 +76,10 @@ export class AssignedGroup {
   readonly #parts: AssignedGroupParts
   readonly #members = new Map<string, Member>()
   #generation = 0
-  /** The version of the logs for which the targets were computed. Undefined after a change of the members. */
+  /**
+   * Identifies the list of logs from which the members' target assignments were computed. Undefined if the members have
+   * changed since then, so that the assignments must be computed again.
+   */
   #assignedFor: object | undefined
 
   constructor(parts: AssignedGroupParts, stored?: StoredAssignedGroup) {
