@@ -1,6 +1,4 @@
-/**
- * A host that runs a peer with the SQS gateway, and an application that uses it. The peer is restarted when it exits.
- */
+/** A host that runs a peer with a gateway, and an application that uses it. The peer is restarted when it exits. */
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, mkdirSync, readFileSync } from 'node:fs'
@@ -9,12 +7,9 @@ import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Tools } from '../chaos/neighbourhood.ts'
 import { until } from '../chaos/until.ts'
-import type { Line, ProgramOptions } from './line.ts'
 import type { NetworkHost } from './network.ts'
 
-const own = extname(import.meta.url)
-const main = join(import.meta.dirname, `../../cli/main${own}`)
-const program = join(import.meta.dirname, `program${own}`)
+const main = join(import.meta.dirname, `../../cli/main${extname(import.meta.url)}`)
 /** The restart delay, equal to `RestartSec` in the systemd unit that ships with Grapevine. */
 const restartMs = 1_000
 /** The timeout for a peer to start. It is generous because a busy machine starts processes slowly. */
@@ -45,9 +40,9 @@ export class Host {
     use(() => this.#close())
   }
 
-  /** Starts the peer, and resolves when its SQS gateway is ready. */
-  async up(): Promise<void> {
-    void this.#supervise()
+  /** Starts the peer, and resolves when its gateway is ready. `options` are further options of `grapevine up`. */
+  async up(options: readonly string[]): Promise<void> {
+    void this.#supervise(options)
     await until(() => this.#ready > 0, readyMs, `the peer of ${this.name} is ready`)
   }
 
@@ -69,8 +64,9 @@ export class Host {
     return this.#network.comeBack('lan')
   }
 
-  run(options: ProgramOptions, onLine: (line: Line) => void): void {
-    const child = this.#start([program, JSON.stringify(options)])
+  /** Starts the application, which must print one JSON value per line. */
+  run<Line>(command: string[], onLine: (line: Line) => void): void {
+    const child = this.#start(command)
     if (child.stdout !== null) createInterface(child.stdout).on('line', (line) => onLine(JSON.parse(line)))
     this.#program = child
   }
@@ -81,11 +77,11 @@ export class Host {
     throw new Error(`the program of ${this.name} has ended: ${readFileSync(join(this.#root, 'errors'), 'utf8')}`)
   }
 
-  async #supervise(): Promise<void> {
+  async #supervise(options: readonly string[]): Promise<void> {
     while (!this.#closed) {
       const data = join(this.#root, 'data')
-      const args = ['up', '--json', '--serve', 'sqs', '--data', data, '--listen', '/ip4/0.0.0.0/tcp/4001']
-      const child = this.#start([main, ...args])
+      const args = ['up', '--json', '--data', data, '--listen', '/ip4/0.0.0.0/tcp/4001', ...options]
+      const child = this.#start([process.execPath, main, ...args])
       this.#peer = child
       if (child.stdout !== null)
         createInterface(child.stdout).on('line', (line) => {
@@ -96,8 +92,8 @@ export class Host {
     }
   }
 
-  #start(args: string[]): ChildProcess {
-    const child = this.#network.spawn([process.execPath, ...args], {
+  #start(command: string[]): ChildProcess {
+    const child = this.#network.spawn(command, {
       env: this.#env,
       stdio: ['ignore', 'pipe', 'pipe'],
     })

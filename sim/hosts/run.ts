@@ -3,12 +3,14 @@
  * host sends messages, and the other two receive them. Every few seconds, one host is disconnected from the network, or
  * its peer is killed.
  */
+import { extname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Tools } from '../chaos/neighbourhood.ts'
 import { until } from '../chaos/until.ts'
 import { Rng } from '../world/random.ts'
 import { Host } from './host.ts'
 import { Ledger, type Verdict } from './ledger.ts'
+import type { Line, ProgramOptions } from './line.ts'
 import { Networks } from './network.ts'
 
 export interface HostsOptions {
@@ -29,6 +31,7 @@ export interface HostsResult extends Verdict {
   seconds: string
 }
 
+const program = join(import.meta.dirname, `program${extname(import.meta.url)}`)
 const names = ['sender', 'left', 'right'] as const
 const readyMs = 180_000
 /** After a fault, message handling must resume within this time. */
@@ -48,11 +51,12 @@ export async function runHosts(options: HostsOptions, tools: Tools): Promise<Hos
       return new Host(name, network, tools)
     }),
   )
-  await Promise.all(hosts.map((host) => host.up()))
+  await Promise.all(hosts.map((host) => host.up(['--serve', 'sqs'])))
   const ledger = new Ledger({ fifo, visibilityMs })
   for (const host of hosts) {
     const role = host.name === 'sender' ? 'send' : 'receive'
-    host.run({ role, fifo, visibilityMs, messages, perSecond }, (line) => ledger.add(host.name, line))
+    const settings: ProgramOptions = { role, fifo, visibilityMs, messages, perSecond }
+    host.run<Line>([process.execPath, program, JSON.stringify(settings)], (line) => ledger.add(host.name, line))
   }
   const isReady = () => {
     for (const host of hosts) host.requireProgram()
