@@ -17,6 +17,8 @@ export interface LogRule extends RetentionRule {
   readonly expiresKeys?: boolean | undefined
   /** Records that are younger than this are not compacted. */
   readonly compactAfterMs?: number | undefined
+  /** A log that has an uncompacted record of this age is compacted, however little the log has grown. */
+  readonly compactWithinMs?: number | undefined
 }
 
 /**
@@ -34,11 +36,16 @@ export function removalBy(
   if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, before.start) }
   const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart))
   const start = rule.expiresKeys ? keylessStart : before.start
+  const from = Math.max(before.start, before.compacted)
+  const { compactWithinMs } = rule
+  const isOverdue =
+    compactWithinMs !== undefined && endOfArrived(stored, log, from, log.offsetAt(now - compactWithinMs)) > from
   const isDue = log.bytes > Math.max(limits.logCompactBytesMin, keptBytes)
-  // Compact every segment except the last.
+  // A log that has grown is compacted except for its last segment. An overdue log is compacted to its end.
   const finished = isDue ? log.removable({ maxBytes: 0 }, now) : 0
-  const arrived = isDue && rule.compactAfterMs ? Math.min(finished, log.offsetAt(now - rule.compactAfterMs)) : finished
-  const reached = endOfArrived(stored, log, Math.max(before.start, before.compacted), arrived)
+  const due = isOverdue ? Number.POSITIVE_INFINITY : finished
+  const arrived = due > 0 && rule.compactAfterMs ? Math.min(due, log.offsetAt(now - rule.compactAfterMs)) : due
+  const reached = endOfArrived(stored, log, from, arrived)
   // Compaction must know whether each record's transaction was aborted.
   const compacted = Math.max(before.compacted, Math.min(reached, stored.stableEnd))
   return { start, keylessStart, compacted, isJson: rule.compact === 'json' }

@@ -46,6 +46,7 @@ export const topicConfigs: Readonly<Record<string, Config>> = {
   'retention.ms': whole('long', 604_800_000, -1),
   'retention.bytes': whole('long', -1, -(2 ** 63)),
   'min.compaction.lag.ms': whole('long', 0),
+  'max.compaction.lag.ms': whole('long', longMax, 1),
   'max.message.bytes': whole('int', 1_048_588),
   'message.timestamp.type': oneOf('CreateTime', 'LogAppendTime'),
   'message.timestamp.after.max.ms': whole('long', 3_600_000),
@@ -67,7 +68,6 @@ export const topicConfigs: Readonly<Record<string, Config>> = {
   'index.interval.bytes': whole('int', 4_096),
   'local.retention.bytes': whole('long', -2, -2),
   'local.retention.ms': whole('long', -2, -2),
-  'max.compaction.lag.ms': whole('long', longMax, 1),
   'min.cleanable.dirty.ratio': {
     type: 'double',
     initial: '0.5',
@@ -126,6 +126,7 @@ export function settingsOf(given: ReadonlyMap<string, string>, before: LogStored
     const limit = Number(textOf(name))
     return limit < 0 || policies.length === 0 ? undefined : Math.max(min, limit)
   }
+  const maxLagMs = textOf('max.compaction.lag.ms')
   const isCompacted = policies.includes('compact')
   return {
     ...before,
@@ -134,6 +135,7 @@ export function settingsOf(given: ReadonlyMap<string, string>, before: LogStored
     compact: isCompacted ? before.compact || 'bytes' : before.compact && false,
     expiresKeys: isCompacted && policies.includes('delete'),
     compactAfterMs: Number(textOf('min.compaction.lag.ms')),
+    compactWithinMs: maxLagMs === longMax ? undefined : Number(maxLagMs),
     properties: Object.fromEntries(configs),
   }
 }
