@@ -37,9 +37,7 @@ export function removalBy(
   const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart))
   const start = rule.expiresKeys ? keylessStart : before.start
   const from = Math.max(before.start, before.compacted)
-  const { compactWithinMs } = rule
-  const isOverdue =
-    compactWithinMs !== undefined && endOfArrived(stored, log, from, log.offsetAt(now - compactWithinMs)) > from
+  const isOverdue = endOfArrived(stored, log, from, endOfOlder(log, rule.compactWithinMs, now)) > from
   const isDue = log.bytes > Math.max(limits.logCompactBytesMin, keptBytes)
   // A log that has grown is compacted except for its last segment. An overdue log is compacted to its end.
   const finished = isDue ? log.removable({ maxBytes: 0 }, now) : 0
@@ -64,9 +62,14 @@ function startBy(
   // Let the log exceed `maxRecords` by 12.5 % before trimming it, because the leader must write an extra batch each
   // time it trims the log.
   if (committedEnd - start > maxRecords * 1.125) start = committedEnd - maxRecords
-  const expired = maxAgeMs === undefined ? 0 : log.offsetAt(now - maxAgeMs + limits.batchSpanMsMax)
+  const expired = endOfOlder(log, maxAgeMs, now)
   const excess = maxBytes === undefined ? 0 : log.removable({ maxBytes }, now)
   return endOfArrived(stored, log, start, Math.max(expired, excess))
+}
+
+/** Returns the store offset that follows the batches that are older than `ageMs`. */
+function endOfOlder(log: Pick<PartitionLog, 'offsetAt'>, ageMs: number | undefined, now: number): number {
+  return ageMs === undefined ? 0 : log.offsetAt(now - ageMs + limits.batchSpanMsMax)
 }
 
 /**
