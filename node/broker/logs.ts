@@ -25,8 +25,14 @@ export interface NewLog extends Pick<LogSettings, 'partitions' | 'replicas'> {
   readonly settings: StoredSettings
 }
 
-/** `see` is granted by any permission. */
-type Wanted = Right | 'see'
+/** `create` is granted by `configure` on the log's name or on `NAME:create`. `see` is granted by any permission. */
+type Wanted = Right | 'create' | 'see'
+
+function may(guard: Guard, wanted: Wanted, name: string): boolean {
+  if (wanted === 'see') return (['read', 'write', 'create'] as const).some((each) => may(guard, each, name))
+  if (wanted === 'create') return guard.may('configure', name) || guard.may('configure', `${name}:create`)
+  return guard.may(wanted, name)
+}
 
 /** The methods throw `BrokerError` if the user lacks a permission, whether or not the log exists. */
 export class ScopeLogs {
@@ -39,7 +45,7 @@ export class ScopeLogs {
   }
 
   require(name: string, right: Wanted): void {
-    if (!this.#may(name, right)) throw this.#guard.refusal('forbidden', 'log', name)
+    if (!may(this.#guard, right, name)) throw this.#guard.refusal('forbidden', 'log', name)
   }
 
   find(name: string, right: Wanted): BrokerLog | undefined {
@@ -61,7 +67,7 @@ export class ScopeLogs {
   /** Returns the name of the log with this id, if the user may see that log. */
   nameOf(id: string): string | undefined {
     const name = this.#nameOf(id)
-    return name !== undefined && this.#may(name, 'see') ? name : undefined
+    return name !== undefined && may(this.#guard, 'see', name) ? name : undefined
   }
 
   /** Lists the logs that the user may see. */
@@ -74,7 +80,7 @@ export class ScopeLogs {
    * Creates a log that has no key index and hashes keys as Kafka does. Resolves with undefined if the name is taken.
    */
   async create(name: string, { settings: stored, ...shape }: NewLog): Promise<BrokerLog | undefined> {
-    this.require(name, 'configure')
+    this.require(name, 'create')
     const settings = { ...shape, keyHash: 'murmur2', keyIndex: false } as const
     const { isNew, ...entry } = await this.#logs.create(this.#storedNameOf(name), {
       settings,
@@ -84,11 +90,6 @@ export class ScopeLogs {
       change: {},
     })
     return isNew ? new BrokerLog(this.#logs, this.#guard, entry) : undefined
-  }
-
-  #may(name: string, right: Wanted): boolean {
-    const rights = right === 'see' ? (['read', 'write', 'configure'] as const) : [right]
-    return rights.some((each) => this.#guard.may(each, name))
   }
 
   #storedNameOf(name: string): TopicName {
@@ -127,8 +128,8 @@ export class BrokerLog {
     return this.#logs.settings(this.#entry)
   }
 
-  may(right: Right): boolean {
-    return this.#guard.may(right, this.name)
+  may(right: Wanted): boolean {
+    return may(this.#guard, right, this.name)
   }
 
   partition(number: number): BrokerPartition | undefined {

@@ -37,6 +37,8 @@ const prefixes = new Map([
 ])
 /** The alternative for all topics. No topic name has a colon. */
 const allTopics = '^[^:]*$'
+/** Replaces the `$` of an alternative for topics. The configure permission then allows only creating those topics. */
+const createOnly = ':create$'
 const rightOperations: Record<Right, readonly number[]> = {
   read: [operations.read],
   write: [operations.write],
@@ -48,7 +50,9 @@ export const aclHandlers: Handlers<'describeAcls' | 'createAcls' | 'deleteAcls'>
   describeAcls: (filter, { session }) =>
     attempt(async () => {
       const acls = (await grantsOf(session)).flatMap(aclsOf).filter((acl) => matches(filter, acl))
-      const resources = Map.groupBy(acls, (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`)
+      // Two alternatives can stand for the same entry.
+      const distinct = new Map(acls.map((acl) => [JSON.stringify(acl), acl])).values()
+      const resources = Map.groupBy(distinct, (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`)
       return { errorMessage: null, resources: [...resources.values()].map((all) => ({ ...all[0], acls: all })) }
     }, ofAdministration),
 
@@ -106,10 +110,11 @@ async function create(session: Session, acl: Acl): Promise<object> {
     (right) => operation === operations.all || rightOperations[right].includes(operation),
   )
   const isImplied =
-    isImpliedOperation(acl) && known.some((grant) => grant.user === user && grant.alternative === alternative)
+    isImpliedOperation(acl) && known.some((grant) => grant.user === user && namesIn(grant) === alternative)
   if (granted.length === 0 && !isImplied)
     fail('INVALID_REQUEST', 'This operation cannot be granted on its own: grant Read, Write or Create.')
-  for (const right of granted) await replace(session, { user, right, alternative }, [alternative])
+  const added = operation === operations.create ? alternative.slice(0, -1) + createOnly : alternative
+  for (const right of granted) await replace(session, { user, right, alternative: added }, [added])
   return {}
 }
 
@@ -184,11 +189,22 @@ function alternativesIn(pattern: string): string[] {
 }
 
 /** Returns the entries that an alternative stands for. An alternative that no entry can express has none. */
-function aclsOf({ user, right, alternative }: Grant): Acl[] {
+function aclsOf(grant: Grant): Acl[] {
+  const { user, right } = grant
+  const allowed = isCreateOnly(grant) ? [operations.create] : rightOperations[right]
   const common = { principal: `User:${user}`, host: '*', permissionType: allow }
-  return resourcesOf(alternative)
+  return resourcesOf(namesIn(grant))
     .filter(({ resourceType }) => rightsOn(resourceType).includes(right))
-    .flatMap((resource) => rightOperations[right].map((operation) => ({ ...common, ...resource, operation })))
+    .flatMap((resource) => allowed.map((operation) => ({ ...common, ...resource, operation })))
+}
+
+function isCreateOnly({ right, alternative }: Grant): boolean {
+  return right === 'configure' && alternative.endsWith(createOnly)
+}
+
+/** Returns the expression for the names of the grant's resources. */
+function namesIn(grant: Grant): string {
+  return isCreateOnly(grant) ? `${grant.alternative.slice(0, -createOnly.length)}$` : grant.alternative
 }
 
 function resourcesOf(alternative: string): Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>[] {

@@ -97,7 +97,7 @@ async function findOrCreate(session: Session, ref: TopicRef, mayCreate: boolean)
   if (!isTopicName(name)) fail('INVALID_TOPIC_EXCEPTION')
   const isCreated = mayCreate && cluster.options.autoCreate && scope.logs.find(name, 'see') === undefined
   if (!isCreated) return topicOf(session, ref, 'see')
-  scope.logs.find(name, 'configure')
+  scope.logs.find(name, 'create')
   return cluster.createOnFirstUse(scope, name)
 }
 
@@ -123,8 +123,9 @@ function describe(log: BrokerLog, nodes: readonly [Node, ...Node[]], from: numbe
 }
 
 function operationsOn(log: BrokerLog): number {
-  const configures = log.may('configure') ? (['create', 'delete', 'alter', 'alterConfigs'] as const) : []
-  return bitsOf('describe', 'describeConfigs', log.may('read') && 'read', log.may('write') && 'write', ...configures)
+  const configures = log.may('configure') ? (['delete', 'alter', 'alterConfigs'] as const) : []
+  const others = (['read', 'write', 'create'] as const).filter((right) => log.may(right))
+  return bitsOf('describe', 'describeConfigs', ...others, ...configures)
 }
 
 function clusterOperationsOf({ login }: Session): number {

@@ -92,7 +92,7 @@ async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecke
   const { name, assignments, configs } = topic
   const exists = () => fail('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
   if (!isTopicName(name)) fail('INVALID_TOPIC_EXCEPTION', 'A topic name has 1 to 249 characters from A-Z a-z 0-9 . _ -')
-  if (scope.logs.find(name, 'configure') !== undefined) exists()
+  if (scope.logs.find(name, 'create') !== undefined) exists()
   if (assignments.length > 0 && (topic.numPartitions !== -1 || topic.replicationFactor !== -1))
     fail('INVALID_REQUEST', 'A topic cannot have both an assignment and a number of partitions or replicas.')
   const partitions =

@@ -140,4 +140,47 @@ test(
   limits,
 )
 
+test(
+  'an entry for Create lets KafkaJS create a topic, but not change or delete it',
+  async (tools) => {
+    const cluster = await clusterOf(tools)
+    await createUser(cluster, 'root', { isAdministrator: true })
+    await createUser(cluster, 'alice', { allowed: '^other$' })
+    const adminOf = (username: string) => {
+      const sasl = { mechanism: 'plain', username, password: `password of ${username}` } as const
+      return clientOf(tools, { brokers: cluster.brokers, sasl, retry: { retries: 0 } }).admin()
+    }
+    const [root, alice] = [await adminOf('root'), await adminOf('alice')]
+    const entry = {
+      principal: 'User:alice',
+      host: '*',
+      permissionType: AclPermissionTypes.ALLOW,
+      resourceType: AclResourceTypes.TOPIC,
+      resourcePatternType: ResourcePatternTypes.PREFIXED,
+      resourceName: 'shop.',
+    }
+    const filter = { ...entry, operation: AclOperationTypes.ANY }
+    const listed = async () =>
+      (await root.describeAcls(filter)).resources.flatMap(({ acls }) => acls.map(({ operation }) => operation))
+    const create = (topic: string) => alice.createTopics({ topics: [{ topic }], waitForLeaders: false })
+    const isRefused = (call: Promise<unknown>) =>
+      call.then(
+        () => false,
+        (error) => (error.errors?.[0] ?? error).type === 'TOPIC_AUTHORIZATION_FAILED',
+      )
+
+    await root.createAcls({ acl: [{ ...entry, operation: AclOperationTypes.CREATE }] })
+    await until(async () => isDeepStrictEqual(await listed(), [AclOperationTypes.CREATE]), waitMs)
+    await until(async () => !(await isRefused(create('shop.orders'))), waitMs)
+    await until(async () => (await alice.listTopics()).includes('shop.orders'), waitMs)
+    assert.ok(await isRefused(create('bills')))
+    assert.ok(await isRefused(alice.createPartitions({ topicPartitions: [{ topic: 'shop.orders', count: 2 }] })))
+    assert.ok(await isRefused(alice.deleteTopics({ topics: ['shop.orders'] })))
+
+    await root.deleteAcls({ filters: [filter] })
+    await until(async () => (await listed()).length === 0 && (await alice.listTopics()).length === 0, waitMs)
+  },
+  limits,
+)
+
 test.run()
