@@ -87,7 +87,7 @@ export async function assemble(options: LibraryOptions): Promise<HostLibp2p> {
     addresses: { listen: [...options.listen] },
     transports: watchTransports(network.transports ?? [], watch),
     connectionEncrypters: watchEncrypters(network.connectionEncrypters ?? [], watch),
-    streamMuxers: [tunedYamux()],
+    streamMuxers: [tunedYamux(ports.clock)],
     connectionManager: {
       maxConnections: limits.connectionsMax,
       maxIncomingPendingConnections: limits.handshakesMax,

@@ -6,6 +6,8 @@ import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { limits } from '../limits.ts'
+import type { Clock } from '../ports.ts'
+import { type FrameSender, joinFrames } from './frame-joining.ts'
 import { requireParts } from './library.ts'
 import { limitNegotiation, type NewStream } from './negotiation-limit.ts'
 
@@ -41,15 +43,15 @@ const partsOfStream = [
   'onMuxerNeedsDrain',
 ]
 
-interface Internals {
+interface Internals extends FrameSender {
   _newStream: (...args: unknown[]) => WindowedStream
-  send(frames: Uint8ArrayList): boolean
 }
 
 /** The value of `state` once both sides have opened the stream. */
 const established = 3
 
-export function tunedYamux(): Yamux {
+/** With a `clock`, the small frames of a busy connection are joined. */
+export function tunedYamux(clock?: Clock): Yamux {
   const make: (...components: unknown[]) => ReturnType<Yamux> = yamux({
     maxInboundStreams: limits.streamsPerConnectionMax,
     maxOutboundStreams: limits.streamsPerConnectionMax,
@@ -63,14 +65,15 @@ export function tunedYamux(): Yamux {
   return (...components: unknown[]) => {
     const factory = make(...components)
     const create = factory.createStreamMuxer.bind(factory)
-    const tuned: StreamMuxerFactory['createStreamMuxer'] = (...args) => tuneStreams(create(...args))
+    const tuned: StreamMuxerFactory['createStreamMuxer'] = (...args) => tuneStreams(create(...args), clock)
     return Object.assign(factory, { createStreamMuxer: tuned as typeof factory.createStreamMuxer })
   }
 }
 
-function tuneStreams(muxer: StreamMuxer): StreamMuxer {
+function tuneStreams(muxer: StreamMuxer, clock: Clock | undefined): StreamMuxer {
   const inner = muxer as unknown as Internals
-  requireParts('@libp2p/yamux', muxer, ['_newStream', 'send'])
+  requireParts('@libp2p/yamux', muxer, ['_newStream', 'send', 'status'])
+  if (clock !== undefined) joinFrames(inner, clock)
   const open = inner._newStream.bind(muxer)
   inner._newStream = (...args) => {
     const stream = open(...args)

@@ -61,6 +61,8 @@ export const hostLimits = {
   windowBytesMax: 4 * MiB,
   /** The largest yamux frame. Together with its header, the frame fills one encrypted message. */
   streamFrameBytesMax: 65_507,
+  /** A busy connection joins small frames, and sends them when they have reached this size. */
+  joinedBytesMax: 32 * KiB,
   /**
    * The bytes that a stream may send before other streams get a turn. With 64 KiB, most full batches arrived in two
    * pieces.

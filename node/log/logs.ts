@@ -323,6 +323,7 @@ export class Logs {
     if (unpublished !== undefined) {
       if (Object.keys(change).length > 0) await this.configure(entry, change, codec)
       await this.entries.publish(unpublished)
+      this.#requestCopies(topics)
     }
     const conflict = isGiven ? logConflict(name, settings, entry) : undefined
     if (conflict !== undefined) throw conflict
@@ -338,6 +339,7 @@ export class Logs {
     const added = topicsOf(grown).slice(entry.partitions)
     const topics = added.filter((topic) => founderOf(grown, topic) === this.me)
     await this.#found(grown, topics)
+    this.#requestCopies(topics)
     await this.#awaitVoters(topics)
   }
 
@@ -356,6 +358,13 @@ export class Logs {
     throw this.isClosed
       ? closedError()
       : new GrapevineError('StorageFailed', `log ${name} could not be written to disk`, { path: name })
+  }
+
+  /** Asks the voters of new partitions to open their replicas, which they can do once they know the log. */
+  #requestCopies(topics: readonly TopicName[]): void {
+    this.#remotes?.gather(() => {
+      for (const topic of topics) this.#partitions.get(topic)?.requestCopies()
+    })
   }
 
   /** Waits for the full set of voters, so that the first appends are already replicated. */
@@ -697,7 +706,8 @@ export class Logs {
   }
 
   #beginTicking(): void {
-    if (!this.isClosed) this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.#tick())
+    if (!this.isClosed)
+      this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.#remotes?.gather(() => this.#tick()))
   }
 
   #tick(): void {
@@ -850,7 +860,8 @@ export class Logs {
     if (partition !== undefined && message.type !== 'ask' && message.type !== 'call') this.#pacing.onNews(partition)
     switch (message.type) {
       case 'copy':
-        if (partition === undefined) void this.open(topic).catch(() => undefined)
+        if (partition === undefined && this.entries.ofTopic(topic) !== undefined)
+          void this.open(topic).catch(() => undefined)
         return
       case 'call':
         this.calls.onCall(from, topic, message)

@@ -1,13 +1,16 @@
 /**
- * Keeps the periodic work of many partitions cheap. A partition in which nothing happens is checked rarely, and
- * optional changes of leadership are spread over time.
+ * Keeps the periodic work of many partitions cheap. A partition in which nothing happens is checked rarely, many
+ * partitions take turns, and optional changes of leadership are spread over time.
  */
 import { limits } from '../limits.ts'
 import type { Partition } from './partition.ts'
 
 /** A partition counts as idle after this many ticks without news. That is longer than any election timeout. */
 const activeTicks = (4 * limits.logLeaseMs) / limits.logTickMs
-const idleEvery = limits.logRetainMs / limits.logTickMs
+const idleTicksMin = limits.logRetainMs / limits.logTickMs
+/** How many active and idle partitions are checked in one tick. Partitions without a leader are always checked. */
+const activePerTick = 100
+const idlePerTick = 20
 const transfersPerTick = 5
 
 export class Pacing {
@@ -31,10 +34,15 @@ export class Pacing {
     this.#transfers = 0
     if (cluster !== this.#cluster) this.#clusterChangedAt = tick
     this.#cluster = cluster
-    return [...partitions].filter((partition, at) => {
-      const isActive = tick - Math.max(this.#clusterChangedAt, this.#newsAt.get(partition) ?? 0) < activeTicks
-      return isActive || (tick + at) % idleEvery === 0 || partition.leader === undefined
-    })
+    const all = [...partitions]
+    const isActive = all.map(
+      (partition) => tick - Math.max(this.#clusterChangedAt, this.#newsAt.get(partition) ?? 0) < activeTicks,
+    )
+    const activeEvery = Math.ceil(isActive.filter(Boolean).length / activePerTick)
+    const idleEvery = Math.max(idleTicksMin, Math.ceil(all.length / idlePerTick))
+    return all.filter(
+      (partition, at) => (tick + at) % (isActive[at] ? activeEvery : idleEvery) === 0 || partition.leader === undefined,
+    )
   }
 
   /** Whether a leader may hand a partition to a better replica now. */

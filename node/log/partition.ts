@@ -388,6 +388,16 @@ export class Partition {
     if (newest?.leader === this.#options.me && !this.isLeading) this.#options.send(replica, over(newest.term))
   }
 
+  /**
+   * On the leader, asks the voters that have acknowledged nothing to open a replica. The voters of a new partition have
+   * no replica yet. They may seem absent, because a peer without any replica sends no heartbeats.
+   */
+  requestCopies(): void {
+    const { me, send } = this.#options
+    for (const voter of this.#lead?.opening?.voters ?? [])
+      if (voter !== me && this.heldBy(voter) === 0) send(voter, { type: 'copy' })
+  }
+
   /** Does the periodic work for elections, leadership and retention. Call this every `limits.logTickMs`. */
   tick(): void {
     if (this.#isClosed) return
@@ -555,9 +565,7 @@ export class Partition {
     const now = clock.now()
     const { voters, term } = lead.opening as Opening
     const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
-    // The voters of a new partition have no replica yet. They may seem absent, because a peer without any replica sends
-    // no heartbeats.
-    for (const voter of voters) if (voter !== me && lead.heldBy(voter) === 0) send(voter, { type: 'copy' })
+    this.requestCopies()
     if (!isMajority(voters, isThere)) {
       this.#campaign.silentSince ??= now
       if (now - this.#campaign.silentSince >= limits.logLeaseMs) this.#stepDown()

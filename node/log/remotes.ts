@@ -28,6 +28,8 @@ interface Remote {
   outbox: Outbox
   assembly: Assembly
   beat: Beat | undefined
+  /** Known from the first heartbeat on. */
+  replica: ReplicaId | undefined
   heardAt: number
   closedAt: number | undefined
 }
@@ -43,6 +45,7 @@ export class Remotes {
   readonly #remotes = new Map<PeerId, Remote>()
   readonly #links: Links
   #heartbeatAt = 0
+  #gathered: Map<Link, Uint8Array[]> | undefined
 
   constructor(options: RemotesOptions) {
     this.#options = options
@@ -79,8 +82,21 @@ export class Remotes {
     const frame = encodeLogFrame({ type: 'message', partition, message })
     const isLargeCall = (message.type === 'call' || message.type === 'called') && frame.length > limits.chunkBytes
     if (queuedTypes.has(message.type) || isLargeCall) remote.outbox.send(frame)
-    else remote.link.send(frame)
+    else if (this.#gathered === undefined) remote.link.send(frame)
+    else if (this.#gathered.get(remote.link)?.push(frame) === undefined) this.#gathered.set(remote.link, [frame])
     return true
+  }
+
+  /** Calls `act`, and sends the small messages of that call with one write per peer. */
+  gather(act: () => void): void {
+    const gathered = new Map<Link, Uint8Array[]>()
+    this.#gathered = gathered
+    try {
+      act()
+    } finally {
+      this.#gathered = undefined
+      for (const [link, frames] of gathered) link.sendMany(frames)
+    }
   }
 
   /** Whether a large message, such as an append, is still being transmitted to the peer. */
@@ -94,7 +110,7 @@ export class Remotes {
    */
   isAlive(replica: ReplicaId): boolean {
     const remote = this.#remotes.get(peerOf(replica))
-    if (remote === undefined || idOf(peerOf(replica), remote) !== replica) return false
+    if (remote === undefined || remote.replica !== replica) return false
     const now = this.#clock.now()
     if (remote.closedAt !== undefined) return now - remote.closedAt < limits.logReturnMs
     return now - remote.heardAt < limits.logLeaseMs
@@ -108,11 +124,10 @@ export class Remotes {
 
   /** Returns the connected peers that could store a replica. */
   candidates(): { replica: ReplicaId; hasDisk: boolean }[] {
-    return [...this.#remotes].flatMap(([peer, remote]) => {
-      const replica = idOf(peer, remote)
-      const isThere = replica !== undefined && remote.link.open
-      return isThere ? [{ replica, hasDisk: remote.beat?.hasDisk === true }] : []
-    })
+    const candidates = []
+    for (const { replica, link, beat } of this.#remotes.values())
+      if (replica !== undefined && link.open) candidates.push({ replica, hasDisk: beat?.hasDisk === true })
+    return candidates
   }
 
   /** Whether the peer is known to run a version that cannot store blocks. */
@@ -123,12 +138,11 @@ export class Remotes {
 
   /** Lists the replicas that are alive. */
   alive(): ReplicaId[] {
-    return [...this.#remotes].flatMap(([peer, remote]) => idOf(peer, remote) ?? []).filter((each) => this.isAlive(each))
+    return [...this.#remotes.values()].flatMap(({ replica }) => replica ?? []).filter((each) => this.isAlive(each))
   }
 
   replicaOf(peer: PeerId): ReplicaId | undefined {
-    const remote = this.#remotes.get(peer)
-    return remote && idOf(peer, remote)
+    return this.#remotes.get(peer)?.replica
   }
 
   async close(): Promise<void> {
@@ -146,6 +160,7 @@ export class Remotes {
       outbox: new Outbox(link),
       assembly: new Assembly(),
       beat: undefined,
+      replica: undefined,
       heardAt: this.#clock.now(),
       closedAt: undefined,
     })
@@ -166,11 +181,11 @@ export class Remotes {
       if (frame.type === 'beat') {
         const isNew = remote.beat === undefined
         remote.beat = frame
-        if (isNew) this.#options.onReachable(replicaIdOf(link.peer, frame.folder))
+        remote.replica = replicaIdOf(link.peer, frame.folder)
+        if (isNew) this.#options.onReachable(remote.replica)
         return
       }
-      const from = idOf(link.peer, remote)
-      if (from !== undefined) this.#options.onMessage(from, frame.partition, frame.message)
+      if (remote.replica !== undefined) this.#options.onMessage(remote.replica, frame.partition, frame.message)
     } catch (error) {
       if (!(error instanceof WireError)) throw error
       this.#options.onMisbehaved(link.peer, `sent an invalid log message: ${error.message}`)
@@ -182,8 +197,4 @@ export class Remotes {
     for (const [peer, { closedAt = now }] of this.#remotes)
       if (now - closedAt > limits.logAbsentMs) this.#remotes.delete(peer)
   }
-}
-
-function idOf(peer: PeerId, { beat }: Remote): ReplicaId | undefined {
-  return beat && replicaIdOf(peer, beat.folder)
 }

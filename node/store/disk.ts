@@ -60,12 +60,8 @@ export function systemDisk(root: string, policy?: SyncPolicy): Disk {
 
 /** Creates a file and syncs its directory. Without that sync, a power cut could lose the directory entry. */
 async function create(path: string, flags: number, root: string): Promise<FileHandle> {
-  // Do not recreate a deleted data directory. It would contain only this file, so the next start would refuse it as not
-  // being a Grapevine directory.
-  if ((await stat(root).catch(ignoreMissing)) === undefined)
-    throw Object.assign(new Error(`the folder ${root} is gone`), { code: 'ENOENT' })
   const folder = dirname(path)
-  await makeFolder(folder)
+  await makeFolder(folder, root)
   const handle = await open(path, flags | constants.O_CREAT, 0o600)
   try {
     await syncFolder(folder)
@@ -80,10 +76,13 @@ async function create(path: string, flags: number, root: string): Promise<FileHa
  * Creates a directory and its parents durably. Node's recursive `mkdir` is avoided because it loops forever in
  * directories such as /proc, which refuse new entries with ENOENT.
  */
-export async function makeFolder(path: string): Promise<void> {
+export async function makeFolder(path: string, root?: string): Promise<void> {
   if ((await stat(path).catch(ignoreMissing)) !== undefined) return
+  // Do not recreate a deleted data directory. It would contain only the new file, so the next start would refuse it as
+  // not being a Grapevine directory.
+  if (path === root) throw Object.assign(new Error(`the folder ${root} is gone`), { code: 'ENOENT' })
   const above = dirname(path)
-  if (above !== path) await makeFolder(above)
+  if (above !== path) await makeFolder(above, root)
   await mkdir(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EEXIST') throw error
   })

@@ -13,6 +13,12 @@ import { isDiskFull } from './log-tail.ts'
 import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
 import { compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
 
+interface PutGroup {
+  readonly puts: { type: 'put'; key: string; value: Uint8Array }[]
+  sync: boolean
+  written: Promise<unknown>
+}
+
 type Level = ClassicLevel<string, Uint8Array>
 
 /**
@@ -155,6 +161,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
   let last: Promise<unknown> = Promise.resolve()
   let failed: unknown
   let isClosed = false
+  let waitingPuts: PutGroup | undefined
   const reopen = async () => {
     if (!(await hasRoom())) throw failed
     await level.close()
@@ -162,7 +169,9 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     failed = undefined
   }
   const write = (act: () => Promise<unknown>): Promise<unknown> => {
-    const written = last.then(async () => {
+    waitingPuts = undefined
+    const written: Promise<unknown> = last.then(async () => {
+      if (waitingPuts?.written === written) waitingPuts = undefined
       // Never reopen after `close`, because that would lock the directory again.
       if (failed !== undefined && !isClosed) await reopen()
       return act().catch(async (error) => {
@@ -176,11 +185,24 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     last = written.catch(() => undefined)
     return written
   }
+  // Puts that wait for their turn are written as one batch, so that they share a sync.
+  const put = (key: string, value: Uint8Array, options?: { sync?: boolean }): Promise<unknown> => {
+    const group = waitingPuts ?? { puts: [], sync: false, written: Promise.resolve() }
+    group.sync ||= options?.sync === true
+    if (group.puts.push({ type: 'put', key, value }) > 1) return group.written
+    group.written = write(() => {
+      const { puts, sync } = group
+      return puts.length > 1 ? level.batch(puts, { sync } as object) : level.put(key, value, { sync } as object)
+    })
+    waitingPuts = group
+    return group.written
+  }
   return new Proxy(level, {
     get(target, name) {
       const value: unknown = Reflect.get(target, name, target)
       if (typeof value !== 'function') return value
       if (name === 'close') isClosed = true
+      if (name === 'put') return put
       return writes.has(name) ? (...given: unknown[]) => write(() => value.apply(target, given)) : value.bind(target)
     },
   })
