@@ -614,6 +614,7 @@ export class Logs {
   async #remove(partition: Partition): Promise<void> {
     const { store, placement } = this.#options
     const { topic } = partition
+    this.#pacing.forget(partition)
     await partition.close()
     placement.drop(topic, 'carried')
     await store.state.del(`${promisePrefix}${topic}`)
@@ -716,7 +717,7 @@ export class Logs {
     const cluster = [this.me, ...(this.#remotes?.alive() ?? [])].map(
       (each) => `${each} ${members.departureOf(peerOf(each))}`,
     )
-    for (const partition of this.#pacing.due(this.#partitions.values(), cluster.join())) {
+    for (const partition of this.#pacing.due([...this.#partitions.values()], cluster.join())) {
       partition.tick()
       if (!partition.isVoter) continue
       for (const voter of partition.voters) if (voter !== this.me && !this.isThere(voter)) friends.reach(peerOf(voter))

@@ -14,35 +14,43 @@ const idlePerTick = 20
 const transfersPerTick = 5
 
 export class Pacing {
-  readonly #newsAt = new WeakMap<Partition, number>()
+  /** The active partitions, each with the tick of its latest news. */
+  readonly #active = new Map<Partition, number>()
   #tick = 0
   #cluster = ''
-  #clusterChangedAt = 0
   #transfers = 0
 
   /** Call this when a partition is opened, changes, or receives a message. */
   onNews(partition: Partition): void {
-    this.#newsAt.set(partition, this.#tick)
+    this.#active.set(partition, this.#tick)
+  }
+
+  forget(partition: Partition): void {
+    this.#active.delete(partition)
   }
 
   /**
    * Returns the partitions that must be checked in this tick. `cluster` describes which peers are reachable or leaving.
    * When that text changes, every partition becomes active.
    */
-  due(partitions: Iterable<Partition>, cluster: string): Partition[] {
+  due(partitions: readonly Partition[], cluster: string): Partition[] {
     const tick = ++this.#tick
     this.#transfers = 0
-    if (cluster !== this.#cluster) this.#clusterChangedAt = tick
+    if (cluster !== this.#cluster) for (const partition of partitions) this.onNews(partition)
     this.#cluster = cluster
-    const all = [...partitions]
-    const isActive = all.map(
-      (partition) => tick - Math.max(this.#clusterChangedAt, this.#newsAt.get(partition) ?? 0) < activeTicks,
-    )
-    const activeEvery = Math.ceil(isActive.filter(Boolean).length / activePerTick)
-    const idleEvery = Math.max(idleTicksMin, Math.ceil(all.length / idlePerTick))
-    return all.filter(
-      (partition, at) => (tick + at) % (isActive[at] ? activeEvery : idleEvery) === 0 || partition.leader === undefined,
-    )
+    const due = new Set<Partition>()
+    const idleEvery = Math.max(idleTicksMin, Math.ceil(partitions.length / idlePerTick))
+    for (let at = tick % idleEvery; at < partitions.length; at += idleEvery) due.add(partitions[at] as Partition)
+    for (const partition of due) if (partition.leader === undefined) this.onNews(partition)
+    const activeEvery = Math.ceil(this.#active.size / activePerTick)
+    let turn = tick
+    for (const [partition, newsAt] of this.#active) {
+      const isTurn = turn++ % activeEvery === 0
+      if (partition.leader === undefined) due.add(partition)
+      else if (tick - newsAt >= activeTicks) this.#active.delete(partition)
+      else if (isTurn) due.add(partition)
+    }
+    return [...due]
   }
 
   /** Whether a leader may hand a partition to a better replica now. */
