@@ -667,8 +667,9 @@ export class Logs {
       save: (next) => store.state.put(`${promisePrefix}${topic}`, Buffer.from(JSON.stringify(next)), synced),
       baseFiles: filesIn(store.state, `${basePrefix}${topic}/`),
       retention: () => {
-        const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs } = this.settings(entry)
-        const rule = { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs }
+        const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs } =
+          this.settings(entry)
+        const rule = { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs }
         return { rule, now: this.#ageClock.look(clock.now()) }
       },
       others: () => presence.carriersOf(topic).flatMap((peer) => this.#remotes?.replicaOf(peer) ?? []),
