@@ -69,6 +69,10 @@ export class Daemon {
     process.prependOnceListener('exit', this.#kill)
   }
 
+  get pid(): number {
+    return this.#child.pid as number
+  }
+
   /** Retries `attempt` until it succeeds. If the server exits or the wait times out, stops the server and rejects. */
   async ready(attempt: () => Promise<unknown>): Promise<void> {
     for (const end = performance.now() + readyMsMax; ; await sleep(100)) {

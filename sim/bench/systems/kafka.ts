@@ -12,13 +12,12 @@ import { clusterOf, Daemon, freePort, programOf } from './daemon.ts'
 import type { Client, Server, System } from './system.ts'
 
 /** The class path of Kafka and its libraries. docs/performance.md has the command that downloads them. */
-const classPath = process.env.KAFKA_CLASSPATH ?? ''
-const java = programOf('java') ?? 'java'
+export const classPath = process.env.KAFKA_CLASSPATH ?? ''
+export const java = programOf('java') ?? 'java'
 const run = promisify(execFile)
 const user = join(import.meta.dirname, 'KafkaUser.java')
 /** The JVM flags that Kafka's own start scripts use. */
 const brokerFlags = ['-Xmx1G', '-Xms1G', '-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
-const brokers = [1, 2, 3]
 
 export const kafka = system('written to disk by the kernel when it likes (its default)', [])
 export const kafkaSynced = system('synced to disk before they confirm (flush.messages=1)', ['flush.messages=1'])
@@ -30,22 +29,8 @@ function system(durability: string, settings: readonly string[]): System {
     needs: 'Kafka (KAFKA_CLASSPATH)',
     version: () => (programOf('java') === undefined ? undefined : versionIn(classPath)),
     async start(folder) {
-      const ports = await Promise.all(brokers.map(async () => ({ broker: await freePort(), quorum: await freePort() })))
-      const voters = ports.map(({ quorum }, i) => `${brokers[i]}@127.0.0.1:${quorum}`).join(',')
-      const cluster = randomUUID().replaceAll('-', '').slice(0, 22)
-      const starting = ports.map(({ broker, quorum }, i) => {
-        const listeners = `PLAINTEXT://127.0.0.1:${broker},CONTROLLER://127.0.0.1:${quorum}`
-        return startBroker(join(folder, `kafka-${i}`), broker, cluster, [
-          'process.roles=broker,controller',
-          `node.id=${brokers[i]}`,
-          `controller.quorum.voters=${voters}`,
-          'controller.listener.names=CONTROLLER',
-          `listeners=${listeners}`,
-          'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT',
-          'min.insync.replicas=2',
-        ])
-      })
-      const { place, stop } = await clusterOf(starting)
+      const brokers = await formatKafka(folder, 3, ['min.insync.replicas=2'])
+      const { place, stop } = await clusterOf(brokers.map(startBroker))
       const addresses = place.replaceAll(' ', ',')
       try {
         await run(java, ['-cp', classPath, user, addresses, 'create', ...settings])
@@ -61,16 +46,45 @@ function system(durability: string, settings: readonly string[]): System {
   }
 }
 
-async function startBroker(
+/** A broker that has not been started yet. */
+export interface BrokerCommand {
+  readonly port: number
+  readonly program: string
+  readonly args: readonly string[]
+}
+
+/** Formats the directories of a cluster in which every broker is also a controller. */
+export async function formatKafka(
   folder: string,
-  port: number,
-  cluster: string,
+  count: number,
   settings: readonly string[],
-): Promise<Server> {
-  const config = `${folder}.properties`
-  writeFileSync(config, [...settings, `log.dirs=${folder}`, ''].join('\n'))
-  await run(java, ['-cp', classPath, 'kafka.tools.StorageTool', 'format', '-t', cluster, '-c', config])
-  const daemon = new Daemon(java, [...brokerFlags, '-cp', classPath, 'kafka.Kafka', config], {})
+): Promise<BrokerCommand[]> {
+  const ports = await Promise.all(
+    Array.from({ length: count }, async () => ({ port: await freePort(), quorum: await freePort() })),
+  )
+  const voters = ports.map(({ quorum }, i) => `${i + 1}@127.0.0.1:${quorum}`).join(',')
+  const cluster = randomUUID().replaceAll('-', '').slice(0, 22)
+  const formatting = ports.map(async ({ port, quorum }, i) => {
+    const config = join(folder, `kafka-${i}.properties`)
+    const lines = [
+      'process.roles=broker,controller',
+      `node.id=${i + 1}`,
+      `controller.quorum.voters=${voters}`,
+      'controller.listener.names=CONTROLLER',
+      `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${quorum}`,
+      'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT',
+      `log.dirs=${join(folder, `kafka-${i}`)}`,
+      ...settings,
+    ]
+    writeFileSync(config, `${lines.join('\n')}\n`)
+    await run(java, ['-cp', classPath, 'kafka.tools.StorageTool', 'format', '-t', cluster, '-c', config])
+    return { port, program: java, args: [...brokerFlags, '-cp', classPath, 'kafka.Kafka', config] }
+  })
+  return Promise.all(formatting)
+}
+
+async function startBroker({ port, program, args }: BrokerCommand): Promise<Server> {
+  const daemon = new Daemon(program, args, {})
   await daemon.ready(async () => {
     const socket = connect(port, '127.0.0.1')
     await once(socket, 'connect').finally(() => socket.destroy())
