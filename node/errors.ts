@@ -111,6 +111,12 @@ export interface ErrorData {
   NoMajority: { log: string; partition: number; missing: string[] }
   /** The next record to read, at `offset`, has been removed. `first` is the offset of the oldest remaining record. */
   OffsetRemoved: { log: string; partition: number; offset: number; first: number }
+  /** The transaction with this transactional id was not committed, and never will be. You can run it again. */
+  TransactionAborted: { id: string }
+  /** A newer producer has the same transactional id. This producer's transactions are no longer committed. */
+  ProducerFenced: { id: string }
+  /** The commit was requested but not confirmed. Either all records of the transaction become visible, or none. */
+  CommitUnknown: { id: string }
   NoResponders: { topic: string }
   TooManyRequests: { topic: string; limit: number }
   RequestTimeout: { topic: string; timeoutMs: number }

@@ -14,6 +14,8 @@ import type {
   LogOptions,
   Namespace,
   Peer,
+  Producer,
+  ProducerOptions,
   Queue,
   QueueOptions,
   QueueRules,
@@ -84,6 +86,23 @@ export class NamespaceView implements Namespace {
     })
   }
 
+  producer(id: string, options?: ProducerOptions): Producer {
+    return withOverrides(this.#peer.producer(this.#storedId(id), options), { id })
+  }
+
+  async transactions(): ReturnType<Peer['transactions']> {
+    const own = (await this.#peer.transactions()).filter(({ id }) => namespaceOf(id) === this.name)
+    return own.map(({ id, partitions, ...others }) => ({
+      id: nameOf(id),
+      ...others,
+      partitions: partitions.map(({ log, partition }) => ({ log: plain(log), partition })),
+    }))
+  }
+
+  async abortTransaction(id: string): Promise<void> {
+    await this.#peer.abortTransaction(this.#storedId(id))
+  }
+
   async request<T = unknown>(topic: string, value: unknown, options?: RequestOptions): Promise<T> {
     return this.#peer.request<T>(this.#stored(topic), value, options)
   }
@@ -138,6 +157,14 @@ export class NamespaceView implements Namespace {
   #withStored<T extends object>(options: T, option: string): T {
     const name: unknown = Object(options)[option]
     return typeof name === 'string' ? { ...options, [option]: this.#stored(name) } : options
+  }
+
+  /** A transactional id is prefixed like a pattern, because it can be too long for a name. */
+  #storedId(id: string): string {
+    const stored = typeof id === 'string' ? storedPatternOf(this.name, id) : undefined
+    if (stored === undefined || namespaceOf(stored) !== this.name)
+      throw invalidArgument('id', id, 'a text without the prefix of another namespace')
+    return stored
   }
 
   #stored(name: string): TopicName {

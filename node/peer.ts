@@ -13,6 +13,10 @@ import type { Claims } from './claim/claims.ts'
 import { closedError } from './errors.ts'
 import { limits } from './limits.ts'
 import { groupsCoordinatedHere } from './log/group/coordinated.ts'
+import { abortTransaction, listTransactions } from './log/transaction/admin.ts'
+import type { ProducerParts } from './log/transaction/calls.ts'
+import { localProducerParts } from './log/transaction/local-calls.ts'
+import { PublicProducer } from './log/transaction/producer.ts'
 import { NamespaceView } from './namespace.ts'
 import { PeerEvents } from './peer-events.ts'
 import type { Bindings } from './queue/queue.ts'
@@ -38,6 +42,8 @@ import type {
   PeerEvent,
   PeerId,
   PeerStatus,
+  Producer,
+  ProducerOptions,
   Queue,
   QueueOptions,
   QueueSummary,
@@ -49,6 +55,7 @@ import type {
   TopicName,
   TopicOptions,
   TopicStatus,
+  TransactionSummary,
 } from './types.ts'
 import { checkNames, confirmOptionsOf } from './validate.ts'
 import { version } from './version.ts'
@@ -115,6 +122,23 @@ class RunningPeer implements Peer {
 
   async logs(): Promise<LogSummary[]> {
     return this.#running.logs.list()
+  }
+
+  producer(id: string, options?: ProducerOptions): Producer {
+    return new PublicProducer(this.producerParts, id, options)
+  }
+
+  /** Also used by `gateway/http/broker.ts`. */
+  get producerParts(): ProducerParts {
+    return localProducerParts(this.#running.logs)
+  }
+
+  async transactions(): Promise<TransactionSummary[]> {
+    return listTransactions(this.#running.logs)
+  }
+
+  async abortTransaction(id: string): Promise<void> {
+    await abortTransaction(this.#running.logs, id)
   }
 
   exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {

@@ -9,6 +9,7 @@ import type { Archiver } from '../backup/backup.ts'
 import { base64Of } from '../gateway/http/respond.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { limits } from '../limits.ts'
+import { checkTransactionalId, PublicProducer } from '../log/transaction/producer.ts'
 import { NamespaceView } from '../namespace.ts'
 import { checkRequestOptions } from '../queue/requests.ts'
 import { checkQueueOptions } from '../queue/settings.ts'
@@ -33,6 +34,8 @@ import type {
   PeerEvent,
   PeerId,
   PeerStatus,
+  Producer,
+  ProducerOptions,
   Queue,
   QueueOptions,
   QueueSummary,
@@ -43,6 +46,7 @@ import type {
   Topic,
   TopicOptions,
   TopicStatus,
+  TransactionSummary,
   Users,
 } from '../types.ts'
 import { checkNames, checkObject, confirmOptionsOf, invalidArgument } from '../validate.ts'
@@ -55,6 +59,7 @@ import { checkLinkOptions, type LinkOptions } from './link-options.ts'
 import { appending, RemoteLog } from './log.ts'
 import { remoteNamespaces } from './namespaces.ts'
 import type { OpenResource, RemoteOwner } from './owner.ts'
+import { remoteProducerParts } from './producer.ts'
 import { RemoteQueue } from './queue.ts'
 import { RemoteSender } from './sender.ts'
 import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
@@ -103,6 +108,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   readonly appender: RemoteOwner['appender'] = new RemoteSender(this, appending)
   readonly users: Users = remoteUsers(this)
   readonly namespaces: Namespaces = remoteNamespaces(this)
+  readonly producerParts = remoteProducerParts(this)
   readonly #work = new Map<Promise<unknown>, (() => void) | undefined>()
   readonly #open = new Set<OpenResource>()
   #state: 'open' | 'draining' | 'closed' = 'open'
@@ -148,6 +154,20 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
 
   logs(): Promise<LogSummary[]> {
     return this.#get('/v1/logs')
+  }
+
+  producer(id: string, options?: ProducerOptions): Producer {
+    return new PublicProducer(this.producerParts, id, options)
+  }
+
+  transactions(): Promise<TransactionSummary[]> {
+    return this.#get('/v1/transactions')
+  }
+
+  async abortTransaction(id: string): Promise<void> {
+    checkTransactionalId(id)
+    this.assertConnected()
+    await this.link.ask('/v1/transactions/abort', { id })
   }
 
   /**

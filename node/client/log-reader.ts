@@ -1,18 +1,23 @@
 /** Reads a log over the local API. After a reconnect, each partition resumes after the last record received from it. */
+import type { z } from 'zod'
 import { errorOf, openFrame, parseJson } from '../gateway/http/frame.ts'
 import { logHead, logMessage } from '../gateway/http/log-frame.ts'
 import { restoreUnusual } from '../gateway/http/unusual-records.ts'
 import { endable, Inbox } from '../inbox.ts'
 import type { InternalReadOptions } from '../log/log.ts'
 import { checkReadOptions } from '../log/settings.ts'
-import type { LogRecord } from '../types.ts'
+import type { LogRecord, RawLogRecord } from '../types.ts'
 import { checkSignal } from '../validate.ts'
+import { recordsOfBlock } from '../wire/block.ts'
+import { rawRecordOf } from '../wire/raw-record.ts'
 import { openRecords } from '../wire/record.ts'
 import type { RemoteOwner } from './owner.ts'
 import { Stream } from './stream.ts'
 
-interface Delivery {
-  records: LogRecord<Uint8Array>[]
+type Decode<R> = (head: z.infer<typeof logHead>, body: Uint8Array) => R[]
+
+interface Delivery<R> {
+  records: R[]
   bytes: number
   connection: number
 }
@@ -21,22 +26,44 @@ interface Delivery {
 export function readLog(
   owner: RemoteOwner,
   log: string,
-  { next, onStart, ...options }: InternalReadOptions,
+  options: InternalReadOptions,
 ): AsyncGenerator<LogRecord<Uint8Array>> {
+  return read(owner, { log }, options, recordsIn)
+}
+
+/** Like `readLog`, for `readRaw`. */
+export function readRawLog(
+  owner: RemoteOwner,
+  log: string,
+  options: InternalReadOptions,
+): AsyncGenerator<RawLogRecord> {
+  return read(owner, { log, raw: true }, options, ({ partition }, body) =>
+    recordsOfBlock(body).map((record) => rawRecordOf(record, partition)),
+  )
+}
+
+function read<R>(
+  owner: RemoteOwner,
+  opening: object,
+  { next, onStart, ...options }: InternalReadOptions,
+  decode: Decode<R>,
+): AsyncGenerator<R> {
   const { from, partition, signal } = checkReadOptions(options)
   checkSignal(signal)
   const start = from instanceof Date ? { time: from.getTime() } : typeof from === 'number' ? { offset: from } : from
-  const reader = new Reader(owner, { log, from: start, partition })
+  const reader = new Reader(owner, { ...opening, from: start, partition }, decode)
   return endable(reader.read({ next, onStart, signal }), () => reader.end())
 }
 
-class Reader {
+class Reader<R> {
   readonly #owner: RemoteOwner
   readonly #opening: object
-  readonly #inbox = new Inbox<Delivery>()
+  readonly #decode: Decode<R>
+  readonly #inbox = new Inbox<Delivery<R>>()
   #isOver = false
 
-  constructor(owner: RemoteOwner, opening: object) {
+  constructor(owner: RemoteOwner, opening: object, decode: Decode<R>) {
+    this.#decode = decode
     this.#owner = owner
     this.#opening = opening
   }
@@ -46,7 +73,7 @@ class Reader {
     this.#inbox.clear()
   }
 
-  async *read({ next, onStart, signal }: InternalReadOptions): AsyncGenerator<LogRecord<Uint8Array>> {
+  async *read({ next, onStart, signal }: InternalReadOptions): AsyncGenerator<R> {
     if (signal?.aborted || this.#isOver) return
     const end = () => this.end()
     signal?.addEventListener('abort', end)
@@ -80,7 +107,8 @@ class Reader {
         onStart?.(message.next)
       },
       onFrame: (bytes) => {
-        const { head, records } = recordsIn(bytes)
+        const { head, body } = openFrame(bytes, logHead)
+        const records = this.#decode(head, body)
         next.set(head.partition, head.offset + head.count)
         this.#inbox.push({ records, bytes: bytes.length, connection: stream.connection })
       },
@@ -90,8 +118,7 @@ class Reader {
   }
 }
 
-function recordsIn(bytes: Buffer) {
-  const { head, body } = openFrame(bytes, logHead)
+function recordsIn(head: z.infer<typeof logHead>, body: Uint8Array): LogRecord<Uint8Array>[] {
   const batch = openRecords(body, head.count)
   const records = Array.from(
     { length: head.count },
@@ -105,5 +132,5 @@ function recordsIn(bytes: Buffer) {
     }),
   )
   restoreUnusual(records, head.unusual)
-  return { head, records }
+  return records
 }

@@ -16,6 +16,7 @@ import {
   type LogChange,
   type LogKeeping,
 } from '../log/settings.ts'
+import type { LogShape, TransactionTarget } from '../log/transaction/calls.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type {
   AppendManyOptions,
@@ -32,12 +33,13 @@ import type {
   LogSummary,
   LogTarget,
   OutgoingLogRecord,
+  RawLogRecord,
   RecoveredPartition,
   RecoverOptions,
   TopicName,
 } from '../types.ts'
 import { RemoteLogGroup } from './log-group.ts'
-import { readLog } from './log-reader.ts'
+import { readLog, readRawLog } from './log-reader.ts'
 import type { PlaceOptions, RemoteOwner } from './owner.ts'
 import type { SendingRule } from './sender.ts'
 import { copyOf, recordOf } from './topic.ts'
@@ -51,6 +53,7 @@ export const appending: SendingRule<PlaceOptions, LogPlace> = {
 
 export class RemoteLog<T> implements Log<T> {
   readonly name: string
+  readonly transactionTarget: TransactionTarget
   readonly #codec: Codec
   readonly #options: Omit<LogOptions, 'codec'>
   readonly #owner: RemoteOwner
@@ -68,6 +71,14 @@ export class RemoteLog<T> implements Log<T> {
     this.name = name
     this.#codec = codecOf(codec)
     this.#options = options
+    this.transactionTarget = { name, codec: this.#codec, shape: () => this.#shape() }
+  }
+
+  async #shape(): Promise<LogShape> {
+    this.#owner.assertConnected()
+    const shape = await this.#owner.link.ask<LogShape>('/v1/producer/log', { log: this.name })
+    if (this.#partition === undefined || this.#partition >= shape.partitions) this.#partition = shape.keyless
+    return { ...shape, keyless: this.#partition }
   }
 
   async create(codec: CodecName = this.#codec.name): Promise<void> {
@@ -112,7 +123,10 @@ export class RemoteLog<T> implements Log<T> {
     })
   }
 
-  async #appendBatch(given: readonly EncodedRecord[], { partition, timeoutMs }: BatchOptions): Promise<boolean> {
+  async #appendBatch(
+    given: readonly EncodedRecord[],
+    { partition, timeoutMs, atomic }: BatchOptions,
+  ): Promise<boolean> {
     const records = given.map(({ value, ...record }) => ({ ...record, value: base64Of(value) }))
     await this.#lastAppend?.catch(() => undefined)
     const isKeyless = partition === undefined && records.every(({ key }) => key === undefined)
@@ -122,7 +136,7 @@ export class RemoteLog<T> implements Log<T> {
       this.#partition ??= Math.floor(Math.random() * partitions)
     }
     try {
-      await this.#ask('append-many', { records, partition: isKeyless ? this.#partition : partition, timeoutMs })
+      await this.#ask('append-many', { records, partition: isKeyless ? this.#partition : partition, timeoutMs, atomic })
       return true
     } catch (error) {
       // A peer of the second release (98695bed) lacks this route. The caller then appends the records one by one.
@@ -135,6 +149,11 @@ export class RemoteLog<T> implements Log<T> {
   read(options: InternalReadOptions = {}): AsyncIterable<LogRecord<T>> {
     this.#owner.assertOpen()
     return decoded(readLog(this.#owner, this.name, options), this.#codec)
+  }
+
+  readRaw(options: InternalReadOptions = {}): AsyncIterable<RawLogRecord> {
+    this.#owner.assertOpen()
+    return readRawLog(this.#owner, this.name, options)
   }
 
   async latest(key: string, options?: LatestOptions): Promise<LogRecord<T> | undefined> {

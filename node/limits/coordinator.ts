@@ -24,4 +24,8 @@ export const coordinatorLimits = {
   coordinatorBeatSoonMs: 250,
   /** How long a peer waits for the coordinator. It allows for an election, and is below the timeouts of clients. */
   coordinatorCallMs: 12 * second,
+  /** The default timeout of a transaction in the JavaScript API. Kafka's producers have the same default. */
+  transactionMs: 60 * second,
+  /** A transaction begins another block at this size. Kafka's producers limit their requests to the same size. */
+  transactionBlockBytes: 1 * MiB,
 } as const

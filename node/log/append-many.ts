@@ -6,12 +6,12 @@ import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Codec } from '../topic/codec.ts'
 import type { AppendManyOptions, AppendOptions, OutgoingLogRecord } from '../types.ts'
-import { checkValues } from '../validate.ts'
+import { checkValues, invalidOption } from '../validate.ts'
 import { recordSize } from '../wire/body.ts'
 import { checkAppendManyOptions, checkAppendOptions } from './settings.ts'
 
 export type EncodedRecord = OutgoingLogRecord<Uint8Array>
-export type BatchOptions = Pick<AppendOptions, 'partition' | 'timeoutMs'>
+export type BatchOptions = Pick<AppendManyOptions, 'partition' | 'timeoutMs' | 'atomic'>
 
 export interface AppendTarget {
   readonly codec: Codec
@@ -35,8 +35,9 @@ export async function appendMany<T>(
   target: AppendTarget,
 ): Promise<{ appended: number }> {
   checkValues(values)
-  const { expect, ...options } = checkAppendManyOptions(given)
+  const { expect, atomic, ...options } = checkAppendManyOptions(given)
   const encode = encoder(target.codec, expect)
+  if (atomic) return appendAtomically(values, encode, options, target)
   if (!(Symbol.iterator in values)) return stream(values, encode, options, target)
   const source = values[Symbol.iterator]()
   const records: EncodedRecord[] = []
@@ -55,10 +56,34 @@ export async function appendMany<T>(
     if (records.length === 0 || (await target.appendBatch(records, options))) return { appended: records.length }
     return stream(records, (record) => record, options, target)
   }
-  if (records.length > 1 && records.some(({ expect }) => expect !== undefined)) throw tooLarge(bytes)
+  if (records.length > 1 && records.some(({ expect }) => expect !== undefined)) throw tooLarge(bytes, 'expect')
   const first = await stream(records, (record) => record, options, target)
   const rest = await stream({ [Symbol.iterator]: () => source }, encode, options, target)
   return { appended: first.appended + rest.appended }
+}
+
+/** Collects all records, and appends them as one batch or not at all. */
+async function appendAtomically<T>(
+  values: Values<T>,
+  encode: (record: OutgoingLogRecord<T>) => EncodedRecord,
+  options: BatchOptions,
+  target: AppendTarget,
+): Promise<{ appended: number }> {
+  const records: EncodedRecord[] = []
+  let bytes = 0
+  const add = (given: OutgoingLogRecord<T>) => {
+    const record = encode(given)
+    bytes += recordSize(record)
+    // Copy the value, because a stream may reuse its buffer for the next record.
+    records.push({ ...record, value: new Uint8Array(record.value) })
+    if (records.length > batchCountMax || bytes > limits.logBatchBytesMax) throw tooLarge(bytes, 'atomic')
+  }
+  // Read an array without waiting, so that later appends do not overtake this call.
+  if (Symbol.iterator in values) for (const each of values) add(each)
+  else for await (const each of values) add(each)
+  if (records.length === 0 || (await target.appendBatch(records, { ...options, atomic: true })))
+    return { appended: records.length }
+  throw invalidOption('atomic', 'is not supported by the release that the peer runs. Upgrade the peer')
 }
 
 /**
@@ -114,8 +139,8 @@ async function stream<R>(
   return { appended }
 }
 
-function tooLarge(bytes: number): GrapevineError<'RecordTooLarge'> {
+function tooLarge(bytes: number, option: 'expect' | 'atomic'): GrapevineError<'RecordTooLarge'> {
   const limitBytes = limits.logBatchBytesMax
-  const message = `records with \`expect\` must fit into one batch of at most ${batchCountMax} records and ${limitBytes} bytes. Nothing was appended. Append fewer records per call`
+  const message = `records with \`${option}\` must fit into one batch of at most ${batchCountMax} records and ${limitBytes} bytes. Nothing was appended. Append fewer records per call${option === 'atomic' ? ', or use a transaction' : ''}`
   return new GrapevineError('RecordTooLarge', message, { bytes, limitBytes })
 }

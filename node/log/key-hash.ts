@@ -2,7 +2,10 @@
 import { crc32 } from 'node:zlib'
 import type { LogSettings } from '../types.ts'
 
-export function partitionOfKey(key: string, { partitions, keyHash }: LogSettings): number {
+export function partitionOfKey(
+  key: string | Uint8Array,
+  { partitions, keyHash }: Pick<LogSettings, 'partitions' | 'keyHash'>,
+): number {
   return (keyHash === 'murmur2' ? murmur2(Buffer.from(key)) & 0x7fffffff : crc32(key)) % partitions
 }
 

@@ -17,15 +17,18 @@ import type {
   LogStatus,
   LogTarget,
   OutgoingLogRecord,
+  RawLogRecord,
   RecoveredPartition,
   RecoverOptions,
   TopicName,
 } from '../types.ts'
 import { checkSignal, invalidOption } from '../validate.ts'
+import { rawRecordOf } from '../wire/raw-record.ts'
 import { coordinatorLog, logTopicOf, parseTopic } from '../wire/topic.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from './append-many.ts'
 import type { Appender } from './appender.ts'
 import { checkBindOptions, checkTarget } from './binding/entries.ts'
+import { exactRecordOf } from './block-part.ts'
 import type { LogEntry } from './entries.ts'
 import { PublicLogGroup } from './group/group.ts'
 import { partitionOfKey } from './key-hash.ts'
@@ -44,6 +47,7 @@ import {
   type LogChange,
   type LogKeeping,
 } from './settings.ts'
+import type { LogShape, TransactionTarget } from './transaction/calls.ts'
 
 export interface InternalReadOptions extends LogReadOptions {
   /** For each partition that was read before, the offset at which to resume. These offsets override `from`. */
@@ -54,11 +58,15 @@ export interface InternalReadOptions extends LogReadOptions {
 
 export type PartitionOffsets = readonly (readonly [partition: number, offset: number])[]
 
+/** Decodes the records of a part of the log, starting at the offset `from`. */
+type Decode<R> = (part: LogPart, partition: number, from: number, entry: LogEntry) => Iterable<R>
+
 /** No log ever reaches this offset, so an append that expects it is always rejected. */
 const unreachableOffset = 2 ** 52
 
 export class PublicLog<T> implements Log<T> {
   readonly name: string
+  readonly transactionTarget: TransactionTarget
   readonly #codec: Codec
   readonly #options: CheckedLogOptions
   readonly #logs: Logs
@@ -71,6 +79,7 @@ export class PublicLog<T> implements Log<T> {
 
   constructor(name: string, codec: Codec, options: CheckedLogOptions, logs: Logs) {
     this.name = name
+    this.transactionTarget = { name, codec, shape: () => this.#shape() }
     this.#codec = codec
     this.#options = options
     this.#logs = logs
@@ -110,11 +119,16 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<true> {
-    const { partition, timeoutMs } = checkAppendManyOptions(options)
+    const { partition, timeoutMs, atomic } = checkAppendManyOptions(options)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
     if (records.some(({ key, expect }) => key !== undefined && expect !== undefined))
       this.#requireKeyIndex(entry, 'expect')
     const parts = Map.groupBy(records, ({ key }) => this.#partitionOf(entry, partition, key))
+    if (atomic && parts.size > 1)
+      throw invalidOption(
+        'atomic',
+        `needs one partition, but the keys select ${parts.size}. Nothing was appended. Use a transaction`,
+      )
     const outcomes = await Promise.allSettled(
       [...parts].map(([number, part]) => this.#appenderOf(entry, number).appendAll(part, timeoutMs)),
     )
@@ -132,6 +146,13 @@ export class PublicLog<T> implements Log<T> {
     return new GrapevineError(error.code, message, Object.assign({ appendedTo: partitions }, error.data), error)
   }
 
+  async #shape(): Promise<LogShape> {
+    const entry = this.#writable(await this.#find())
+    const { id, partitions, keyHash } = entry
+    const compact = this.#logs.settings(entry).compact || undefined
+    return { id, partitions, keyHash, compact, keyless: this.#partitionOf(entry, undefined, undefined) }
+  }
+
   #writable(entry: LogEntry): LogEntry {
     // If two logs were created with the same name, the older log keeps the name. The newer log becomes read-only. An
     // application can reach the newer log only as `name@id`.
@@ -142,13 +163,23 @@ export class PublicLog<T> implements Log<T> {
     return entry
   }
 
-  read({ next, onStart, ...options }: InternalReadOptions = {}): AsyncIterable<LogRecord<T>> {
+  read(options: InternalReadOptions = {}): AsyncIterable<LogRecord<T>> {
+    return this.#reader(options, (part, partition, from) => recordsIn<T>(part, partition, this.#codec, from))
+  }
+
+  readRaw(options: InternalReadOptions = {}): AsyncIterable<RawLogRecord> {
+    return this.#reader(options, (part, partition, from, entry) =>
+      rawRecordsIn(part, partition, this.#logs.settings(entry).compact || undefined, from),
+    )
+  }
+
+  #reader<R extends LogPlace>({ next, onStart, ...options }: InternalReadOptions, decode: Decode<R>): AsyncIterable<R> {
     const { from, partition, signal } = checkReadOptions(options)
     checkSignal(signal)
     const end = Promise.withResolvers<void>()
     if (signal?.aborted) end.resolve()
     signal?.addEventListener('abort', () => end.resolve(), { once: true })
-    return endable(this.#read(from, partition, end.promise, { next, onStart }), end.resolve)
+    return endable(this.#read(from, partition, end.promise, { next, onStart, decode }), end.resolve)
   }
 
   async latest(key: string, options?: LatestOptions): Promise<LogRecord<T> | undefined> {
@@ -332,12 +363,12 @@ export class PublicLog<T> implements Log<T> {
     return this.#logs.copyOf(logTopicOf(entry.id, number))
   }
 
-  async *#read(
+  async *#read<R extends LogPlace>(
     from: LogReadOptions['from'],
     asked: number | undefined,
     ended: Promise<void>,
-    { next = [], onStart }: Pick<InternalReadOptions, 'next' | 'onStart'>,
-  ): AsyncGenerator<LogRecord<T>> {
+    { next = [], onStart, decode }: Pick<InternalReadOptions, 'next' | 'onStart'> & { decode: Decode<R> },
+  ): AsyncGenerator<R> {
     const entry = await this.#find()
     if (typeof from === 'number' && asked === undefined && entry.partitions > 1) {
       const message = `\`from\` is the offset ${from}, but the log has ${entry.partitions} partitions, each with its own offsets. Choose a partition with \`partition\``
@@ -392,7 +423,7 @@ export class PublicLog<T> implements Log<T> {
           if (found === undefined) continue
           isIdle = false
           const { committedEnd } = reader.partition.stored.chain
-          for (const record of recordsIn<T>(found, reader.number, this.#codec, reader.next)) {
+          for (const record of decode(found, reader.number, reader.next, entry)) {
             if (isOver || record.offset >= committedEnd) break
             reader.next = record.offset + 1
             reader.isFirst = false
@@ -409,6 +440,16 @@ export class PublicLog<T> implements Log<T> {
       for (const off of offs) off()
     }
   }
+}
+
+function* rawRecordsIn(
+  part: LogPart,
+  partition: number,
+  tombstones: CodecName | undefined,
+  from: number,
+): Generator<RawLogRecord> {
+  for (let at = part.indexFrom(from); at < part.count; at++)
+    yield rawRecordOf(exactRecordOf(part, at, tombstones), partition)
 }
 
 /** Decodes the records of `part`, starting at offset `from`. */

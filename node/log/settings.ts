@@ -56,8 +56,10 @@ const appendOptions = z.strictObject({
     .describe('takes a time in ms above 0'),
 })
 
-const appendManyOptions = appendOptions.pick({ partition: true, expect: true, timeoutMs: true })
 const flag = z.boolean().default(false).describe('takes true or false')
+const appendManyOptions = appendOptions
+  .pick({ partition: true, expect: true, timeoutMs: true })
+  .extend({ atomic: flag })
 const latestOptions = appendOptions.pick({ timeoutMs: true }).extend({ linearizable: flag })
 const recoverOptions = z.strictObject({ dryRun: flag })
 

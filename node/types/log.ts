@@ -58,7 +58,13 @@ export interface AppendOptions {
 export type OutgoingLogRecord<T> = Outgoing<T> & Pick<AppendOptions, 'expect'>
 
 /** The options of `appendMany`. `expect` is a condition for the first record only. */
-export type AppendManyOptions = Pick<AppendOptions, 'partition' | 'expect' | 'timeoutMs'>
+export interface AppendManyOptions extends Pick<AppendOptions, 'partition' | 'expect' | 'timeoutMs'> {
+  /**
+   * If true, the call appends either all records or none, even from an async iterable. It rejects with `RecordTooLarge`
+   * if the records exceed one batch, and with `InvalidOption` if they belong to several partitions. Default: false.
+   */
+  atomic?: boolean
+}
 
 export interface LatestOptions {
   /**
@@ -86,9 +92,24 @@ export interface LogRecord<T> extends LogPlace {
   value: T
   key: string | undefined
   headers: Headers
-  /** When the record was appended according to the clock of the partition's leader, in ms since 1970. */
+  /**
+   * When the record was appended, in ms since 1970. The time comes from the partition's leader, or from the producer if
+   * the record is from a transaction or a Kafka client.
+   */
   time: number
 }
+
+/** A record with everything that a Kafka record can contain. No codec applies to it. */
+export interface RawRecord {
+  key: Uint8Array | null
+  /** In a compacted log, null deletes the key. */
+  value: Uint8Array | null
+  /** The headers in their order. A name can occur several times. */
+  headers: [name: string, value: Uint8Array | null][]
+  time: number
+}
+
+export interface RawLogRecord extends RawRecord, LogPlace {}
 
 export interface LogReadOptions {
   /** Where to start. Default: `latest`. With an offset, also pass `partition` if the log has several partitions. */
@@ -262,7 +283,8 @@ export interface Log<T> {
    * Appends records in order, and resolves when all of them are committed. Rejects with the same errors as `append`.
    *
    * For up to 19,999 records and 15 MiB, the call is atomic within each partition: it appends either all records for
-   * that partition or none of them. Larger inputs and async iterables are appended in order, but not atomically.
+   * that partition or none of them. Larger inputs and async iterables are appended in order, but not atomically,
+   * unless you pass `atomic`.
    */
   appendMany(
     values: Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecord<T>>,
@@ -273,6 +295,8 @@ export interface Log<T> {
    * removed from the log, for example by retention.
    */
   read(options?: LogReadOptions): AsyncIterable<LogRecord<T>>
+  /** Like `read`, but yields each record as a Kafka consumer receives it, without converting anything to text. */
+  readRaw(options?: LogReadOptions): AsyncIterable<RawLogRecord>
   /**
    * Returns the newest committed record with this key, or undefined if there is none. By default, the result comes from
    * this peer's replica, which always includes the appends that were made through this peer. If that replica is known

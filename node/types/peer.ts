@@ -7,6 +7,7 @@ import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
 import type { FriendStatus, MeshPeer, PeerEvent, PeerStatus, RecordSight, TopicStatus } from './status.ts'
 import type { RequestOptions, Topic, TopicOptions } from './topic.ts'
+import type { Producer, ProducerOptions, TransactionSummary } from './transaction.ts'
 import type { Users } from './users.ts'
 
 /**
@@ -19,7 +20,19 @@ import type { Users } from './users.ts'
 export interface Namespace
   extends Pick<
     Peer,
-    'topic' | 'topics' | 'groups' | 'request' | 'queue' | 'queues' | 'exchange' | 'exchanges' | 'log' | 'logs'
+    | 'topic'
+    | 'topics'
+    | 'groups'
+    | 'request'
+    | 'queue'
+    | 'queues'
+    | 'exchange'
+    | 'exchanges'
+    | 'log'
+    | 'logs'
+    | 'producer'
+    | 'transactions'
+    | 'abortTransaction'
   > {
   readonly name: string
 }
@@ -143,6 +156,18 @@ export interface Peer extends AsyncDisposable {
   log(name: string, options?: LogOptions<CodecName>): Log<unknown>
   /** Lists all logs that this peer knows, sorted by name. */
   logs(): Promise<LogSummary[]>
+  /**
+   * Returns a producer, which appends to several logs in transactions. `id` is its transactional id: a name that stays
+   * the same when your application restarts, and that only one process uses at a time. Throws `InvalidOption`.
+   */
+  producer(id: string, options?: ProducerOptions): Producer
+  /** Lists the transactions that have not ended, including those of Kafka clients. Rejects with `NoMajority`. */
+  transactions(): Promise<TransactionSummary[]>
+  /**
+   * Aborts the open transaction with this transactional id, as its timeout would. Rejects with `InvalidOption` if there
+   * is no such transaction. After `NoMajority`, the transaction may or may not be aborted.
+   */
+  abortTransaction(id: string): Promise<void>
   /**
    * Sends a request to one of the topic's responders, and resolves with the reply.
    *

@@ -43,6 +43,7 @@ import {
   groupProxy,
   iterableProxy,
   logProxy,
+  producerProxy,
   queueProxy,
   subscriptionProxy,
   tableProxy,
@@ -264,6 +265,23 @@ export class SimulatedPeer implements Peer {
 
   logs(): Promise<LogSummary[]> {
     return this.#ask((peer) => peer.logs())
+  }
+
+  readonly producer: Peer['producer'] = (id, options) => {
+    return this.#following(() =>
+      producerProxy(
+        this.#asking(),
+        this.#within(() => this.#host.peer.producer(id, options)),
+      ),
+    )
+  }
+
+  transactions(): ReturnType<Peer['transactions']> {
+    return this.#ask((peer) => peer.transactions())
+  }
+
+  abortTransaction(id: string): Promise<void> {
+    return this.#ask((peer) => peer.abortTransaction(id))
   }
 
   status(): Promise<PeerStatus> {

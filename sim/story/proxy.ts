@@ -2,7 +2,7 @@
  * Proxies for objects that live in a simulated process. Each call runs inside that process, and rejects if the process
  * dies before the call completes.
  */
-import type { Exchange, Group, Log, LogGroup, Queue, Subscription, Table } from '../../node/index.ts'
+import type { Exchange, Group, Log, LogGroup, Producer, Queue, Subscription, Table } from '../../node/index.ts'
 
 export type CallInside = <R>(act: () => Promise<R>) => Promise<R>
 
@@ -73,11 +73,13 @@ export function exchangeProxy<T>(ask: CallInside, inside: Exchange<T>): Exchange
 
 export function logProxy<T>(ask: CallInside, inside: Log<T>): Log<T> {
   return {
-    name: inside.name,
+    // Keep the log's own fields, by which a transaction recognises the log.
+    ...inside,
     create: () => ask(() => inside.create()),
     append: (value, options) => ask(() => inside.append(value, options)),
     appendMany: (values, options) => ask(() => inside.appendMany(values, options)),
     read: (options) => iterableProxy(ask, inside.read(options)),
+    readRaw: (options) => iterableProxy(ask, inside.readRaw(options)),
     latest: (key, options) => ask(() => inside.latest(key, options)),
     grow: (partitions) => ask(() => inside.grow(partitions)),
     trim: (place) => ask(() => inside.trim(place)),
@@ -90,6 +92,11 @@ export function logProxy<T>(ask: CallInside, inside: Log<T>): Log<T> {
     status: () => ask(() => inside.status()),
     delete: () => ask(() => inside.delete()),
   }
+}
+
+/** The transaction's function runs inside the process, like a program. */
+export function producerProxy(ask: CallInside, inside: Producer): Producer {
+  return { id: inside.id, transaction: (run) => ask(() => inside.transaction(run)) }
 }
 
 function logGroupProxy<T>(ask: CallInside, inside: LogGroup<T>): LogGroup<T> {

@@ -4,8 +4,10 @@
  * internal methods, so those methods are optional here.
  */
 import type { Broker as LocalBroker } from '../../broker/broker.ts'
+import { GrapevineError } from '../../errors.ts'
 import type { InternalReadOptions } from '../../log/log.ts'
 import type { LogChange, LogKeeping } from '../../log/settings.ts'
+import type { ProducerCalls, ProducerParts, TransactionTarget } from '../../log/transaction/calls.ts'
 import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../queue/queue.ts'
 import type { SubscriptionSummary } from '../../topic/cursor-overview.ts'
 import type { InternalSubscribeOptions, Outcomes } from '../../topic/topic.ts'
@@ -30,6 +32,7 @@ import type {
   QueueOptions,
   QueueRecord,
   QueueSummary,
+  RawLogRecord,
   ReceiveOptions,
   ServedProtocol,
   Subscription,
@@ -98,10 +101,12 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
 }
 
 export interface BrokerLog extends Log<Uint8Array> {
+  readonly transactionTarget: TransactionTarget
   /** `codec` is the codec that the log's writers use. */
   create(codec?: CodecName): Promise<void>
   configure(change?: LogChange, codec?: CodecName): Promise<LogKeeping>
   read(options?: InternalReadOptions): AsyncIterable<LogRecord<Uint8Array>>
+  readRaw(options?: InternalReadOptions): AsyncIterable<RawLogRecord>
   group(name: string, options?: LogGroupOptions): BrokerLogGroup
 }
 
@@ -115,6 +120,7 @@ interface LocalPeer extends Peer {
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   readonly bindings: Bindings
   readonly broker: LocalBroker
+  readonly producerParts: ProducerParts
 }
 
 export interface Kept {
@@ -132,6 +138,8 @@ export interface ApiBroker {
   group(topic: string, name: string, options: GroupOptions): BrokerGroup
   queue(name: string, options: Omit<QueueOptions, 'codec'>): BrokerQueue
   log(name: string, options?: Omit<LogOptions, 'codec'>): BrokerLog
+  /** Returns the steps of a transaction. Throws `ApiFailed` if the peer has none. */
+  producerCalls(): ProducerCalls
   /**
    * Lists only the groups and queues that this peer can describe without asking other peers. The call is therefore
    * cheap enough for polling.
@@ -178,6 +186,11 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     log: (name, options) => peer.log<Uint8Array>(name, { ...options, codec: 'bytes' }) as BrokerLog,
     // An application can pass its own implementation of `Peer`, which may lack the internal methods used below. Each of
     // the following properties therefore has a fallback.
+    producerCalls: () => {
+      const calls = local.producerParts?.calls
+      if (calls === undefined) throw new GrapevineError('ApiFailed', 'this peer has no transactions', { status: 404 })
+      return calls
+    },
     kept: async () => local.kept?.() ?? { groups: [], queues: [] },
     subscriptions: async (on) => local.subscriptions?.(on) ?? [],
     watch: () => local.broker?.watch() ?? peer.events(),

@@ -1,7 +1,9 @@
 /** The WebSocket messages for logs. `frame.ts` describes the framing. */
 import { z } from 'zod'
 import { limits } from '../../limits.ts'
-import type { LogRecord } from '../../types.ts'
+import type { LogRecord, RawLogRecord } from '../../types.ts'
+import { encodeBlock } from '../../wire/block.ts'
+import { blockRecordOf } from '../../wire/raw-record.ts'
 import { packFrame } from './frame.ts'
 import { encodeAnyRecords, unusualRecords } from './unusual-records.ts'
 
@@ -29,6 +31,8 @@ export const readOpening = z.strictObject({
     .optional(),
   partition: whole.optional(),
   next: offsets.optional(),
+  /** If true, the body of each message is a batch in Kafka's format. */
+  raw: z.boolean().optional(),
 })
 
 /** Reports how many bytes the client has processed. */
@@ -51,6 +55,13 @@ export const logHead = z.object({
   time: z.number(),
   unusual: unusualRecords,
 })
+
+export function packRawRecords(records: readonly [RawLogRecord, ...RawLogRecord[]]): Uint8Array {
+  const [{ partition, offset, time }] = records
+  const exact = records.map((record) => blockRecordOf(record, record.offset))
+  const block = encodeBlock(exact, { first: offset, next: offset + records.length })
+  return packFrame({ partition, offset, count: records.length, time }, block)
+}
 
 export function packLogRecords(records: readonly [LogRecord<Uint8Array>, ...LogRecord<Uint8Array>[]]): Uint8Array {
   const [{ partition, offset }] = records

@@ -2,12 +2,19 @@
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
 import { limits } from '../../limits.ts'
-import type { LogRecord } from '../../types.ts'
+import type { LogPlace, RawLogRecord } from '../../types.ts'
+import { rawSizeOf } from '../../wire/raw-record.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, parseJson } from './frame.ts'
-import { packLogRecords, readerMessage, readOpening } from './log-frame.ts'
+import { packLogRecords, packRawRecords, readerMessage, readOpening } from './log-frame.ts'
 import { startOf } from './subscribe.ts'
+
+/** How one kind of record is sent. */
+interface Packing<R> {
+  sizeOf(record: R): number
+  pack(records: readonly [R, ...R[]]): Uint8Array
+}
 
 export function serveRead(socket: WebSocket, broker: ApiBroker): void {
   new ReadSession(socket, broker)
@@ -18,7 +25,7 @@ class ReadSession {
   readonly #broker: ApiBroker
   readonly #gone = new AbortController()
   /** Consecutive records that will be sent in one message. */
-  #run: LogRecord<Uint8Array>[] = []
+  #run: LogPlace[] = []
   #runBytes = 0
   #sending: NodeJS.Immediate | undefined
   #isOpen = false
@@ -56,16 +63,22 @@ class ReadSession {
     )
   }
 
-  async #deliver({ log, from, partition, next }: z.infer<typeof readOpening>): Promise<void> {
-    const records = this.#broker.log(log).read({
+  async #deliver({ log: name, from, partition, next, raw }: z.infer<typeof readOpening>): Promise<void> {
+    const log = this.#broker.log(name)
+    const options: Parameters<typeof log.read>[0] = {
       from: startOf(from),
       partition,
       next,
       signal: this.#gone.signal,
       onStart: (next) => this.#channel.send({ type: 'start', next }),
-    })
+    }
+    if (raw) await this.#stream<RawLogRecord>(log.readRaw(options), { sizeOf: rawSizeOf, pack: packRawRecords })
+    else await this.#stream(log.read(options), { sizeOf: ({ value }) => value.length, pack: packLogRecords })
+  }
+
+  async #stream<R extends LogPlace>(records: AsyncIterable<R>, packing: Packing<R>): Promise<void> {
     for await (const record of records) {
-      this.#add(record)
+      this.#add(record, packing)
       while (this.#unreadBytes > limits.apiWindowBytes && !this.#gone.signal.aborted)
         await new Promise<void>((resolve) => {
           this.#onTaken = resolve
@@ -73,21 +86,22 @@ class ReadSession {
     }
   }
 
-  #add(record: LogRecord<Uint8Array>): void {
+  #add(record: LogPlace, packing: Packing<LogPlace>): void {
     const last = this.#run.at(-1)
     const isNext = last?.partition === record.partition && last.offset + 1 === record.offset
-    if (!isNext || this.#runBytes >= limits.apiFrameBytes || this.#run.length >= limits.batchRecordsMax) this.#send()
+    if (!isNext || this.#runBytes >= limits.apiFrameBytes || this.#run.length >= limits.batchRecordsMax)
+      this.#send(packing)
     this.#run.push(record)
-    this.#runBytes += record.value.length
-    this.#sending ??= setImmediate(() => this.#send())
+    this.#runBytes += packing.sizeOf(record)
+    this.#sending ??= setImmediate(() => this.#send(packing))
   }
 
-  #send(): void {
+  #send({ pack }: Packing<LogPlace>): void {
     clearImmediate(this.#sending)
     this.#sending = undefined
     const [first, ...others] = this.#run
     if (first === undefined) return
-    const frame = packLogRecords([first, ...others])
+    const frame = pack([first, ...others])
     this.#run = []
     this.#runBytes = 0
     this.#unreadBytes += frame.length

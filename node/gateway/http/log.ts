@@ -45,6 +45,7 @@ const appendManyBody = logRef.extend({
   ),
   partition: z.int().optional(),
   timeoutMs: z.number().optional(),
+  atomic: z.boolean().optional(),
 })
 
 const targetBody = logRef.extend({ queue: z.string().optional(), exchange: z.string().optional() })
@@ -89,7 +90,8 @@ export function logRoutes(broker: ApiBroker): Route[] {
     route({
       method: 'POST',
       path: '/v1/log/append-many',
-      summary: 'Appends records with base64 values. The append is atomic within each partition.',
+      summary:
+        'Appends records with base64 values. The append is atomic within each partition. With `atomic`, it fails unless all records fit into one batch of one partition.',
       answers: '{ appended }',
       body: appendManyBody,
       handle: ({ body: { log, records, ...options } }) =>

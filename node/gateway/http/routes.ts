@@ -28,6 +28,7 @@ import { type Sessions, sessionRoutes } from './session.ts'
 import { serveSubscribe } from './subscribe.ts'
 import { subscriptionsRoute } from './subscriptions.ts'
 import { topicRoutes } from './topic.ts'
+import { transactionRoutes } from './transaction.ts'
 import { userRoutes } from './users.ts'
 
 export function routesOf(broker: ApiBroker, sessions: Sessions, history: History, served: Served): Route[] {
@@ -79,6 +80,7 @@ export function routesOf(broker: ApiBroker, sessions: Sessions, history: History
     ...exchangeRoutes(broker),
     ...logRoutes(broker),
     logRecordsRoute(broker),
+    ...transactionRoutes(broker),
     requestRoute(broker),
     backupRoute(peer),
     ...recordRoutes(broker),

@@ -209,8 +209,11 @@ export class CoordinatorState {
     return refOf(await this.#transactions.end(request))
   }
 
-  transactions({ prefix }: { prefix: string }): { transactions: Omit<StoredTransaction, 'offsets'>[] } {
-    const all = this.#transactions.list().filter(({ id }) => id.startsWith(prefix))
+  /** With `isUnfinished`, lists only the ids whose transaction is open or ending. */
+  transactions({ prefix, isUnfinished = false }: { prefix: string; isUnfinished?: boolean }): {
+    transactions: Omit<StoredTransaction, 'offsets'>[]
+  } {
+    const all = this.#transactions.list(isUnfinished).filter(({ id }) => id.startsWith(prefix))
     return { transactions: all.map(({ offsets: _, ...rest }) => rest) }
   }
 

@@ -73,8 +73,8 @@ export class Transactions {
     this.#set(stored as StoredTransaction)
   }
 
-  list(): StoredTransaction[] {
-    return [...this.#all.values()]
+  list(isUnfinished: boolean): StoredTransaction[] {
+    return [...(isUnfinished ? this.#active : this.#all).values()]
   }
 
   /** Returns the partitions for which an open transaction has offsets of the group. */
