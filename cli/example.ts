@@ -111,6 +111,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'grapevine log append accounts first second',
     'grapevine log append names ann --key admin --expect none     # fails if the key exists',
     'tail -f app.log | grapevine log append events',
+    'grapevine log append accounts debit credit --atomic     # appends both records or neither',
+    'grapevine log append events --file import.jsonl --transaction import --timeout 10m',
   ],
   'log read': [
     'grapevine log read accounts --from earliest',
@@ -126,6 +128,9 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'log redrive': ['grapevine log redrive accounts mail'],
   'log recover': ['grapevine log recover accounts', 'grapevine log recover --yes'],
   'log delete': ['grapevine log delete accounts --yes', 'grapevine log delete accounts --group audit'],
+  transaction: ['grapevine transaction list', 'grapevine transaction abort import'],
+  'transaction list': ['grapevine transaction list', 'grapevine transaction list --namespace shop --json'],
+  'transaction abort': ['grapevine transaction abort import', 'grapevine transaction abort import --yes'],
   request: ['grapevine request upper hello --timeout 5s'],
   respond: ["grapevine respond upper --exec 'tr a-z A-Z'"],
   status: ['grapevine status', 'grapevine status --json'],

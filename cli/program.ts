@@ -22,6 +22,7 @@ import { addStatus } from './command/status.ts'
 import { addSub } from './command/sub.ts'
 import { addTop } from './command/top.ts'
 import { topic } from './command/topic.ts'
+import { transaction } from './command/transaction.ts'
 import { addUp } from './command/up.ts'
 import { user } from './command/user.ts'
 import { addWhy } from './command/why.ts'
@@ -46,7 +47,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   'Consumer groups': [addConsume, group],
   Queues: [queue],
   Exchanges: [exchange],
-  Logs: [log],
+  Logs: [log, transaction],
   Users: [user],
   Namespaces: [namespace],
   Tools: [addDemo, addBench, addSim, addCompletion],

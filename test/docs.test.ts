@@ -192,6 +192,15 @@ test(
   { deadlineMs: 120_000 },
 )
 
+test(
+  'the session about transactions appends a batch and a transaction',
+  async ({ dir }) => {
+    const { out, err } = await play(dir(), sessionOf('--transaction import'))
+    assert.match(out, /^debit\ncredit\n1\n2\n3\n/m, err)
+  },
+  { deadlineMs: 60_000 },
+)
+
 /** GRAPEVINE_SOAK=1 uses all flights. That takes about ten minutes, because each flight starts a process. */
 const flightCount = process.env.GRAPEVINE_SOAK === undefined ? 300 : 200_000
 

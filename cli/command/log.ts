@@ -3,7 +3,8 @@ import type { StartPosition } from '../../node/index.ts'
 import { atLeastOne, count, header, period, start } from '../argument.ts'
 import { addConsumerOptions, execVariables, groupOptions } from '../consume/options.ts'
 import { addKeepingOptions } from '../keeping.ts'
-import { append } from '../log/append.ts'
+import { type AppendArguments, append } from '../log/append.ts'
+import { appendWhole } from '../log/append-whole.ts'
 import { bind, unbind } from '../log/bind.ts'
 import { create, remove, set, trim } from '../log/change.ts'
 import { consume } from '../log/consume.ts'
@@ -155,8 +156,26 @@ function defineAppend(command: Command): Command {
       'append only if the newest record with the same key has this offset. `--expect none` appends only if the key has no record. Without --key, the condition applies to the newest record of the partition. If you append several records, each later record automatically expects the offset of the record before it',
       expectedOffset,
     )
-    .option('--timeout <duration>', 'how long to wait for a majority of the voters to confirm (default: 30s)', period)
-    .action(append)
+    .option(
+      '--atomic',
+      'read the whole input, and append either all of its records or none. The input may have up to 19,999 records and 15 MiB',
+    )
+    .addOption(
+      new Option(
+        '--transaction <id>',
+        'append input of any size in one transaction, which is committed at the end of the input. An earlier process with the same transactional id is fenced, and its open transaction is aborted',
+      )
+        .argParser(argumentOf)
+        .conflicts(['atomic', 'expect']),
+    )
+    .option(
+      '--timeout <duration>',
+      'how long to wait for a majority of the voters to confirm (default: 30s). With --transaction, how long the transaction may stay open (default: 60s)',
+      period,
+    )
+    .action((name: string, values: string[], options: AppendArguments) =>
+      (options.atomic || options.transaction !== undefined ? appendWhole : append)(name, values, options),
+    )
 }
 
 function defineRead(command: Command): Command {

@@ -9,6 +9,8 @@ export interface AppendArguments extends PlaceOptions, SourceOptions {
   partition?: number
   expect?: number | 'none'
   timeout?: number
+  atomic?: boolean
+  transaction?: string
 }
 
 export async function append(name: string, values: string[], options: AppendArguments): Promise<void> {
