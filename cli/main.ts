@@ -18,6 +18,11 @@ if (major < 22 || (major === 22 && minor < 18)) {
     setFlagsFromString('--minimum-invocations-after-ic-update=50')
     setFlagsFromString('--invocation-count-for-turbofan=30000')
   }
+  void start()
+}
+
+async function start(): Promise<void> {
+  if (process.argv[2] === 'up') (await import('./young-generation.ts')).holdYoungGeneration()
   module.enableCompileCache()
-  import('./program.ts').then(({ run }) => run(process.argv.slice(2)))
+  await (await import('./program.ts')).run(process.argv.slice(2))
 }

@@ -21,6 +21,7 @@ import { isBrokenPipe, note, paint, shellWord, tell, writeJson } from '../output
 import { isReadable, type KafkaServing, type Serving, type ServingOptions, serveAll, serving } from '../serve.ts'
 import { networkOptions } from '../shared-options.ts'
 import { aborted, started, stopSignal } from '../stop.ts'
+import { limitYoungGeneration } from '../young-generation.ts'
 
 const joinReportMs = 5_000
 /** Routine events, which `--quiet` hides. All other events report a problem. */
@@ -201,6 +202,7 @@ async function up(options: UpOptions): Promise<void> {
     const removed = Promise.withResolvers<void>()
     void follow(events, options.json === true, removed.resolve)
     void tellUnreached(peer, stop).catch(() => undefined)
+    limitYoungGeneration()
     await Promise.race([aborted(stop), removed.promise])
     await peer.drain()
   } finally {

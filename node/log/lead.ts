@@ -475,6 +475,8 @@ export class Lead {
     // The producer of a block has chosen whether to compress it.
     const batch = next.body.use((raw) => writer.seal(raw, next.count + 1, stamp(), { compresses: !hasBlocks }))
     this.#sealed++
+    this.#announceTimer?.cancel()
+    this.#announceTimer = undefined
     this.#announced = notes.committed
     this.#announcedRemoval = stored.contents.removal
     const keys = stored.hasKeyIndex && next.keys.some((key) => key !== undefined) ? next.keys : undefined

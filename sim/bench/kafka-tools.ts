@@ -18,10 +18,10 @@ const count = Number(text)
 const partitions = 3
 const latencyRecords = 3_000
 const workloads = [
-  { bytes: 100, records: 3_000_000, compression: 'none' },
-  { bytes: 1_024, records: 500_000, compression: 'none' },
-  { bytes: 100, records: 3_000_000, compression: 'zstd' },
-  { bytes: 1_024, records: 500_000, compression: 'zstd' },
+  { bytes: 100, records: 2_000_000, compression: 'none' },
+  { bytes: 1_024, records: 300_000, compression: 'none' },
+  { bytes: 100, records: 2_000_000, compression: 'zstd' },
+  { bytes: 1_024, records: 300_000, compression: 'zstd' },
 ]
 const kafkaSettings = [
   `offsets.topic.replication.factor=${count}`,
