@@ -1,11 +1,12 @@
 /**
  * The in-memory index of one feed within a log. It maps each batch number (`seq`) to the batch's row in the log's
- * `Rows` table, at about 4 bytes per batch, and tracks the feed's newest head.
+ * `Rows` table, and tracks the feed's newest head.
  */
 import assert from 'node:assert/strict'
 import { limits } from '../limits.ts'
 import type { FeedId, PeerId } from '../types.ts'
 import type { Head, SignedHead } from '../wire/head.ts'
+import { PackedList } from './packed-list.ts'
 import { SparseRows } from './sparse-rows.ts'
 import type { FeedRange, Hole } from './topic-log.ts'
 
@@ -33,7 +34,7 @@ export class FeedIndex implements FeedRange {
   #repairWaitMs = 0
   #start: number
   /** Entry `seq - #start` holds the batch's row plus 1, or 0 if the batch is missing. */
-  #rows = new Uint32Array(1)
+  #rows = new PackedList()
   /** The rows of batches that remain below both `#start` and `floor`. Undefined for most feeds. */
   #sparse: SparseRows | undefined
 
@@ -74,18 +75,18 @@ export class FeedIndex implements FeedRange {
   row(seq: number): number | undefined {
     if (seq < this.#start) return this.#sparse?.get(seq)?.row
     if (seq > this.last) return undefined
-    const row = this.#rows[seq - this.#start] as number
+    const row = this.#rows.at(seq - this.#start) as number
     return row === 0 ? undefined : row - 1
   }
 
   seqOf(row: number): number | undefined {
-    const at = this.#rows.subarray(0, this.last + 1 - this.#start).indexOf(row + 1)
+    const at = this.#rows.findIndex((held) => held === row + 1)
     return at < 0 ? this.#sparse?.entries.find((entry) => entry.row === row)?.seq : at + this.#start
   }
 
   hasRow(isWanted: (row: number) => boolean): boolean {
     if (this.#sparse?.entries.some(({ row }) => row !== undefined && isWanted(row))) return true
-    return this.#rows.subarray(0, this.last + 1 - this.#start).some((held) => held > 0 && isWanted(held - 1))
+    return this.#rows.findIndex((held) => held > 0 && isWanted(held - 1)) >= 0
   }
 
   put(head: SignedHead, row: number): void {
@@ -98,27 +99,26 @@ export class FeedIndex implements FeedRange {
     if (seq < this.#start) this.#lowerStart(seq)
     if (seq > this.last) {
       this.missingCount += seq - this.last
-      this.#grow(seq + 1 - this.#start)
+      while (this.#rows.length <= seq - this.#start) this.#rows.push(0)
       this.last = seq
       this.hash = head.hash.slice()
       this.nextIndex = head.fields.firstIndex + head.fields.count
     }
-    this.#rows[seq - this.#start] = row + 1
+    this.#rows.set(seq - this.#start, row + 1)
     this.missingCount--
   }
 
   /** Adds the next batch without its head. `hash` and `nextIndex` are stale until `put` adds a later batch. */
   appendRow(row: number): void {
-    this.#grow(this.last + 2 - this.#start)
     this.last++
-    this.#rows[this.last - this.#start] = row + 1
+    this.#rows.push(row + 1)
   }
 
   forEachIn(begin: number, end: number, tell: (row: number, seq: number) => void): void {
     for (const { seq, row } of this.#sparse?.entries ?? [])
       if (row !== undefined && row >= begin && row < end) tell(row, seq)
     for (let i = 0; i <= this.last - this.#start; i++) {
-      const row = (this.#rows[i] as number) - 1
+      const row = (this.#rows.at(i) as number) - 1
       if (row >= begin && row < end) tell(row, this.#start + i)
     }
   }
@@ -133,7 +133,7 @@ export class FeedIndex implements FeedRange {
     this.nextIndex = firstIndex
     this.missingCount = 0
     this.#start = seq
-    this.#rows = new Uint32Array(1)
+    this.#rows = new PackedList()
   }
 
   /**
@@ -159,7 +159,7 @@ export class FeedIndex implements FeedRange {
       if (row !== undefined || seq >= this.floor) sparse.set(seq, row)
     }
     this.#sparse = sparse
-    this.#rows = this.#rows.slice(end - this.#start)
+    this.#rows.dropFirst(end - this.#start)
     this.#start = end
     this.floor = Math.max(this.floor, floor)
   }
@@ -172,17 +172,14 @@ export class FeedIndex implements FeedRange {
       this.#sparse.set(seq, undefined)
       return
     }
-    this.#rows[seq - this.#start] = 0
+    this.#rows.set(seq - this.#start, 0)
     this.missingCount++
   }
 
   /** Maps every row through `rowOf`. A result of undefined removes the batch, which is allowed only below the floor. */
   renumberAll(rowOf: (row: number) => number | undefined): void {
     this.#sparse?.renumber(rowOf)
-    for (let i = 0; i <= this.last - this.#start; i++) {
-      const held = this.#rows[i] as number
-      if (held > 0) this.#rows[i] = (rowOf(held - 1) as number) + 1
-    }
+    this.#rows = this.#rows.map((held) => (held > 0 ? (rowOf(held - 1) as number) + 1 : 0))
   }
 
   renumber(from: number, by: number): void {
@@ -192,13 +189,12 @@ export class FeedIndex implements FeedRange {
   dropBefore(row: number): boolean {
     let floor = (this.#sparse?.entries.findLast((entry) => (entry.row ?? row) < row)?.seq ?? -1) + 1
     if (floor > 0) this.#sparse?.renumber((held) => (held < row ? undefined : held))
-    for (let i = 0; i <= this.last - this.#start; i++) {
-      const held = this.#rows[i] as number
-      if (held === 0 || held > row) continue
-      this.#rows[i] = 0
+    this.#rows = this.#rows.map((held, i) => {
+      if (held === 0 || held > row) return held
       this.missingCount++
       floor = this.#start + i + 1
-    }
+      return 0
+    })
     if (floor === 0) return false
     // Batches below the new floor are never fetched again, even though some may still be stored later in the log.
     this.raiseFloor(floor)
@@ -210,7 +206,7 @@ export class FeedIndex implements FeedRange {
     this.#sparse?.forgetMissing(floor)
     const from = this.#lowestHeld()
     this.missingCount -= from - this.#start
-    this.#rows = this.#rows.slice(from - this.#start)
+    this.#rows.dropFirst(from - this.#start)
     this.#start = from
   }
 
@@ -252,17 +248,10 @@ export class FeedIndex implements FeedRange {
   }
 
   #lowerStart(start: number): void {
-    const rows = new Uint32Array(this.last + 1 - start)
-    rows.set(this.#rows.subarray(0, this.last + 1 - this.#start), this.#start - start)
+    const rows = new PackedList()
+    for (let seq = start; seq <= this.last; seq++) rows.push(this.#rows.at(seq - this.#start) ?? 0)
     this.missingCount += this.#start - start
     this.#rows = rows
     this.#start = start
-  }
-
-  #grow(length: number): void {
-    if (length <= this.#rows.length) return
-    const old = this.#rows
-    this.#rows = new Uint32Array(Math.max(length, Math.ceil(old.length * 1.5)))
-    this.#rows.set(old)
   }
 }
