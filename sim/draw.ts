@@ -82,6 +82,7 @@ function drawLeases(random: Rng, hasCoordinator: boolean): { strain?: Strain } {
     logCompactBytesMin: random.pick([2, 16]) * KiB,
     logRemovalMsMin: random.pick([1_000, 10_000]),
     logBasePieceBytes: random.pick([0.5, 4, 512]) * KiB,
+    logCheckpointAfterBytes: random.pick([8, 64, 16_384]) * KiB,
     ...(hasCoordinator && { coordinatorSessionMs: 4_000, kafkaSessionMsMin: 4_000 }),
   }
   return { strain: { bounds } }

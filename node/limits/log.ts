@@ -95,6 +95,20 @@ export const logLimits = {
    * and stays behind.
    */
   logBaseBytesMax: 16_384 * MiB,
+  /**
+   * A replica writes a checkpoint after it has committed this much, so a start reads about this much of the log. Each
+   * batch counts as 4 KiB more than its size, for the fixed cost of a read.
+   */
+  logCheckpointAfterBytes: 16 * MiB,
+  /** A larger checkpoint is not written, and the next start reads the log from the previous checkpoint on. */
+  logCheckpointBytesMax: 64 * MiB,
+  /**
+   * The keys in a checkpoint, which is enough for 100,000 keys of 24 bytes. A partition with a larger key index gets no
+   * new checkpoints, because writing one would block the peer for too long.
+   */
+  logCheckpointKeyBytesMax: 4 * MiB,
+  /** The ranges in a partition's time index. Above the limit, ranges are merged, and a search reads more batches. */
+  logTimeRangesMax: 1_024,
   /** A log is compacted when its new records exceed both this size and the size that the last compaction left. */
   logCompactBytesMin: 2 * MiB,
   /** How long compaction keeps a tombstone (a record that deletes its key), so that all readers receive it. */

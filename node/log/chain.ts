@@ -3,6 +3,8 @@
  * which batch contains each offset. It does no IO: `stored-chain.ts` reports to it which batches are on disk. See
  * docs/architecture/logs.md, "The log".
  */
+
+import { PackedList, type StoredList } from '../store/packed-list.ts'
 import type { FeedId } from '../types.ts'
 import type { Opening } from './opening.ts'
 import { beginning, isLater, type Position } from './position.ts'
@@ -11,7 +13,7 @@ interface TermFeed {
   readonly feed: FeedId
   readonly opening: Opening
   /** The offset at which each batch of the feed starts. Batches that the base snapshot has replaced are not listed. */
-  readonly starts: number[]
+  readonly starts: PackedList
   /** The number of batches at the start of the feed that the base snapshot has replaced. */
   skipped: number
   /** The offset after the last batch. */
@@ -42,6 +44,11 @@ export interface ChainBase {
   readonly offset: number
 }
 
+/** The committed batches of one feed, in the form in which a checkpoint stores them. */
+export interface CommittedFeed extends Readonly<Omit<TermFeed, 'starts' | 'state'>> {
+  readonly starts: StoredList
+}
+
 export interface Place {
   readonly feed: FeedId
   readonly position: Position
@@ -69,7 +76,7 @@ export class Chain {
     if (base === undefined) return
     const { position, feed, opening, offset } = base
     const { term, seq } = position
-    this.#terms.set(term, { feed, opening, starts: [], skipped: seq, end: offset, state: 'complete' })
+    this.#terms.set(term, { feed, opening, starts: new PackedList(), skipped: seq, end: offset, state: 'complete' })
     this.#stretches.push({ term, offset, end: offset })
     this.#base = this.#held = this.#committed = position
   }
@@ -79,12 +86,44 @@ export class Chain {
     return this.#base
   }
 
+  /** Lists the feeds of the committed log after the base snapshot, oldest first. */
+  committedFeeds(): CommittedFeed[] {
+    const feeds: CommittedFeed[] = []
+    for (let last = this.#committed; last.term > 0 && last.term >= this.#base.term; ) {
+      const { feed, opening, starts, skipped } = this.#terms.get(last.term) as TermFeed
+      feeds.push({ feed, opening, skipped, starts: starts.packed(last.seq - skipped), end: this.endOf(last) })
+      last = opening.after
+    }
+    return feeds.reverse()
+  }
+
+  /**
+   * Fills a new chain with the result of `committedFeeds`. The base snapshot may have advanced since that call. Returns
+   * false if the feeds do not continue the snapshot.
+   */
+  resume(committed: readonly CommittedFeed[]): boolean {
+    const base = this.#base
+    const feeds = committed
+      .filter(({ opening }) => opening.term >= base.term)
+      .map((feed): TermFeed => ({ ...feed, starts: PackedList.from(feed.starts), state: 'complete' }))
+    const [first, last] = [feeds[0], feeds.at(-1)]
+    if (first === undefined || last === undefined || first.skipped > base.seq || lengthOf(first) < base.seq)
+      return false
+    if (base.term > 0 && first.feed !== this.feed(base.term)) return false
+    first.starts.dropFirst(base.seq - first.skipped)
+    first.skipped = base.seq
+    for (const feed of feeds) this.#terms.set(feed.opening.term, feed)
+    this.#recoveries = feeds.flatMap(({ opening }) => (opening.isRecovery ? [opening] : [])).reverse()
+    this.#held = { term: last.opening.term, seq: lengthOf(last) }
+    return this.commit(this.#held)
+  }
+
   /** Drops all batches up to and including `position`, which must be committed. */
   startAfter(position: Position): void {
     const { term, seq } = position
     const feed = this.#terms.get(term) as TermFeed
     const offset = this.endOf(position)
-    feed.starts.splice(0, seq - feed.skipped)
+    feed.starts.dropFirst(seq - feed.skipped)
     feed.skipped = seq
     for (const earlier of this.#terms.keys()) if (earlier < term) this.#terms.delete(earlier)
     this.#waiting = this.#waiting.filter(({ opening }) => opening.term > term)
@@ -147,7 +186,8 @@ export class Chain {
     if (known !== undefined) return known.feed === feed
     if (opening.term < this.#base.term) return false
     const { offset } = opening
-    const added: TermFeed = { feed, opening, starts: [offset], skipped: 0, end: offset, state: 'waiting' }
+    const starts = new PackedList([offset])
+    const added: TermFeed = { feed, opening, starts, skipped: 0, end: offset, state: 'waiting' }
     this.#terms.set(opening.term, added)
     if (opening.isRecovery) this.#recoveries = [opening, ...this.#recoveries].sort((a, b) => b.term - a.term)
     this.#waiting = this.#waiting.concat(added)
@@ -181,6 +221,16 @@ export class Chain {
     return undefined
   }
 
+  /**
+   * Whether a later leader has continued the log from a batch before `position`. A committed batch is discarded only by
+   * a forced recovery, or if all voters have lost the batch.
+   */
+  isDiscarded(position: Position): boolean {
+    for (const { opening, state } of this.#terms.values())
+      if (state !== 'refused' && opening.term > position.term && isLater(position, opening.after)) return true
+    return this.voidedBy(position) !== undefined
+  }
+
   /** Whether this replica has the whole log up to `position`. */
   has(position: Position): boolean {
     if (position.term === 0) return true
@@ -191,7 +241,7 @@ export class Chain {
   /** Returns the offset after the last record of the batch at this position. The replica must have that batch. */
   endOf({ term, seq }: Position): number {
     const feed = this.#terms.get(term)
-    return feed === undefined ? 0 : (feed.starts[seq - feed.skipped] ?? feed.end)
+    return feed === undefined ? 0 : (feed.starts.at(seq - feed.skipped) ?? feed.end)
   }
 
   /**
@@ -235,13 +285,8 @@ export class Chain {
     if (offset >= this.committedEnd || offset < (this.#stretches[0]?.offset ?? 0)) return undefined
     const { term } = lastWhere(this.#stretches, (stretch) => stretch.offset <= offset && stretch.end > stretch.offset)
     const { feed, starts, skipped } = this.#terms.get(term) as TermFeed
-    let [low, high] = [0, starts.length - 1]
-    while (low < high) {
-      const middle = Math.ceil((low + high) / 2)
-      if ((starts[middle] as number) <= offset) low = middle
-      else high = middle - 1
-    }
-    return { feed, position: { term, seq: skipped + low + 1 }, offset: starts[low] as number }
+    const index = starts.lastUpTo(offset)
+    return { feed, position: { term, seq: skipped + index + 1 }, offset: starts.at(index) as number }
   }
 
   /** Lists the batches after `from`, up to and including `to`, in log order. The replica must have all of them. */

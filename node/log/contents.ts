@@ -52,6 +52,9 @@ interface Undo {
   readonly number: number
 }
 
+/** What a key takes in a checkpoint, apart from its text. */
+const keyCostBytes = 16
+
 export class Contents {
   /** The maximum number of publishers to track. Above it, the publisher that appended least recently is dropped. */
   readonly #publishersMax: number
@@ -208,11 +211,12 @@ export class Contents {
     if (this.#keys.get(key) === offset) this.#keys.delete(key)
   }
 
-  /** Lists the sequence numbers and offsets of the records that publishers may still resend. */
-  known(): KnownRun[] {
+  /** Lists the sequence numbers and offsets of the records that publishers may still resend, up to `end`. */
+  known(end = this.#end): KnownRun[] {
     const runs: KnownRun[] = []
     for (const [publisher, numbers] of this.#publishers)
       for (const [number, offset] of numbers) {
+        if (offset >= end) continue
         const last = runs.at(-1)
         const isNext =
           last?.publisher === publisher && last.first + last.count === number && last.offset + last.count === offset
@@ -220,6 +224,24 @@ export class Contents {
         else runs.push({ publisher, first: number, count: 1, offset })
       }
     return runs
+  }
+
+  /**
+   * Lists the keys whose newest committed record is at or after `from`, in offset order. Returns undefined if the list
+   * would exceed `limits.logCheckpointKeyBytesMax`.
+   */
+  committedKeys(from: number): [key: string, offset: number][] | undefined {
+    const committed = new Map(this.#undo.toReversed().map(({ key, previous }) => [key, previous]))
+    const keys: [string, number][] = []
+    let bytes = 0
+    for (const [key, newest] of this.#keys) {
+      const offset = committed.has(key) ? committed.get(key) : newest
+      if (offset === undefined || offset < from) continue
+      bytes += key.length + keyCostBytes
+      if (bytes > limits.logCheckpointKeyBytesMax) return undefined
+      keys.push([key, offset])
+    }
+    return keys.sort((a, b) => a[1] - b[1])
   }
 
   /** Rolls back all uncommitted records, and any uncommitted advance of retention or compaction. */

@@ -16,6 +16,7 @@ import { BaseKeeper } from './base-keeper.ts'
 import { nothingRemoved, removesMore } from './batch-notes.ts'
 import { partOfRecords } from './block-part.ts'
 import { Campaign, type Promised, termsPerRecovery } from './campaign.ts'
+import { CheckpointKeeper } from './checkpoint-keeper.ts'
 import { type Append, Lead, type OnOutcomes } from './lead.ts'
 import { type LogPart, partsOf } from './log-part.ts'
 import { isMajority } from './majority.ts'
@@ -91,9 +92,10 @@ export class Partition {
   readonly #options: PartitionOptions
   #stored: StoredChain
   readonly #bases: BaseKeeper
+  readonly #checkpoints: CheckpointKeeper
   readonly #campaign: Campaign
 
-  readonly #off: () => void
+  #off: (() => void) | undefined
 
   #lead: Lead | undefined
   #leadSince = 0
@@ -118,6 +120,7 @@ export class Partition {
     this.#stored = this.#storedFrom(undefined)
     const onTaken = (base: Base) => this.#beginAt(base)
     this.#bases = new BaseKeeper({ topic, creator, hasKeyIndex, files, log, clock, send, others, onTaken })
+    this.#checkpoints = new CheckpointKeeper(files)
     this.#campaign = new Campaign(options, {
       stored: () => this.#stored,
       isLeading: () => this.isLeading,
@@ -128,7 +131,6 @@ export class Partition {
       stepDown: () => this.#stepDown(),
       onHeld: (held) => this.#onHeld(options.me, held, false),
     })
-    this.#off = log.onChange(() => this.#readInBackground())
   }
 
   #storedFrom(base: Base | undefined): StoredChain {
@@ -148,9 +150,12 @@ export class Partition {
     this.#readInBackground()
   }
 
-  /** Loads the base snapshot and the log from disk. */
+  /** Loads the base snapshot, the checkpoint and the rest of the log from disk. */
   async open(): Promise<void> {
-    this.#stored = this.#storedFrom(await this.#bases.load())
+    const base = await this.#bases.load()
+    this.#stored = await this.#checkpoints.open(() => this.#storedFrom(base))
+    // Listen only now, because a batch that arrived earlier would have started a read of the whole log.
+    this.#off = this.#options.log.onChange(() => this.#readInBackground())
     await this.#read()
     if (this.#campaign.noteDamage()) await this.#campaign.savePromise()
     this.#campaign.reportHeld()
@@ -404,6 +409,7 @@ export class Partition {
     if (this.#lead !== undefined) this.#tickAsLeader(this.#lead)
     else this.#campaign.tickAsFollower()
     this.#bases.tick(this.#stored)
+    this.#checkpoints.tick(this.#stored)
     this.#retain()
   }
 
@@ -425,11 +431,12 @@ export class Partition {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#off()
+    this.#off?.()
     this.#stepDown()
     await this.#reading?.catch(() => undefined)
     await this.#campaign.saving.catch(() => undefined)
     await this.#bases.idle()
+    await this.#checkpoints.close(this.#stored)
   }
 
   #electors(): ReplicaId[] {

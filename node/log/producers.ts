@@ -60,10 +60,11 @@ export class Producers {
   /** For each producer with an open transaction, the transaction's first offset. Ordered by that offset. */
   readonly #open = new Map<number, number>()
   /** Ordered by `last`. */
-  #aborted: AbortedRange[] = []
+  #aborted: AbortedRange[]
   #hasForgotten = false
 
-  constructor(base?: ProducersBase) {
+  constructor(base?: ProducersBase, aborted: readonly AbortedRange[] = []) {
+    this.#aborted = [...aborted]
     if (base === undefined) return
     this.#hasForgotten = base.hasForgotten
     for (const state of base.states) this.#committed.set(state.producer, state)
@@ -73,6 +74,10 @@ export class Producers {
 
   get base(): ProducersBase {
     return { states: [...this.#committed.values()], hasForgotten: this.#hasForgotten }
+  }
+
+  get aborted(): readonly AbortedRange[] {
+    return this.#aborted
   }
 
   /** The first offset of the oldest open transaction, or undefined if no transaction is open. */

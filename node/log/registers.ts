@@ -17,6 +17,8 @@ export interface RegisterChange extends Register {
 export class Registers {
   readonly #committed = new Map<string, Register>()
   #committedVersion = 0
+  /** The register that the last committed change has set or deleted. */
+  #committedName = ''
   /** The uncommitted changes, oldest first. */
   #changes: RegisterChange[] = []
 
@@ -40,6 +42,14 @@ export class Registers {
     return this.#committed.keys()
   }
 
+  /** Returns the changes that rebuild the committed registers and the version counter, ordered by version. */
+  committedChanges(): RegisterChange[] {
+    const changes = [...this.#committed].map(([name, register]) => ({ name, ...register }))
+    const [name, version] = [this.#committedName, this.#committedVersion]
+    if (version > 0 && !this.#committed.has(name)) changes.push({ name, version, value: new Uint8Array(0) })
+    return changes.sort((a, b) => a.version - b.version)
+  }
+
   /** Adds an uncommitted change and returns it. The caller must write the change into a batch. */
   set(name: string, value: Uint8Array): RegisterChange {
     const change = { name, value: value.slice(), version: this.#last + 1 }
@@ -57,6 +67,7 @@ export class Registers {
     for (const { name, version, value } of changes) {
       if (version <= this.#committedVersion) continue
       this.#committedVersion = version
+      this.#committedName = name
       // Copy the value, because it may share the batch's buffer and would then keep the whole batch in memory.
       if (value.length > 0) this.#committed.set(name, { version, value: value.slice() })
       else this.#committed.delete(name)

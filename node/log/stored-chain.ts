@@ -10,9 +10,10 @@ import { blockHeaderOf, recordsOfBlock } from '../wire/block.ts'
 import { WireError } from '../wire/error.ts'
 import type { Batch } from '../wire/head.ts'
 import { type Base, openingOf } from './base.ts'
-import { type BatchNotes, decodeNotes, type Removal, removesMore } from './batch-notes.ts'
+import { type BatchNotes, decodeNotes, nothingRemoved, type Removal, removesMore } from './batch-notes.ts'
 import { keyTextOf } from './block-part.ts'
 import { Chain } from './chain.ts'
+import type { Checkpoint } from './checkpoint.ts'
 import { type ContentBatch, Contents, type DescribedBlock } from './contents.ts'
 import { isElected, isFounder, type Opening } from './opening.ts'
 import { beginning, latest, type Position } from './position.ts'
@@ -65,12 +66,15 @@ interface Uncommitted extends ContentBatch {
   readonly timeMax: number
 }
 
+/** Reading a batch takes about as long as reading this many more bytes. */
+const readCostBytes = 4096
+
 export class StoredChain {
   readonly chain: Chain
-  readonly contents: Contents
-  readonly registers = new Registers()
-  readonly producers: Producers
-  readonly times = new TimeIndex()
+  contents: Contents
+  registers = new Registers()
+  producers: Producers
+  times = new TimeIndex()
   /** Whether the log has, or once had, blocks. Earlier versions cannot read such a log. */
   hasBlocks: boolean
   /** For each producer with an open transaction, the keys that the key index gains if the transaction commits. */
@@ -88,6 +92,11 @@ export class StoredChain {
   readonly #announcedCommits = new Map<number, Position>()
 
   #lacksRemoved = false
+  /** The cost of the batches that were read since the last commit. */
+  #readBytes = 0
+  #bytesSinceCheckpoint = 0
+  /** Whether a leader has discarded batches that this replica had already committed and applied. */
+  #hasDiscarded = false
 
   constructor(options: StoredChainOptions) {
     this.#options = options
@@ -123,6 +132,74 @@ export class StoredChain {
     // part may be the end of an older feed. The store cannot detect that, because it notices a gap only when it has a
     // later batch of the same feed.
     return this.#lacksRemoved || (this.chain.newest?.term ?? 0) > this.chain.held.term
+  }
+
+  /** About how much a start would read beyond the last checkpoint. */
+  get bytesSinceCheckpoint(): number {
+    return this.#bytesSinceCheckpoint
+  }
+
+  /**
+   * Returns the committed state, and resets `bytesSinceCheckpoint`. Returns undefined if the state does not qualify for
+   * a checkpoint.
+   */
+  checkpoint(): Checkpoint | undefined {
+    const { chain, contents, producers } = this
+    const { committed: position, committedEnd: offset } = chain
+    this.#bytesSinceCheckpoint = 0
+    if (this.#hasDiscarded || position.term === 0 || chain.isDiscarded(position)) return undefined
+    const keys = contents.committedKeys(chain.endOf(chain.base))
+    if (keys === undefined) return undefined
+    const openKeys = [...this.#openKeys].map(([producer, open]) => [producer, [...open]] as const)
+    const state = {
+      position,
+      feed: chain.feed(position.term) as FeedId,
+      offset,
+      removal: contents.removal,
+      known: contents.known(offset),
+      registers: this.registers.committedChanges(),
+      ...(this.hasBlocks && { producers: producers.base }),
+    }
+    return {
+      state,
+      feeds: chain.committedFeeds(),
+      aborted: producers.aborted,
+      times: this.times.stored,
+      keys,
+      openKeys,
+    }
+  }
+
+  /**
+   * Takes the committed state from a checkpoint. Call this before `read`. Returns false if the checkpoint does not
+   * continue the base snapshot, or covers a batch that the store lacks. This object must then be discarded.
+   */
+  resume({ state, feeds, aborted, times, keys, openKeys }: Checkpoint): boolean {
+    const { chain } = this
+    const { log, publishersMax, base } = this.#options
+    if (!chain.resume(feeds)) return false
+    for (const { feed, opening } of feeds) {
+      const { term } = opening
+      if (term < chain.base.term) continue
+      this.#terms.set(feed, term)
+      for (let seq = term === chain.base.term ? chain.base.seq + 1 : 1; seq <= chain.lengthOf(term); seq++)
+        if (log.offsetOf(feed, seq) === undefined) return false
+    }
+    const baseEnd = chain.endOf(chain.base)
+    const later = new Map(keys.filter(([, offset]) => offset >= baseEnd))
+    const allKeys = new Map([...[...(base?.keys ?? [])].filter(([key]) => !later.has(key)), ...later])
+    this.contents = new Contents(publishersMax, { ...state, removal: nothingRemoved, keys: allKeys })
+    // The base snapshot can know of a later removal than the checkpoint does.
+    for (const removal of [state.removal, base?.removal ?? nothingRemoved]) this.contents.settleRemoval(removal)
+    for (const [producer, open] of openKeys) this.#openKeys.set(producer, new Map(open))
+    this.registers = new Registers()
+    this.registers.commit(state.registers)
+    this.producers = new Producers(state.producers, aborted)
+    this.producers.startAt(baseEnd)
+    this.times = new TimeIndex(times)
+    this.times.startAt(baseEnd)
+    this.hasBlocks ||= state.producers !== undefined
+    return true
   }
 
   /**
@@ -243,6 +320,7 @@ export class StoredChain {
     if (term === undefined) return false
     const records = blocks?.reduce((sum, { header }) => sum + header.span, 0) ?? fields.count - 1
     this.hasBlocks ||= blocks !== undefined
+    this.#readBytes += fields.bodyBytes + readCostBytes
     if (fields.seq > 1) {
       if (records > 0 || changes.length > 0 || removesMore(removal, this.contents.removal))
         this.#uncommitted.set(`${term}:${fields.seq}`, {
@@ -287,7 +365,12 @@ export class StoredChain {
       this.#uncommitted.delete(`${term}:${seq}`)
     }
     contents.settle(chain.committedEnd)
-    if (chain.committed.term > before.term) this.#forgetVoid()
+    this.#bytesSinceCheckpoint += this.#readBytes
+    this.#readBytes = 0
+    if (chain.committed.term > before.term) {
+      this.#forgetVoid()
+      this.#hasDiscarded ||= chain.isDiscarded(before)
+    }
     return true
   }
 

@@ -31,6 +31,7 @@ Object.assign(limits, {
   logRetainMs: 50,
   logCompactBytesMin: 10,
   logBasePieceBytes: 30,
+  logCheckpointAfterBytes: 8_192,
 })
 
 /** `only`: the kinds of faults. */
