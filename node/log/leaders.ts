@@ -70,7 +70,13 @@ export class Leaders {
       if (this.#options.isThere(leader) && this.#options.remotes()?.send(leader, topic, { type: 'ask' })) return
       friends.reach(peerOf(leader))
     }
-    for (const peer of presence.carriersOf(topic).slice(0, limits.carrierFriendsMin)) {
+    // A peer can store a partition's batches without having a replica open, and such a peer does not respond. So ask
+    // the last known voters too, and other carriers each time.
+    const voters = (this.remoteViews.get(topic)?.voters ?? []).map(peerOf)
+    const carriers = presence.carriersOf(topic)
+    const first = Math.floor(this.#options.clock.now() / limits.logTickMs) % Math.max(1, carriers.length)
+    const some = [...carriers.slice(first), ...carriers.slice(0, first)].slice(0, limits.carrierFriendsMin)
+    for (const peer of new Set([...voters, ...some])) {
       const replica = this.#options.remotes()?.replicaOf(peer)
       if (replica === undefined || !this.#options.remotes()?.send(replica, topic, { type: 'ask' })) friends.reach(peer)
     }
