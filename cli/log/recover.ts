@@ -47,7 +47,11 @@ async function allLogs(peer: Peer): Promise<string[]> {
         throw error
       },
     )
-  return [...(await peer.logs()).map((log) => log.name), ...(exists ? [coordinator] : [])]
+  // After clusters have merged, the log of a superseded coordinator remains until its state has been taken over.
+  const superseded = (await peer.shortfalls())
+    .map(({ name }) => name)
+    .filter((name) => name.startsWith(`${coordinator}@`))
+  return [...(await peer.logs()).map((log) => log.name), ...(exists ? [coordinator, ...superseded] : [])]
 }
 
 function describe({ log, partition, end, missing }: Stuck, members: readonly Member[]): string {

@@ -24,6 +24,14 @@ export const coordinatorLimits = {
   coordinatorBeatSoonMs: 250,
   /** How long a peer waits for the coordinator. It allows for an election, and is below the timeouts of clients. */
   coordinatorCallMs: 12 * second,
+  /**
+   * After clusters have merged, how long requests about offsets and transactions wait for the state of the superseded
+   * coordinator. It allows for an election in that coordinator's log (guess).
+   */
+  coordinatorTakeoverMs: 10 * second,
+  /** That state is sent in pages, which end at this number of records or after this size. */
+  coordinatorPageRecordsMax: 2_000,
+  coordinatorPageBytes: 1 * MiB,
   /** The default timeout of a transaction in the JavaScript API. Kafka's producers have the same default. */
   transactionMs: 60 * second,
   /** A transaction begins another block at this size. Kafka's producers limit their requests to the same size. */

@@ -270,9 +270,9 @@ export class PublicLog<T> implements Log<T> {
     await this.#logs.bindings.unbind(await this.#find(), destination)
   }
 
-  /** The coordinator's log allows only `status` and `recover`. */
+  /** A coordinator's log, even a superseded one, allows only `status` and `recover`. */
   #refuseCoordinator(): void {
-    if (this.name === coordinatorLog) parseTopic(this.name)
+    if (this.name.startsWith(coordinatorLog)) parseTopic(coordinatorLog)
   }
 
   #requireKeyIndex({ keyIndex }: LogEntry, option: string): void {

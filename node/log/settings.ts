@@ -93,7 +93,7 @@ export interface CheckedLogOptions {
 /** Throws `InvalidTopic` if the name is invalid, and `InvalidOption` if an option is invalid. */
 export function checkLogOptions(name: string, options: object): CheckedLogOptions {
   const [base = ''] = String(name).split('@')
-  if (name !== coordinatorLog) parseTopic(base)
+  if (base !== coordinatorLog) parseTopic(base)
   const { partitions, replicas }: LogOptions = options
   const isGiven = partitions !== undefined || replicas !== undefined
   const { codec, retention, compact, ...settings } = checkOptions(logOptions, options)

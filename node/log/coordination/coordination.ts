@@ -6,8 +6,9 @@
  * - `state.ts` has the operations, and `journal.ts` stores their changes.
  * - `classic-group.ts` and `assigned-group.ts` are the two kinds of group, and `offsets.ts` has their offsets.
  * - `transactions.ts` commits and aborts transactions.
+ * - `takeover.ts` merges two coordinators when their clusters meet.
  */
-import { GrapevineError } from '../../errors.ts'
+import { GrapevineError, isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { TopicName } from '../../types.ts'
 import { NamePattern } from '../../wire/name-pattern.ts'
@@ -22,15 +23,18 @@ import { Journal } from './journal.ts'
 import { placeOf } from './member.ts'
 import { type CoordinatorRefusal, CoordinatorRefused, refuse } from './refusal.ts'
 import { CoordinatorState, type StateParts } from './state.ts'
+import { Handover, handoverCall, isSuperseded, sealKey, Takeover } from './takeover.ts'
 
-export type Operation = Exclude<keyof CoordinatorState, 'tick'>
+export type Operation = Exclude<keyof CoordinatorState, 'tick' | 'adopt'>
 export type RequestOf<O extends Operation> = Parameters<CoordinatorState[O]>[0]
 export type AnswerOf<O extends Operation> = Awaited<ReturnType<CoordinatorState[O]>>
 
 type Outcome = { answer: unknown } | { refusal: CoordinatorRefusal }
 
 interface Running {
+  readonly partition: Partition
   readonly journal: Journal
+  readonly takeover: Takeover
   readonly loading: Promise<CoordinatorState | undefined>
   state?: CoordinatorState | undefined
 }
@@ -41,6 +45,15 @@ const operationCall: LeaderCall<{ operation: Operation; request: unknown }, Outc
  * them for a few seconds, which does no harm: the next change or commit fails.
  */
 const unconfirmed: readonly Operation[] = ['heartbeat', 'beat', 'addPartitions', 'groupsOn']
+/** These operations wait for a takeover, because they depend on the superseded coordinator's state. */
+const afterTakeover: readonly Operation[] = [
+  'offsets',
+  'commit',
+  'startProducer',
+  'addPartitions',
+  'commitInTransaction',
+  'endTransaction',
+]
 
 /** Returns the name under which the coordinator knows a group or a transactional id. */
 export function coordinatedNameOf(namespace: string, name: string): string {
@@ -55,6 +68,12 @@ export class Coordination {
   constructor(logs: Logs) {
     this.#logs = logs
     logs.calls.serve(operationCall, (partition, { operation, request }) => this.#run(partition, operation, request))
+    const handover = new Handover(() => this.#newPublisher())
+    logs.calls.serve(handoverCall, (partition, { from }) => {
+      if (!isSuperseded(logs, logs.entries.ofTopic(partition.topic))) return undefined
+      if (this.#running?.partition === partition) this.#stop()
+      return handover.page(partition, from)
+    })
   }
 
   /** Whether any peer has ever used the coordinator. */
@@ -81,7 +100,14 @@ export class Coordination {
     request: RequestOf<O>,
     timeoutMs: number = limits.coordinatorCallMs,
   ): Promise<AnswerOf<O>> {
-    const outcome = await this.#logs.calls.ask(await this.open(), operationCall, { operation, request }, timeoutMs)
+    const { calls, steady } = this.#logs
+    const topic = await this.open()
+    const endsAt = steady.now() + timeoutMs
+    const outcome = await calls.ask(topic, operationCall, { operation, request }, timeoutMs).catch((error) => {
+      // A coordinator's log is deleted only after another coordinator has taken over.
+      if (!isError(error, 'NoLog')) throw error
+    })
+    if (outcome === undefined) return this.ask(operation, request, endsAt - steady.now())
     return 'refusal' in outcome ? refuse(outcome.refusal) : (outcome.answer as AnswerOf<O>)
   }
 
@@ -95,15 +121,32 @@ export class Coordination {
   tick(): void {
     const entry = this.#logs.entries.find(logName)
     const partition = entry && this.#logs.partition(logTopicOf(entry.id, 0))
-    if (partition?.isLeading) this.#runningOn(partition).state?.tick()
-    else this.#running = undefined
+    if (!partition?.isLeading) {
+      this.#stop()
+      return
+    }
+    const { state, takeover } = this.#runningOn(partition)
+    state?.tick()
+    if (state !== undefined) takeover.look()
+  }
+
+  /** Closes the journal, so that an operation that is still waiting cannot change a superseded coordinator's state. */
+  #stop(): void {
+    this.#running?.journal.close()
+    this.#running = undefined
+  }
+
+  #newPublisher(): string {
+    return Buffer.from(this.#logs.random.bytes(8)).toString('hex')
   }
 
   async #run(partition: Partition, operation: Operation, request: unknown): Promise<Outcome | undefined> {
     if (this.#logs.entries.ofTopic(partition.topic) !== this.#logs.entries.find(logName)) return undefined
-    const { journal, loading } = this.#runningOn(partition)
+    const { journal, loading, takeover } = this.#runningOn(partition)
     const state = await loading
     if (state === undefined || !journal.isCurrent || typeof state[operation] !== 'function') return undefined
+    takeover.look()
+    if (afterTakeover.includes(operation) && takeover.isAwaited) return undefined
     let outcome: Outcome
     try {
       outcome = { answer: await state[operation](request as never) }
@@ -116,15 +159,19 @@ export class Coordination {
   }
 
   #runningOn(partition: Partition): Running {
-    if (this.#running?.journal.isCurrent) return this.#running
-    const journal = new Journal(partition, Buffer.from(this.#logs.random.bytes(8)).toString('hex'))
+    if (this.#running?.partition === partition && this.#running.journal.isCurrent) return this.#running
+    this.#stop()
+    const journal = new Journal(partition, this.#newPublisher())
+    const takeover = new Takeover(this.#logs, journal, (records, log) => running.state?.adopt(records, log))
     const load = async () => {
       const records = await journal.load().catch(() => undefined)
+      // The log is superseded, although this peer has not learned of the older log yet.
+      if (records?.has(sealKey)) return undefined
       running.state = records && new CoordinatorState(this.#stateParts(), journal, records)
       if (records === undefined && this.#running === running) this.#running = undefined
       return running.state
     }
-    const running: Running = { journal, loading: load() }
+    const running: Running = { partition, journal, takeover, loading: load() }
     this.#running = running
     return running
   }

@@ -7,6 +7,8 @@ import type { Partition } from '../partition.ts'
 /** A value of undefined deletes the key. */
 export type Change = readonly [key: string, value: object | undefined]
 
+export type JournalRecord = readonly [key: string, value: unknown]
+
 export class Journal {
   readonly #partition: Partition
   readonly #leadership: object | undefined
@@ -22,9 +24,14 @@ export class Journal {
     this.#publisher = publisher
   }
 
-  /** False once the leadership has ended or a write has failed. The state in memory must then be discarded. */
+  /** False once the leadership has ended, a write has failed, or `close` was called. The state is then invalid. */
   get isCurrent(): boolean {
     return !this.#hasFailed && this.#partition.leadership === this.#leadership
+  }
+
+  /** Ignores all later writes. */
+  close(): void {
+    this.#hasFailed = true
   }
 
   /** Whether some changes are not committed yet. */

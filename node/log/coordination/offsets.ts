@@ -12,7 +12,7 @@ export interface CommittedOffset {
   readonly metadata: string
 }
 
-interface StoredOffset extends CommittedOffset {
+export interface StoredOffset extends CommittedOffset {
   readonly group: string
   /** The time of the commit. */
   readonly time: number
@@ -46,6 +46,12 @@ export class Offsets {
       this.#set(stored)
       return [keyOf(group, partition), stored]
     })
+  }
+
+  /** Takes over another coordinator's offset. Of two offsets, the lower one skips no records. */
+  adopt({ group, ...other }: StoredOffset, time: number): Change[] {
+    const own = this.of(group).get(other.partition)
+    return own !== undefined && own.offset <= other.offset ? [] : this.commit(group, [other], time)
   }
 
   remove(group: string, isRemoved: (offset: StoredOffset) => boolean): Change[] {

@@ -21,10 +21,10 @@ import {
   type Synced,
   type SyncRequest,
 } from './classic-group.ts'
-import type { Journal } from './journal.ts'
+import type { Journal, JournalRecord } from './journal.ts'
 import { type MemberRef, type PartitionKey, placeOf } from './member.ts'
-import { type CommittedOffset, Offsets, offsetPrefix } from './offsets.ts'
-import { refuse } from './refusal.ts'
+import { type CommittedOffset, Offsets, offsetPrefix, type StoredOffset } from './offsets.ts'
+import { CoordinatorRefused, refuse } from './refusal.ts'
 import {
   type ProducerRef,
   refOf,
@@ -217,6 +217,14 @@ export class CoordinatorState {
     return { transactions: all.map(({ offsets: _, ...rest }) => rest) }
   }
 
+  /** Takes over records from the journal of a superseded coordinator. `log` is the id of that coordinator's log. */
+  adopt(records: readonly JournalRecord[], log: string): void {
+    for (const [key, value] of records) {
+      if (key.startsWith(transactionPrefix)) this.#transactions.adopt(value as StoredTransaction, log)
+      else if (key.startsWith(offsetPrefix)) this.#adoptOffset(value as StoredOffset)
+    }
+  }
+
   /** Call this every `limits.logTickMs`. */
   tick(): void {
     for (const { group } of this.#groups.values()) if (!group.isEmpty) group.tick()
@@ -241,12 +249,28 @@ export class CoordinatorState {
     if (isUnused && isOld(0, limits.coordinatorSweepMs)) this.#forget(name)
   }
 
+  /** Drops the offset if the coordinator is full. */
+  #adoptOffset(other: StoredOffset): void {
+    try {
+      this.#makeRoom(other.group, [other])
+    } catch (error) {
+      if (error instanceof CoordinatorRefused) return
+      throw error
+    }
+    this.#journal.write(...this.#offsets.adopt(other, this.#parts.clock.now()))
+  }
+
   #checkCommit(name: string, member: MemberRef, offsets: readonly CommittedOffset[], isTransactional: boolean): void {
     const group = this.#groups.get(name)?.group
     if (group === undefined && member.generation >= 0) refuse('wrong-generation')
     group?.checkCommit(member, isTransactional)
+    this.#makeRoom(name, offsets)
+  }
+
+  /** Creates the group if necessary. Throws if the group or the offsets would exceed a limit. */
+  #makeRoom(name: string, offsets: readonly CommittedOffset[]): void {
     this.#offsets.checkRoom(name, offsets)
-    if (group !== undefined) return
+    if (this.#groups.has(name)) return
     this.#classic(name)
     this.#save(name)
   }

@@ -151,6 +151,20 @@ export class Transactions {
     return next
   }
 
+  /**
+   * Takes over an id from the superseded coordinator whose log has the id `log`, and aborts the id's open transaction.
+   * If the id has another producer here, an unfinished transaction is ended under the id `ID@LOG`.
+   */
+  adopt(other: StoredTransaction, log: string): void {
+    const own = this.#all.get(other.id)
+    const id = own === undefined ? other.id : `${other.id}@${log}`
+    if (own?.producer === other.producer || this.#all.has(id)) return
+    // An unfinished transaction is exempt from the limit, because it would otherwise block readers for ever.
+    if (other.state === 'open') this.#end({ ...other, id }, { outcome: 'abort', raisesEpoch: true })
+    else if (other.state === 'ending') this.#finishSoon(this.#save({ ...other, id }))
+    else if (own === undefined && this.#all.size < limits.coordinatorTransactionsMax) this.#save(other)
+  }
+
   /** Aborts the transactions that have timed out, and retries the markers that have failed. */
   tick(): void {
     for (const known of this.#active.values()) {
