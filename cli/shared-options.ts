@@ -8,9 +8,9 @@ export const generalHeading = 'General options:'
 /** These commands run until they are stopped, so they wait for a peer that restarts. */
 const endlessCommands = new Set(['sub', 'consume', 'respond', 'read'])
 
-/** These commands, and their subcommands, take names of topics, queues, exchanges or logs. */
+/** These commands, and their subcommands, take names of topics, queues, exchanges, logs or transactions. */
 const namespacedCommands = new Set(
-  'pub sub consume request respond topic topics group groups queue exchange log'.split(' '),
+  'pub sub consume request respond topic topics group groups queue exchange log transaction'.split(' '),
 )
 /** A file of RabbitMQ definitions names its vhosts itself. */
 const definitionCommands = new Set(['import', 'export'])

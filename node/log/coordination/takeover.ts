@@ -84,7 +84,7 @@ export class Takeover {
     for (const entry of entries.all()) {
       if (!isSuperseded(this.#logs, entry) || this.#since.has(entry.id)) continue
       this.#since.set(entry.id, steady.now())
-      void this.#run(entry)
+      this.#run(entry).catch(() => undefined)
     }
   }
 
