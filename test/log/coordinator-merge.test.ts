@@ -4,7 +4,7 @@ import { on, withMesh } from '../claim/mesh.ts'
 import { codeOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { scopeOf } from './block-tools.ts'
-import { begin, valuesIn } from './transaction-tools.ts'
+import { begin, coordinatorAmong, valuesIn } from './transaction-tools.ts'
 
 const test = suite('log coordinator merge')
 const slow = { deadlineMs: 120_000 }
@@ -107,6 +107,39 @@ test(
       assert.is((await on(a, (peer) => peer.log(name).recover())).length, 1)
       await until(async () => (await offsetsOf(a, 'newer'))[0] === 7)
     }),
+  slow,
+)
+
+test(
+  'a decided transaction is committed in its last partition, even if a coordinator crashes during the takeover',
+  async () => {
+    for (const [seed, crashAfterMs] of [0, 100, 200, 300, 450].entries())
+      await withTwoClusters(async ({ world, older, newer, until, meet }) => {
+        const coordinator = await coordinatorAmong(newer)
+        const [a, voter] = newer.filter((host) => host !== coordinator)
+        // Find a log whose only voter is not needed for the commit, so that a crash can delay the marker.
+        let name = ''
+        await until(async () => {
+          name += 'x'
+          await on(voter, (peer) => peer.log(name, { replicas: 1 }).create())
+          await world.sleep(5_000)
+          return (await on(a, (peer) => peer.log(name).status())).state[0].leader === voter.peer.id
+        }, 120_000)
+        const decided = await begin(a, a.peer.producer('newer', { timeoutMs }), name, 'committed')
+        voter.crash('killed')
+        assert.is(await decided.commit(), 'none')
+        await meet(a)
+        await world.sleep(crashAfterMs)
+        const crashing = seed % 2 === 0 ? older : coordinator
+        crashing.crash('power')
+        await crashing.start()
+        await world.sleep(15_000)
+        await voter.start()
+        const reading = valuesIn(a, name)
+        const values = await Promise.race([reading, world.sleep(120_000)])
+        assert.equal(values, ['committed'], `crash after ${crashAfterMs} ms`)
+      }, seed + 1)
+  },
   slow,
 )
 
