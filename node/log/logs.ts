@@ -5,7 +5,7 @@
  *
  * - An append flows from `log.ts` (the public API) through `appender.ts` (retries) to `lead.ts` on the leader.
  * - `partition.ts` is one replica, `campaign.ts` runs its elections, and `stored-chain.ts` tracks its log.
- * - `remotes.ts` speaks `/grapevine/log/1`, `naming.ts` creates logs, and `group/` implements consumer groups.
+ * - `remotes.ts` speaks `/grapevine/log/1`, `creation.ts` creates logs, and `group/` implements consumer groups.
  */
 import type { Claims } from '../claim/claims.ts'
 import { closedError, GrapevineError } from '../errors.ts'
@@ -15,13 +15,12 @@ import type { Host } from '../host/host.ts'
 import { limits } from '../limits.ts'
 import type { Calls } from '../members/calls.ts'
 import type { Members } from '../members/members.ts'
-import type { Clock, Random, StateDb, Timer } from '../ports.ts'
+import type { Clock, Random, Timer } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { RedriveParts } from '../queue/redrive.ts'
 import type { Entry } from '../registry/entry.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { StoredSettings, TopicRegistry } from '../registry/topics.ts'
-import { synced } from '../store/feed-state.ts'
 import type { Store } from '../store/store.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { Sync } from '../sync/sync.ts'
@@ -37,12 +36,11 @@ import { Appender, noMajority } from './appender.ts'
 import { LogBindings, type LogBindingsOptions } from './binding/bindings.ts'
 import { Blocks } from './blocks.ts'
 import { Coordination } from './coordination/coordination.ts'
+import { Creation } from './creation.ts'
 import { founderOf, LogEntries, type LogEntry, partitionOf, settingsNameOf, topicsOf } from './entries.ts'
 import { CoordinatedGroups } from './group/coordinated.ts'
-import { Coordinator } from './group/coordinator.ts'
 import { GroupEvents } from './group/events.ts'
 import type { LogMember } from './group/member.ts'
-import { forgetGrowth, type GrowthParts, grow } from './growth.ts'
 import type { Append } from './lead.ts'
 import { LeaderCalls } from './leader-calls.ts'
 import { Leaders } from './leaders.ts'
@@ -51,25 +49,17 @@ import { isMajority } from './majority.ts'
 import type { AppendOutcome, LogMessage, RegisterRequest } from './message.ts'
 import { Naming } from './naming.ts'
 import { Pacing } from './pacing.ts'
-import { Partition, type Promised } from './partition.ts'
-import { beginning } from './position.ts'
+import { Partition } from './partition.ts'
 import { Reads } from './reads.ts'
 import { Recovery } from './recovery.ts'
-import { type RegisterAnswer, RegisterRequests } from './register-requests.ts'
-import type { Register } from './registers.ts'
+import type { RegisterAnswer } from './register-requests.ts'
+import { RegisterService } from './register-service.ts'
 import { Remotes } from './remotes.ts'
 import { peerOf, type ReplicaId, replicaIdOf } from './replica-id.ts'
+import { baseFilesOf, folderIdOf, readPromise, removeState, savedPartitions, savePromise } from './replica-state.ts'
 import { appendOf, requestOf } from './requests.ts'
-import {
-  type CheckedLogOptions,
-  changedKeeping,
-  checkKeySettings,
-  checkLogOptions,
-  type LogChange,
-  logConflict,
-} from './settings.ts'
+import { type CheckedLogOptions, changedKeeping, checkLogOptions, type LogChange } from './settings.ts'
 import { statusOf } from './status.ts'
-import type { BaseFiles } from './stored-base.ts'
 import type { PartitionView } from './views.ts'
 import { VoterChoice } from './voter-choice.ts'
 import { Waits } from './waits.ts'
@@ -108,16 +98,8 @@ export interface LogsOptions {
   onMisbehaved(peer: PeerId, reason: string): void
 }
 
-const folderKey = 'log/folder'
-const promisePrefix = 'log/promised/'
-const basePrefix = 'log/base/'
 const fetchMs = 1_000
 const closeGraceMs = 500
-/**
- * A reserved request id, which tells a peer that a group's member list has changed. The leader sends this id in an
- * unsolicited `registered` response. The ids of real requests start at 1.
- */
-const membersChanged = 0
 
 export class Logs {
   readonly #options: LogsOptions
@@ -130,8 +112,7 @@ export class Logs {
   readonly #listeners = new Map<TopicName, Set<() => void>>()
 
   readonly #leaders: Leaders
-  readonly #registerRequests: RegisterRequests
-  readonly #coordinator: Coordinator
+  readonly #registers: RegisterService
   /** The group members that run in this process. */
   readonly members = new Set<LogMember>()
   readonly groupEvents = new GroupEvents()
@@ -140,6 +121,7 @@ export class Logs {
   readonly #fetching = new Set<TopicName>()
   readonly #voterChoice: VoterChoice
   readonly #waits: Waits
+  readonly #creation: Creation
   readonly naming: Naming
   readonly reads: Reads
   readonly recovery: Recovery
@@ -167,10 +149,12 @@ export class Logs {
       waits,
       me: () => this.me,
       isThere: (replica: ReplicaId) => this.isThere(replica),
+      remotes: () => this.#remotes,
     }
     const newId = () => Buffer.from(random.bytes(8)).toString('hex')
     this.naming = new Naming({ ...shared, newId, now: () => clock.now() })
-    this.#voterChoice = new VoterChoice({ ...shared, hasDisk: !options.isMemory, remotes: () => this.#remotes })
+    this.#voterChoice = new VoterChoice({ ...shared, hasDisk: !options.isMemory })
+    this.#creation = new Creation(this, { ...shared, desiredVoters: (...given) => this.#desiredVoters(...given) })
     this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.open(topic) })
     this.reads = new Reads({
       ...shared,
@@ -185,13 +169,7 @@ export class Logs {
     this.#leaders = new Leaders({
       ...shared,
       partition: (topic) => this.#partitions.get(topic),
-      remotes: () => this.#remotes,
       onChange: (topic) => this.#changed(topic),
-    })
-    this.#registerRequests = new RegisterRequests({
-      clock: options.clock,
-      send: (topic, id, request) => this.#sendRegister(topic, id, request),
-      lateError: (topic) => this.#noMajority(topic),
     })
     this.calls = new LeaderCalls({
       clock: options.host.clock,
@@ -207,32 +185,17 @@ export class Logs {
     this.blocks = new Blocks(this)
     this.coordination = new Coordination(this)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
-    this.#coordinator = new Coordinator({
-      clock: options.host.clock,
-      committed: (topic, name) => this.#partitions.get(topic)?.stored.registers.committed(name),
-      termOf: (topic) => {
-        const partition = this.#partitions.get(topic)
-        return partition?.isOpeningCommitted ? partition.term : undefined
-      },
-      partitionsOf: (topic) => this.entries.ofTopic(topic)?.partitions ?? 0,
-      set: (topic, name, expect, value) => this.setRegister(topic, { name, expect, value }),
-      silentMs: (peer) => this.#remotes?.silentMs(peer),
-      onChanged: (topic, peers) => {
-        for (const peer of peers) {
-          const replica = this.#remotes?.replicaOf(peer)
-          if (replica === undefined) this.#onMembersChanged(topic)
-          else this.#remotes?.send(replica, topic, { type: 'registered', id: membersChanged, register: undefined })
-        }
-      },
+    this.#registers = new RegisterService(this, {
+      ...shared,
+      leaders: this.#leaders,
+      lateError: (topic) => this.#noMajority(topic),
     })
   }
 
   /** Starts the log protocol, and reopens every partition for which this peer has saved election state. */
   async start(): Promise<void> {
     const { host, store, isMemory, random, onMisbehaved } = this.#options
-    const known = await store.state.get(folderKey)
-    this.#folder = Buffer.from(known ?? random.bytes(8)).toString('hex')
-    if (known === undefined) await store.state.put(folderKey, Buffer.from(this.#folder, 'hex'), synced)
+    this.#folder = await folderIdOf(store.state, random)
     await this.#ageClock.resume(store.state)
     this.#remotes = new Remotes({
       host,
@@ -242,11 +205,9 @@ export class Logs {
       onReachable: (replica) => this.#onReachable(replica),
       onMisbehaved,
     })
-    for await (const key of store.state.keys({ gte: promisePrefix, lt: `${promisePrefix}\uffff` })) {
-      const topic = key.slice(promisePrefix.length) as TopicName
+    for await (const topic of savedPartitions(store.state))
       if (this.entries.ofTopic(topic) !== undefined) void this.open(topic).catch(() => undefined)
-    }
-    for (const entry of this.entries.all()) this.#openIfCreator(entry)
+    for (const entry of this.entries.all()) this.#creation.openIfFounder(entry)
     this.bindings.watch()
   }
 
@@ -314,90 +275,17 @@ export class Logs {
   }
 
   /** Creates a log, or returns the existing log with this name. Rejects with `LogConflict` or `NoMajority`. */
-  async create(name: TopicName, options: CheckedLogOptions): Promise<LogEntry & { isNew: boolean }> {
-    const { settings, isGiven, change, codec, stored } = options
-    const { entry, unpublished, isNew = false } = await this.naming.claim(name, settings)
-    const topics = entry.creator === this.me && unpublished !== undefined ? topicsOf(entry) : []
-    await this.#found(entry, topics)
-    if (isNew && stored !== undefined) await this.store(entry, stored)
-    if (unpublished !== undefined) {
-      if (Object.keys(change).length > 0) await this.configure(entry, change, codec)
-      await this.entries.publish(unpublished)
-      this.#requestCopies(topics)
-    }
-    const conflict = isGiven ? logConflict(name, settings, entry) : undefined
-    if (conflict !== undefined) throw conflict
-    if (stored === undefined) checkKeySettings(name, settings, entry)
-    await this.#awaitVoters(topics)
-    this.naming.forget(name)
-    return { ...entry, isNew }
+  create(name: TopicName, options: CheckedLogOptions): Promise<LogEntry & { isNew: boolean }> {
+    return this.#creation.create(name, options)
   }
 
   /** Adds partitions to a log. Rejects with `InvalidOption` or `NoMajority`. */
-  async grow(entry: LogEntry, partitions: number): Promise<void> {
-    const grown = await grow(this.#growthParts, entry, partitions)
-    const added = topicsOf(grown).slice(entry.partitions)
-    const topics = added.filter((topic) => founderOf(grown, topic) === this.me)
-    await this.#found(grown, topics)
-    this.#requestCopies(topics)
-    await this.#awaitVoters(topics)
+  grow(entry: LogEntry, partitions: number): Promise<void> {
+    return this.#creation.grow(entry, partitions)
   }
 
-  get #growthParts(): GrowthParts {
-    const hasOutdatedPeers = () =>
-      this.#remotes?.alive().some((each) => this.#remotes?.isOutdated(peerOf(each))) === true
-    return { entries: this.entries, claims: this.#options.claims, me: () => this.me, hasOutdatedPeers }
-  }
-
-  /** Opens new partitions, and resolves when their first batches are on this peer's disk. */
-  async #found(entry: LogEntry, topics: readonly TopicName[]): Promise<void> {
-    await Promise.all(topics.map((topic) => this.open(topic, entry)))
-    const isOpen = () => topics.every((topic) => this.#partitions.get(topic)?.stored.chain.held.term !== 0)
-    if (await this.#waits.until(isOpen, limits.confirmTimeoutMs)) return
-    const { name } = entry
-    throw this.isClosed
-      ? closedError()
-      : new GrapevineError('StorageFailed', `log ${name} could not be written to disk`, { path: name })
-  }
-
-  /** Asks the voters of new partitions to open their replicas, which they can do once they know the log. */
-  #requestCopies(topics: readonly TopicName[]): void {
-    this.#remotes?.gather(() => {
-      for (const topic of topics) this.#partitions.get(topic)?.requestCopies()
-    })
-  }
-
-  /** Waits for the full set of voters, so that the first appends are already replicated. */
-  async #awaitVoters(topics: readonly TopicName[]): Promise<void> {
-    // Many partitions take longer, so the timeout restarts whenever another partition is ready.
-    for (let waiting = topics, before = topics.length + 1; waiting.length > 0 && waiting.length < before; ) {
-      before = waiting.length
-      const hasProgress = () => {
-        waiting = waiting.filter((topic) => !this.#hasEnoughVoters(topic))
-        return waiting.length < before
-      }
-      await this.#waits.until(hasProgress, limits.logLeaseMs)
-      await new Promise<void>((resolve) =>
-        waiting.length > 1 ? void this.clock.after(limits.logTellMs, resolve) : resolve(),
-      )
-    }
-  }
-
-  /**
-   * Opens the partitions that this peer has founded. Another peer may have published their registry entry before this
-   * peer opened them.
-   */
-  #openIfCreator(entry: LogEntry): void {
-    for (const topic of topicsOf(entry))
-      if (founderOf(entry, topic) === this.me) this.open(topic).catch(() => undefined)
-  }
-
-  #hasEnoughVoters(topic: TopicName): boolean {
-    const partition = this.#partitions.get(topic)
-    if (partition === undefined) return true
-    if (partition.stored.chain.committed.term === 0) return false
-    const desired = this.#desiredVoters(topic, partition.voters)
-    return desired.length <= partition.voters.length || desired.length === 2
+  delete(entry: LogEntry): Promise<void> {
+    return this.#creation.delete(entry)
   }
 
   /** Rejects with `InvalidOption`. */
@@ -414,13 +302,6 @@ export class Logs {
 
   settings(entry: LogEntry): StoredSettings {
     return this.#options.topicRegistry.settings(settingsNameOf(entry))
-  }
-
-  async delete(entry: LogEntry): Promise<void> {
-    await this.entries.remove(entry)
-    await Promise.all(topicsOf(entry).map((topic) => this.#options.topicRegistry.delete(topic)))
-    await forgetGrowth(this.#growthParts, entry)
-    this.naming.release(entry).catch(() => undefined)
   }
 
   /**
@@ -523,7 +404,7 @@ export class Logs {
   ): Promise<RegisterAnswer> {
     if (this.isClosed) return Promise.reject(closedError())
     this.#beginTicking()
-    return this.#registerRequests.ask(topic, request, timeoutMs)
+    return this.#registers.requests.ask(topic, request, timeoutMs)
   }
 
   /**
@@ -587,7 +468,7 @@ export class Logs {
       this.#onDeleted(ref)
       return
     }
-    if (this.#remotes !== undefined) this.#openIfCreator(entry)
+    if (this.#remotes !== undefined) this.#creation.openIfFounder(entry)
     // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
     // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
     for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.#changed(topic)
@@ -617,8 +498,7 @@ export class Logs {
     this.#pacing.forget(partition)
     await partition.close()
     placement.drop(topic, 'carried')
-    await store.state.del(`${promisePrefix}${topic}`)
-    await filesIn(store.state, `${basePrefix}${topic}/`).clear('')
+    await removeState(store.state, topic)
   }
 
   async close(): Promise<void> {
@@ -631,7 +511,7 @@ export class Logs {
     this.#waits.isClosed = true
     this.#ticking?.cancel()
     this.#leaders.views.close()
-    this.#registerRequests.close(closedError())
+    this.#registers.requests.close(closedError())
     this.calls.close()
     for (const { appender } of this.#appenders.values()) appender.close(closedError())
     await Promise.allSettled(this.#opening.values())
@@ -650,7 +530,7 @@ export class Logs {
     if (entry === undefined || partitionOf(topic) >= entry.partitions)
       throw new GrapevineError('NoLog', 'the log was deleted', { log: topic })
     const log = await placement.carry(topic, 'carried')
-    const promised = readPromise(await store.state.get(`${promisePrefix}${topic}`))
+    const promised = await readPromise(store.state, topic)
     const partition = new Partition({
       topic,
       me: this.me,
@@ -664,8 +544,8 @@ export class Logs {
       isCut:
         store.found.some((found) => found.topic === topic && (found.kind !== 'torn-end' || found.isUnsure)) ||
         (syncEveryMs > 0 && promised.term > 0),
-      save: (next) => store.state.put(`${promisePrefix}${topic}`, Buffer.from(JSON.stringify(next)), synced),
-      baseFiles: filesIn(store.state, `${basePrefix}${topic}/`),
+      save: (next) => savePromise(store.state, topic, next),
+      baseFiles: baseFilesOf(store.state, topic),
       retention: () => {
         const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs } =
           this.settings(entry)
@@ -727,8 +607,7 @@ export class Logs {
       if (appender.pending === 0) this.#appenders.delete(publisher)
       else appender.tick()
     }
-    this.#registerRequests.tick()
-    this.#coordinator.tick()
+    this.#registers.tick()
     this.calls.tick()
     this.coordination.tick()
     if (this.#partitions.size > 0) void this.#ageClock.save(this.#options.store.state)
@@ -761,7 +640,7 @@ export class Logs {
     this.#leads.set(topic, lead)
     const partition = this.#partitions.get(topic)
     if (partition !== undefined) this.#pacing.onNews(partition)
-    if (isNew) this.#registerRequests.onLeader(topic)
+    if (isNew) this.#registers.requests.onLeader(topic)
     if (isNew) this.calls.onLeader(topic)
     for (const { topic: its, appender } of this.#appenders.values()) {
       if (its !== topic) continue
@@ -807,47 +686,6 @@ export class Logs {
     return false
   }
 
-  #sendRegister(topic: TopicName, id: number, request: RegisterRequest): void {
-    const partition = this.#partitions.get(topic)
-    const leader = this.#leaders.leaderOf(topic)
-    const answer = (register: Register | undefined) => this.#registerRequests.onAnswer(topic, id, register)
-    if (partition?.isLeading) this.#onRegister(partition, request, answer)
-    else if (leader === undefined || leader === this.me || !this.isThere(leader)) this.#leaders.ask(topic)
-    else if (!this.#remotes?.send(leader, topic, { type: 'register', id, request })) this.#leaders.ask(topic)
-  }
-
-  /**
-   * Handles a request to read or change a register (a named value of the partition). Returns false if this peer is not
-   * the partition's leader or its write queue is full.
-   */
-  #onRegister(
-    partition: Partition,
-    request: RegisterRequest,
-    answer: (register: Register | undefined) => void,
-  ): boolean {
-    const { name, expect, member, isNews } = request
-    const look = { name, value: new Uint8Array(0) }
-    if (expect !== undefined)
-      return partition.setRegister(request, (register) => {
-        answer(register)
-        // If `isNews` is set, the other replicas must learn of this commit immediately. They learn the commit position
-        // from the next batch. So send `look`, a request that changes nothing but makes the leader write a batch.
-        if (isNews) partition.setRegister(look, () => undefined)
-      })
-    if (!partition.isLeading) return false
-    // A new leader does not know the commit position until its first batch is committed. So wait for a commit, and then
-    // retry the read. The request `look` changes nothing, and completes at the next commit.
-    if (!partition.isOpeningCommitted)
-      return partition.setRegister(look, () => void this.#onRegister(partition, request, answer))
-    // Answer a read only if a majority of the voters has responded recently. Otherwise another replica may have become
-    // the leader. This check also applies to the heartbeats of group members, which arrive as read requests. A member
-    // stops delivering records when its heartbeats get no answer.
-    if (!this.hearsMajority(partition)) return true
-    if (member === undefined) answer(partition.stored.registers.committed(name))
-    else void this.#coordinator.onReport(partition.topic, name, member).then(answer)
-    return true
-  }
-
   #onReachable(replica: ReplicaId): void {
     this.calls.onReachable(replica)
     for (const [topic, partition] of this.#partitions) {
@@ -886,17 +724,9 @@ export class Logs {
         if (known?.topic === topic) known.appender.onOutcomes(message.outcomes)
         return
       }
-      case 'register': {
-        const { id, request } = message
-        const answer = (register: Register | undefined) =>
-          void this.#remotes?.send(from, topic, { type: 'registered', id, register })
-        if (partition === undefined || !this.#onRegister(partition, request, answer))
-          this.#leaders.sendView(from, topic)
-        return
-      }
+      case 'register':
       case 'registered':
-        if (message.id === membersChanged) this.#onMembersChanged(topic)
-        this.#registerRequests.onAnswer(topic, message.id, message.register)
+        this.#registers.onMessage(from, topic, message)
         return
       case 'ask':
         this.#leaders.sendView(from, topic)
@@ -915,21 +745,4 @@ export class Logs {
         partition?.onMessage(from, message)
     }
   }
-
-  #onMembersChanged(topic: TopicName): void {
-    for (const member of this.members) member.onMembersChanged(topic)
-  }
-}
-
-function filesIn(state: StateDb, folder: string): BaseFiles {
-  return {
-    get: (name) => state.get(`${folder}${name}`),
-    put: (name, bytes) => state.put(`${folder}${name}`, bytes, synced),
-    clear: (prefix) => state.clear({ gte: `${folder}${prefix}`, lt: `${folder}${prefix}\uffff` }),
-  }
-}
-
-function readPromise(value: Uint8Array | undefined): Promised {
-  const none = { term: 0, candidate: undefined, held: beginning, isAlone: false, isUnsure: false }
-  return value === undefined ? none : { ...none, ...(JSON.parse(Buffer.from(value).toString()) as Promised) }
 }
