@@ -66,6 +66,8 @@ export async function readBlocks(
   // A new base snapshot drops aborted transactions, which the blocks that were just read may belong to.
   if (chain.base !== base) return readBlocks(partition, { offset, bytesMax, isStableOnly }, tombstones)
   const aborted = isStableOnly && next > offset ? producers.abortedIn(offset, next) : []
+  // KafkaJS expects this order, and otherwise delivers aborted records if transactions have overlapped.
+  aborted.sort((a, b) => a.first - b.first)
   return { ...bounds, data, aborted: aborted.map(({ producer, first }) => ({ producer, first })) }
 }
 
