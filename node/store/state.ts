@@ -161,6 +161,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
   let last: Promise<unknown> = Promise.resolve()
   let failed: unknown
   let isClosed = false
+  let unfinished = 0
   let waitingPuts: PutGroup | undefined
   const reopen = async () => {
     if (!(await hasRoom())) throw failed
@@ -170,6 +171,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
   }
   const write = (act: () => Promise<unknown>): Promise<unknown> => {
     waitingPuts = undefined
+    unfinished++
     const written: Promise<unknown> = last.then(async () => {
       if (waitingPuts?.written === written) waitingPuts = undefined
       // Never reopen after `close`, because that would lock the directory again.
@@ -182,10 +184,11 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
         throw error
       })
     })
-    last = written.catch(() => undefined)
+    const finish = () => unfinished--
+    last = written.then(finish, finish)
     return written
   }
-  // Puts that wait for their turn are written as one batch, so that they share a sync.
+  // Puts that wait behind another write are written as one batch, so that they share a sync.
   const put = (key: string, value: Uint8Array, options?: { sync?: boolean }): Promise<unknown> => {
     const group = waitingPuts ?? { puts: [], sync: false, written: Promise.resolve() }
     group.sync ||= options?.sync === true
@@ -194,7 +197,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
       const { puts, sync } = group
       return puts.length > 1 ? level.batch(puts, { sync } as object) : level.put(key, value, { sync } as object)
     })
-    waitingPuts = group
+    if (unfinished > 1) waitingPuts = group
     return group.written
   }
   return new Proxy(level, {

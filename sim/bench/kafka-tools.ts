@@ -3,15 +3,15 @@
  * Usage: `node sim/bench/kafka-tools.ts [BROKERS=1] [SYSTEM...]`. See docs/performance.md, "Kafka clients".
  */
 import { execFile } from 'node:child_process'
-import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { Kafka, logLevel, Partitioners } from 'kafkajs'
+import { Partitioners } from 'kafkajs'
 import { processUse } from './process-use.ts'
-import { Daemon, freePort } from './systems/daemon.ts'
+import { Daemon } from './systems/daemon.ts'
 import { type BrokerCommand, classPath, formatKafka, java } from './systems/kafka.ts'
+import { grapevinePeers, kafkaAt } from './systems/kafka-peers.ts'
 
 const [text = '1', ...only] = process.argv.slice(2)
 const count = Number(text)
@@ -29,31 +29,9 @@ const kafkaSettings = [
   'group.initial.rebalance.delay.ms=0',
 ]
 const systems: Record<string, (folder: string) => Promise<BrokerCommand[]>> = {
-  grapevine: grapevinePeers,
+  grapevine: (folder) => grapevinePeers(folder, count),
   kafka: (folder) => formatKafka(folder, count, kafkaSettings),
   'kafka-synced': (folder) => formatKafka(folder, count, [...kafkaSettings, 'log.flush.interval.messages=1']),
-}
-
-async function grapevinePeers(folder: string): Promise<BrokerCommand[]> {
-  const ports = await Promise.all(
-    Array.from({ length: count }, async () => ({ port: await freePort(), mesh: await freePort() })),
-  )
-  const addresses = ports.map(({ mesh }) => `/ip4/127.0.0.1/tcp/${mesh}`)
-  const mesh = randomUUID()
-  return ports.map(({ port }, i) => {
-    const args = [
-      ...[join(import.meta.dirname, '../../cli/main.ts'), 'up', '--data', join(folder, `peer-${i}`)],
-      ...['--mesh', mesh, '--no-discovery', '--listen', addresses[i] as string],
-      ...addresses.slice(0, i).flatMap((address) => ['--join', address]),
-      ...(count > 1 ? ['--expect-peers', String(count)] : []),
-      ...['--serve', `kafka=127.0.0.1:${port}`, '--kafka-advertise', '127.0.0.1'],
-    ]
-    return { port, program: process.execPath, args }
-  })
-}
-
-function kafkaAt(address: string): Kafka {
-  return new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, retry: { retries: 0 } })
 }
 
 async function createTopic(address: string, topic: string): Promise<void> {
