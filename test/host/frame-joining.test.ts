@@ -38,3 +38,5 @@ test('a closing connection sends its waiting frames with its last frame', () => 
   send('e', 'f')
   assert.equal(writes, ['a', 'b', 'c', 'de', 'f'])
 })
+
+test.run()

@@ -34,3 +34,5 @@ test('when a peer is lost, idle partitions without a leader are checked on every
   for (const partition of lost) partition.leader = undefined
   for (const due of ticks(200, 'b,c')) assert.is(due.filter(({ leader }) => leader === undefined).length, 333)
 })
+
+test.run()
