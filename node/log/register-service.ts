@@ -120,7 +120,8 @@ export class RegisterService {
     // stops delivering records when its heartbeats get no answer.
     if (!this.#logs.hearsMajority(partition)) return true
     if (member === undefined) answer(partition.stored.registers.committed(name))
-    else void this.#coordinator.onReport(partition.topic, name, member).then(answer)
+    // If the report fails, the member gets no answer and repeats its heartbeat.
+    else this.#coordinator.onReport(partition.topic, name, member).then(answer, () => undefined)
     return true
   }
 
