@@ -23,6 +23,13 @@ export const endpointKind: EntryKind = {
   problemOf: (_, value) => (value === '' || parseValue(stored, value) !== undefined ? undefined : invalidValue),
 }
 
+export interface Endpoint {
+  readonly peer: PeerId
+  readonly address: string
+  /** False if the peer seems to be down, or has restarted and has not announced the address again. */
+  readonly isRunning: boolean
+}
+
 export interface EndpointsOptions {
   readonly me: PeerId
   readonly registry: Registry
@@ -51,14 +58,18 @@ export class Endpoints {
     return this.#put(protocol, '')
   }
 
-  /** Lists the other running peers that have announced an address for the protocol. */
-  others(protocol: string): { peer: PeerId; address: string }[] {
+  /** Lists the other peers that have announced an address for the protocol, and have not withdrawn it. */
+  others(protocol: string): Endpoint[] {
     const { registry, presence, isRunning } = this.#options
     return [...registry.names(`${prefix}${protocol}/`)].sort().flatMap((name) => {
       const { author: peer, value } = registry.get(name) as Entry
       const endpoint = parseValue(stored, value)
-      const isCurrent = endpoint !== undefined && peer !== this.me && endpoint.run === presence.card(peer)?.run
-      return isCurrent && isRunning(peer) ? [{ peer, address: endpoint.address }] : []
+      if (endpoint === undefined || peer === this.me) return []
+      return {
+        peer,
+        address: endpoint.address,
+        isRunning: endpoint.run === presence.card(peer)?.run && isRunning(peer),
+      }
     })
   }
 

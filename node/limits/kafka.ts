@@ -22,6 +22,11 @@ export const kafkaLimits = {
   kafkaLeaderMs: 2 * second,
   /** How long `Metadata` waits for a topic that it creates. After that time, the client asks again. */
   kafkaMetadataMs: 2 * second,
+  /**
+   * How long `Metadata` still lists an unreachable peer as a broker. Kafka's time is 9 seconds. This time also covers a
+   * restart. Requests that a client sends to every broker, such as `ListGroups`, are delayed for up to this time.
+   */
+  kafkaDepartedMs: 30 * second,
   /** The topics that are created at the same time. Further topics wait. */
   kafkaCreatingMax: 32,
   /** The partitions in one page of `DescribeTopicPartitions`. */

@@ -3,6 +3,7 @@
  * the leaders in this description are only hints that save a hop. See docs/kafka.md, "Brokers".
  */
 import { crc32 } from 'node:zlib'
+import type { Endpoint } from '../../broker/endpoints.ts'
 import type { BrokerLog, NewLog } from '../../broker/logs.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { limits } from '../../limits.ts'
@@ -11,6 +12,7 @@ import type { Broker } from '../contract.ts'
 import { type ListenAddress, parseHostPort } from '../http/guard.ts'
 import type { StreamEnds } from '../kit/stream.ts'
 import { settingsOf } from './configs.ts'
+import { Departures } from './departures.ts'
 import { fail } from './errors.ts'
 
 export interface ClusterOptions {
@@ -29,11 +31,16 @@ export function nodeIdOf(peer: PeerId): number {
   return crc32(peer) & 0x7fffffff
 }
 
+function nodeOf({ peer, address }: Endpoint): Node {
+  return { nodeId: nodeIdOf(peer), ...parseHostPort(address, 'advertise') }
+}
+
 export class Cluster {
   readonly options: ClusterOptions
   readonly nodeId: number
   /** The address under which this peer is listed to the clients of all peers. */
-  advertised: ListenAddress | undefined
+  #advertised: ListenAddress | undefined
+  #departures: Departures | undefined
   /** The topics that are being created automatically, by namespace and name. */
   readonly #creating = new Map<string, Promise<unknown>>()
 
@@ -42,15 +49,32 @@ export class Cluster {
     this.nodeId = nodeIdOf(options.broker.endpoints.me)
   }
 
-  /** Lists the brokers, with this peer first. Without an advertised address, a peer lists only itself. */
+  /** Lists this peer to the clients of all peers. `address` is `HOST:PORT`. */
+  async advertise(address: string): Promise<void> {
+    const { endpoints, clock } = this.options.broker
+    this.#advertised = parseHostPort(address, 'advertise')
+    this.#departures = new Departures(() => endpoints.others(protocol), clock)
+    await endpoints.announce(protocol, address)
+  }
+
+  async withdraw(): Promise<void> {
+    this.#departures?.close()
+    if (this.#advertised !== undefined) await this.options.broker.endpoints.withdraw(protocol).catch(() => undefined)
+  }
+
+  /** Lists the running brokers, with this peer first. A peer without an advertised address lists only itself. */
   nodes({ localHost, localPort }: StreamEnds): [Node, ...Node[]] {
     const { broker } = this.options
-    const { nodeId, advertised } = this
+    const [nodeId, advertised] = [this.nodeId, this.#advertised]
     if (advertised === undefined) return [{ nodeId, host: localHost.replace(/^::ffff:/, ''), port: localPort }]
-    const others = broker.endpoints.others(protocol).map(({ peer, address }) => {
-      return { nodeId: nodeIdOf(peer), ...parseHostPort(address, 'advertise') }
-    })
-    return [{ nodeId, ...advertised }, ...others]
+    const others = broker.endpoints.others(protocol).filter(({ isRunning }) => isRunning)
+    return [{ nodeId, ...advertised }, ...others.map(nodeOf)]
+  }
+
+  /** Lists the brokers that have just become unreachable. They must not be named as leaders or coordinators. */
+  departed(): Node[] {
+    const { host, port } = this.#advertised ?? {}
+    return (this.#departures?.recent() ?? []).map(nodeOf).filter((node) => node.host !== host || node.port !== port)
   }
 
   /** Resolves with null while the cluster has no majority to agree on its id. */

@@ -19,12 +19,13 @@ export const metadataHandlers: Handlers<
     const asked = isAll ? visibleTopics(session).map(({ name }) => ({ name, topicId: noUuid })) : [...refs.values()]
     const finding = each(asked, (ref) => attempt(() => findOrCreate(session, ref, request.allowAutoTopicCreation)))
     const [clusterId, found] = await Promise.all([cluster.id(scope), finding])
-    const brokers = cluster.nodes(client.ends)
+    const nodes = cluster.nodes(client.ends)
+    const brokers = [...nodes, ...cluster.departed()]
     const topics = found.map((log, at) =>
       isFailure(log)
         ? { ...asked[at], errorCode: log.errorCode }
         : {
-            ...describe(log, brokers, 0, log.partitions),
+            ...describe(log, nodes, 0, log.partitions),
             ...(request.includeTopicAuthorizedOperations && { topicAuthorizedOperations: operationsOn(log) }),
           },
     )

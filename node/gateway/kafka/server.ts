@@ -44,9 +44,8 @@ export interface KafkaServer extends AsyncDisposable {
  */
 export async function serveKafka(options: KafkaOptions): Promise<KafkaServer> {
   const { listener, cluster } = await openKafka(options)
-  const { endpoints } = brokerOf(options.peer, protocol)
   const close = async () => {
-    if (cluster.advertised !== undefined) await endpoints.withdraw(protocol).catch(() => undefined)
+    await cluster.withdraw()
     await listener.close()
   }
   try {
@@ -56,8 +55,7 @@ export async function serveKafka(options: KafkaOptions): Promise<KafkaServer> {
       const address = /:\d+$/.test(advertise)
         ? advertise
         : `${advertise}:${parseHostPort(where.address, 'listen').port}`
-      cluster.advertised = parseHostPort(address, 'advertise')
-      await endpoints.announce(protocol, address)
+      await cluster.advertise(address)
     }
     return { ...where, close, [Symbol.asyncDispose]: close }
   } catch (error) {
