@@ -71,8 +71,8 @@ export class KafkaLedger {
     const found = Map.groupBy(records, (record) => `${topicOf(record)} ${record.value.split(' ').at(-1)}`)
     for (const { value } of this.#acknowledged)
       for (const topic of [source, ...targets]) {
-        const { length } = found.get(`${topic} ${value}`) ?? []
-        if (length !== 1) yield `${value} is in ${topic} ${length} times`
+        const copies = (found.get(`${topic} ${value}`) ?? []).map((copy) => `${copy.value} at ${copy.offset}`)
+        if (copies.length !== 1) yield `${value} is in ${topic} ${copies.length} times: ${copies.join(', ')}`
         found.delete(`${topic} ${value}`)
       }
     for (const key of found.keys()) yield `${key} was never acknowledged`

@@ -13,6 +13,20 @@ type Asker = Request<'offsetFetch'>['groups'][number]
 /** From this version on, committing offsets adds them to the producer's transaction (KIP-890). */
 const implicitAddFrom = 5
 
+interface Stability {
+  /** Whether to refuse a partition for which an open transaction has an offset. */
+  readonly requireStable: boolean
+  /** The offset that accompanies this refusal. */
+  readonly unstableOffset: number
+}
+
+/**
+ * If its assignment changes during an `OffsetFetch`, librdkafka uses the offset that accompanies the error
+ * `UNSTABLE_OFFSET_COMMIT`. It takes Kafka's -1 for "nothing is committed", and reads the partition again or skips to
+ * its end. This value is librdkafka's own constant for "fetch the committed offset".
+ */
+const librdkafkaAsksAgain = -1_000
+
 export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offsetFetch' | 'offsetDelete'> = {
   offsetCommit({ groupId, topics, ...request }, { session, version }) {
     const member = {
@@ -52,11 +66,12 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
     })
   },
 
-  async offsetFetch({ groupId, topics, groups, requireStable }, { session, version }) {
+  async offsetFetch({ groupId, topics, groups, requireStable }, { session, version, software = '' }) {
+    const unstableOffset = /rdkafka|^confluent-kafka/.test(software) ? librdkafkaAsksAgain : -1
     const fetchOf = (group: string, asked: Asked | null, member?: Asker) =>
       attempt(async () => {
         if (member !== undefined) await checkMember(session, member)
-        return committedOf(session, group, asked, requireStable)
+        return committedOf(session, group, asked, { requireStable, unstableOffset })
       }, ofCoordinator)
     if (version >= 8)
       return {
@@ -147,7 +162,12 @@ async function checkMember({ scope }: Session, { groupId, memberId, memberEpoch 
 }
 
 /** `asked` null means all partitions for which the group has offsets. */
-async function committedOf(session: Session, group: string, asked: Asked | null, isStableOnly: boolean) {
+async function committedOf(
+  session: Session,
+  group: string,
+  asked: Asked | null,
+  { requireStable, unstableOffset }: Stability,
+) {
   const { logs, coordinator } = session.scope
   const keyOf = (name: string, number: number) => `${logs.idOf(name)}.${number}`
   const partitions = asked && [
@@ -155,7 +175,7 @@ async function committedOf(session: Session, group: string, asked: Asked | null,
   ]
   const answer = await coordinator.forGroup(group, 'offsets', { partitions })
   const offsets = new Map(answer.offsets.map((each) => [each.partition, each]))
-  const pending = new Set(isStableOnly ? answer.pending : [])
+  const pending = new Set(requireStable ? answer.pending : [])
   const all = () =>
     byTopic([...offsets.keys()]).flatMap(({ log, partitions: partitionIndexes }) => {
       const name = logs.nameOf(log)
@@ -169,7 +189,8 @@ async function committedOf(session: Session, group: string, asked: Asked | null,
     const partitionOf = (partitionIndex: number) => {
       const key = keyOf(name, partitionIndex)
       const errorCode = isFailure(allowed) ? allowed.errorCode : pending.has(key) ? codes.UNSTABLE_OFFSET_COMMIT : 0
-      const { offset = -1, metadata = '' } = (errorCode === 0 && offsets.get(key)) || {}
+      const none = errorCode === codes.UNSTABLE_OFFSET_COMMIT ? unstableOffset : -1
+      const { offset = none, metadata = '' } = (errorCode === 0 && offsets.get(key)) || {}
       return { partitionIndex, committedOffset: offset, metadata, errorCode }
     }
     return { name, partitions: partitionIndexes.map(partitionOf) }

@@ -25,6 +25,8 @@ export interface Call {
   readonly session: Session
   readonly version: number
   readonly clientId: string
+  /** The client library as `NAME/VERSION`, if the client has named it. */
+  readonly software?: string
   /** Lets the connection begin its next request before this request has its response. */
   release(): void
 }
