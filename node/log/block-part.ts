@@ -61,6 +61,12 @@ export function keyTextOf(key: Uint8Array | null): string | undefined {
   return bytes.toString('latin1').replace(/[\x80-\xff]/g, (char) => String.fromCharCode(0xdc00 + char.charCodeAt(0)))
 }
 
+/** The inverse of `keyTextOf`. */
+export function keyBytesOf(text: string): Buffer {
+  // Latin-1 keeps the low byte of each character, which restores the bytes that became surrogates.
+  return Buffer.from(text, text.isWellFormed() ? 'utf8' : 'latin1')
+}
+
 /** Of several headers with the same name, the last one wins. A null value becomes an empty text. */
 function headersOf({ headers }: BlockRecord): Headers {
   return Object.fromEntries(headers.map((header) => header.map((bytes) => buffer(bytes ?? empty).toString())))

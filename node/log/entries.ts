@@ -19,6 +19,8 @@ export interface LogEntry extends Readonly<LogSettings> {
   /** The replica that created the log. It writes the first feed of each partition. */
   readonly creator: ReplicaId
   readonly created: number
+  /** Set if a deleted log had the same name. */
+  readonly isRecreated?: true | undefined
   /** For partitions that were added later: the replica that writes the first feed of the partitions from `from` on. */
   readonly founders?: readonly { readonly from: number; readonly creator: ReplicaId }[]
 }
@@ -29,6 +31,7 @@ const stored = z.object({
   replicas: z.union([z.literal(1), z.literal(3), z.literal(5)]),
   creator: z.string().transform(readReplicaId),
   created: z.number(),
+  isRecreated: z.literal(true).optional(),
   keyHash: z.enum(['crc32', 'murmur2']).optional(),
   keyIndex: z.boolean().optional(),
 })
@@ -138,6 +141,11 @@ export class LogEntries {
     const { news, fault } = await this.#registry.accept([Buffer.from(signed, 'base64')], 'live')
     if (fault !== undefined) throw fault
     await Promise.all(news.map((entry) => this.#tell(entry)))
+  }
+
+  /** Whether any log has had this name, as far as the registry remembers. */
+  wasUsed(name: string): Promise<boolean> {
+    return this.#registry.hasAny(`${logEntries}${name}/`)
   }
 
   isDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): boolean {

@@ -39,6 +39,7 @@ export type OnOutcomes = (outcomes: AppendOutcome[]) => void
 
 export interface LeadOptions {
   readonly stored: StoredChain
+  readonly isRecreated: boolean
   readonly clock: Pick<Clock, 'after' | 'now'>
   stamp(): { time: number; tick: number }
   /** Sends a batch to the other replicas. This is called before the leader writes the batch to its own disk. */
@@ -219,12 +220,15 @@ export class Lead {
 
   #appendBlock(append: Append, item: Item, onOutcomes: OnOutcomes): void {
     if (this.#answerIfKnown(append, item, onOutcomes)) return
-    const { stored, readsBlocks } = this.#options
+    const { stored, readsBlocks, isRecreated } = this.#options
     const { number, record } = item
     const block = describeBlock(record.value, stored.hasKeyIndex)
     const { voters, before } = this.#opening as Opening
     const counted = [...voters, ...(this.isOpeningCommitted ? this.standbys : before)]
-    const verdict = stored.hasBlocks || counted.every(readsBlocks) ? stored.producers.check(block.header) : 'old-voter'
+    const verdict =
+      stored.hasBlocks || counted.every(readsBlocks)
+        ? stored.producers.check(block.header, { isRecreated })
+        : 'old-voter'
     if (typeof verdict === 'number')
       this.#answer({ end: verdict + 1, outcome: { number, offset: verdict }, onOutcomes })
     // The refusal may be based on uncommitted blocks, or on the outdated log of a leader that has been replaced.

@@ -536,6 +536,7 @@ export class Logs {
       me: this.me,
       creator: founderOf(entry, topic),
       hasKeyIndex: entry.keyIndex !== false,
+      isRecreated: entry.isRecreated === true,
       key,
       log,
       clock,

@@ -138,7 +138,8 @@ export class Naming {
   async #decide(name: TopicName, settings: LogSettings, id: string): Promise<string | undefined> {
     const { entries, claims, me, now } = this.#options
     if (name.includes('@')) throw new GrapevineError('NoLog', `there is no log ${name}`, { log: name })
-    const value = entries.draft({ ...settings, id, name, creator: me(), created: now() })
+    const isRecreated = (await entries.wasUsed(name)) || undefined
+    const value = entries.draft({ ...settings, id, name, creator: me(), created: now(), isRecreated })
     const isObsolete = (signed: string) => this.#isDeleted(signed)
     const result = await claims.claim(claimOf(name), { value, isObsolete, timeoutMs: limits.confirmTimeoutMs })
     if (result.outcome === 'won' || result.outcome === 'lost') return result.owner.value

@@ -38,6 +38,8 @@ export interface PartitionOptions {
   readonly me: ReplicaId
   readonly creator: ReplicaId
   readonly hasKeyIndex: boolean
+  /** Whether a deleted log had the same name. */
+  readonly isRecreated?: boolean
   readonly key: SigningKey
   readonly log: PartitionLog
   readonly clock: Clock
@@ -536,8 +538,9 @@ export class Partition {
   }
 
   #newLead(): Lead {
-    const { clock, log, sendBatch, announce, onChange, onFailed, readsBlocks } = this.#options
+    const { clock, log, sendBatch, announce, onChange, onFailed, readsBlocks, isRecreated } = this.#options
     return new Lead({
+      isRecreated: isRecreated === true,
       readsBlocks,
       stored: this.#stored,
       clock,

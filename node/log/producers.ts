@@ -89,7 +89,7 @@ export class Producers {
    * Decides whether the leader may append a block. Returns undefined if it may. Returns an offset if the log has the
    * block already.
    */
-  check(block: BlockHeader): BlockRefusal | number | undefined {
+  check(block: BlockHeader, { isRecreated = false } = {}): BlockRefusal | number | undefined {
     if (block.producer < 0) return undefined
     const state = this.#newest(block.producer)
     const isOver = state !== undefined && block.isTransactional && block.transaction <= state.ended
@@ -102,6 +102,8 @@ export class Producers {
     const last = recent.at(-1)
     // A producer that was idle for long may have been forgotten, and then continues with any sequence number.
     if (last === undefined && this.#hasForgotten) return undefined
+    // A producer that wrote to a deleted log with the same name continues its sequence numbers.
+    if (state === undefined && isRecreated) return undefined
     return block.sequence === (last === undefined ? 0 : (last[0] + last[1]) % sequenceCount)
       ? undefined
       : 'out-of-order'

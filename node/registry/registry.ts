@@ -110,6 +110,11 @@ export class Registry {
     }
   }
 
+  /** Whether the name of any live entry or remembered tombstone begins with `prefix`. */
+  hasAny(prefix: string): Promise<boolean> {
+    return this.#stored.hasAny(prefix)
+  }
+
   /** Yields the names of the live entries that begin with `prefix`. */
   *names(prefix: string): Generator<string> {
     for (const [name, entry] of this.#table.live) if (name.startsWith(prefix) && !this.#malformed.has(entry)) yield name

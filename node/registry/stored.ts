@@ -56,6 +56,13 @@ export class StoredEntries {
     return entry
   }
 
+  /** Whether the name of any entry begins with `start`. */
+  async hasAny(start: string): Promise<boolean> {
+    for (const [name, entry] of this.#unsaved) if (entry !== null && name.startsWith(start)) return true
+    const range = { gte: `${prefix}${start}`, lt: `${prefix}${start}\uffff`, limit: 1 }
+    return (await this.#state.keys(range).all()).length > 0
+  }
+
   /** Saves the entry, or removes it if `entry` is null. */
   async write(name: string, entry: Entry | null): Promise<void> {
     this.#cache.delete(name)

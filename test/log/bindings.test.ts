@@ -133,6 +133,43 @@ test(
   slow,
 )
 
+test(
+  'a binary key reaches the queue, and an aborted transaction leaves no lag',
+  async ({ use }) => {
+    const peer = await peerOf(use)
+    const log = peer.log('orders')
+    await log.create()
+    await log.bind({ queue: 'jobs' })
+    const producer = peer.producer('shop')
+    const record = { value: Buffer.from('1'), headers: [['x-log-key', Buffer.from('fake')]], time: 1_234 }
+    await producer.transaction(async (tx) => {
+      for (const key of [Buffer.from([0xff, 1]), Buffer.from([0, 7]), Buffer.from('zoë'), null])
+        await tx.appendRaw(log, { ...record, key } as never)
+    })
+    const headers = (await take(peer.queue('jobs'), 4)).map((message) => message.headers)
+    headers.sort((a, b) => Number(a['x-log-offset']) - Number(b['x-log-offset']))
+    assert.equal(
+      headers.map((each) => [each['x-log-key'], each['x-log-key-base64'], each['x-log-time']]),
+      [
+        [undefined, '/wE=', '1234'],
+        [undefined, 'AAc=', '1234'],
+        ['zoë', undefined, '1234'],
+        [undefined, undefined, '1234'],
+      ],
+    )
+    await until(async () => (await lagOf(log)) === 0, 60_000, 'the records to be acknowledged')
+    const aborting = producer.transaction(async (tx) => {
+      await tx.append(log, 2)
+      await until(async () => (await log.status()).state[0]?.end === 6, 60_000, 'the record to be stored')
+      throw new Error('abort')
+    })
+    await aborting.catch(() => undefined)
+    await until(async () => (await log.status()).state[0]?.end === 7, 60_000, 'the marker to be stored')
+    await until(async () => (await lagOf(log)) === 0, 60_000, 'the lag to be 0 again')
+  },
+  slow,
+)
+
 test('a binding needs exactly one destination, and an exchange must exist', async ({ use }) => {
   const peer: Peer = await peerOf(use)
   const log = peer.log('orders')

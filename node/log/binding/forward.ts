@@ -6,6 +6,7 @@ import { packContent } from '../../message/overflow.ts'
 import type { Letter } from '../../queue/intake.ts'
 import { printOf } from '../../routing/entries.ts'
 import type { LogGroup, LogGroupRecord } from '../../types.ts'
+import { keyBytesOf } from '../block-part.ts'
 
 export interface ForwardOptions {
   /** The name of the log, without its namespace. */
@@ -34,16 +35,23 @@ async function forwardOne({ log, send }: ForwardOptions, record: LogGroupRecord<
   await record.ack()
 }
 
-function letterOf(log: string, { value, key, headers, partition, offset }: LogGroupRecord<Uint8Array>): Letter {
-  // A producer must not be able to set the headers that control delivery, such as the expiry time.
-  const own = Object.entries(headers).filter(([name]) => !name.startsWith(ownPrefix))
-  const origin = { 'x-log': log, 'x-log-partition': String(partition), 'x-log-offset': String(offset) }
-  const all = { ...Object.fromEntries(own), ...origin, ...(key !== undefined && { 'x-log-key': key.toWellFormed() }) }
+function letterOf(log: string, { value, key, headers, partition, offset, time }: LogGroupRecord<Uint8Array>): Letter {
+  // A producer must not be able to set the headers that control delivery, or the headers that describe the record.
+  const own = Object.entries(headers).filter(([name]) => !name.startsWith(ownPrefix) && !name.startsWith('x-log-key'))
+  const place = { 'x-log': log, 'x-log-partition': String(partition), 'x-log-offset': String(offset) }
+  const all = { ...Object.fromEntries(own), ...place, 'x-log-time': String(time), ...keyHeaderOf(key) }
   return { ...packContent({ value, headers: all }), key: messageGroupOf(key, partition) }
+}
+
+/** Binary keys, such as Kafka's numbers and Avro records, are encoded because SQS and AMQP headers must be text. */
+function keyHeaderOf(key: string | undefined): Record<string, string> {
+  if (key === undefined) return {}
+  const isText = !/[\p{Cc}\p{Cs}]/u.test(key)
+  return isText ? { 'x-log-key': key } : { 'x-log-key-base64': keyBytesOf(key).toString('base64') }
 }
 
 /** Keeps the records of a key in order in a FIFO queue. Records without a key keep the order of their partition. */
 function messageGroupOf(key: string | undefined, partition: number): string {
   if (key === undefined) return `partition-${partition}`
-  return /^[!-~]{1,128}$/.test(key) ? key : printOf(key)
+  return /^[!-~]{1,128}$/.test(key) ? key : printOf(keyBytesOf(key).toString('latin1'))
 }

@@ -17,7 +17,7 @@ export interface ReadAheadOptions {
   readonly window: Window
   /** Called when records were added to the window. */
   onReady(): void
-  /** Called after the progress has moved past records that are no longer in the log. */
+  /** Called after the progress has moved past records that are aborted or no longer in the log. */
   onSkipped(): void
 }
 
@@ -52,6 +52,7 @@ export class ReadAhead {
   async load(): Promise<void> {
     if (this.#isLoading) return
     const { copy, progress, window } = this.#options
+    const { next } = progress
     this.#isLoading = true
     let isNew = false
     try {
@@ -75,6 +76,8 @@ export class ReadAhead {
     } finally {
       this.#isLoading = false
       if (isNew) this.#options.onReady()
+      // No acknowledgement follows that would store the progress, so the lag would include the skipped offsets.
+      else if (progress.next > next) this.#options.onSkipped()
     }
   }
 

@@ -141,6 +141,22 @@ test(
 )
 
 test(
+  'an idempotent producer continues in a topic that is deleted and created again',
+  async (tools) => {
+    const { brokers } = await clusterOf(tools)
+    const client = clientOf(tools, { brokers })
+    const [admin, producer] = [await client.admin(), await client.producer({ idempotent: true })]
+    for (let round = 0; round < 2; round++) {
+      await admin.createTopics({ topics: [{ topic: 'orders' }] })
+      const [first] = await producer.send({ topic: 'orders', messages: [{ value: 'a' }, { value: 'b' }] })
+      assert.is(first?.baseOffset, '0')
+      await admin.deleteTopics({ topics: ['orders'] })
+    }
+  },
+  limits,
+)
+
+test(
   'an entry for Create lets KafkaJS create a topic, but not change or delete it',
   async (tools) => {
     const cluster = await clusterOf(tools)
