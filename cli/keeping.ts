@@ -51,12 +51,14 @@ export function changeOf({ maxAge, maxBytes, maxRecords, compact }: KeepingOptio
   return { retention, ...(compact !== undefined && { compact }) }
 }
 
-export function keepingRows({ retention, compact }: Pick<TopicSettings, 'retention' | 'compact'>): string[][] {
+type Keeping = Pick<TopicSettings, 'retention' | 'compact'> & { expiresKeys?: true }
+
+export function keepingRows({ retention, compact, expiresKeys }: Keeping): string[][] {
   const { maxAgeMs, maxBytes, maxRecords } = retention
   return [
     ['max age', maxAgeMs === undefined ? '-' : periodText(maxAgeMs)],
     ['max bytes', maxBytes === undefined ? '-' : byteText(maxBytes)],
     ['max records', String(maxRecords ?? '-')],
-    ['compact', compact ? 'yes' : 'no'],
+    ['compact', expiresKeys ? 'yes, and old keys expire' : compact ? 'yes' : 'no'],
   ]
 }

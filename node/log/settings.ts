@@ -9,12 +9,12 @@ import type {
   AppendOptions,
   CodecName,
   LatestOptions,
+  Log,
   LogOptions,
   LogReadOptions,
   LogSettings,
   RecoverOptions,
   TopicChange,
-  TopicSettings,
 } from '../types.ts'
 import { checkObject, checkOptions, checkTexts, invalidOption } from '../validate.ts'
 import { coordinatorLog, parseTopic } from '../wire/topic.ts'
@@ -40,7 +40,7 @@ const logOptions = z.strictObject({
 
 /** The settings that can be changed after a log is created. */
 export type LogChange = Pick<TopicChange, 'retention' | 'compact'>
-export type LogKeeping = Pick<TopicSettings, 'retention' | 'compact'>
+export type LogKeeping = Awaited<ReturnType<Log<unknown>['settings']>>
 
 const offset = z.int().min(0)
 const appendOptions = z.strictObject({
@@ -109,12 +109,14 @@ export function changedKeeping(stored: StoredSettings, change: LogChange, codec:
     throw new GrapevineError('InvalidOption', '`keep` does not apply to logs: use `replicas` when you create the log', {
       option: 'keep',
     })
-  return changed(stored, change, codec, 0)
+  const next = changed(stored, change, codec, 0)
+  // Only Kafka's `cleanup.policy` makes keys expire. Compaction that is switched on here keeps every key.
+  return stored.expiresKeys && !next.compact ? { ...next, expiresKeys: false } : next
 }
 
 export function keepingOf(stored: StoredSettings): LogKeeping {
   const { retention, compact } = settingsOf(stored)
-  return { retention, ...(compact && { compact }) }
+  return { retention, ...(compact && { compact }), ...(compact && stored.expiresKeys && { expiresKeys: true }) }
 }
 
 const noOptions = checkOptions(appendOptions, {})

@@ -307,8 +307,11 @@ export interface Log<T> {
   group(name: string, options?: LogGroupOptions): LogGroup<T>
   /** Changes the log's retention and compaction settings on all peers. */
   configure(change?: Pick<TopicChange, 'retention' | 'compact'>): Promise<Pick<TopicSettings, 'retention' | 'compact'>>
-  /** Returns the log's retention and compaction settings. */
-  settings(): Promise<Pick<TopicSettings, 'retention' | 'compact'>>
+  /**
+   * Returns the log's retention and compaction settings. `expiresKeys` is set if retention also removes the newest
+   * record of a key, as with Kafka's `cleanup.policy=compact,delete`.
+   */
+  settings(): Promise<Pick<TopicSettings, 'retention' | 'compact'> & { expiresKeys?: true }>
   /** Returns the state of each partition, as its leader reports it. This peer does not need a replica of the log. */
   status(): Promise<LogStatus>
   /**

@@ -206,6 +206,9 @@ test(
     await group.seek(1)
     assert.equal([(await log.status()).groups, (await group.status()).lag], [['kafka:my.group'], 2])
     assert.match(await peer.metrics(), 'grapevine_log_group_lag_records{log="orders",group="kafka:my.group"} 2')
+    await log.trim({ before: 2 })
+    const { lag, missed } = (await group.status()).partitions[0] ?? {}
+    assert.equal([lag, missed], [1, 1])
     await group.delete()
     assert.equal([(await log.status()).groups, (await peer.logs()).length], [[], 1])
     const coordinator = peer.log('$coordinator')

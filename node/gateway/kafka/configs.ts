@@ -149,7 +149,7 @@ export function configsOf(settings: LogStoredSettings): Map<string, string> {
   const implied = settingsOf(configs, settings)
   if (implied.maxAgeMs !== settings.maxAgeMs) configs.set('retention.ms', String(Math.ceil(settings.maxAgeMs ?? -1)))
   if (implied.maxBytes !== settings.maxBytes) configs.set('retention.bytes', String(settings.maxBytes ?? -1))
-  if (Boolean(implied.compact) !== Boolean(settings.compact))
+  if (Boolean(implied.compact) !== Boolean(settings.compact) || (implied.expiresKeys && !settings.expiresKeys))
     configs.set('cleanup.policy', settings.compact ? 'compact' : 'delete')
   return configs
 }

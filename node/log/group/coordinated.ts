@@ -1,7 +1,7 @@
 /** Shows the groups of Kafka clients, which the coordinator manages, like the other groups of a log. */
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
-import type { LogGroupStatus, PeerId } from '../../types.ts'
+import type { LogGroupStatus, PeerId, TopicName } from '../../types.ts'
 import { namespaceOf } from '../../wire/namespace.ts'
 import { coordinatorLog, logTopicOf } from '../../wire/topic.ts'
 import { coordinatedNameOf } from '../coordination/coordination.ts'
@@ -11,6 +11,11 @@ import type { GroupOnLog } from '../coordination/state.ts'
 import { type LogEntry, topicsOf } from '../entries.ts'
 import type { Logs } from '../logs.ts'
 import { coordinatedPrefix } from './settings.ts'
+
+interface Range {
+  readonly start: number
+  readonly end: number
+}
 
 export class CoordinatedGroups {
   readonly #logs: Logs
@@ -28,9 +33,13 @@ export class CoordinatedGroups {
   }
 
   async status(name: string): Promise<LogGroupStatus> {
-    const [all, ends] = await Promise.all([this.#all(limits.confirmTimeoutMs), endsOf(this.#logs, this.#entry)])
+    const [all, ranges] = await Promise.all([this.#all(limits.confirmTimeoutMs), rangesOf(this.#logs, this.#entry)])
     const group = this.#nameOf(name)
-    return statusOf(this.#entry, all.find((each) => each.group === group) ?? { group, members: [], offsets: [] }, ends)
+    return statusOf(
+      this.#entry,
+      all.find((each) => each.group === group) ?? { group, members: [], offsets: [] },
+      ranges,
+    )
   }
 
   /** Sets the group's offsets. The group must have no members. */
@@ -77,30 +86,42 @@ export async function groupsCoordinatedHere(logs: Logs): Promise<LogGroupStatus[
   const ids = new Set(groups.flatMap(({ offsets }) => offsets.map(({ partition }) => placeOf(partition).log)))
   const entries = [...ids].flatMap((id) => logs.entries.ofTopic(logTopicOf(id, 0)) ?? [])
   const statusesOf = async (entry: LogEntry) => {
-    const ends = await endsOf(logs, entry)
+    const ranges = await rangesOf(logs, entry)
     const reading = groups.filter(({ offsets }) => offsets.some(({ partition }) => partition.startsWith(entry.id)))
-    return reading.map((group) => statusOf(entry, group, ends))
+    return reading.map((group) => statusOf(entry, group, ranges))
   }
   return (await Promise.all(entries.map(statusesOf))).flat()
 }
 
-async function endsOf(logs: Logs, entry: LogEntry): Promise<number[]> {
-  return (await Promise.all(topicsOf(entry).map((topic) => logs.view(topic)))).map((view) => view?.end ?? 0)
+function rangesOf(logs: Logs, entry: LogEntry): Promise<Range[]> {
+  const startOf = (topic: TopicName) =>
+    logs.partition(topic)?.start ??
+    logs.blocks.bounds(topic, limits.logKnownMs).then(
+      ({ start }) => start,
+      () => 0,
+    )
+  return Promise.all(
+    topicsOf(entry).map(async (topic) => {
+      const [start, view] = await Promise.all([startOf(topic), logs.view(topic)])
+      return { start, end: view?.end ?? 0 }
+    }),
+  )
 }
 
 function statusOf(
   { id, name: log }: LogEntry,
   { group, members, offsets }: GroupOnLog,
-  ends: readonly number[],
+  ranges: readonly Range[],
 ): LogGroupStatus {
   const numbersIn = (keys: readonly string[]) =>
     keys.filter((key) => key.startsWith(id)).map((key) => placeOf(key).partition)
   const holders = members.map(({ peer, partitions }) => ({ peer: peer as PeerId, partitions: numbersIn(partitions) }))
   const committed = new Map(offsets.map(({ partition, offset }) => [partition, offset]))
-  const partitions = ends.map((end, partition) => {
+  const partitions = ranges.map(({ start, end }, partition) => {
     const next = committed.get(partitionKeyOf(id, partition))
     const holder = holders.find(({ partitions }) => partitions.includes(partition))?.peer
-    return { partition, holder, next, end, lag: Math.max(0, end - (next ?? end)), missed: 0 }
+    const [lag, missed] = next === undefined ? [0, 0] : [end - Math.max(start, next), start - next]
+    return { partition, holder, next, end, lag: Math.max(0, lag), missed: Math.max(0, missed) }
   })
   const lag = partitions.reduce((sum, { lag }) => sum + lag, 0)
   return { log, name: shownNameOf(group), members: holders, partitions, lag }
