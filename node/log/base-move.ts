@@ -13,6 +13,7 @@ import type { Opening } from './opening.ts'
 import { beginning, type Position } from './position.ts'
 import { Producers } from './producers.ts'
 import type { RegisterChange } from './registers.ts'
+import { StorageTimes } from './storage-times.ts'
 import { describe, type PartitionLog, placed } from './stored-chain.ts'
 
 export interface BaseMoveOptions {
@@ -49,10 +50,12 @@ export class BaseMove {
   readonly forgotten: { key: string; offset: number }[] = []
   #endTime = 0
   #hasBlocks = false
+  readonly #times: StorageTimes
 
   constructor(options: BaseMoveOptions) {
     this.#options = options
     const { chain, base, to } = options
+    this.#times = new StorageTimes(base?.storageTimes)
     this.#steps = chain.between(base?.position ?? beginning, to).map(({ term, seq }) => {
       return { feed: chain.feed(term) as FeedId, seq, opening: seq === 1 ? chain.opening(term) : undefined }
     })
@@ -81,6 +84,7 @@ export class BaseMove {
       for (const { header, offset } of placed(blocks, contents.end)) producers.commit(header, offset)
       contents.addBatch({ offset: contents.end, runs: notes.runs, keys: undefined, blocks })
       contents.settle(contents.end)
+      this.#times.add(contents.end, batch.head.fields.time)
       for (const change of notes.changes) addChange(registers, change)
       await breathe()
     }
@@ -92,7 +96,7 @@ export class BaseMove {
       removal,
       openings,
       known: contents.known(),
-      ...(this.#hasBlocks && { producers: producers.base }),
+      ...(this.#hasBlocks && { producers: producers.base, storageTimes: this.#times.entries }),
       // Leave out deleted registers, which have an empty value. But always keep the last entry, because it has the
       // highest version number, and the snapshot must preserve that number.
       registers: changes.filter(({ value }, at) => value.length > 0 || at === changes.length - 1),
@@ -165,9 +169,9 @@ export class BaseMove {
       const [offset, key] = [part.offsetOf(at), part.records.key(at)]
       if (key === undefined ? offset < keylessStart : (this.#newest.get(key) ?? offset) > offset) continue
       const isTombstone = part.exact ? part.exact[at]?.value === null : isRemoval(part.records.value(at), this.#codec)
-      // A producer may date a tombstone in the past, so a tombstone in a block always survives its first compaction.
-      const isNew = part.exact !== undefined && offset >= (this.#options.base?.offset ?? 0)
-      const isOver = !isNew && part.timeOf(at) < this.#endTime - limits.logRemovalMsMin
+      const isOver = this.#hasBlocks
+        ? offset < this.#times.expiredEnd
+        : part.timeOf(at) < this.#endTime - limits.logRemovalMsMin
       if (key !== undefined && isOver && isTombstone) this.forgotten.push({ key, offset })
       else yield at
     }

@@ -16,6 +16,7 @@ import { decodeOpening, encodeOpening, isElected, isFounder, type Opening, readF
 import type { ProducerState, ProducersBase } from './producers.ts'
 import type { RegisterChange } from './registers.ts'
 import type { ReplicaId } from './replica-id.ts'
+import type { StorageTime } from './storage-times.ts'
 
 export interface Base extends Omit<ChainBase, 'opening'>, ContentBase {
   /**
@@ -32,13 +33,15 @@ export interface Base extends Omit<ChainBase, 'opening'>, ContentBase {
   readonly registers: readonly RegisterChange[]
   /** Set if the log has had blocks. */
   readonly producers?: ProducersBase | undefined
+  /** Stored only together with `producers`. */
+  readonly storageTimes?: readonly StorageTime[] | undefined
 }
 
 /** A base snapshot without the index of record keys. That index is rebuilt from the snapshot's records. */
 export type BaseState = Omit<Base, 'keys'>
 
 /** A snapshot of a log with blocks has its head in `blocksHead`, so that earlier versions refuse the snapshot. */
-const fields = { head: 1, opening: 2, run: 3, register: 4, blocksHead: 10, producer: 11 } as const
+const fields = { head: 1, opening: 2, run: 3, register: 4, blocksHead: 10, producer: 11, storageTime: 12 } as const
 
 const producerState = z.object({
   producer: z.number(),
@@ -87,6 +90,7 @@ export function* encodeBase({
   known,
   registers,
   producers,
+  storageTimes = [],
 }: BaseState): Generator<Uint8Array> {
   let piece = new MessageWriter()
   let bytes = 0
@@ -104,6 +108,8 @@ export function* encodeBase({
   if (producers === undefined) yield* add(fields.head, head.finish())
   else yield* add(fields.blocksHead, head.bool(6, producers.hasForgotten).finish())
   for (const state of producers?.states ?? []) yield* add(fields.producer, Buffer.from(JSON.stringify(state)))
+  for (const [end, time] of storageTimes)
+    yield* add(fields.storageTime, new MessageWriter().int(1, end).int(2, Math.ceil(time)).finish())
   for (const opening of openings) yield* add(fields.opening, encodeOpening(opening))
   for (const { publisher, first, count, offset } of known) {
     const run = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex'))
@@ -126,6 +132,10 @@ export function decodeBase(pieces: readonly Uint8Array[]): BaseState {
   const position = { term: head.int(1), seq: head.int(2) }
   if (openings.at(-1)?.term !== position.term || position.seq === 0)
     throw new WireError('a base snapshot lacks the opening of its last term')
+  const storageTimes = all(fields.storageTime).map((each): StorageTime => {
+    const entry = new MessageReader(each)
+    return [entry.int(1), entry.int(2)]
+  })
   return {
     position,
     feed: readFeedId(head.text(3)),
@@ -133,6 +143,7 @@ export function decodeBase(pieces: readonly Uint8Array[]): BaseState {
     removal: decodeRemoval(head.bytes(5)),
     openings,
     ...(blocksHead && { producers: { states: all(fields.producer).map(decodeProducer), hasForgotten: head.bool(6) } }),
+    ...(storageTimes.length > 0 && { storageTimes }),
     known: all(fields.run).map((each) => {
       const run = new MessageReader(each)
       const publisher = Buffer.from(run.bytes(1, 8)).toString('hex')

@@ -13,8 +13,8 @@ export const blockCompressions = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as co
 export type BlockCompression = (typeof blockCompressions)[number]
 
 export class BlockTooLarge extends WireError {
-  constructor() {
-    super(`the records of a batch may have ${limits.blockRawBytesMax} bytes when they are decompressed`)
+  constructor(what = 'the records of a batch', bytesMax: number = limits.blockRawBytesMax) {
+    super(`${what} may have ${bytesMax} bytes after decompression`)
   }
 }
 

@@ -29,6 +29,7 @@ export class RecordCursor {
   offsetDelta = 0
   time = 0
   hasKey = false
+  bytes = 0
 
   constructor(bytes: Buffer, firstTime: number) {
     this.#bytes = bytes
@@ -49,6 +50,7 @@ export class RecordCursor {
     const length = this.#number()
     const end = this.#at + length
     if (length < 0 || end > this.#bytes.length) throw new WireError('a record is longer than its batch')
+    this.bytes = length
     this.#at++
     this.time = this.#firstTime + this.#number(longScaleMax)
     this.offsetDelta = this.#number()

@@ -5,8 +5,10 @@
  * The checksum does not cover the first field, which has the first offset when a block is sent to a consumer. In a
  * stored block, that field has the number of the producer's transaction instead.
  */
+
 import { createRequire } from 'node:module'
-import { type BlockCompression, blockCompressions, decompressBlock } from './block-compression.ts'
+import { limits } from '../limits.ts'
+import { type BlockCompression, BlockTooLarge, blockCompressions, decompressBlock } from './block-compression.ts'
 import { type BlockRecord, encodeBlockRecords, RecordCursor } from './block-record.ts'
 import { buffer } from './bytes.ts'
 import { WireError } from './error.ts'
@@ -100,6 +102,8 @@ export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; h
   for (let delta = 0; delta < span; delta++) {
     cursor.next()
     if (cursor.offsetDelta !== delta) throw new WireError('the records of a batch are not numbered consecutively')
+    // Readers, dead letters and compaction handle each record without compression.
+    if (cursor.bytes > limits.logBatchBytesMax) throw new BlockTooLarge('a record', limits.logBatchBytesMax)
     if (cursor.time !== -1) timeMin = Math.min(timeMin, cursor.time)
     timeMax = Math.max(timeMax, cursor.time)
     hasKeys &&= cursor.hasKey

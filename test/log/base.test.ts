@@ -11,6 +11,7 @@ import type { Opening } from '../../node/log/opening.ts'
 import { beginning } from '../../node/log/position.ts'
 import { Producers } from '../../node/log/producers.ts'
 import { replicaIdOf } from '../../node/log/replica-id.ts'
+import { StorageTimes } from '../../node/log/storage-times.ts'
 import { type BaseFiles, StoredBase } from '../../node/log/stored-base.ts'
 import type { FeedId, TopicName } from '../../node/types.ts'
 import { encodeRecords } from '../../node/wire/body.ts'
@@ -125,6 +126,19 @@ test('of each key the newest record stays, and a removed key is forgotten after 
   }
   assert.equal(await keptUpTo(3, 0), { kept: [1, 2, 3, 4], forgotten: [] })
   assert.equal(await keptUpTo(4, 3), { kept: [3, 4, 5], forgotten: [{ key: 'gone', offset: 1 }] })
+})
+
+test('a tombstone in a block expires a day after it was stored, however often the base is rewritten', () => {
+  const [day, hour] = [limits.logRemovalMsMin, limits.logRemovalMsMin / 24]
+  let times = new StorageTimes()
+  for (let time = 0; time <= 3 * day; time += hour / 4) {
+    // Each batch has one offset for each minute, so offsets are comparable with times.
+    times.add(time / 60_000, time)
+    times = new StorageTimes(times.entries)
+    const expiredMs = times.expiredEnd * 60_000
+    assert.ok(expiredMs <= Math.max(0, time - day) && expiredMs >= time - day - hour, `at ${time}`)
+    assert.ok(times.entries.length <= 26)
+  }
 })
 
 test.run()

@@ -116,6 +116,27 @@ test(
 )
 
 test(
+  'a tombstone with an old timestamp survives several compactions',
+  async ({ use, dir }) => {
+    const peer = await peerOf(use, { data: dir() })
+    await scopeOf(peer).logs.create('table', { partitions: 1, replicas: 1, settings: { compact: 'bytes' } })
+    const partition = await partitionOf(peer, 'table')
+    await partition.append(blockOf([{ key: Buffer.from('gone'), value: null, time: 1 }]), 30_000)
+    const fill = () => partition.append(blockOf([keyed('filler', 'x'.repeat(300_000))]), 30_000)
+    for (let round = 0; round < 2; round++) {
+      const filled = await fill()
+      const isCompacted = async () => {
+        await fill()
+        return (await fetchAll(partition)).every(({ offset }) => offset !== filled)
+      }
+      await until(isCompacted, 60_000, 'compaction')
+    }
+    assert.is((await fetchAll(partition))[0]?.offset, 0)
+  },
+  slow,
+)
+
+test(
   'compaction drops aborted records and changes no other record, and producers survive it and a restart',
   async ({ use, dir }) => {
     const data = dir()

@@ -56,11 +56,13 @@ class ReadSession {
     void this.#deliver(parseJson(text, readOpening)).then(
       // The stream of records has ended without a failure. Close the socket normally, so that the client reconnects.
       () => this.#channel.close(),
-      (error) => {
-        this.#channel.send({ type: 'error', ...failureOf(error) })
-        this.#channel.close()
-      },
+      (error) => this.#fail(error),
     )
+  }
+
+  #fail(error: unknown): void {
+    this.#channel.send({ type: 'error', ...failureOf(error) })
+    this.#channel.close()
   }
 
   async #deliver({ log: name, from, partition, next, raw }: z.infer<typeof readOpening>): Promise<void> {
@@ -93,7 +95,13 @@ class ReadSession {
       this.#send(packing)
     this.#run.push(record)
     this.#runBytes += packing.sizeOf(record)
-    this.#sending ??= setImmediate(() => this.#send(packing))
+    this.#sending ??= setImmediate(() => {
+      try {
+        this.#send(packing)
+      } catch (error) {
+        this.#fail(error)
+      }
+    })
   }
 
   #send({ pack }: Packing<LogPlace>): void {

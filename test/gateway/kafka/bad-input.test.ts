@@ -129,6 +129,14 @@ test('only the first few of many highly compressed batches in a request are deco
   await assertUnharmed()
 })
 
+test('a small batch with a record that is too large after decompression is refused', async ({ use }) => {
+  const { produce, assertUnharmed } = await brokerOf(use)
+  const batch = batchOf([{ value: Buffer.alloc(20_000_000) }])
+  const small = withRecords(batch, 'zstd', compressors.zstd(batch.subarray(blockHeaderBytes)))
+  assert.equal(await produce(small), [codes.MESSAGE_TOO_LARGE])
+  await assertUnharmed()
+})
+
 test('a batch above the limit of its topic is too large', async ({ use }) => {
   const { produce, assertUnharmed } = await brokerOf(use)
   assert.equal(await produce(batchOf([{ value: Buffer.alloc(8 * 2 ** 20) }])), [codes.MESSAGE_TOO_LARGE])
