@@ -7,8 +7,8 @@
  */
 import type { Endpoint } from '../../broker/endpoints.ts'
 import { limits } from '../../limits.ts'
-import type { Clock, Timer } from '../../ports.ts'
 import type { PeerId } from '../../types.ts'
+import type { Clock, Timer } from '../contract.ts'
 
 export class Departures {
   readonly #announced: () => Endpoint[]
