@@ -172,7 +172,7 @@ export class Connection implements Conversation {
     const { served } = this.#client
     served.identify(`${this.#software || 'kafka'} app/${this.#clientId}`, session.login.user.name || undefined)
     served.did(api)
-    return handlers[api as SessionApi](request as never, { ...call, session })
+    return handlers[api as SessionApi](request as never, { ...call, session, software: this.#software })
   }
 
   /** Closes the connection after a request that cannot be answered, and tells the operator why. */
