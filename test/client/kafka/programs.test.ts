@@ -51,6 +51,18 @@ for (const { name, needs, missing, commandFor } of programs) {
     )
 }
 
+const waits = 'confluent-kafka for Python waits for the offset in an open transaction, even if its assignment changes'
+if (!(await works(['python3', '-c', 'import confluent_kafka']))) test.skip(waits, 'confluent-kafka is not here')
+else
+  test(
+    waits,
+    async (tools) => {
+      const { bootstrap } = await clusterOf(tools)
+      assert.equal(await run(tools, ['python3', place('unstable.py'), bootstrap]), ['starts at: 7'])
+    },
+    limits,
+  )
+
 const story = 'kcat produces with each compression and in a transaction, and resumes in a group'
 if (!(await works(['kcat', '-V']))) test.skip(story, 'kcat is not here')
 else
