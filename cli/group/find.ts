@@ -1,4 +1,5 @@
 /** Finds consumer groups by name. Topics and logs both have groups, and a topic and a log may share a name. */
+
 import {
   GrapevineError,
   type Group,
@@ -10,6 +11,7 @@ import {
 } from '../../node/index.ts'
 import { discover, notFound } from '../existing.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
+import { note } from '../output.ts'
 
 export interface GroupArguments extends PlaceOptions {
   kind?: 'topic' | 'log'
@@ -42,7 +44,9 @@ export function groupOptionsOf({ type, from, maxReceives, deadLetter, leaseMs, q
 export async function logGroupNames(peer: Peer, log: string): Promise<string[]> {
   if (!(await peer.logs()).some(({ name }) => name === log)) return []
   try {
-    return (await peer.log(log).status()).groups
+    const { groups, lacksKafkaGroups } = await peer.log(log).status()
+    if (lacksKafkaGroups) note(`The Kafka groups of ${log} are not shown, because their coordinator does not respond.`)
+    return groups
   } catch (error) {
     if (isError(error, 'NoLog')) return []
     throw error

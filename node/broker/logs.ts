@@ -174,6 +174,10 @@ export class BrokerPartition {
     return this.#logs.partition(this.#topic)?.start ?? -1
   }
 
+  get isOffline(): boolean {
+    return this.#logs.isOffline(this.#topic)
+  }
+
   /** Returns the leader and the voters, as far as this peer knows them without asking. */
   placement(): { leader: PeerId | undefined; voters: { peer: PeerId; isThere: boolean }[] } {
     const voters = this.#logs

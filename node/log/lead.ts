@@ -241,7 +241,7 @@ export class Lead {
       this.#queuedBytes += bytes
       stored.hasBlocks = true
       stored.contents.addBlock(append.publisher, number, block)
-      stored.producers.add(block.header, offset)
+      stored.addBlock({ ...block, offset })
       this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
     }
   }
@@ -262,11 +262,12 @@ export class Lead {
    * are already appended. If a condition fails, this method rejects the whole group and returns true.
    */
   #rejectIfConflict(items: Append['items'], from: number, to: number, onOutcomes: OnOutcomes): boolean {
-    const { contents } = this.#options.stored
+    const { stored } = this.#options
+    const { contents } = stored
     const offsets = to - from > 1 ? new Map<string | undefined, number>() : undefined
     for (let at = from; at < to; at++) {
       const { number, expect, record } = items[at] as Item
-      const last = (record.key === undefined ? contents.end - 1 : contents.last(record.key)) ?? -1
+      const last = record.key === undefined ? contents.end - 1 : stored.lastOf(record.key)
       const before = offsets?.get(record.key) ?? last
       const expected = expect === undefined ? before : (expect ?? -1)
       offsets?.set(record.key, contents.end + at - from).set(undefined, contents.end + at - from)

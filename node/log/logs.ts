@@ -230,7 +230,12 @@ export class Logs {
     const [known, coordinated] = await Promise.all([views, new CoordinatedGroups(this, entry).names()])
     const status = statusOf(this.entries.summaryOf(entry), known)
     const bindings = this.bindings.list(entry)
-    return { ...status, groups: [...status.groups, ...coordinated].sort(), ...(bindings.length > 0 && { bindings }) }
+    return {
+      ...status,
+      groups: [...status.groups, ...(coordinated ?? [])].sort(),
+      ...(coordinated === undefined && { lacksKafkaGroups: true }),
+      ...(bindings.length > 0 && { bindings }),
+    }
   }
 
   /**
@@ -349,6 +354,18 @@ export class Logs {
   /** Returns the voters of a partition, as far as this peer knows without asking. */
   votersOf(topic: TopicName): readonly ReplicaId[] {
     return (this.#partitions.get(topic) ?? this.#leaders.remoteViews.get(topic))?.voters ?? []
+  }
+
+  /** Whether the partition is known to have neither a leader nor enough reachable voters to elect one. */
+  isOffline(topic: TopicName): boolean {
+    const voters = this.votersOf(topic)
+    if (voters.length === 0 || this.leaderOf(topic) !== undefined) return false
+    // A voter connects to the other voters. Any other peer may simply have no link to them.
+    const isVoter = voters.includes(this.me)
+    if (isMajority(voters, (voter) => this.isThere(voter) || !(isVoter || this.hasLost(peerOf(voter))))) return false
+    // The voters may have been replaced since this peer last heard of the partition.
+    if (!this.#partitions.has(topic)) this.#leaders.ask(topic)
+    return true
   }
 
   /** Whether this peer had a link to the other peer, and no longer hears from it. */

@@ -79,6 +79,8 @@ export class StoredChain {
   hasBlocks: boolean
   /** For each producer with an open transaction, the keys that the key index gains if the transaction commits. */
   readonly #openKeys = new Map<number, Map<string, number>>()
+  /** On the leader, the keys of the transactional blocks that are not committed yet. */
+  readonly #newOpenKeys = new Map<string, number>()
   readonly #options: StoredChainOptions
   readonly #terms = new Map<FeedId, number>()
   readonly #ignoredFeeds = new Set<FeedId>()
@@ -384,7 +386,7 @@ export class StoredChain {
       const batch = this.#uncommitted.get(`${term}:${seq}`)
       if (batch === undefined) continue
       contents.addBatch(batch)
-      for (const { header, offset } of placed(batch.blocks, batch.offset)) this.producers.add(header, offset)
+      for (const block of placed(batch.blocks, batch.offset)) this.addBlock(block)
       contents.remove(batch.removal)
       registers.add(batch.changes)
     }
@@ -398,6 +400,21 @@ export class StoredChain {
     this.contents.rollBack()
     this.registers.rollBack()
     this.producers.rollBack()
+    this.#newOpenKeys.clear()
+  }
+
+  /** Applies an uncommitted block to the state of its producer. */
+  addBlock({ header, keys, offset }: PlacedBlock): void {
+    this.producers.add(header, offset)
+    if (!header.isTransactional) return
+    for (const [at, key] of keys.entries()) if (key !== undefined) this.#newOpenKeys.set(key, offset + at)
+  }
+
+  /** Returns the offset of a key's newest record, or -1. A record counts unless its transaction was aborted. */
+  lastOf(key: string): number {
+    let last = Math.max(this.contents.last(key) ?? -1, this.#newOpenKeys.get(key) ?? -1)
+    for (const open of this.#openKeys.values()) last = Math.max(last, open.get(key) ?? -1)
+    return last
   }
 
   #commitBlock({ header, keys, offset }: PlacedBlock): void {
@@ -405,7 +422,11 @@ export class StoredChain {
     this.producers.commit(header, offset)
     if (!isTransactional || !this.hasKeyIndex) return
     const open = this.#openKeys.get(producer) ?? new Map<string, number>()
-    for (const [at, key] of keys.entries()) if (key !== undefined) open.set(key, offset + at)
+    for (const [at, key] of keys.entries()) {
+      if (key === undefined) continue
+      open.set(key, offset + at)
+      if (this.#newOpenKeys.get(key) === offset + at) this.#newOpenKeys.delete(key)
+    }
     if (marker === 'commit') for (const [key, last] of open) this.contents.addCommittedKey(key, last)
     if (marker === undefined) this.#openKeys.set(producer, open)
     else this.#openKeys.delete(producer)

@@ -241,6 +241,8 @@ export interface LogStatus extends LogSummary {
   state: LogPartition[]
   /** The names of the log's consumer groups, up to 500. */
   groups: string[]
+  /** Set if `groups` may be incomplete, because the coordinator of Kafka's groups did not respond. */
+  lacksKafkaGroups?: true
   /** The queues and exchanges that receive the log's records. Omitted if there are none. */
   bindings?: LogBinding[]
 }

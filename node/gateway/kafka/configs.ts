@@ -132,7 +132,7 @@ export function settingsOf(given: ReadonlyMap<string, string>, before: LogStored
     ...before,
     maxAgeMs: limitOf('retention.ms', 1_000),
     maxBytes: limitOf('retention.bytes', 2 * limits.segmentBytesMin),
-    compact: isCompacted ? before.compact || 'bytes' : before.compact && false,
+    compact: isCompacted ? before.compact || 'json' : before.compact && false,
     expiresKeys: isCompacted && policies.includes('delete'),
     compactAfterMs: Number(textOf('min.compaction.lag.ms')),
     compactWithinMs: maxLagMs === longMax ? undefined : Number(maxLagMs),

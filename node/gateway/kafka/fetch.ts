@@ -3,7 +3,7 @@ import type { BrokerPartition } from '../../broker/logs.ts'
 import { limits } from '../../limits.ts'
 import type { Request, Response } from './codec.ts'
 import { attempt, codes, type Failure, fail, isFailure } from './errors.ts'
-import { each, type Handlers, partitionOf, type Session, topicOf } from './session.ts'
+import { each, type Handlers, onlinePartitionOf, type Session, topicOf } from './session.ts'
 
 type Fetched = NonNullable<NonNullable<Response<'fetch'>['responses']>[number]['partitions']>[number]
 
@@ -27,7 +27,7 @@ export const fetchHandlers: Handlers<'fetch' | 'listOffsets'> = {
     const wanted: Wanted[] = []
     for (const { topic: name, topicId, partitions } of request.topics)
       for (const { partition: number, fetchOffset: offset, partitionMaxBytes: bytesMax } of partitions) {
-        const partition = await attempt(() => partitionOf(topicOf(session, { name, topicId }, 'read'), number))
+        const partition = await attempt(() => onlinePartitionOf(topicOf(session, { name, topicId }, 'read'), number))
         wanted.push({ offset, bytesMax, partition })
       }
     const results = await fetchUntilEnough(session, request, await withEnds(session, wanted))
@@ -48,7 +48,7 @@ export const fetchHandlers: Handlers<'fetch' | 'listOffsets'> = {
       name,
       partitions: await each(partitions, async ({ partitionIndex, timestamp }) => {
         const find = () =>
-          offsetOf(partitionOf(topicOf(session, { name }, 'see'), partitionIndex), timestamp, isolationLevel)
+          offsetOf(onlinePartitionOf(topicOf(session, { name }, 'see'), partitionIndex), timestamp, isolationLevel)
         return { partitionIndex, ...(await attempt(find)) }
       }),
     })),

@@ -106,11 +106,16 @@ async function findOrCreate(session: Session, ref: TopicRef, mayCreate: boolean)
 function describe(log: BrokerLog, nodes: readonly [Node, ...Node[]], from: number, to: number) {
   const listed = new Set(nodes.map(({ nodeId }) => nodeId))
   const partitions = Array.from({ length: to - from }, (_, at) => {
-    const { leader, voters = [] } = log.partition(from + at)?.placement() ?? {}
+    const partition = log.partition(from + at)
+    const { leader, voters = [] } = partition?.placement() ?? {}
     const running = voters.filter(({ isThere }) => isThere).map(({ peer }) => nodeIdOf(peer))
     const leaderId =
       [...(leader === undefined ? [] : [nodeIdOf(leader)]), ...running].find((id) => listed.has(id)) ?? nodes[0].nodeId
     const offlineReplicas = voters.filter(({ isThere }) => !isThere).map(({ peer }) => nodeIdOf(peer))
+    if (partition?.isOffline) {
+      const replicas = { replicaNodes: [...running, ...offlineReplicas], isrNodes: running, offlineReplicas }
+      return { partitionIndex: from + at, errorCode: codes.LEADER_NOT_AVAILABLE, leaderId: -1, ...replicas }
+    }
     const isrNodes = [...new Set([leaderId, ...running])].slice(0, Math.max(1, running.length))
     return {
       partitionIndex: from + at,

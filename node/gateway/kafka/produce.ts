@@ -14,7 +14,7 @@ import {
 import type { Request } from './codec.ts'
 import { propertyOf } from './configs.ts'
 import { attempt, codes, type Failure, fail, isFailure, type Replacements } from './errors.ts'
-import { type Call, each, type Handlers, partitionOf, topicOf } from './session.ts'
+import { type Call, each, type Handlers, onlinePartitionOf, topicOf } from './session.ts'
 
 interface Checked {
   readonly partition: BrokerPartition
@@ -83,7 +83,7 @@ function checkedOf(
   block: Buffer | null,
   { session, version, acks, allowance }: Call & { acks: number; allowance: Allowance },
 ): Outcome {
-  const partition = partitionOf(log, index)
+  const partition = onlinePartitionOf(log, index)
   const { settings } = log
   const bytesMax = Math.min(Number(propertyOf(settings, 'max.message.bytes')), limits.logBatchBytesMax)
   if (block === null || !hasWholeBlock(block))

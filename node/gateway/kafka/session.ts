@@ -68,6 +68,14 @@ export function partitionOf(log: BrokerLog, number: number): BrokerPartition {
   return log.partition(number) ?? fail('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
 }
 
+/** Refuses an offline partition at once, because waiting would hold back the other partitions of the request. */
+export function onlinePartitionOf(log: BrokerLog, number: number): BrokerPartition {
+  const partition = partitionOf(log, number)
+  return partition.isOffline
+    ? fail('NOT_LEADER_OR_FOLLOWER', 'the partition has no majority of its replicas')
+    : partition
+}
+
 /** Calls `answer` for all items at once, and resolves with the results in order. */
 export function each<I, R>(items: readonly I[], answer: (item: I) => Promise<R> | R): Promise<R[]> {
   return Promise.all(items.map(answer))

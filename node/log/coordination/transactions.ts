@@ -83,6 +83,17 @@ export class Transactions {
     return pending.flatMap(([, offsets]) => offsets.map(({ partition }) => partition))
   }
 
+  /** Drops the offsets of open transactions that a later commit has overtaken. They would move the group back. */
+  dropOffsets(group: string, committed: readonly CommittedOffset[]): void {
+    const partitions = new Set(committed.map(({ partition }) => partition))
+    const isOvertaken = (its: string, { partition }: CommittedOffset) => its === group && partitions.has(partition)
+    for (const known of [...this.#active.values()]) {
+      if (!known.offsets.some(([its, offsets]) => offsets.some((each) => isOvertaken(its, each)))) continue
+      const offsets = known.offsets.map(([its, all]) => [its, all.filter((each) => !isOvertaken(its, each))] as const)
+      this.#save({ ...known, offsets })
+    }
+  }
+
   /**
    * Gives the id to a new producer, and fences and aborts the previous producer. If the request has a `producer` of 0
    * or more, the current producer asks for a new epoch instead.

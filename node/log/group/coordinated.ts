@@ -26,10 +26,10 @@ export class CoordinatedGroups {
     this.#entry = entry
   }
 
-  /** Returns no names if the coordinator does not respond. */
-  async names(): Promise<string[]> {
-    const groups = await this.#all(limits.logKnownMs).catch(() => [])
-    return groups.map(({ group }) => shownNameOf(group))
+  /** Returns undefined if the coordinator does not respond. */
+  async names(): Promise<string[] | undefined> {
+    const groups = await this.#all(limits.logKnownMs).catch(() => undefined)
+    return groups?.map(({ group }) => shownNameOf(group))
   }
 
   async status(name: string): Promise<LogGroupStatus> {
