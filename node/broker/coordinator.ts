@@ -10,7 +10,7 @@ import { Account } from './accounts.ts'
 import type { Guard } from './parts.ts'
 
 type Kind = 'group' | 'transaction'
-type TransactionOperation = 'startProducer' | 'addPartitions' | 'endTransaction'
+type TransactionOperation = 'startProducer' | 'addPartitions' | 'latestTransaction' | 'endTransaction'
 type GroupOperation = Exclude<
   Operation,
   TransactionOperation | 'commitInTransaction' | 'list' | 'groupsOn' | 'transactions'

@@ -5,7 +5,9 @@
  * A password or permission applies only if its entry is newer than the `user/` entry. The entries are separate, so that
  * changing a password on one side of a network partition cannot bring back a user that the other side deleted.
  */
+
 import { z } from 'zod'
+import { limits } from '../limits.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
 import { NamePattern } from '../wire/name-pattern.ts'
 import { passwordHash, scramHashes, scramKeys } from './passwords.ts'
@@ -30,7 +32,7 @@ export const passwordRecord = z.object({
 export type PasswordRecord = z.infer<typeof passwordRecord>
 
 // `NamePattern` throws if the pattern is invalid, and `parseValue` catches that error.
-const pattern = z.string().transform((text) => new NamePattern(text))
+const pattern = z.string().transform((text) => new NamePattern(text, limits.permissionCharsMax))
 export const rightsRecord = z.object({ configure: pattern, write: pattern, read: pattern })
 
 export function entryNameOf(prefix: string, ...names: string[]): string {

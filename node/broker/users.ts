@@ -195,7 +195,7 @@ export function checkRights(namespace: string, rights: Partial<Rights>): Rights 
   const checked = checkOptions(rightsOptions, rights)
   for (const [right, text] of Object.entries(checked)) {
     try {
-      new NamePattern(text)
+      new NamePattern(text, limits.permissionCharsMax)
     } catch (error) {
       throw invalidOption(right, `is not a supported regular expression: ${(error as Error).message}`)
     }

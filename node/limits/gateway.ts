@@ -117,11 +117,13 @@ export const gatewayLimits = {
   /** How many refused logins one port reports per second. Further logins are still refused, but not reported. */
   refusedLoginsPerSecondMax: 20,
   /**
-   * The maximum length of a permission pattern, and the maximum number of its automaton's states after repetitions are
+   * The maximum length of a name pattern, and the maximum number of its automaton's states after repetitions are
    * expanded. A larger pattern fails with `InvalidOption`.
    */
   patternCharsMax: 2_048,
   patternStatesMax: 4_096,
+  /** A user's permission may be longer than other patterns, because each of Kafka's ACLs adds a name to it. */
+  permissionCharsMax: 24_000,
   /** Match results that a permission pattern caches. A full cache is cleared. */
   patternAnswersMax: 1_000,
   /**

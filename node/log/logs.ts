@@ -360,9 +360,10 @@ export class Logs {
   isOffline(topic: TopicName): boolean {
     const voters = this.votersOf(topic)
     if (voters.length === 0 || this.leaderOf(topic) !== undefined) return false
-    // A voter connects to the other voters. Any other peer may simply have no link to them.
-    const isVoter = voters.includes(this.me)
-    if (isMajority(voters, (voter) => this.isThere(voter) || !(isVoter || this.hasLost(peerOf(voter))))) return false
+    // A voter connects to the other voters. Any other peer may simply have no link to a voter that is running.
+    const mayBeRunning = (peer: PeerId) =>
+      !voters.includes(this.me) && this.#options.presence.card(peer) !== undefined && !this.hasLost(peer)
+    if (isMajority(voters, (voter) => this.isThere(voter) || mayBeRunning(peerOf(voter)))) return false
     // The voters may have been replaced since this peer last heard of the partition.
     if (!this.#partitions.has(topic)) this.#leaders.ask(topic)
     return true

@@ -25,9 +25,8 @@ export class NamePattern {
   #size = 0
 
   /** The empty pattern matches no name. Throws `SyntaxError`. */
-  constructor(text: string) {
-    if (text.length > limits.patternCharsMax)
-      throw new SyntaxError(`it has more than ${limits.patternCharsMax} characters`)
+  constructor(text: string, charsMax: number = limits.patternCharsMax) {
+    if (text.length > charsMax) throw new SyntaxError(`it has more than ${charsMax} characters`)
     this.text = text
     this.#start = this.#compile(parsePattern(text), match)
   }
@@ -45,7 +44,7 @@ export class NamePattern {
 
   /** Returns a state that matches `expression` from right to left, and then continues with `next`. */
   #compile(expression: Expression, next: State): State {
-    if (++this.#size > limits.patternStatesMax)
+    if (++this.#size > Math.max(limits.patternStatesMax, 2 * this.text.length))
       throw new SyntaxError('it is too complex: use fewer or smaller repetition counts')
     switch (expression.type) {
       case 'char':

@@ -1,6 +1,8 @@
 /** The patterns of rights, compared with JavaScript's regular expressions. */
+
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/limits.ts'
 import { NamePattern } from '../../node/wire/name-pattern.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -52,6 +54,12 @@ test('patterns that are malformed, too large or beyond linear time are refused',
       (error: unknown) => error instanceof SyntaxError,
       pattern,
     )
+})
+
+test('a permission can list five hundred long names', () => {
+  const names = Array.from({ length: 500 }, (_, n) => `company-department-service-topic-number-${n}`)
+  const pattern = new NamePattern(names.map((name) => `^${name}$`).join('|'), limits.permissionCharsMax)
+  assert.equal([pattern.matches(names[499]), pattern.matches(`${names[499]}0`)], [true, false])
 })
 
 test.run()

@@ -36,6 +36,25 @@ test(
 )
 
 test(
+  'a conditional append conflicts with the record of an open transaction, unless the transaction is aborted',
+  () =>
+    withMesh(3, async ({ hosts: [a] }) => {
+      await create(a, 'orders')
+      await on(a, async (peer) => {
+        const orders = peer.log('orders')
+        const appendFirst = () => codeOf(orders.append('first', { key: 'k', expect: null }))
+        const aborting = peer.producer('shop').transaction(async (tx) => {
+          await tx.append(orders, 'aborted', { key: 'k' })
+          throw await appendFirst()
+        })
+        assert.is(await aborting.catch((code) => code), 'Conflict')
+        assert.is(await appendFirst(), 'none')
+      })
+    }),
+  slow,
+)
+
+test(
   'a failed append aborts the transaction even if it is not awaited, and an ended transaction takes no records',
   () =>
     withMesh(3, async ({ hosts: [a] }) => {

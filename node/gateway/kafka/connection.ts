@@ -15,6 +15,7 @@ import { FrameReader, MalformedRequest, Reader, Writer } from './wire.ts'
 
 interface Pending {
   readonly frame: Buffer
+  readonly arrivedAt: number
   /** The parts of the response, once the request has finished. Empty if the client expects no response. */
   response?: readonly Uint8Array[]
 }
@@ -96,7 +97,7 @@ export class Connection implements Conversation {
     // Only a producer must wait while the disk is full.
     if (frame.length > 1 && frame.readUInt16BE() === apis.produce.key) this.#client.hold(costOf(frame))
     else this.#client.budget.hold(costOf(frame))
-    this.#pending.push({ frame })
+    this.#pending.push({ frame, arrivedAt: this.#activeAt })
     this.#beginNext()
   }
 
@@ -114,7 +115,7 @@ export class Connection implements Conversation {
       this.#beginNext()
     }
     const abort = (error: unknown) => this.#abort(error)
-    this.#answer(pending.frame, release)
+    this.#answer(pending, release)
       .catch(abort)
       .then((response) => {
         pending.response = response ?? []
@@ -137,7 +138,7 @@ export class Connection implements Conversation {
     if (this.#gate.hasRefused) this.#client.force('the login was refused')
   }
 
-  async #answer(frame: Buffer, release: () => void): Promise<Uint8Array[] | undefined> {
+  async #answer({ frame, arrivedAt }: Pending, release: () => void): Promise<Uint8Array[] | undefined> {
     const gate = this.#gate
     if (gate.hasRefused) return undefined
     if (gate.expectsRawSasl) return rawFrameOf((await gate.authenticate(frame)).authBytes)
@@ -150,7 +151,12 @@ export class Connection implements Conversation {
     }
     const length = input.short()
     const clientId = length > 2 ** 15 ? '' : input.raw(length).toString()
-    const response = await this.#handle(api, readRequest(api, version, input), { version, clientId, release })
+    const response = await this.#handle(api, readRequest(api, version, input), {
+      version,
+      clientId,
+      arrivedAt,
+      release,
+    })
     return response && responseFrame(api, version, id, response)
   }
 

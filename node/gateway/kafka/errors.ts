@@ -122,6 +122,7 @@ const ofCoordinatorRefusal: Record<CoordinatorRefusal, CodeName> = {
   'unknown-producer': 'INVALID_PRODUCER_ID_MAPPING',
   'transaction-state': 'INVALID_TXN_STATE',
   busy: 'CONCURRENT_TRANSACTIONS',
+  'other-transaction': 'COORDINATOR_NOT_AVAILABLE',
 }
 
 const ofBlockRefusal: Record<BlockRefusal, KafkaError> = {

@@ -5,7 +5,7 @@ import type { Request } from './codec.ts'
 import { attempt, codes, type Failure, fail, failureOf, isFailure, ofCoordinator, type Replacements } from './errors.ts'
 import { byTopic } from './groups.ts'
 import { each, type Handlers, partitionOf, type Session, topicOf } from './session.ts'
-import { ofTransactions } from './transactions.ts'
+import { meantTransactionOf, ofTransactions } from './transactions.ts'
 
 type Asked = readonly { name: string; partitionIndexes: readonly number[] }[]
 type Asker = Request<'offsetFetch'>['groups'][number]
@@ -52,7 +52,8 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
     return commit(session, topics, (offsets) => attempt(() => store(offsets), replacements))
   },
 
-  txnOffsetCommit({ groupId, topics, transactionalId, ...request }, { session, version }) {
+  txnOffsetCommit({ groupId, topics, transactionalId, ...request }, call) {
+    const { session, version } = call
     const member = { id: request.memberId, instance: request.groupInstanceId, generation: request.generationId }
     const sent = {
       member,
@@ -61,7 +62,14 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
       adds: version >= implicitAddFrom,
     }
     return commit(session, topics, (offsets) => {
-      const act = () => session.scope.coordinator.commitInTransaction(transactionalId, groupId, { ...sent, offsets })
+      const act = async () => {
+        const transaction = sent.adds ? undefined : await meantTransactionOf(transactionalId, call)
+        return session.scope.coordinator.commitInTransaction(transactionalId, groupId, {
+          ...sent,
+          transaction,
+          offsets,
+        })
+      }
       return attempt(act, { ...ofTransactions(false), CONCURRENT_TRANSACTIONS: 'COORDINATOR_NOT_AVAILABLE' })
     })
   },

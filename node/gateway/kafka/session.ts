@@ -25,6 +25,8 @@ export interface Call {
   readonly session: Session
   readonly version: number
   readonly clientId: string
+  /** The time at which the request was received, on the connection's clock. */
+  readonly arrivedAt: number
   /** The client library as `NAME/VERSION`, if the client has named it. */
   readonly software?: string
   /** Lets the connection begin its next request before this request has its response. */

@@ -4,7 +4,7 @@ import { limits } from '../../limits.ts'
 import { NamePattern } from '../../wire/name-pattern.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator, type Replacements } from './errors.ts'
 import { byTopic } from './groups.ts'
-import { each, type Handlers, partitionOf, topicOf } from './session.ts'
+import { type Call, each, type Handlers, partitionOf, topicOf } from './session.ts'
 
 const states = [
   'Empty',
@@ -26,6 +26,17 @@ export function ofTransactions(knowsFenced: boolean): Replacements {
     GROUP_MAX_SIZE_REACHED: 'POLICY_VIOLATION',
     ...(!knowsFenced && { PRODUCER_FENCED: 'INVALID_PRODUCER_EPOCH' }),
   }
+}
+
+/**
+ * Returns the number of the transaction that a request is meant for. Older clients use one epoch for all transactions,
+ * so a delayed request could otherwise act on the next transaction. The number is right only if the client was still
+ * waiting for the response when the number was read. If that is in doubt, the client has to send its request again.
+ */
+export async function meantTransactionOf(id: string, { session, arrivedAt }: Call): Promise<number> {
+  const { transaction } = await session.scope.coordinator.forTransaction(id, 'latestTransaction', {})
+  const isLate = session.client.clock.now() - arrivedAt > limits.kafkaPromptMs
+  return isLate || session.closed.aborted ? fail('COORDINATOR_NOT_AVAILABLE') : transaction
 }
 
 export const transactionHandlers: Handlers<
@@ -109,19 +120,16 @@ export const transactionHandlers: Handlers<
       ofTransactions(version >= 2),
     ),
 
-  endTxn: ({ transactionalId, producerId: producer, producerEpoch: epoch, committed }, { session, version }) =>
+  endTxn: ({ transactionalId, producerId: producer, producerEpoch: epoch, committed }, call) =>
     attempt(
       async () => {
-        const end = {
-          producer,
-          epoch,
-          outcome: committed ? 'commit' : 'abort',
-          raisesEpoch: version >= raisesEpochFrom,
-        } as const
-        const next = await session.scope.coordinator.forTransaction(transactionalId, 'endTransaction', end)
+        const raisesEpoch = call.version >= raisesEpochFrom
+        const transaction = raisesEpoch ? undefined : await meantTransactionOf(transactionalId, call)
+        const end = { producer, epoch, transaction, outcome: committed ? 'commit' : 'abort', raisesEpoch } as const
+        const next = await call.session.scope.coordinator.forTransaction(transactionalId, 'endTransaction', end)
         return { producerId: next.producer, producerEpoch: next.epoch }
       },
-      ofTransactions(version >= 2),
+      ofTransactions(call.version >= 2),
     ),
 
   describeProducers: async ({ topics }, { session }) => ({

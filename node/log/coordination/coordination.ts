@@ -44,7 +44,7 @@ const operationCall: LeaderCall<{ operation: Operation; request: unknown }, Outc
  * These frequent operations are answered without a commit if nothing has changed. A deposed coordinator may then answer
  * them for a few seconds, which does no harm: the next change or commit fails.
  */
-const unconfirmed: readonly Operation[] = ['heartbeat', 'beat', 'addPartitions', 'groupsOn']
+const unconfirmed: readonly Operation[] = ['heartbeat', 'beat', 'addPartitions', 'latestTransaction', 'groupsOn']
 /** These operations wait for a takeover, because they depend on the superseded coordinator's state. */
 const afterTakeover: readonly Operation[] = [
   'offsets',
@@ -199,7 +199,8 @@ export class Coordination {
   #logsOf(namespace: string, { names, pattern, readable }: Subscription): Map<string, number> {
     const { entries } = this.#logs
     const named = names.flatMap((name) => entries.find(storedNameOf(namespace, name) ?? '') ?? [])
-    const patterns = pattern === '' ? [] : [patternOf(`^(?:${pattern})$`), patternOf(readable ?? '^')]
+    const patterns =
+      pattern === '' ? [] : [patternOf(`^(?:${pattern})$`), patternOf(readable ?? '^', limits.permissionCharsMax)]
     const isSelected = (entry: LogEntry) =>
       entry.name !== logName &&
       entries.find(entry.name) === entry &&
@@ -210,9 +211,9 @@ export class Coordination {
   }
 }
 
-function patternOf(text: string): NamePattern {
+function patternOf(text: string, charsMax?: number): NamePattern {
   try {
-    return new NamePattern(text)
+    return new NamePattern(text, charsMax)
   } catch {
     return refuse('invalid-pattern')
   }

@@ -29,6 +29,8 @@ export type CoordinatorRefusal =
   | 'transaction-state'
   /** The previous transaction is still ending. */
   | 'busy'
+  /** The request is meant for another transaction of the same producer. */
+  | 'other-transaction'
 
 export class CoordinatorRefused extends Error {
   readonly refusal: CoordinatorRefusal

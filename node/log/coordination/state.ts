@@ -26,6 +26,7 @@ import { type MemberRef, type PartitionKey, placeOf } from './member.ts'
 import { type CommittedOffset, Offsets, offsetPrefix, type StoredOffset } from './offsets.ts'
 import { CoordinatorRefused, refuse } from './refusal.ts'
 import {
+  type NumberedRef,
   type ProducerRef,
   refOf,
   type StoredTransaction,
@@ -197,8 +198,12 @@ export class CoordinatorState {
     return { transaction: await this.#transactions.add(request) }
   }
 
+  latestTransaction({ id }: { id: string }): { transaction: number } {
+    return { transaction: this.#transactions.numberOf(id) }
+  }
+
   async commitInTransaction(
-    request: TransactionRef & Named & { member: MemberRef; offsets: readonly CommittedOffset[]; adds: boolean },
+    request: NumberedRef & Named & { member: MemberRef; offsets: readonly CommittedOffset[]; adds: boolean },
   ): Promise<None> {
     await this.#transactions.add({ ...request, partitions: [] })
     this.#checkCommit(request.group, request.member, request.offsets, true)

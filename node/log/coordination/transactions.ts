@@ -22,6 +22,9 @@ export interface TransactionRef extends ProducerRef {
   readonly id: string
 }
 
+/** With `transaction`, the request is refused unless the producer's latest transaction has that number. */
+export type NumberedRef = TransactionRef & { readonly transaction?: number | undefined }
+
 export interface StoredTransaction extends TransactionRef {
   /** The producer before its epoch was last raised. It is kept so that a repeated request can be recognised. */
   readonly previous?: ProducerRef | undefined
@@ -83,6 +86,11 @@ export class Transactions {
     return pending.flatMap(([, offsets]) => offsets.map(({ partition }) => partition))
   }
 
+  /** Returns the number of the id's open transaction, or else of its last transaction. */
+  numberOf(id: string): number {
+    return this.#all.get(id)?.number ?? 0
+  }
+
   /** Drops the offsets of open transactions that a later commit has overtaken. They would move the group back. */
   dropOffsets(group: string, committed: readonly CommittedOffset[]): void {
     const partitions = new Set(committed.map(({ partition }) => partition))
@@ -136,9 +144,10 @@ export class Transactions {
   }
 
   /** Adds offsets to the open transaction. Call `add` first. */
-  addOffsets(request: TransactionRef, group: string, added: readonly CommittedOffset[]): void {
+  addOffsets(request: NumberedRef, group: string, added: readonly CommittedOffset[]): void {
     const known = ownedBy(this.#all.get(request.id), request)
     if (known.state !== 'open') refuse('transaction-state')
+    checkNumber(known, request)
     const groups = new Map(known.offsets)
     const merged = new Map([...(groups.get(group) ?? []), ...added].map((each) => [each.partition, each]))
     this.#saveWithinLimit({ ...known, offsets: [...groups.set(group, [...merged.values()])] })
@@ -148,10 +157,11 @@ export class Transactions {
    * Commits or aborts the transaction, and returns the producer for the next transaction. With `raisesEpoch`, that
    * producer has a new epoch, so that a delayed request cannot affect the next transaction.
    */
-  async end(request: TransactionRef & { outcome: 'commit' | 'abort'; raisesEpoch: boolean }): Promise<ProducerRef> {
+  async end(request: NumberedRef & { outcome: 'commit' | 'abort'; raisesEpoch: boolean }): Promise<ProducerRef> {
     const { id, outcome, raisesEpoch } = request
     await this.#awaitMarkers(id)
     const found = this.#all.get(id)
+    if (found !== undefined && isSame(request, found)) checkNumber(found, request)
     const asBefore = raisesEpoch ? found?.previous : found
     const isRepeat = found?.outcome === outcome && isSame(request, asBefore)
     if (raisesEpoch && !isRepeat && found?.outcome !== undefined && isSame(request, asBefore))
@@ -302,4 +312,8 @@ function isSame(a: ProducerRef, b: ProducerRef | undefined): boolean {
 
 export function refOf({ producer, epoch }: ProducerRef): ProducerRef {
   return { producer, epoch }
+}
+
+function checkNumber({ number }: StoredTransaction, { transaction = number }: NumberedRef): void {
+  if (transaction !== number) refuse('other-transaction')
 }

@@ -1,0 +1,100 @@
+/** What Kafka's clients see when requests are delayed or overtake each other, and when a partition is offline. */
+import * as assert from 'uvu/assert'
+import { codes } from '../../../node/gateway/kafka/errors.ts'
+import { serveKafka } from '../../../node/kafka.ts'
+import { recordsOfBlock } from '../../../node/wire/block.ts'
+import { acquainted, meshOf, peerOf } from '../../helper/mesh.ts'
+import { suite, type TestTools } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
+import { refusalOf, scopeOf } from '../../log/block-tools.ts'
+import { batchesIn, batchOf, KafkaClient } from './client.ts'
+
+const test = suite('kafka failures')
+const slow = { deadlineMs: 120_000 }
+const [name, groupId, transactionalId] = ['orders', 'billing', 'shop']
+
+async function clientOf(use: TestTools['use'], peer, topic = {}) {
+  const { address } = use(await serveKafka({ peer, listen: '127.0.0.1:0' }))
+  const client = use(await KafkaClient.connect(address))
+  await client.send('createTopics', { topics: [{ name, numPartitions: 1, replicationFactor: 1, ...topic }] })
+  return { client, address }
+}
+
+/** A producer from before KIP-890, which keeps its epoch. */
+async function producerOf(client: KafkaClient) {
+  const start = { transactionalId, transactionTimeoutMs: 100_000, producerId: -1, producerEpoch: -1 }
+  const { producerId, producerEpoch } = await client.send('initProducerId', start, 4)
+  const ref = { transactionalId, producerId, producerEpoch }
+  return { ref, begin: () => client.send('addOffsetsToTxn', { ...ref, groupId }, 3) }
+}
+
+test('a commit request whose client has given up does not commit the next transaction', async ({ use }) => {
+  const peer = await peerOf(use)
+  const { client, address } = await clientOf(use, peer)
+  const { ref, begin } = await producerOf(client)
+  await begin()
+  await client.send('endTxn', { ...ref, committed: true }, 3)
+  await begin()
+  // The fetch delays the request behind it, as a network failure would.
+  const delayed = use(await KafkaClient.connect(address))
+  const topics = [{ topic: name, partitions: [{ partition: 0, partitionMaxBytes: 1 }] }]
+  delayed.post('fetch', { topics, minBytes: 1, maxWaitMs: 2_500 }, 12)
+  assert.is((await delayed.send('endTxn', { ...ref, committed: true }, 3)).errorCode, codes.COORDINATOR_NOT_AVAILABLE)
+
+  const late = { producer: ref.producerId, epoch: ref.producerEpoch, transaction: 1, raisesEpoch: false }
+  const ending = scopeOf(peer).coordinator.forTransaction(transactionalId, 'endTransaction', {
+    ...late,
+    outcome: 'commit',
+  })
+  assert.is(await refusalOf(ending), 'other-transaction')
+  assert.is((await client.send('endTxn', { ...ref, committed: false }, 3)).errorCode, 0)
+})
+
+test('the offset of a transaction does not overwrite a later commit', async ({ use }) => {
+  const { client } = await clientOf(use, await peerOf(use))
+  const { ref, begin } = await producerOf(client)
+  const topicsAt = (committedOffset: number) => [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
+  await begin()
+  const staged = await client.send('txnOffsetCommit', { ...ref, groupId, topics: topicsAt(1) }, 3)
+  assert.is(staged.topics[0].partitions[0].errorCode, 0)
+  await client.send('offsetCommit', { groupId, topics: topicsAt(2) }, 8)
+  assert.is((await client.send('endTxn', { ...ref, committed: true }, 3)).errorCode, 0)
+  const { topics } = await client.send('offsetFetch', { groupId, topics: [{ name, partitionIndexes: [0] }] }, 7)
+  assert.is(topics[0].partitions[0].committedOffset, 2)
+})
+
+test("an application's null is a tombstone in a compacted topic", async ({ use }) => {
+  const peer = await peerOf(use)
+  const { client } = await clientOf(use, peer, { configs: [{ name: 'cleanup.policy', value: 'compact' }] })
+  await peer.log(name).append(null, { key: 'gone' })
+  const topics = [{ topic: name, partitions: [{ partition: 0, partitionMaxBytes: 1_000 }] }]
+  const [batch] = batchesIn((await client.send('fetch', { topics }, 12)).responses[0].partitions[0].records)
+  assert.is(recordsOfBlock(batch)[0].value, null)
+})
+
+test(
+  'a partition whose only replica has stopped has no leader, and the other partitions still work',
+  async ({ use }) => {
+    const peers = await meshOf(use, 3)
+    await acquainted(peers)
+    const { client } = await clientOf(use, peers[0], { numPartitions: 30 })
+    const votersOf = async () => (await peers[0].log(name).status()).state.map(({ voters }) => voters[0]?.peer)
+    await until(async () => (await votersOf()).includes(peers[2].id), 60_000, 'the voters to spread')
+    const voters = await votersOf()
+    await peers[2].close()
+    const leadersOf = async () => (await client.send('metadata', { topics: [{ name }] }, 9)).topics[0].partitions
+    const offline = voters.indexOf(peers[2].id)
+    await until(async () => (await leadersOf())[offline].leaderId === -1, 60_000, 'the partition to be offline')
+    assert.is((await leadersOf())[offline].errorCode, codes.LEADER_NOT_AVAILABLE)
+    const partitionData = [offline, voters.indexOf(peers[0].id)].map((index) => ({ index, records: batchOf([{}]) }))
+    const produce = { acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData }] }
+    const { partitionResponses } = (await client.send('produce', produce, 12)).responses[0]
+    assert.equal(
+      partitionResponses.map(({ errorCode }) => errorCode),
+      [codes.NOT_LEADER_OR_FOLLOWER, 0],
+    )
+  },
+  slow,
+)
+
+test.run()
