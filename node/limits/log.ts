@@ -83,6 +83,8 @@ export const logLimits = {
    * empty batch.
    */
   logTellMs: 10,
+  /** The longest time for which a leader gathers blocks while its previous batch is not committed. */
+  logGatherMs: 10,
   /** How often a replica checks for records that retention or compaction should remove. */
   logRetainMs: 2 * second,
   /**

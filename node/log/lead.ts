@@ -115,6 +115,9 @@ export class Lead {
   #announcedRemoval = nothingRemoved
   #writing: Promise<void> | undefined
   #announceTimer: Timer | undefined
+  /** The batch whose commit the next batch of blocks waits for. `#gatherTimer` limits that wait. */
+  #awaitedSeq = 0
+  #gatherTimer: Timer | undefined
   #isPaused = true
   #isOver = false
   /** The standbys are replicas that do not vote. While a standby is connected, a commit also waits for it. */
@@ -182,6 +185,7 @@ export class Lead {
   end(): void {
     this.#isOver = true
     this.#announceTimer?.cancel()
+    this.#gatherTimer?.cancel()
     this.#queue = []
     this.#answers = []
     this.#confirming = []
@@ -373,6 +377,7 @@ export class Lead {
     // the new voters learn of the commit, a candidate also needs votes from a majority of the previous voters.
     if (isFirst) this.#announceCommit()
     else this.#announceCommitSoon()
+    this.#run()
   }
 
   #batchFor(bytes: number, count = 1, kind?: 'records' | 'blocks'): OpenBatch {
@@ -443,15 +448,29 @@ export class Lead {
 
   #run(): void {
     if (this.#writing !== undefined || this.#isPaused || this.#isOver) return
-    if (this.#sealed > 0 && this.#queue.length === 0) return
-    this.#writing = this.#write()
+    if (this.#isNextDue()) this.#writing = this.#write()
+  }
+
+  /**
+   * Whether the next batch should be written now. Most of a batch's cost does not depend on its size. So while earlier
+   * blocks are being replicated, new blocks wait briefly, and then share one batch.
+   */
+  #isNextDue(): boolean {
+    const [next] = this.#queue
+    if (this.#sealed === 0 || next === undefined) return this.#sealed === 0
+    if (next.blocks.length === 0 || this.#queue.length > 1 || this.#committed >= this.#awaitedSeq) return true
+    this.#gatherTimer ??= this.#options.clock.after(limits.logGatherMs, () => {
+      this.#awaitedSeq = 0
+      this.#run()
+    })
+    return false
   }
 
   async #write(): Promise<void> {
     // Yield once, so that records appended by the same synchronous code share a batch.
     await null
     try {
-      while (!this.#isOver && !this.#isPaused && (this.#sealed === 0 || this.#queue.length > 0)) await this.#writeNext()
+      while (!this.#isOver && !this.#isPaused && this.#isNextDue()) await this.#writeNext()
     } catch (error) {
       if (!this.#isOver) this.#options.onFailed(error)
     }
@@ -481,7 +500,9 @@ export class Lead {
     const batch = next.body.use((raw) => writer.seal(raw, next.count + 1, stamp(), { compresses: !hasBlocks }))
     this.#sealed++
     this.#announceTimer?.cancel()
-    this.#announceTimer = undefined
+    this.#gatherTimer?.cancel()
+    this.#announceTimer = this.#gatherTimer = undefined
+    this.#awaitedSeq = hasBlocks ? this.#sealed : 0
     this.#announced = notes.committed
     this.#announcedRemoval = stored.contents.removal
     const keys = stored.hasKeyIndex && next.keys.some((key) => key !== undefined) ? next.keys : undefined
