@@ -2,6 +2,7 @@
 import { GrapevineError } from '../errors.ts'
 import type { FeedId } from '../types.ts'
 import { type Batch, headSigned, type SignedHead } from '../wire/head.ts'
+import { isLogTopic } from '../wire/topic.ts'
 import { frameHeaderBytes, isIntact, parseHead, readFrameHeader } from './frame.ts'
 import type { LogIndex } from './log-index.ts'
 import type { LogParts } from './log-parts.ts'
@@ -11,12 +12,16 @@ import { storageError } from './log-tail.ts'
 /** For a frame above this size, `head` reads only the head and verifies its signature instead of the frame's CRC. */
 const wholeBytesMax = 64 * 1024
 const forgottenMax = 100
+const aheadBytesMax = 512 * 1024
+const aheadFramesMax = 64
 
 export class BatchReader {
   readonly #parts: LogParts
   readonly #logIndex: LogIndex
   readonly #repairs: Pick<LogRepair, 'markDamaged'>
   readonly #cachePrefix: string
+  /** The row after the last row that was read from the disk. */
+  #nextRow = -1
   #closed = false
 
   constructor(parts: LogParts, logIndex: LogIndex, repairs: Pick<LogRepair, 'markDamaged'>) {
@@ -35,10 +40,16 @@ export class BatchReader {
     const firstOffset = this.#logIndex.rows.firstOffset(row)
     const cached = cache.get(this.#cacheKey(firstOffset))
     if (cached !== undefined) return cached
+    const isInOrder = row === this.#nextRow && isLogTopic(this.#parts.topic)
+    if (isInOrder) {
+      const first = await this.#readAhead(row)
+      if (first !== undefined || !this.#logIndex.hasBatchAt(firstOffset)) return first
+    }
     // Read twice before declaring damage, because the first read may have been corrupted on its way from the disk.
     for (let tries = 0; tries < 2; tries++) {
-      // Look the row up again on the second try, because thinning may have moved the frame.
-      const at = tries === 0 ? row : this.#logIndex.rows.find(firstOffset)
+      // Look the row up again after an earlier read, because thinning may have moved the frame.
+      const at = tries === 0 && !isInOrder ? row : this.#logIndex.rows.find(firstOffset)
+      this.#nextRow = at + 1
       const { position, length } = this.#logIndex.rows.get(at)
       const batch = this.#parse(await this.#readAt(this.#logIndex.segment(at).path, position, length), firstOffset)
       if (batch !== undefined) {
@@ -49,6 +60,33 @@ export class BatchReader {
     }
     await this.#repairs.markDamaged(firstOffset)
     return undefined
+  }
+
+  /**
+   * Reads a batch and the batches after it into the cache, with one system call. Returns the first batch, unless it is
+   * damaged. Kafka's producers write small batches, and reading them one at a time takes twice as long.
+   */
+  async #readAhead(row: number): Promise<Batch | undefined> {
+    const { rows } = this.#logIndex
+    const segment = this.#logIndex.segment(row)
+    const first = rows.get(row)
+    const frames = [first]
+    let end = first.position + first.length
+    for (let at = row + 1; at < rows.end && frames.length < aheadFramesMax; at++) {
+      const frame = rows.get(at)
+      const isNext = frame.position === end && this.#logIndex.segment(at) === segment
+      if (!isNext || end + frame.length - first.position > aheadBytesMax) break
+      frames.push(frame)
+      end += frame.length
+    }
+    this.#nextRow = row + frames.length
+    const bytes = await this.#readAt(segment.path, first.position, end - first.position)
+    return frames.map(({ position, length, firstOffset }) => {
+      const from = position - first.position
+      const batch = this.#parse(bytes.slice(from, from + length), firstOffset)
+      if (batch !== undefined) this.keep(firstOffset, batch)
+      return batch
+    })[0]
   }
 
   async head(row: number, feed: FeedId, seq: number): Promise<SignedHead | undefined> {
