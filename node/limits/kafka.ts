@@ -21,8 +21,8 @@ export const kafkaLimits = {
   /** How long `Fetch` waits for a partition's leader. The other partitions of the request wait as long. */
   kafkaLeaderMs: 2 * second,
   /**
-   * After this time, a client may have given up a request that ends a transaction, and repeated it elsewhere. The request
-   * is then refused with an error that makes the client retry.
+   * After this time, a client may have given up a request that ends a transaction, and repeated it elsewhere. The
+   * request is then refused with an error that makes the client retry.
    */
   kafkaPromptMs: 2 * second,
   /** How long `Metadata` waits for a topic that it creates. After that time, the client asks again. */
