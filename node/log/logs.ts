@@ -31,7 +31,7 @@ import type { Topics } from '../topic/topics.ts'
 import type { CodecName, LogOptions, LogStatus, LogSummary, PeerId, TopicName } from '../types.ts'
 import { WireError } from '../wire/error.ts'
 import type { SigningKey } from '../wire/key.ts'
-import { isLogTopic, isOwn } from '../wire/topic.ts'
+import { coordinatorLog, isLogTopic, isOwn } from '../wire/topic.ts'
 import { Appender, noMajority } from './appender.ts'
 import { LogBindings, type LogBindingsOptions } from './binding/bindings.ts'
 import { Blocks } from './blocks.ts'
@@ -577,7 +577,8 @@ export class Logs {
       isAlive: (replica) => this.isThere(replica),
       readsBlocks: (replica) => this.#remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
-      mayTransfer: () => this.#pacing.mayTransfer(),
+      // Moving the coordinator gains nothing, and repeats the requests that are in progress.
+      mayTransfer: () => entry.name !== coordinatorLog && this.#pacing.mayTransfer(),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
       ranked: (replicas) => {
         const peers = presence.ranked(topic, replicas.map(peerOf))

@@ -76,6 +76,7 @@ test('every command has help, with --json', () => {
       'queue',
       'exchange',
       'log',
+      'transaction',
       'user',
       'namespace',
       'demo',
