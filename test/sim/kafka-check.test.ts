@@ -13,7 +13,7 @@ test(
   'a run commits and aborts transactions, and the judge notices when its history is falsified',
   async () => {
     const seen: Evidence[] = []
-    const plan = drawPlan(1, { peers: 4, seconds: 15, workload: ['kafka'], faults: 'none' })
+    const plan = drawPlan(3, { peers: 4, seconds: 15, workload: ['kafka'], faults: 'none' })
     const { violations } = await runPlan(plan, { onEvidence: (evidence) => seen.push(evidence) })
     assert.equal(violations, [])
     const evidence = seen[0] as Evidence
