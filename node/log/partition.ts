@@ -313,6 +313,15 @@ export class Partition {
     this.#lead?.confirm(act)
   }
 
+  /** Invites another voter to become the leader, because this leader cannot read its own records. */
+  handOver(): void {
+    const { clock, me, isAlive, random, send } = this.#options
+    const others = this.voters.filter((voter) => voter !== me && isAlive(voter) && this.#lead?.isCaughtUp(voter))
+    if (others.length === 0 || clock.now() - this.#invitedAt < limits.logVoteMs) return
+    this.#invitedAt = clock.now()
+    send(others[Math.floor(random.float() * others.length)] as ReplicaId, { type: 'invite', term: this.term })
+  }
+
   /** Removes the records before `offset`, which must be committed. Has no effect unless this replica is the leader. */
   removeBefore(offset: number): void {
     const { newestRemoval } = this.#stored.contents

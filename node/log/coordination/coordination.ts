@@ -168,7 +168,11 @@ export class Coordination {
       // The log is superseded, although this peer has not learned of the older log yet.
       if (records?.has(sealKey)) return undefined
       running.state = records && new CoordinatorState(this.#stateParts(), journal, records)
-      if (records === undefined && this.#running === running) this.#running = undefined
+      if (records === undefined && this.#running === running) {
+        this.#running = undefined
+        // A damaged batch cannot be repaired once the other replicas have compacted it away.
+        partition.handOver()
+      }
       return running.state
     }
     const running: Running = { partition, journal, takeover, loading: load() }
