@@ -118,7 +118,7 @@ export class CoordinatorState {
   commit({ group, member, offsets }: Named & { member: MemberRef; offsets: readonly CommittedOffset[] }): None {
     this.#checkCommit(group, member, offsets, false)
     for (const change of this.#offsets.commit(group, offsets, this.#parts.clock.now())) this.#journal.write(change)
-    this.#transactions.dropOffsets(group, offsets)
+    this.#transactions.overtakeOffsets(group, offsets)
     return {}
   }
 

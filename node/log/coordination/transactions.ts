@@ -91,14 +91,14 @@ export class Transactions {
     return this.#all.get(id)?.number ?? 0
   }
 
-  /** Drops the offsets of open transactions that a later commit has overtaken. They would move the group back. */
-  dropOffsets(group: string, committed: readonly CommittedOffset[]): void {
-    const partitions = new Set(committed.map(({ partition }) => partition))
-    const isOvertaken = (its: string, { partition }: CommittedOffset) => its === group && partitions.has(partition)
+  /** Gives open transactions the offsets of a later commit, so that they cannot move the group back. */
+  overtakeOffsets(group: string, committed: readonly CommittedOffset[]): void {
+    const later = new Map(committed.map((each) => [each.partition, each]))
     for (const known of [...this.#active.values()]) {
-      if (!known.offsets.some(([its, offsets]) => offsets.some((each) => isOvertaken(its, each)))) continue
-      const offsets = known.offsets.map(([its, all]) => [its, all.filter((each) => !isOvertaken(its, each))] as const)
-      this.#save({ ...known, offsets })
+      const staged = new Map(known.offsets).get(group) ?? []
+      if (!staged.some(({ partition }) => later.has(partition))) continue
+      const replaced = staged.map((each) => later.get(each.partition) ?? each)
+      this.#save({ ...known, offsets: [...new Map(known.offsets).set(group, replaced)] })
     }
   }
 
