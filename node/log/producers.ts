@@ -102,7 +102,7 @@ export class Producers {
     const last = recent.at(-1)
     // A producer that was idle for long may have been forgotten, and then continues with any sequence number.
     if (last === undefined && this.#hasForgotten) return undefined
-    // A producer that wrote to a deleted log with the same name continues its sequence numbers.
+    // A producer that wrote to a deleted log with the same name continues its sequence numbers in the new log.
     if (state === undefined && isRecreated) return undefined
     return block.sequence === (last === undefined ? 0 : (last[0] + last[1]) % sequenceCount)
       ? undefined

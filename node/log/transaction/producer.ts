@@ -75,7 +75,8 @@ export class PublicProducer implements Producer {
       result = await run(transaction)
       await transaction.finish()
       if (transaction.partitions.length === 0) return result
-      // Once the commit is requested, a refusal leaves the outcome unknown. Most failures are found here instead.
+      // Check the transaction before requesting the commit. A failure here is definite, while a refused commit request
+      // leaves the outcome unknown.
       await this.#step(() => calls.verify(ref))
     } catch (error) {
       transaction.cancel()
