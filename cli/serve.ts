@@ -20,14 +20,20 @@ const protocols: Readonly<Record<string, () => Promise<Serve>>> = {
   sqs: async () => (await import('../node/sqs.ts')).serveSqs,
   amqp: async () => (await import('../node/amqp.ts')).serveAmqp,
   kafka: async () => (await import('../node/kafka.ts')).serveKafka,
+  stomp: async () => (await import('../node/stomp.ts')).serveStomp,
+  openwire: async () => (await import('../node/openwire.ts')).serveOpenWire,
+  mqtt: async () => (await import('../node/mqtt.ts')).serveMqtt,
   'rabbitmq-api': async () => (await import('../node/amqp.ts')).serveRabbitmqApi,
 }
 
 /**
- * `all` leaves out the management API, because that API can read messages and delete queues. It leaves out Kafka
- * because existing command lines must keep working on a machine where Kafka's port is taken.
+ * `all` leaves out the management API, because that API can read messages and delete queues. It leaves out the
+ * newer protocols because existing command lines must keep working on a machine where their ports are taken.
  */
-const inAll = ['sqs', 'amqp']
+const sets: Readonly<Record<string, readonly string[]>> = {
+  all: ['sqs', 'amqp'],
+  activemq: ['openwire', 'stomp', 'mqtt', 'amqp'],
+}
 
 /** The address to listen on for each protocol. Undefined means the protocol's default port. */
 export type Serving = ReadonlyMap<string, string | undefined>
@@ -40,11 +46,11 @@ export function serving(text: string): Serving {
   const asked = new Map<string, string | undefined>()
   for (const part of text.split(',')) {
     const [name = '', listen] = part.trim().split('=')
-    const names = name === 'all' && listen === undefined ? inAll : [name]
+    const names = (listen === undefined && Object.hasOwn(sets, name) && sets[name]) || [name]
     for (const each of names) {
       if (!Object.hasOwn(protocols, each))
         throw new InvalidArgumentError(
-          `Give ${Object.keys(protocols).join(', ')} or all, and an address as in sqs=127.0.0.1:9324.`,
+          `Give ${Object.keys(protocols).join(', ')}, activemq or all, and an address as in sqs=127.0.0.1:9324.`,
         )
       asked.set(each, listen)
     }

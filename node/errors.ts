@@ -4,6 +4,8 @@ import type { ExchangeSettings, GroupSettings, LogSettings } from './types.ts'
 export interface ErrorData {
   /** An option, argument or value is invalid. */
   InvalidOption: { option: string }
+  /** A selector has a syntax error or exceeds a limit. `position` is the index of the character at fault. */
+  InvalidSelector: { selector: string; position: number }
   /** A topic name has invalid characters or an invalid length, or a pattern was given in place of a single topic. */
   InvalidTopic: { topic: string }
   RecordTooLarge: { bytes: number; limitBytes: number }

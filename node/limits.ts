@@ -4,17 +4,23 @@
  * reports that to the user: see docs/troubleshooting.md.
  */
 
+import { amqp10Limits } from './limits/amqp10.ts'
 import { coordinatorLimits } from './limits/coordinator.ts'
 import { friendsLimits } from './limits/friends.ts'
 import { gatewayLimits } from './limits/gateway.ts'
 import { groupLimits } from './limits/group.ts'
 import { hostLimits } from './limits/host.ts'
+import { jmsLimits } from './limits/jms.ts'
 import { kafkaLimits } from './limits/kafka.ts'
 import { logLimits } from './limits/log.ts'
 import { membersLimits } from './limits/members.ts'
+import { mqttLimits } from './limits/mqtt.ts'
 import { presenceLimits } from './limits/presence.ts'
 import { queueLimits } from './limits/queue.ts'
+import { selectorLimits } from './limits/selector.ts'
+import { stompLimits } from './limits/stomp.ts'
 import { storeLimits } from './limits/store.ts'
+import { subjectLimits } from './limits/subject.ts'
 import { syncLimits } from './limits/sync.ts'
 import { topicLimits } from './limits/topic.ts'
 
@@ -32,4 +38,10 @@ export const limits = {
   ...coordinatorLimits,
   ...gatewayLimits,
   ...kafkaLimits,
+  ...amqp10Limits,
+  ...jmsLimits,
+  ...mqttLimits,
+  ...selectorLimits,
+  ...stompLimits,
+  ...subjectLimits,
 } as const

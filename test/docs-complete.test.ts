@@ -129,6 +129,9 @@ for (const [name, door] of [
   ['grapevine/sqs', 'node/sqs.ts'],
   ['grapevine/amqp', 'node/amqp.ts'],
   ['grapevine/kafka', 'node/kafka.ts'],
+  ['grapevine/stomp', 'node/stomp.ts'],
+  ['grapevine/openwire', 'node/openwire.ts'],
+  ['grapevine/mqtt', 'node/mqtt.ts'],
 ] as const)
   test(`each name that ${name} exports has one place in the docs`, async () => {
     const file = join(root, door)

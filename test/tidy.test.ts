@@ -22,13 +22,14 @@ const layers: string[][] = [
   ['group'],
   ['queue', 'mesh'],
   ['routing', 'log'],
+  ['subject'],
   ['broker'],
   ['options', 'invite', 'assemble'],
   ['peer'],
   ['gateway', 'metrics', 'tracing'],
   ['client'],
   ['create'],
-  ['index', 'sqs', 'amqp', 'kafka', 'streams'],
+  ['index', 'sqs', 'amqp', 'kafka', 'stomp', 'openwire', 'mqtt', 'streams'],
 ]
 
 /** Files outside `node/` use the peer through its door, the ports that a simulator replaces and what starts one on these, the simulator's door, the entries that its judges read, and their own folder. */
@@ -37,6 +38,9 @@ const doors = [
   'node/sqs.ts',
   'node/amqp.ts',
   'node/kafka.ts',
+  'node/stomp.ts',
+  'node/openwire.ts',
+  'node/mqtt.ts',
   'node/streams.ts',
   'node/namespace.ts',
   'node/diagnosis/diagnosis.ts',

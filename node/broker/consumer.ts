@@ -1,5 +1,6 @@
 /** The interfaces through which a gateway consumes. They are the same for durable and temporary queues. */
 import { limits } from '../limits.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { Headers } from '../types.ts'
 
@@ -33,6 +34,8 @@ export interface Settleable {
   ackPatiently(): Promise<void> | void
   /** Returns the message to the queue for redelivery. */
   nack(): Promise<void> | void
+  /** Returns a message that the client's application never saw. The delivery does not count as an attempt. */
+  returnUnused(): void
   /** Makes the message a dead letter. */
   reject(): Promise<void> | void
 }
@@ -57,6 +60,8 @@ export interface ConsumeOptions {
   readonly isExclusive: boolean
   /** Applies only to temporary queues. Consumers with a lower priority get messages only while this one is full. */
   readonly priority: number
+  /** If set, the consumer receives only matching messages. The other messages wait for other consumers. */
+  readonly selector?: Selector | undefined
 }
 
 export interface Consumer {

@@ -3,13 +3,14 @@ import { GrapevineError, isError } from '../errors.ts'
 import type { LoadBudget } from '../group/delivery/load-budget.ts'
 import { limits } from '../limits.ts'
 import type { TypedBindOptions } from '../message/properties.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { PublicQueue } from '../queue/queue.ts'
 import type { Rules } from '../queue/rules.ts'
 import type { TopicName } from '../types.ts'
 import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { DurableConsumer } from './durable-consumer.ts'
 import type { BrokerParts } from './parts.ts'
-import type { QueueCounts, QueueEngine } from './queue.ts'
+import type { BrowsedMessage, QueueCounts, QueueEngine } from './queue.ts'
 
 export class DurableQueue implements QueueEngine {
   readonly #parts: BrokerParts
@@ -66,6 +67,10 @@ export class DurableQueue implements QueueEngine {
       if (isError(error, 'GroupInUse')) return undefined
       throw error
     }
+  }
+
+  async *browse(selector: Selector | undefined): AsyncGenerator<BrowsedMessage> {
+    yield* (await this.open()).browseAll(selector)
   }
 
   async purge(): Promise<number> {

@@ -23,6 +23,26 @@ export interface Envelope {
   readonly expiresMs: number | undefined
   /** The message's priority, from 0 to 255. It applies only in queues that have priorities. */
   readonly rank: number
+  /** If set, the message is published to this subject, and `exchange` and `routes` are ignored. */
+  readonly subject?: SubjectAddress | undefined
+  /** A queue drops a message if it received a message with the same id within the last five minutes. */
+  readonly dedupId?: string | undefined
+  /** If set, the message is stored now, and sent to its destination when it is due. */
+  readonly schedule?: Schedule | undefined
+}
+
+/** Must survive `JSON.stringify`, because a schedule stores its envelope. */
+export interface SubjectAddress {
+  readonly name: string
+}
+
+/** The first delivery is `delayMs` after the send. With `cron`, it is `delayMs` after each time that matches. */
+export interface Schedule {
+  readonly delayMs?: number | undefined
+  /** The number of further deliveries after the first, `periodMs` apart. */
+  readonly repeat?: number | undefined
+  readonly periodMs?: number | undefined
+  readonly cron?: string | undefined
 }
 
 /**

@@ -4,15 +4,21 @@
  */
 import { isError } from '../errors.ts'
 import type { TypedBindOptions } from '../message/properties.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { Rules } from '../queue/rules.ts'
 import type { QueueCounts } from '../queue/temporary/shared-queue.ts'
-import type { TopicName } from '../types.ts'
+import type { Headers, TopicName } from '../types.ts'
 import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { Exchanges } from './exchanges.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 
 export type { QueueCounts }
+
+export interface BrowsedMessage {
+  readonly value: Uint8Array
+  readonly headers: Headers
+}
 
 /** Implemented by durable and by temporary queues. Calls reject with `TopicDeleted` once the queue is deleted. */
 export interface QueueEngine {
@@ -26,6 +32,7 @@ export interface QueueEngine {
    * Resolves with undefined if the new consumer and an existing consumer conflict, because one of them is exclusive.
    */
   consume(options: ConsumeOptions, sink: Sink): Promise<Consumer | undefined>
+  browse(selector: Selector | undefined): AsyncIterable<BrowsedMessage>
   purge(): Promise<number>
   addRules(rules: Rules): Promise<void>
   bind(change: 'bind' | 'unbind', exchange: TopicName, options: TypedBindOptions): Promise<void>
@@ -90,6 +97,11 @@ export class BrokerQueue {
     const consumer = await this.#unlessGone(this.#with('read').consume(options, sink))
     if (consumer === undefined) throw this.#guard.refusal('exclusive-consumer', 'queue', this.name)
     return consumer
+  }
+
+  /** Yields the messages that are in the queue now, without consuming them. */
+  browse(selector?: Selector): AsyncIterable<BrowsedMessage> {
+    return this.#with('read').browse(selector)
   }
 
   /** Removes the messages that are not in flight, and resolves with their number. */

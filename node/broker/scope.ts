@@ -6,6 +6,7 @@ import { ScopeLogs } from './logs.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
 import { QueueCatalog, type SharedCatalogState } from './queue-catalog.ts'
+import { commit, type TransactionWork } from './transaction.ts'
 
 export class Scope implements AsyncDisposable {
   readonly namespace: string
@@ -30,6 +31,14 @@ export class Scope implements AsyncDisposable {
 
   producer(options: ProducerOptions): Producer {
     return new Producer(this.#parts, this.#guard, options)
+  }
+
+  /**
+   * Sends and acknowledges the messages, either all or none. Rejects with `CommitUnknown` if the outcome is unknown.
+   * After any other error nothing has happened, and the client still holds the messages in `acks`.
+   */
+  commit(work: TransactionWork): Promise<void> {
+    return commit((outcomes) => this.producer({ outcomes, hold() {} }), work)
   }
 
   /** Deletes the client's exclusive queues. */

@@ -6,7 +6,7 @@ import type { Clock } from '../ports.ts'
 import type { SharedQueue } from '../queue/temporary/shared-queue.ts'
 import type { TopicName } from '../types.ts'
 import { type ConsumeOptions, type Consumer, Credit, type Delivery, type Sink } from './consumer.ts'
-import type { QueueCounts, QueueEngine } from './queue.ts'
+import type { BrowsedMessage, QueueCounts, QueueEngine } from './queue.ts'
 
 export class TemporaryQueueEngine implements QueueEngine {
   readonly #queue: SharedQueue
@@ -76,6 +76,10 @@ export class TemporaryQueueEngine implements QueueEngine {
     })
     if (!(await admission.promise.finally(() => timer.cancel()))) return undefined
     return { grant: (value) => credit.grant(value), resume: () => queue.deliver(), close }
+  }
+
+  browse(): AsyncIterable<BrowsedMessage> {
+    throw new Error('SCAFFOLD')
   }
 
   async purge(): Promise<number> {

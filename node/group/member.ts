@@ -296,6 +296,11 @@ export class Member {
     return roster.active(clock.now()).some((peer) => peer !== parts.me)
   }
 
+  /** The offset after the last record that this peer has stored. */
+  get endOffset(): number {
+    return this.#core.opened?.log.endOffset ?? 0
+  }
+
   get isReading(): boolean {
     return this.#core.opened?.reader.isReading === true
   }

@@ -15,6 +15,8 @@ export const sendHeaders = {
   /** The priority that the sender requested, from 0 to 255. Only a queue with `maxPriority` uses it. */
   rank: 'grapevine-rank',
   tenant: 'grapevine-tenant',
+  /** The message group. All messages of a group go to one consumer, in order. */
+  group: 'grapevine-group',
   dedup: 'grapevine-dedup',
   dedupScope: 'grapevine-dedup-scope',
 } as const

@@ -1,6 +1,7 @@
 /** Reads the unacknowledged records of a queue in arrival order, without consuming them. */
 import { GrapevineError } from '../errors.ts'
 import type { Member } from '../group/member.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { Codec } from '../topic/codec.ts'
 import { DeliveredMessage, recordsOf } from '../topic/message.ts'
 import type { Message, TopicName } from '../types.ts'
@@ -48,6 +49,23 @@ async function browseHere<T>(browsing: Browsing): Promise<Message<T>[]> {
     }
   }
   return found
+}
+
+export async function* browseAll<T>(member: Member, codec: Codec, selector?: Selector): AsyncGenerator<Message<T>> {
+  const refuse = () => Promise.reject(notReceived(member.options.topic))
+  await member.caughtUp()
+  await member.fetchRecords()
+  const end = member.endOffset
+  for await (const { at, open } of member.openRecords(0)) {
+    if (at.offset >= end) return
+    const records = recordsOf(at.batch)
+    if (records === undefined) continue
+    const delivery = { head: at.batch.head, records, offset: at.offset, codec, ack: refuse }
+    for (const i of open) {
+      const message = new DeliveredMessage<T>(delivery, i)
+      if (selector?.matches(message) !== false) yield message
+    }
+  }
 }
 
 export function notReceived(queue: TopicName): GrapevineError<'LeaseLost'> {

@@ -9,6 +9,7 @@ import type { Member } from '../group/member.ts'
 import { queueGroup } from '../group/settings.ts'
 import { limits } from '../limits.ts'
 import type { TypedBindOptions } from '../message/properties.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { Clock } from '../ports.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type { Topics } from '../topic/topics.ts'
@@ -33,7 +34,7 @@ import type {
 } from '../types.ts'
 import { checkNames, invalidOption } from '../validate.ts'
 import { parseTopic } from '../wire/topic.ts'
-import { browse } from './browse.ts'
+import { browse, browseAll } from './browse.ts'
 import { headersOf, headersToResend } from './headers.ts'
 import { tooLong } from './intake.ts'
 import { Receiver } from './receiver.ts'
@@ -240,6 +241,12 @@ export class PublicQueue<T> implements Queue<T> {
   async browsePart({ max, offset, bytesMax }: QueuePart): Promise<Message<T>[]> {
     const { member, codec } = this.#parts
     return browse<T>({ member, codec, max: checkMax('browse', { max }, browseMax), offset, bytesMax })
+  }
+
+  /** Yields all unacknowledged records that match the selector, up to the current end of the queue. */
+  browseAll(selector: Selector | undefined): AsyncIterable<Message<T>> {
+    const { member, codec } = this.#parts
+    return browseAll<T>(member, codec, selector)
   }
 
   async purge(options: { keepInFlight?: boolean } = {}): Promise<number> {

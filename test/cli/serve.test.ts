@@ -18,7 +18,11 @@ test('protocols are asked for by name, with an address or all together', () => {
     ],
   )
   for (const wrong of ['', 'sqs,', 'SQS', 'constructor', 'all=127.0.0.1:1'])
-    assert.throws(() => serving(wrong), /Give sqs, amqp, kafka, rabbitmq-api or all/, wrong)
+    assert.throws(
+      () => serving(wrong),
+      /Give sqs, amqp, kafka, stomp, openwire, mqtt, rabbitmq-api, activemq or all/,
+      wrong,
+    )
 })
 
 test('users are a name and a password, and several of them stand on lines of their own', () => {

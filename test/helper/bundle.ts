@@ -10,7 +10,16 @@ import { type OutputAsset, type OutputChunk, type Plugin, rolldown } from 'rolld
 
 export const root = join(import.meta.dirname, '../..')
 /** What users import. */
-export const doors = ['node/index', 'node/sqs', 'node/amqp', 'node/kafka', 'sim/index']
+export const doors = [
+  'node/index',
+  'node/sqs',
+  'node/amqp',
+  'node/kafka',
+  'node/stomp',
+  'node/openwire',
+  'node/mqtt',
+  'sim/index',
+]
 /** What runs in a process of its own. */
 const programs = ['cli/main', 'sim/child', 'sim/chaos/route']
 const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))

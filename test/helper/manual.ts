@@ -45,11 +45,13 @@ export const modules: Record<string, string> = {
   'grapevine/sqs': pathToFileURL(packaged('node/sqs')).href,
   'grapevine/amqp': pathToFileURL(packaged('node/amqp')).href,
   'grapevine/kafka': pathToFileURL(packaged('node/kafka')).href,
+  'grapevine/stomp': pathToFileURL(packaged('node/stomp')).href,
+  'grapevine/openwire': pathToFileURL(packaged('node/openwire')).href,
+  'grapevine/mqtt': pathToFileURL(packaged('node/mqtt')).href,
   ...Object.fromEntries(
-    ['@aws-sdk/client-sqs', 'amqplib', 'it-pipe', 'kafkajs', 'uvu', 'uvu/assert'].map((name) => [
-      name,
-      import.meta.resolve(name),
-    ]),
+    ['@aws-sdk/client-sqs', 'amqplib', 'it-pipe', 'kafkajs', 'mqtt', 'rhea', '@stomp/stompjs', 'uvu', 'uvu/assert'].map(
+      (name) => [name, import.meta.resolve(name)],
+    ),
   ),
 }
 

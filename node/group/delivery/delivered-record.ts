@@ -70,9 +70,11 @@ export class Settlement<D extends DeliveryId> implements Settling {
 /** Settles a record that was delivered on this peer. */
 export class LocalSettlement extends Settlement<Delivery> {
   readonly #handler: AckHandler
+  readonly #delivery: Delivery
 
   constructor(handler: AckHandler, delivery: Delivery) {
     super(handler, delivery)
+    this.#delivery = delivery
     this.#handler = handler
   }
 
@@ -82,6 +84,10 @@ export class LocalSettlement extends Settlement<Delivery> {
 
   ackPatiently(): Promise<void> {
     return this.ack(true)
+  }
+
+  returnUnused(): void {
+    this.#handler.returnUnused(this.#delivery)
   }
 }
 

@@ -1,0 +1,1 @@
+export const amqp10Limits = {}
