@@ -1,0 +1,60 @@
+/** The reasons why a JMS operation fails. Each gateway translates the reason into an error of its protocol. */
+import { BrokerError, type Refusal } from '../../broker/errors.ts'
+import { isError } from '../../errors.ts'
+import { reasonOf } from '../../wire/reason.ts'
+
+export type JmsReason =
+  | 'forbidden'
+  | 'invalid-destination'
+  | 'not-found'
+  | 'invalid-selector'
+  | 'invalid-message'
+  | 'client-id-in-use'
+  /** The destination or the durable subscription has a consumer. */
+  | 'in-use'
+  /** The request makes no sense now, such as a durable subscription without a client id. */
+  | 'illegal-state'
+  /** A quota or a limit is reached, or a queue is full. */
+  | 'limit'
+  /** The commit may or may not have happened. */
+  | 'unknown-outcome'
+  | 'failed'
+
+export class JmsError extends Error {
+  readonly reason: JmsReason
+
+  constructor(reason: JmsReason, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.reason = reason
+  }
+}
+
+const refusals: Readonly<Record<Refusal, readonly [JmsReason, string]>> = {
+  forbidden: ['forbidden', 'is not permitted for this user'],
+  'not-found': ['not-found', 'does not exist'],
+  'invalid-name': ['invalid-destination', 'has an invalid name'],
+  locked: ['invalid-destination', 'belongs to another connection'],
+  'in-use': ['in-use', 'still has a consumer'],
+  'not-empty': ['in-use', 'is not empty'],
+  'exclusive-consumer': ['in-use', 'has an exclusive consumer'],
+  'internal-exchange': ['forbidden', 'is internal'],
+  quota: ['limit', 'would exceed the quota of the namespace'],
+}
+
+/** Converts any error of the core. */
+export function jmsErrorOf(cause: unknown): JmsError {
+  if (cause instanceof JmsError) return cause
+  if (cause instanceof BrokerError) {
+    const [reason, sentence] = refusals[cause.refusal]
+    return new JmsError(reason, `${cause.subject.kind} ${cause.subject.name} ${sentence}`, { cause })
+  }
+  return new JmsError(reasonFor(cause), reasonOf(cause), { cause })
+}
+
+function reasonFor(error: unknown): JmsReason {
+  if (isError(error, 'InvalidSelector')) return 'invalid-selector'
+  if (isError(error, 'CommitUnknown')) return 'unknown-outcome'
+  if (isError(error, 'InvalidOption')) return 'invalid-message'
+  const isLimit = isError(error, 'RegistryFull') || isError(error, 'QueueFull') || isError(error, 'QueueTooLong')
+  return isLimit ? 'limit' : 'failed'
+}
