@@ -54,5 +54,14 @@ export const earlierPrefix = 'grapevine-earlier-'
 export const deathsHeader = 'grapevine-deaths'
 /** The types of the application properties. See `properties.ts`. */
 export const typesHeader = 'grapevine-types'
+/** The widths of the properties that are numbers, where the text alone implies another width. See `properties.ts`. */
+export const widthsHeader = 'grapevine-widths'
+/** The fields of a JMS message that no other header holds. See `jms.ts`. */
+export const jmsHeaders = {
+  timestamp: 'grapevine-jms-timestamp',
+  expiration: 'grapevine-jms-expiration',
+  isTransient: 'grapevine-jms-transient',
+  groupSequence: 'grapevine-jms-group-sequence',
+} as const
 /** The length of the body in bytes. Set only if the value has more headers after the body. See `overflow.ts`. */
 export const bodyBytesHeader = 'grapevine-body-bytes'

@@ -6,7 +6,9 @@
  * standard properties such as `content-type` and `reply-to`.
  */
 import { limits } from '../../limits.ts'
+import { isPersistent } from '../../message/jms.ts'
 import { headersOf, type Property, type PropertyType, propertiesIn } from '../../message/properties.ts'
+import { typedValueOf } from '../../message/values.ts'
 import type { Headers } from '../../types.ts'
 import { ByteReader, ByteWriter } from './bytes.ts'
 import { readProperties, writeProperties } from './codec.ts'
@@ -113,6 +115,8 @@ export class PropertiesWriter {
 function propertiesOf(headers: Headers): Buffer {
   const { standard, application } = propertiesIn(headers)
   const to = new ByteWriter()
-  writeProperties(to, { deliveryMode: 2, headers: application, ...standard })
+  const table: Record<string, FieldValue> = Object.create(null)
+  for (const [name, property] of application) table[name] = typedValueOf(property).value
+  writeProperties(to, { deliveryMode: isPersistent(headers) ? 2 : 1, headers: table, ...standard })
   return to.take()
 }
