@@ -1,14 +1,15 @@
 /** Selectors are SQL92 conditions on the properties of a message, as JMS defines them. See docs/selectors.md. */
-import type { Headers } from '../../types.ts'
+import { matcherOf } from './compile.ts'
+import { readerOf, type Selectable } from './identifiers.ts'
+import { converted } from './operators.ts'
+import { type Expression, parse } from './parser.ts'
 
-/** The parts of a message that a selector can read. */
-export interface Selectable {
-  readonly headers: Headers
-  /** When the message was sent, in ms since 1970. */
-  readonly time: number
-}
+export type { Selectable }
 
-/** A condition of the form `NAME = 'text'` that every matching message meets. It lets an index skip the selector. */
+/** ActiveMQ's prefix for a selector in which any string may stand for a number or a boolean. */
+export const convertingPrefix = 'convert_string_expressions:'
+
+/** Describes a selector that is just `NAME = 'text'`. An index can find its messages without evaluating it. */
 export interface Equality {
   /** The identifier as the selector spells it. Pass it to `textOf` to read it from a message. */
   readonly name: string
@@ -23,11 +24,35 @@ export interface Selector {
 }
 
 /** Throws `InvalidSelector`. */
-export function parseSelector(_text: string): Selector {
-  throw new Error('SCAFFOLD')
+export function parseSelector(text: string): Selector {
+  const convertsStrings = text.startsWith(convertingPrefix)
+  const expression = parse(text, convertsStrings ? convertingPrefix.length : 0)
+  const matcher = matcherOf(expression, { convertsStrings })
+  return {
+    text,
+    equality: equalityIn(expression, convertsStrings),
+    matches(message) {
+      try {
+        return matcher(message)
+      } catch {
+        // An operator did not apply to the values of this message, as in `name * 2` with a string.
+        return false
+      }
+    },
+  }
 }
 
-/** Returns the text that `Equality.text` must equal for the message to match, or undefined if there is none. */
-export function textOf(_message: Selectable, _name: string): string | undefined {
-  throw new Error('SCAFFOLD')
+/** Returns the string that `name` stands for. A message matches an `Equality` exactly if this equals its `text`. */
+export function textOf(message: Selectable, name: string): string | undefined {
+  const { value } = readerOf(name)(message)
+  return typeof value === 'string' ? value : undefined
+}
+
+function equalityIn({ kind, operands }: Expression, convertsStrings: boolean): Equality | undefined {
+  if (kind !== 'equals') return undefined
+  const name = operands.find((each) => each.kind === 'name')?.name
+  const text = operands.find((each) => each.kind === 'constant')?.value.value
+  if (name === undefined || typeof text !== 'string') return undefined
+  // A converted '5' also equals the number 5, for which `textOf` returns nothing.
+  return convertsStrings && converted({ type: 'text', value: text }).type !== 'text' ? undefined : { name, text }
 }

@@ -1,0 +1,49 @@
+/** Finds the value that a name in a selector stands for: a JMS header field, or else an application property. */
+import type { Headers } from '../../types.ts'
+import { sendHeaders } from '../headers.ts'
+import { expirationIn, groupSequenceIn, isPersistent, priorityIn, timestampIn } from '../jms.ts'
+import { applicationProperty, type StandardProperties, standardProperty } from '../properties.ts'
+import { typedValueOf } from '../values.ts'
+import { no, unknown, type Value } from './operators.ts'
+
+/** The parts of a message that a selector can read. */
+export interface Selectable {
+  readonly headers: Headers
+  /** When the message was sent, in ms since 1970. */
+  readonly time: number
+}
+
+export type Reader = (message: Selectable) => Value
+
+const string = (value: string | undefined): Value => (value === undefined ? unknown : { type: 'string', value })
+const int = (value: number): Value => ({ type: 'int', value })
+const long = (value: number): Value => ({ type: 'long', value: BigInt(Math.floor(value)) })
+
+function standard(property: keyof StandardProperties): Reader {
+  return ({ headers }) => string(standardProperty(headers, property))
+}
+
+const fields = new Map<string, Reader>([
+  ['JMSMessageID', standard('messageId')],
+  ['JMSCorrelationID', standard('correlationId')],
+  ['JMSType', standard('type')],
+  ['JMSPriority', ({ headers }) => int(priorityIn(headers))],
+  ['JMSDeliveryMode', ({ headers }) => string(isPersistent(headers) ? 'PERSISTENT' : 'NON_PERSISTENT')],
+  ['JMSTimestamp', ({ headers, time }) => long(timestampIn(headers) ?? time)],
+  ['JMSExpiration', ({ headers }) => long(expirationIn(headers))],
+  ['JMSXGroupID', ({ headers }) => string(headers[sendHeaders.group])],
+  ['JMSXGroupSeq', ({ headers }) => int(groupSequenceIn(headers))],
+  // A selector must give the same result on every peer and at any time, so it sees each message as a first delivery.
+  ['JMSRedelivered', () => no],
+  ['JMSXDeliveryCount', () => int(1)],
+])
+
+export function readerOf(name: string): Reader {
+  return fields.get(name) ?? (({ headers }) => propertyValue(headers, name))
+}
+
+function propertyValue(headers: Headers, name: string): Value {
+  const property = applicationProperty(headers, name)
+  if (property === undefined) return unknown
+  return property.type === undefined ? { type: 'text', value: property.text } : typedValueOf(property)
+}
