@@ -84,6 +84,7 @@ export class ClientConnection implements OpenConnection {
         if (this.#isPaused) this.#lastActivityAt = clock.now()
         this.outbox.onSent()
       },
+      onEnding: () => this.linger(),
       onClosed: () => this.#onClosed(),
     })
   }

@@ -22,6 +22,8 @@ export interface ListenerOptions {
   broker: Broker
   access: Access
   converse(connection: ClientConnection): Conversation
+  /** Puts a layer between each socket and its conversation. See `websocket.ts`. */
+  wrap?(stream: ByteStream): ByteStream
 }
 
 export class Listener {
@@ -59,8 +61,9 @@ export class Listener {
   }
 
   /** Serves one client connection. A simulator calls this directly instead of `listen`. */
-  accept(stream: ByteStream): void {
-    const { broker, converse } = this.#options
+  accept(raw: ByteStream): void {
+    const { broker, converse, wrap } = this.#options
+    const stream = wrap?.(raw) ?? raw
     const { clock } = broker
     const onClosed = () => {
       this.#connections.delete(connection)

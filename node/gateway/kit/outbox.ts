@@ -61,6 +61,14 @@ export class Outbox {
     this.#push(part)
   }
 
+  /** Appends the parts. On a WebSocket, they form one message, because some clients expect a frame in each message. */
+  addMessage(parts: readonly Uint8Array[]): void {
+    if (this.#parts.stream.hasMessages) {
+      this.#endChunk()
+      this.#push(Buffer.concat(parts))
+    } else for (const part of parts) this.add(part)
+  }
+
   schedule(): void {
     if (this.#willSend) return
     this.#willSend = true

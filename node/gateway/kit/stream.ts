@@ -8,6 +8,8 @@ export interface StreamEvents {
   onData(chunk: Buffer): void
   /** Called when the bytes of the last `write` have left this process. Never called from within `write`. */
   onSent(): void
+  /** Called if the stream has ended by itself and waits for the client to close, which a client may never do. */
+  onEnding?(): void
   onClosed(): void
 }
 
@@ -24,6 +26,8 @@ export interface StreamEnds {
 
 export interface ByteStream {
   readonly ends: StreamEnds
+  /** True if the client sees where each written chunk begins and ends, as on a WebSocket. */
+  readonly hasMessages?: boolean
   start(events: StreamEvents): void
   /** Sends the chunks, which the caller must not modify afterwards. */
   write(chunks: readonly Uint8Array[]): void
