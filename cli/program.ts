@@ -64,6 +64,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage.`
 const usage = new Set([
   'InvalidOption',
   'InvalidTopic',
+  'InvalidSelector',
   'MeshOpen',
   'MeshChanged',
   'FolderInvalid',

@@ -14,7 +14,7 @@ export function addConsume(program: Command): void {
   const command = program
     .command('consume')
     .description(
-      `Consume a topic as a member of a consumer group. Prints each record, or runs a command for it. The first member creates the group with the given settings. If a later member gives --max-receives or --dead-letter, the new value applies to the whole group. A later member cannot change --type, --lease-ms or --quorum. ${execVariables({ hasGroup: true })}`,
+      `Consume a topic as a member of a consumer group. Prints each record, or runs a command for it. The first member creates the group with the given settings. If a later member gives --max-receives or --dead-letter, the new value applies to the whole group. A later member cannot change --type, --lease-ms, --quorum or --where. ${execVariables({ hasGroup: true })}`,
     )
     .argument('<topic>', "a topic, or a pattern such as 'orders.*'")
     .requiredOption('--group <name>', 'the group to join. Each record is delivered to one member of the group')

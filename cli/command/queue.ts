@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { atLeastOne, count, header, period } from '../argument.ts'
-import { addConsumerOptions, execVariables } from '../consume/options.ts'
+import { addConsumerOptions, execVariables, whereOption } from '../consume/options.ts'
 import type { Noun } from '../noun.ts'
 import { create, deleteExisting, set } from '../queue/change.ts'
 import { consume } from '../queue/consume.ts'
@@ -51,7 +51,8 @@ export const queue: Noun = {
     consume: {
       description: `Process the messages of a queue until Ctrl-C. Prints and acknowledges each message, or runs a command for it. The visibility timeout is extended while the command runs. Creates the queue if it does not exist. ${execVariables({ hasGroup: false })}`,
       mayCreateData: true,
-      define: (command) => addBasicSettings(addConsumerOptions(command.argument('<queue>'), 'message')).action(consume),
+      define: (command) =>
+        addBasicSettings(addConsumerOptions(command.argument('<queue>'), 'message').addOption(where())).action(consume),
     },
     receive: {
       description:
@@ -63,6 +64,7 @@ export const queue: Noun = {
             .argument('<queue>')
             .option('--max <n>', 'receive at most this many messages', atLeastOne, 1)
             .option('--wait <duration>', 'how long to wait for the first message (default: do not wait)', period)
+            .addOption(where())
             .option('--ack', 'acknowledge each message as soon as it is printed'),
         ).action(receive),
     },
@@ -70,7 +72,10 @@ export const queue: Noun = {
     browse: {
       description: 'Print the messages in a queue without receiving them.',
       define: (command) =>
-        onQueue(command).option('--max <n>', 'print at most this many (default: 100)', atLeastOne).action(browse),
+        onQueue(command)
+          .option('--max <n>', 'print at most this many (default: 100)', atLeastOne)
+          .addOption(whereOption('print only the matching messages'))
+          .action(browse),
     },
     purge: {
       description: 'Remove all messages from a queue. Asks for confirmation on a terminal, but not in a script.',
@@ -89,6 +94,10 @@ export const queue: Noun = {
           .action(redrive),
     },
   },
+}
+
+function where(): Option {
+  return whereOption('receive only the matching messages, and leave the others for other consumers')
 }
 
 /** Adds the queue argument, and the settings that released versions accept on every verb. The help hides them. */
@@ -110,6 +119,7 @@ function defineSend(command: Command): Command {
       'the message group, which a FIFO queue requires. If you give this option and the queue does not exist, it is created as a FIFO queue',
       argumentOf,
     )
+    .option('--sticky-group <name>', 'deliver all messages with this name to one consumer, in order', argumentOf)
     .option(
       '--dedup-id <id>',
       'the deduplication id. If several messages are sent with the same id within 5 minutes, only one is delivered',

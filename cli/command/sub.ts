@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander'
 import { GrapevineError, type Message, type Subscription } from '../../node/index.ts'
 import { atLeastOne, count, period, start } from '../argument.ts'
 import { IdleTimer } from '../consume/idle-timer.ts'
+import { whereOption } from '../consume/options.ts'
 import { jsonLine } from '../json-line.ts'
 import { confirmationsFor, findsOthers, type Opened, openPeer, type PlaceOptions } from '../open.ts'
 import { isBrokenPipe, newline, note, stdoutClosed, tell, write } from '../output.ts'
@@ -18,6 +19,7 @@ interface SubOptions extends PlaceOptions {
   last?: number
   name?: string
   key?: string
+  where?: string
   count?: number
   idle?: number
   timeout?: number
@@ -47,6 +49,7 @@ export function addSub(program: Command): void {
         .argParser(count)
         .conflicts('from'),
     )
+    .addOption(whereOption('print only the matching records').conflicts('last'))
     .option('--key <key>', 'print only records with this key', argumentOf)
     .option(
       '--name <name>',
@@ -126,8 +129,8 @@ async function subscribe(
   const { from, offset, last, key } = options
   const topic = peer.topic<Uint8Array>(name, { codec: 'bytes' })
   const tail = last === undefined ? undefined : await findTail(peer, name, last, key !== undefined)
-  const where = tail?.options ?? { from: offset ?? from, name: options.name }
-  const subscription: Subscription<Uint8Array> = topic.subscribe({ ...where, signal })
+  const start = tail?.options ?? { from: offset ?? from, name: options.name }
+  const subscription: Subscription<Uint8Array> = topic.subscribe({ ...start, where: options.where, signal })
   subscription.ready.then(
     () => note(`subscribed to ${name}`),
     () => {},

@@ -60,7 +60,16 @@ export const groupOptions = {
 /** Adds all settings of a group on a topic. */
 export function addGroupSettings(command: Command): Command {
   const { type, from, maxReceives, deadLetter, leaseMs, quorum } = groupOptions
-  for (const option of [type(), from(), maxReceives(), deadLetter('TOPIC'), leaseMs(), quorum()])
+  const where = whereOption('for a new group: deliver only the matching records, and skip the others')
+  for (const option of [type(), from(), where, maxReceives(), deadLetter('TOPIC'), leaseMs(), quorum()])
     command.addOption(option)
   return command
+}
+
+/** `effect` describes what happens to the matching records. */
+export function whereOption(effect: string): Option {
+  return new Option(
+    '--where <selector>',
+    `${effect}. A selector is an SQL condition on headers, such as "region = 'eu'"`,
+  )
 }

@@ -35,8 +35,9 @@ export function stoppedConsumers(name: string, members: readonly object[]): numb
 }
 
 /** Returns the group settings among a command's options. Options that were not given are left out. */
-export function groupOptionsOf({ type, from, maxReceives, deadLetter, leaseMs, quorum }: GroupOptions): GroupOptions {
-  const given = { type, from, maxReceives, deadLetter, leaseMs, quorum: quorum || undefined }
+export function groupOptionsOf(options: GroupOptions): GroupOptions {
+  const { type, from, where, maxReceives, deadLetter, leaseMs, quorum } = options
+  const given = { type, from, where, maxReceives, deadLetter, leaseMs, quorum: quorum || undefined }
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
 }
 

@@ -86,12 +86,13 @@ export async function show(source: string, name: string, options: GroupArguments
   })
 }
 
-export function settingRows({ type, leaseMs, maxReceives, deadLetter, quorum }: GroupSettings): string[][] {
+export function settingRows({ type, leaseMs, maxReceives, deadLetter, quorum, where }: GroupSettings): string[][] {
   return [
     ['type', type],
     ['lease', `${leaseMs} ms`],
     ['max receives', maxReceives === 0 ? 'no limit' : String(maxReceives)],
     ['dead letters', deadLetter],
     ['quorum', quorum ? 'yes' : 'no'],
+    ...(where === undefined ? [] : [['where', where]]),
   ]
 }

@@ -1,5 +1,5 @@
 /** `grapevine queue browse`, `purge` and `redrive`. */
-import { GrapevineError, type Peer } from '../../node/index.ts'
+import { type BrowseOptions, GrapevineError, type Peer } from '../../node/index.ts'
 import { canAsk, mayLose } from '../confirm.ts'
 import { discover, notFound } from '../existing.ts'
 import { reportRedriven } from '../group/records.ts'
@@ -8,10 +8,10 @@ import { withPeer } from '../open.ts'
 import { countOf, newline, note, write, writeJson } from '../output.ts'
 import { type ByteQueue, isKnown, isQueue, openQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
-export async function browse(name: string, options: QueueCommandOptions & { max?: number }): Promise<void> {
+export async function browse(name: string, options: QueueCommandOptions & BrowseOptions): Promise<void> {
   await withQueue(name, options, async (queue) => {
-    const { max, json } = options
-    for (const message of await queue.browse({ max }))
+    const { max, where, json } = options
+    for (const message of await queue.browse({ max, where }))
       await write(json ? jsonLine(message) : Buffer.concat([message.value, newline]))
   })
 }

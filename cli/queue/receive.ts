@@ -13,9 +13,9 @@ const lostBecause = {
 
 export async function receive(
   name: string,
-  options: QueueCommandOptions & { max: number; wait?: number; ack?: boolean },
+  options: QueueCommandOptions & { max: number; wait?: number; ack?: boolean; where?: string },
 ): Promise<void> {
-  const { max, wait = 0, ack = false, json } = options
+  const { max, wait = 0, ack = false, json, where } = options
   let got = 0
   const act = async (queue: ByteQueue, opened: Opened, stop: AbortSignal) => {
     if (!ack && opened.kind !== 'running') {
@@ -23,7 +23,7 @@ export async function receive(
         'no running peer was found, and receipts from a temporary peer cannot be used later: give --ack, start a peer with `grapevine up`, or give the data directory of a running peer with --data'
       throw new GrapevineError('InvalidOption', sentence, { option: 'ack' })
     }
-    const records = await queue.receive({ max, waitMs: wait, signal: stop }).catch((error) => {
+    const records = await queue.receive({ max, waitMs: wait, where, signal: stop }).catch((error) => {
       if (stop.aborted) return []
       throw error
     })

@@ -11,6 +11,7 @@ interface SendArguments extends QueueCommandOptions, SourceOptions {
   priority?: number
   tenant?: string
   groupId?: string
+  stickyGroup?: string
   dedupId?: string
   expires?: number
 }
@@ -59,6 +60,7 @@ function settingsOf(options: SendArguments): SendOptions {
     priority: options.priority,
     tenant: options.tenant,
     groupId: options.groupId,
+    stickyGroup: options.stickyGroup,
     dedupId: options.dedupId,
     expiresMs: options.expires,
     headers: options.header,

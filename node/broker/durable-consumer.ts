@@ -10,6 +10,8 @@ export interface DurableConsumerParts {
   queue: PublicQueue<Uint8Array>
   seat: Seat
   credit: number
+  /** The text of the consumer's selector. */
+  where: string | undefined
   sink: Sink
   clock: Clock
   budget: LoadBudget
@@ -30,12 +32,12 @@ export class DurableConsumer implements Consumer {
   #wake: (() => void) | undefined
   #isClosed = false
 
-  constructor({ queue, seat, credit, sink, clock, budget }: DurableConsumerParts) {
+  constructor({ queue, seat, credit, where, sink, clock, budget }: DurableConsumerParts) {
     this.#sink = sink
     this.#seat = seat
     // `consume` does not accept a concurrency of 0, so a credit of 0 is applied afterwards with `limit`.
     this.#records = queue.consume(
-      { concurrency: Math.max(1, concurrencyOf(credit)) },
+      { concurrency: Math.max(1, concurrencyOf(credit)), where },
       { ...seat, leave: () => this.#leave() },
     )
     this.#records.loanSize = loanSize

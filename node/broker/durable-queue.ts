@@ -56,12 +56,13 @@ export class DurableQueue implements QueueEngine {
     }
   }
 
-  async consume({ credit, isExclusive }: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
+  async consume({ credit, isExclusive, selector }: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
     const { queues, clock } = this.#parts
     const seat = queues.rules.seats.enter(this.#name, isExclusive)
     try {
       await seat.admitted
-      return new DurableConsumer({ queue: await this.open(), seat, credit, sink, clock, budget: this.#budget })
+      const queue = await this.open()
+      return new DurableConsumer({ queue, seat, credit, where: selector?.text, sink, clock, budget: this.#budget })
     } catch (error) {
       await seat.leave()
       if (isError(error, 'GroupInUse')) return undefined

@@ -2,6 +2,7 @@
  * Implements a consumer of a group or queue over the local API. See docs/architecture/protocols.md, "Local API and
  * client".
  */
+
 import { z } from 'zod'
 import { type GrapevineError, isError } from '../errors.ts'
 import {
@@ -14,6 +15,7 @@ import {
   unlimited,
   wireOptions,
 } from '../gateway/http/frame.ts'
+import { checkWhere } from '../message/where.ts'
 import type { Codec } from '../topic/codec.ts'
 import type { ConsumeOptions, TopicName } from '../types.ts'
 import type { Link } from './link.ts'
@@ -63,6 +65,7 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
   readonly ended: Promise<void>
   readonly #parts: ConsumerParts
   readonly #concurrency: number
+  readonly #where: string | undefined
   readonly #signal: AbortSignal | undefined
   readonly #ended = Promise.withResolvers<void>()
   readonly #waiters: PromiseWithResolvers<Result<T>>[] = []
@@ -78,7 +81,8 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
   #isClosed = false
   #error: unknown
 
-  constructor(parts: ConsumerParts, { concurrency = 1, signal }: ConsumeOptions) {
+  constructor(parts: ConsumerParts, { concurrency = 1, signal, where }: ConsumeOptions) {
+    this.#where = checkWhere(where)?.text
     this.#parts = parts
     this.#concurrency = concurrency
     this.#signal = signal
@@ -141,6 +145,7 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
       options: wireOptions({ ...options, ...start }),
       queue,
       log,
+      where: this.#where,
       concurrency: this.#concurrency === Number.POSITIVE_INFINITY ? unlimited : this.#concurrency,
     }
     // Older peers ignore `?batches`, and send each record in a separate message.

@@ -14,6 +14,7 @@ import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from '.
 import type { Codec } from '../topic/codec.ts'
 import type {
   BindOptions,
+  BrowseOptions,
   CodecName,
   ConsumeOptions,
   GroupEvent,
@@ -104,7 +105,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   }
 
   async #receive(
-    { max, waitMs, runs }: Required<Omit<ReceiveOptions, 'signal'>>,
+    { max, waitMs, runs, where }: Omit<ReturnType<typeof checkReceiveOptions>, 'signal'>,
     signal: AbortSignal,
   ): Promise<RemoteQueueRecord<T>[]> {
     const { link } = this.#parts.owner
@@ -115,7 +116,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
       for (;;) {
         signal.throwIfAborted()
         const leftMs = Math.max(0, end - performance.now())
-        const asked = { max, waitMs: Math.min(leftMs, limits.apiPollMs), ...(runs && { runs }) }
+        const asked = { max, waitMs: Math.min(leftMs, limits.apiPollMs), ...(runs && { runs }), where }
         const answer = await this.#askToReceive(asked, signal).catch(async (error) => {
           signal.throwIfAborted()
           this.#parts.owner.assertOpen()
@@ -163,23 +164,24 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     return this.#group.consume(options)
   }
 
-  browse(options: { max?: number } = {}): Promise<Message<T>[]> {
+  browse(options: BrowseOptions = {}): Promise<Message<T>[]> {
     return this.#browse(options, 0)
   }
 
-  browsePart({ max, offset }: QueuePart): Promise<Message<T>[]> {
-    return this.#browse({ max }, offset)
+  browsePart({ max, offset, where }: QueuePart): Promise<Message<T>[]> {
+    return this.#browse({ max, where }, offset)
   }
 
-  async #browse(options: { max?: number }, from: number): Promise<Message<T>[]> {
+  async #browse(options: BrowseOptions, from: number): Promise<Message<T>[]> {
     // Cap the value, because JSON cannot represent Infinity.
-    const max = Math.min(checkMax('browse', options, browseMax), Number.MAX_SAFE_INTEGER)
+    const max = Math.min(checkMax('browseQueue', options, browseMax), Number.MAX_SAFE_INTEGER)
     const found: Message<T>[] = []
     const ack = () => Promise.reject(notReceived(this.name))
     // Omit an offset of 0, because older peers reject the `offset` field. Their responses have no `next` either.
     let offset = from || undefined
     do {
-      const { records, next } = await this.#ask<BrowsedJson>('browse', { max: max - found.length, offset })
+      const asked = { max: max - found.length, offset, where: options.where }
+      const { records, next } = await this.#ask<BrowsedJson>('browse', asked)
       for (const record of records) found.push(new RemoteMessage<T>(this.#fields(record), ack))
       offset = next
     } while (offset !== undefined && found.length < max)

@@ -6,6 +6,7 @@
 import type { DeliveryHead } from '../gateway/http/frame.ts'
 import type { ShownRecords } from '../gateway/http/search.ts'
 import { limits } from '../limits.ts'
+import { checkWhere } from '../message/where.ts'
 import { Cursor } from '../topic/cursor.ts'
 import { checkPatternStart } from '../topic/pattern.ts'
 import type { DeliveredPoint, InternalSubscribeOptions } from '../topic/topic.ts'
@@ -39,12 +40,15 @@ export class Resume {
   readonly #begun = Date.now()
   readonly #received = new Cursor()
   readonly #marksEnd: true | undefined
+  readonly #where: string | undefined
   readonly #isPattern: boolean
   /** The resume points of each topic. The topic that delivered a record most recently comes last. */
   readonly #points = new Map<TopicName, ResumePoints>()
   #isReady = false
 
-  constructor(topic: TopicName, { name, from = 'latest', keepsOffsets = true, marksEnd }: InternalSubscribeOptions) {
+  constructor(topic: TopicName, options: InternalSubscribeOptions) {
+    const { name, from = 'latest', keepsOffsets = true, marksEnd, where } = options
+    this.#where = checkWhere(where)?.text
     this.#topic = topic
     this.#isPattern = hasWildcard(topic)
     this.#name = name
@@ -65,7 +69,7 @@ export class Resume {
   }
 
   async opening(link: Link): Promise<Opening> {
-    const first = { topic: this.#topic, name: this.#name, marksEnd: this.#marksEnd }
+    const first = { topic: this.#topic, name: this.#name, marksEnd: this.#marksEnd, where: this.#where }
     if (this.#isPattern && this.#name === undefined && this.#points.size > 0)
       return { path: '/v1/subscribe', first: { ...first, from: wireStart(this.#start()), points: this.#allPoints() } }
     const point = this.#name === undefined ? await this.#findResumePoint(link) : undefined

@@ -6,7 +6,7 @@ import { isError } from '../errors.ts'
 import type { GroupOptions, QueueOptions } from '../types.ts'
 
 /** The options that cannot change. They are sent with every request, so that the peer can check for a conflict. */
-const lasting = new Set(['type', 'leaseMs', 'quorum', 'from', 'fifo'])
+const lasting = new Set(['type', 'leaseMs', 'quorum', 'from', 'fifo', 'where'])
 
 type Options = Omit<GroupOptions & QueueOptions, 'codec'>
 

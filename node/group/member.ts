@@ -9,6 +9,7 @@
  */
 import { closedError, GrapevineError } from '../errors.ts'
 import type { EventStream } from '../events.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { StoredBatch } from '../store/topic-log.ts'
 import type { Codec } from '../topic/codec.ts'
 import type { FeedId, GroupEvent, GroupPosition, GroupStatus, Message, RecordStanding } from '../types.ts'
@@ -21,6 +22,8 @@ import { MemberCore, type MemberOptions, type MemberParts } from './member/core.
 import type { QueueMember } from './member/queue-member.ts'
 import { Slots } from './membership/slots.ts'
 import type { Observed } from './overview.ts'
+import { Holders } from './picking/holders.ts'
+import { Pickers } from './picking/pickers.ts'
 import { startAt } from './progress/position.ts'
 import { checkPosition, type GroupChange } from './settings.ts'
 
@@ -139,6 +142,23 @@ export class Member {
     dispatcher.join(consumer)
     beating.activate()
     return dispatcher
+  }
+
+  /**
+   * Returns the object that requests records by name. Returns undefined if the group is not open, or if a consumer
+   * without a selector has no use for the object because the queue has no message groups.
+   */
+  pickersFor(selector: Selector | undefined): Pickers | undefined {
+    const core = this.#core
+    const { opened, sharing, clock } = core
+    if (selector === undefined && !core.hasGroups) return undefined
+    if (opened === undefined || sharing.borrowed === undefined || core.isClosed) return undefined
+    if (core.pickers !== undefined) return core.pickers
+    const { standingOf, isHeld, isPreferred, request } = new Holders(core, opened, sharing.borrowed)
+    const finder = opened.finderParts
+    const { wallTime, byKey } = finder
+    core.pickers = new Pickers({ clock, wallTime, byKey, standingOf, isHeld, isPreferred, request, finder })
+    return core.pickers
   }
 
   newLoadBudget(): LoadBudget {
@@ -321,6 +341,7 @@ export class Member {
     const { reader, duplicates } = this.#core.opened
     watch.check({ reader, duplicates, progress: state.progress }, sinceMs).catch(() => undefined)
     this.#core.opened?.lengthLimit?.check()
+    this.#core.pickers?.sweep()
     // Snapshots are normally written after a heartbeat. A peer that writes no heartbeats needs snapshots too, because
     // its control topic still grows when applications acknowledge records by receipt.
     if (!heartbeat.isRunning) snapshots.writeIfDue(this.#core.isBehind)
@@ -349,6 +370,7 @@ export class Member {
     this.#core.isClosed = true
     heartbeat.stop()
     this.#core.attendant.close()
+    this.#core.pickers?.close()
     this.#core.opened?.reader.close()
     this.#core.opened?.emptyCheck?.close()
     this.#core.opened?.lengthLimit?.close()

@@ -275,6 +275,7 @@ export function openRecordsOf(
     duplicates,
     wallTime: () => clock.now(),
     start: () => state.start,
+    where: () => state.settings?.where,
     latestBy: (author, since) => topics.latestBy(author, since),
   })
 }

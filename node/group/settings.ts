@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
+import { checkWhere } from '../message/where.ts'
 import type { GroupOptions, GroupPosition, GroupSettings, TopicName } from '../types.ts'
 import { checkObject, checkOptions, invalidOption } from '../validate.ts'
 import { shown } from '../wire/given.ts'
@@ -33,6 +34,7 @@ const shape = z.strictObject({
     .default(limits.groupLeaseMs)
     .describe(`takes milliseconds from ${limits.groupLeaseMsMin} to ${limits.groupLeaseMsMax}`),
   ...commonShape,
+  where: z.string().optional().describe('takes a selector'),
   from: position.default('latest').describe(positionText),
 })
 
@@ -55,7 +57,7 @@ const changeableSettings = [
 ] as const
 export type GroupChange = Partial<Pick<GroupSettings, (typeof changeableSettings)[number]>>
 /** The settings that are fixed when a group is created, because all members must agree on them. */
-const fixedSettings = ['type', 'leaseMs', 'quorum'] as const
+const fixedSettings = ['type', 'leaseMs', 'quorum', 'where'] as const
 
 export const groupNameMax = 100
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
@@ -73,7 +75,7 @@ export function checkGroupOptions(topic: TopicName, name: string, options: Group
     const sentence = `is ${shown(name)}: a group name must have 1 to ${groupNameMax} characters from A-Z a-z 0-9 _ -, and start with a letter or a digit`
     throw invalidOption('name', sentence)
   }
-  const { type, leaseMs, maxReceives, deadLetter, quorum, from } = checkOptions(shape, options)
+  const { type, leaseMs, maxReceives, deadLetter, quorum, from, where } = checkOptions(shape, options)
   const settings = {
     type,
     leaseMs,
@@ -81,6 +83,7 @@ export function checkGroupOptions(topic: TopicName, name: string, options: Group
     maxReceives,
     deadLetter: checkDeadLetter(topic, deadLetter),
     quorum,
+    ...(checkWhere(where) && { where }),
   }
   return { settings, asked: requestedChanges(options, settings), from }
 }
@@ -139,9 +142,10 @@ export function conflictOf(
   asked: GroupSettings,
   has: GroupSettings,
 ): GrapevineError<'GroupConflict'> | undefined {
-  const names = fixedSettings.filter((name) => asked[name] !== has[name])
+  // A member without `where` adopts the group's selector.
+  const names = fixedSettings.filter((name) => asked[name] !== undefined && asked[name] !== has[name])
   if (names.length === 0) return undefined
-  const shown = (settings: GroupSettings) => names.map((name) => `${name} ${settings[name]}`).join(', ')
+  const shown = (settings: GroupSettings) => names.map((name) => `${name} ${settings[name] ?? 'unset'}`).join(', ')
   const what = place.group === queueGroup ? `queue ${place.topic}` : `group ${place.group} on ${place.topic}`
   return new GrapevineError(
     'GroupConflict',

@@ -98,6 +98,21 @@ export const groupLimits = {
   groupLoanWaitMs: 2 * second,
   /** Outstanding loans of one member. At the limit, the member does not answer requests to borrow. */
   groupLoansMax: 1_000,
+  /** The records that a consumer with a selector requests by name in one round. */
+  groupPickMax: 500,
+  /** The back-off before a refused record is requested again, and the interval for checking a busy record or slot. */
+  groupPickRetryMsMin: 20,
+  groupPickRetryMsMax: 1 * second,
+  groupPickRetryMs: 100,
+  /** How long the holder of a slot waits for a requested record that has not been replicated to it yet. */
+  groupPickWaitMs: 500,
+  /** How many matching records a selector's scan finds in advance. Priorities apply among these records. */
+  groupCandidatesAhead: 5_000,
+  /** The matching records that one scan keeps in memory, at 200 B each. At the limit, the scan pauses. */
+  groupCandidatesMax: 130_000,
+  /** How many scans are kept after their last consumer has left, and for how long. */
+  groupFindersIdle: 8,
+  groupFinderIdleMs: 60 * second,
   /** The minimum time between two offers to lend spare records, not counting the offers in heartbeats. */
   groupStockMs: 50,
   /** How long an offer to lend waits, so that it can be sent together with other messages. */

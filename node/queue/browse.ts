@@ -17,6 +17,7 @@ export interface Browsing {
    * caller can tell that the result was cut short.
    */
   bytesMax?: number
+  selector?: Selector | undefined
   isWanted?(records: RecordBatch, at: number): boolean
 }
 
@@ -42,9 +43,10 @@ async function browseHere<T>(browsing: Browsing): Promise<Message<T>[]> {
     if (records === undefined) continue
     const delivery = { head: at.batch.head, records, offset: at.offset, codec, ack: refuse }
     for (const i of open) {
-      if (!isWanted(records, i)) continue
+      const message = new DeliveredMessage<T>(delivery, i)
+      if (!isWanted(records, i) || browsing.selector?.matches(message) === false) continue
       if (found.length >= max || (found.length > 1 && bytes > bytesMax)) return found
-      found.push(new DeliveredMessage<T>(delivery, i))
+      found.push(message)
       bytes += records.value(i).byteLength
     }
   }

@@ -22,6 +22,7 @@ export interface RequestedAttributes {
   /** The exact priority in a queue with more than ten priority levels. If set, it overrides `priority`. */
   level?: number | undefined
   tenant?: string | undefined
+  stickyGroup?: string | undefined
   expiresMs?: number | undefined
   expiresDead?: boolean | number | undefined
   dedupId?: string | undefined
@@ -43,6 +44,7 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
     ...(urgency !== limits.queuePriority && { [priority]: String(urgency) }),
     ...(requested.level !== undefined && { [level]: String(requested.level) }),
     ...(requested.tenant !== undefined && { [tenantHeader]: requested.tenant }),
+    ...(requested.stickyGroup !== undefined && { [sendHeaders.group]: requested.stickyGroup }),
     ...(dedupId !== undefined && { [dedup]: dedupId }),
     ...(dedupId !== undefined && scope === 'queue' && { [dedupScope]: scope }),
   }
@@ -77,6 +79,7 @@ function readAttributes(headers: Headers): SendAttributes {
     ...asked,
     ...(from !== undefined && { notBefore: from }),
     ...(headers[dedup] !== undefined && { dedupId: headers[dedup] }),
+    ...(headers[sendHeaders.group] && { group: headers[sendHeaders.group] }),
     ...(headers[dedupScope] === 'queue' && { isForAllKeys: true }),
   }
 }

@@ -10,11 +10,13 @@ import { queueGroup } from '../group/settings.ts'
 import { limits } from '../limits.ts'
 import type { TypedBindOptions } from '../message/properties.ts'
 import type { Selector } from '../message/selector/selector.ts'
+import { checkWhere } from '../message/where.ts'
 import type { Clock } from '../ports.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type { Topics } from '../topic/topics.ts'
 import type {
   BindOptions,
+  BrowseOptions,
   ConsumeOptions,
   GroupEvent,
   GroupStatus,
@@ -77,6 +79,7 @@ export const browseMax = 100
 export interface QueuePart {
   max: number
   offset: number
+  where?: string | undefined
   /**
    * A soft limit on the total size of the values. The record that crosses the limit is still returned, so that the
    * reader can tell that the result was cut short.
@@ -176,9 +179,10 @@ export class PublicQueue<T> implements Queue<T> {
   async #receive(options: ReturnType<typeof checkReceiveOptions>, holder?: object): Promise<DeliveredRecord<T>[]> {
     const { clock, receiver, codec } = this.#parts
     const { max, waitMs, runs, signal } = options
+    const selector = checkWhere(options.where)
     const end = clock.now() + waitMs
     for (;;) {
-      const lent = await receiver.ask({ max, runs }, Math.max(0, end - clock.now()), signal)
+      const lent = await receiver.ask({ max, runs, selector }, Math.max(0, end - clock.now()), signal)
       const records: DeliveredRecord<T>[] = []
       for (const one of lent) {
         const { loaded, settler } = one
@@ -233,14 +237,22 @@ export class PublicQueue<T> implements Queue<T> {
     return new Consumer<T>(member, codec, options, () => seat ?? rules.seats.enter(this.name, false))
   }
 
-  async browse(options: { max?: number } = {}): Promise<Message<T>[]> {
+  async browse(options: BrowseOptions = {}): Promise<Message<T>[]> {
     const { member, codec } = this.#parts
-    return browse<T>({ member, codec, max: checkMax('browse', options, browseMax) })
+    const max = checkMax('browseQueue', options, browseMax)
+    return browse<T>({ member, codec, max, selector: checkWhere(options.where) })
   }
 
-  async browsePart({ max, offset, bytesMax }: QueuePart): Promise<Message<T>[]> {
+  async browsePart({ max, offset, bytesMax, where }: QueuePart): Promise<Message<T>[]> {
     const { member, codec } = this.#parts
-    return browse<T>({ member, codec, max: checkMax('browse', { max }, browseMax), offset, bytesMax })
+    return browse<T>({
+      member,
+      codec,
+      max: checkMax('browse', { max }, browseMax),
+      offset,
+      bytesMax,
+      selector: checkWhere(where),
+    })
   }
 
   /** Yields all unacknowledged records that match the selector, up to the current end of the queue. */

@@ -5,7 +5,10 @@ import type { AckHandler, Delivery, LoadedRecord } from '../group/delivery/deliv
 import type { Dispatcher } from '../group/delivery/dispatcher.ts'
 import type { LocalConsumer } from '../group/delivery/local-consumers.ts'
 import type { Member } from '../group/member.ts'
+import type { PickedRecord } from '../group/picking/candidate.ts'
+import type { Picking } from '../group/picking/pickers.ts'
 import { limits } from '../limits.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { Settling } from '../types.ts'
 import { LateSettler } from './late-settler.ts'
@@ -38,10 +41,13 @@ interface Wanted {
   max: number
   /** Whether the call accepts several consecutive records of one key. See `ReceiveOptions.runs`. */
   runs: boolean
+  selector?: Selector | undefined
 }
 
 interface PendingReceive extends Wanted {
   records: ReceivedRecord[]
+  /** Set if the call has a selector, or if the queue has message groups. */
+  picking?: Picking | undefined
   end(error?: unknown): void
 }
 
@@ -120,8 +126,7 @@ export class Receiver implements LocalConsumer {
   }
 
   get takesRuns(): boolean {
-    const [first] = this.#calls
-    return first?.runs === true
+    return this.#unselective()[0]?.runs === true
   }
 
   onTaken(): void {
@@ -133,8 +138,12 @@ export class Receiver implements LocalConsumer {
    * consecutive records of one key. It is served alone, because splitting those records among calls could reorder them.
    */
   #eligibleCalls(): PendingReceive[] {
-    const [first] = this.#calls
-    return first?.runs ? [first] : [...this.#calls].filter(({ runs }) => !runs)
+    const calls = this.#unselective()
+    return calls[0]?.runs ? [calls[0]] : calls.filter(({ runs }) => !runs)
+  }
+
+  #unselective(): PendingReceive[] {
+    return [...this.#calls].filter(({ selector }) => selector === undefined)
   }
 
   /**
@@ -170,7 +179,7 @@ export class Receiver implements LocalConsumer {
    * Resolves with up to `max` records as soon as any are available. Resolves with an empty list if no record arrives
    * within `waitMs`. Rejects if joining the group fails; see `Member.join` for the errors.
    */
-  async ask({ max, runs }: Wanted, waitMs: number, signal?: AbortSignal): Promise<ReceivedRecord[]> {
+  async ask({ max, runs, selector }: Wanted, waitMs: number, signal?: AbortSignal): Promise<ReceivedRecord[]> {
     const { dispatcher, leftMs } = await unlessAborted(this.#joinGroup(), signal)
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined
@@ -178,10 +187,12 @@ export class Receiver implements LocalConsumer {
       const call: PendingReceive = {
         max,
         runs,
+        selector,
         records: [],
         end: (error) => {
           if (!this.#calls.delete(call)) return
           timer?.cancel()
+          call.picking?.leave()
           signal?.removeEventListener('abort', onAbort)
           if (error !== undefined) reject(error)
           else if (signal?.aborted && call.records.length === 0) reject(signal.reason)
@@ -191,10 +202,11 @@ export class Receiver implements LocalConsumer {
       signal?.addEventListener('abort', onAbort)
       this.#calls.add(call)
       const isOver = () => !this.#calls.has(call)
-      timer = this.#clock.after(
-        waitMs,
-        () => void this.#confirmEmpty(dispatcher, leftMs, isOver).then(() => call.end()),
-      )
+      timer = this.#clock.after(waitMs, async () => {
+        await this.#confirmEmpty(dispatcher, leftMs, isOver)
+        await call.picking?.settled()
+        call.end()
+      })
       dispatcher.serve()
       // Borrow from other members in a microtask, so that this member's own slots are tried first.
       queueMicrotask(() => this.onOffer())
@@ -227,6 +239,7 @@ export class Receiver implements LocalConsumer {
    */
   onOffer(): void {
     const dispatcher = this.#dispatcher
+    for (const call of this.#calls) call.picking ??= this.#startPicking(call)
     if (dispatcher === undefined || this.#borrowing || dispatcher.assignedCount(this) > this.#unsettled.size) return
     let wanted = 0
     for (const { max, records } of this.#eligibleCalls()) if (records.length === 0) wanted += max
@@ -244,6 +257,16 @@ export class Receiver implements LocalConsumer {
       for (const { delivery } of this.#borrowed.splice(0)) settler?.returnUnused(delivery)
       this.onOffer()
     })
+  }
+
+  #startPicking(call: PendingReceive): Picking | undefined {
+    const onPicked = (picked: readonly PickedRecord[]) => {
+      for (const { loaded, handler } of picked)
+        if (handler.deliver(loaded.delivery)) call.records.push(this.#received(loaded, handler))
+      if (call.records.length > 0) call.end()
+    }
+    const taker = { keepsGroups: false, pickRoom: () => call.max, onPicked }
+    return this.#member.pickersFor(call.selector)?.join(taker, call.selector)
   }
 
   push(loaded: LoadedRecord): void {
@@ -302,7 +325,7 @@ export class Receiver implements LocalConsumer {
   }
 
   #isInFlight(delivery: Delivery): boolean {
-    return this.#unsettled.has(delivery) || this.#member.queue.borrowed?.isHeld(delivery) === true
+    return delivery.assignedTo !== undefined || this.#member.queue.borrowed?.isHeld(delivery) === true
   }
 
   #hasIncomingRecords(dispatcher: Dispatcher): boolean {
@@ -320,7 +343,8 @@ export class Receiver implements LocalConsumer {
   }
 
   #serveCalls(): void {
-    const calls = this.#isRun ? [...this.#calls].filter(({ runs }) => runs).slice(0, 1) : [...this.#calls]
+    const waiting = this.#unselective()
+    const calls = this.#isRun ? waiting.filter(({ runs }) => runs).slice(0, 1) : waiting
     for (const call of calls) {
       while (call.records.length < call.max) {
         const record = this.#next()

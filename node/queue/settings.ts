@@ -56,6 +56,7 @@ const sendShape = z.strictObject({
     .describe(`takes a whole number from 0 to ${limits.queuePriorityMax}, the most urgent`),
   tenant: id,
   groupId: id,
+  stickyGroup: id,
   dedupId: id,
   dedupScope: z.enum(['group', 'queue']).default('group').describe('takes one of group, queue'),
   expiresMs: z.number().positive().optional().describe('takes milliseconds above 0'),
@@ -80,6 +81,7 @@ const receiveShape = z.strictObject({
     .describe(`takes a whole number from 1 to ${limits.groupConcurrencyMax}`),
   waitMs: z.number().min(0).default(0).describe('takes milliseconds from 0'),
   runs: z.boolean().default(false).describe('takes true or false'),
+  where: z.string().optional().describe('takes a selector'),
   signal: z.instanceof(AbortSignal).optional().describe('takes an AbortSignal'),
 })
 
@@ -105,11 +107,13 @@ export function checkSendOptions(options: SendOptions, fifo: boolean): z.output<
   checkObject('options', options)
   checkHeaders(options.headers)
   const checked = checkOptions(sendShape, options)
-  for (const name of ['tenant', 'groupId', 'dedupId'] as const)
+  for (const name of ['tenant', 'groupId', 'stickyGroup', 'dedupId'] as const)
     if (checked[name]?.isWellFormed() === false)
       throw invalidOption(name, 'has half of a surrogate pair: check whether the string was truncated')
   if (fifo && checked.groupId === undefined)
     throw invalidOption('groupId', 'is missing: in a queue with `fifo` each record belongs to a message group')
+  if (fifo && checked.stickyGroup !== undefined)
+    throw invalidOption('stickyGroup', 'is given, but a queue with `fifo` orders its messages by `groupId` instead')
   if (!fifo && checked.groupId !== undefined)
     throw invalidOption(
       'groupId',
@@ -132,8 +136,8 @@ export function checkHeaders(headers: Headers | undefined): void {
 }
 
 export function checkMax(
-  what: 'browse' | 'redrive' | 'redriveQueue',
-  options: { max?: number },
+  what: 'browse' | 'browseQueue' | 'redrive' | 'redriveQueue',
+  options: { max?: number | undefined },
   usual: number,
 ): number {
   checkNames(what, options)

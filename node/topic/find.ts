@@ -1,7 +1,8 @@
 /** Finds a record in a topic's log by its feed and index, which identify the record on every peer. */
+import type { Clock } from '../ports.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { FeedId } from '../types.ts'
-import type { SignedHead } from '../wire/head.ts'
+import type { Batch, SignedHead } from '../wire/head.ts'
 import type { RecordBatch } from '../wire/record.ts'
 import { recordsOf } from './message.ts'
 
@@ -37,4 +38,25 @@ export async function findHead(log: TopicLog, feed: FeedId, index: number): Prom
     else return head
   }
   return undefined
+}
+
+/** Reads a batch that another peer has. If needed, waits until the time `until` for replication to bring the batch. */
+export async function awaitBatch(
+  log: TopicLog,
+  clock: Clock,
+  { feed, seq, until }: { feed: FeedId; seq: number; until: number },
+): Promise<Batch | undefined> {
+  for (;;) {
+    const batch = await log.read(feed, seq).catch(() => undefined)
+    if (batch !== undefined || clock.now() >= until) return batch
+    await new Promise<void>((resolve) => {
+      const off = log.onChange(done)
+      const timer = clock.after(until - clock.now(), done)
+      function done(): void {
+        off()
+        timer.cancel()
+        resolve()
+      }
+    })
+  }
 }

@@ -2,6 +2,7 @@
  * Implements the read-only topics that stand for a pattern. Finds the matching topics, and prevents two open
  * subscriptions with the same name from reading the same topic. See docs/architecture/topics.md, "Patterns".
  */
+import { checkWhere } from '../message/where.ts'
 import type { Clock } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { TopicRegistry } from '../registry/topics.ts'
@@ -110,7 +111,8 @@ export class Patterns {
 
   #subscribe(pattern: TopicPattern, options: InternalSubscribeOptions, codec: Codec): Subscription<unknown> {
     const { clock, presence, claimName, releaseName, subscribe } = this.#options
-    const { name, from = 'latest', signal } = options
+    const { name, from = 'latest', signal, where } = options
+    checkWhere(where)
     checkPatternStart(from)
     const points = Map.groupBy(options.points ?? [], ({ topic }) => topic)
     const cursor = name === undefined ? undefined : claimName(pattern.name, name)
@@ -123,7 +125,7 @@ export class Patterns {
       signal,
       watch: (act) => this.watch.watch(act),
       open: (topic, isLate) =>
-        subscribe(topic, { from, ...(name !== undefined && { name }) }, codec, {
+        subscribe(topic, { from, where, ...(name !== undefined && { name }) }, codec, {
           starts: () => begun.starts(isLate),
           latestBy,
           resumeIn: (log) => findNext(log, points.get(topic) ?? []),

@@ -3,6 +3,7 @@
  * skip. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
  */
 import { limits } from '../limits.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { ListenOptions, StoredBatch, TopicLog } from '../store/topic-log.ts'
 import type { FeedId, Message, PeerId, Subscription } from '../types.ts'
 import type { Batch, SignedHead } from '../wire/head.ts'
@@ -10,7 +11,7 @@ import type { RecordBatch } from '../wire/record.ts'
 import type { Codec } from './codec.ts'
 import { asOriginal, type Original, originalOf } from './compaction-copy.ts'
 import { Cursor } from './cursor.ts'
-import { DeliveredMessage, type Delivery, openBatch } from './message.ts'
+import { DeliveredMessage, type Delivery, OpenedRecord, openBatch } from './message.ts'
 import { isForOthers } from './recipient.ts'
 import { UnackedWindow } from './unacked-window.ts'
 
@@ -33,6 +34,7 @@ export interface ReadSource {
     deletedAt(): number
   }
   onMissed?: () => void
+  selector?: Selector | undefined
   /** Registers a callback for when the cursor has merged acknowledgements from other peers. */
   onMerged?: (act: () => void) => void
 }
@@ -331,7 +333,8 @@ export class TopicSubscription<T> implements Subscription<T> {
     for (let i = from; i < to; i++) {
       if (!isWanted(i)) continue
       const original = originalOf(records, i)
-      if (isForOthers(records, i) || (original !== undefined && !this.#wantsCopyOf(source, original))) {
+      const isUnwanted = isForOthers(records, i) || source.selector?.matches(new OpenedRecord(delivery, i)) === false
+      if (isUnwanted || (original !== undefined && !this.#wantsCopyOf(source, original))) {
         void source.ack?.(head.feed, firstIndex + i).catch(() => undefined)
         continue
       }

@@ -2,11 +2,13 @@
  * Owns the publishers and subscriptions of all topics on a peer, and shuts them down in the right order.
  * See docs/architecture.md, "The path of a record".
  */
+
 import { closedError, GrapevineError, isError } from '../errors.ts'
 import type { HybridClock } from '../feed/hlc.ts'
 import { everyPaced } from '../feed/paced.ts'
 import { FeedWriter } from '../feed/writer.ts'
 import { limits } from '../limits.ts'
+import { checkWhere } from '../message/where.ts'
 import type { Clock, Meter, Random, StateDb } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
 import { type Deletion, parentOf, type TopicRegistry } from '../registry/topics.ts'
@@ -481,6 +483,7 @@ export class Topics {
     if (this.#isFinishing && !isOwn(topic)) throw drainingError()
     const from = checkFrom(options.from ?? 'latest')
     const { name, keepsOffsets = true } = options
+    const selector = checkWhere(options.where)
     const cursor = name === undefined ? undefined : this.#claimName(topic, name, pattern)
     let carried: readonly TopicName[] = []
     const carry = async (each: TopicName) => {
@@ -492,6 +495,7 @@ export class Topics {
     const open = async (ended: Promise<void>) => {
       const wasCarried = this.#options.placement.isCarried(topic)
       const source = await this.#start.open({ topic, from, cursor, currentCursor, carry, ended, keepsOffsets, pattern })
+      source.selector = selector
       source.copies = {
         areMade: () => this.#options.registry.settings(topic).compact !== undefined,
         deletedAt: () => this.#options.registry.deletedAt(topic),

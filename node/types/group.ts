@@ -16,8 +16,8 @@ export type GroupType = 'shared' | 'key-shared' | 'exclusive' | 'failover'
 export type GroupPosition = 'earliest' | 'latest' | Date
 
 /**
- * The options of a consumer group. `type`, `leaseMs` and `quorum` are fixed when the group is created. Opening the
- * group with a new `maxReceives` or `deadLetter` changes that setting for all members.
+ * The options of a consumer group. `type`, `leaseMs`, `quorum` and `where` are fixed when the group is created. Opening
+ * the group with a new `maxReceives` or `deadLetter` changes that setting for all members.
  */
 export interface GroupOptions {
   type?: GroupType
@@ -42,6 +42,8 @@ export interface GroupOptions {
    * Where a new group starts. With a `Date`, the group skips records that were published earlier. Default: `latest`.
    */
   from?: GroupPosition
+  /** A selector, such as `region = 'eu'`. The group skips the records that do not match. */
+  where?: string | undefined
 }
 
 /** The settings that all members of a group share. */
@@ -53,6 +55,7 @@ export interface GroupSettings {
   maxReceives: number
   deadLetter: string
   quorum: boolean
+  where?: string | undefined
   /** This field and the following fields are described in `QueueOptions`. Each is undefined until it has been set. */
   keepInFlight?: boolean
   keepPlace?: boolean
@@ -73,6 +76,11 @@ export interface ConsumeOptions {
    * the process crashes, each held or prefetched record counts as delivered once, even if your loop never saw it.
    */
   concurrency?: number
+  /**
+   * A selector, such as `region = 'eu' AND amount > 100`. The consumer receives only matching records, and the other
+   * records wait for other consumers. Not allowed on a topic pattern or a log.
+   */
+  where?: string | undefined
   /** Aborting this signal ends the iteration. */
   signal?: AbortSignal
 }

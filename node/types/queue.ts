@@ -115,6 +115,11 @@ export interface SendOptions {
   /** The message group, with 1 to 1,024 characters. Required in a FIFO queue, and not allowed in other queues. */
   groupId?: string
   /**
+   * The name of a sticky group, with 1 to 1,024 characters. All messages of the group go to one consumer, in order, and
+   * the consumer can hold many of them at once. JMS calls this `JMSXGroupID`. Not allowed in a FIFO queue.
+   */
+  stickyGroup?: string | undefined
+  /**
    * The deduplication id, with 1 to 1,024 characters. If several messages with the same id are sent within five minutes
    * of the first, the queue delivers only one of them. For FIFO queues, see also `dedupScope`.
    */
@@ -135,6 +140,13 @@ export interface SendOptions {
   timeoutMs?: number
 }
 
+export interface BrowseOptions {
+  /** The maximum number of messages to return. Default: 100. */
+  max?: number | undefined
+  /** A selector, such as `region = 'eu'`. The call returns only matching messages. */
+  where?: string | undefined
+}
+
 export interface ReceiveOptions {
   /** The maximum number of messages to return, from 1 to 1,000. Default: 1. */
   max?: number
@@ -144,6 +156,8 @@ export interface ReceiveOptions {
    * at most one message from each group.
    */
   runs?: boolean
+  /** A selector, such as `region = 'eu'`. The call returns only matching messages. */
+  where?: string | undefined
   /**
    * How long to wait for the first message, in ms. Default: 0. On an empty queue, the call can take slightly longer,
    * because it first gives the connected peers time to pass on their newest messages.
@@ -215,7 +229,7 @@ export interface Queue<T> {
   /** Yields messages continuously, until you end the iteration. See `Group.consume`. */
   consume(options?: ConsumeOptions): AsyncIterable<QueueRecord<T>>
   /** Returns up to `max` messages (default 100), oldest first. The messages stay available to consumers. */
-  browse(options?: { max?: number }): Promise<Message<T>[]>
+  browse(options?: BrowseOptions): Promise<Message<T>[]>
   /**
    * Removes all messages, and resolves with the number of removed messages. This includes in-flight messages, unless
    * you pass `keepInFlight: true`.

@@ -96,6 +96,8 @@ export interface SubscribeOptions {
    * disk. This ensures that the peer cannot give the same offset to another record after a crash.
    */
   from?: StartPosition
+  /** A selector, such as `region = 'eu'`. Other records are skipped, and a durable subscription acknowledges them. */
+  where?: string | undefined
   /** Aborting this signal ends the iteration. */
   signal?: AbortSignal
 }

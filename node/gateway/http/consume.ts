@@ -1,8 +1,10 @@
 /** Serves `/v1/consume`. See docs/architecture/protocols.md, "Local API and client". */
+
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
 import { isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
+import type { ConsumeOptions } from '../../types.ts'
 import type { Connection } from '../served.ts'
 import { type ApiBroker, type BrokerGroup, type BrokerRecord, type Deliveries, returnUnused } from './broker.ts'
 import { Channel } from './channel.ts'
@@ -52,7 +54,7 @@ class ConsumerSession {
   readonly #held = new Map<number, HeldRecord>()
   #group: Consumable | undefined
   #topic = ''
-  #concurrency = 1
+  #asked: ConsumeOptions = {}
   /**
    * True if the group delivers records in order. If so, a nack also requeues every record that the client has not yet
    * passed to its application.
@@ -114,11 +116,11 @@ class ConsumerSession {
     }
   }
 
-  #begin({ concurrency = 1, ...opening }: z.infer<typeof consumeOpening>): void {
+  #begin({ concurrency = 1, where, ...opening }: z.infer<typeof consumeOpening>): void {
     const { topic, group, options, log = false } = opening
     this.#group = log ? this.#broker.log(topic).group(group, options) : groupOf(this.#broker, opening)
     this.#topic = topic
-    this.#concurrency = concurrency
+    this.#asked = { concurrency, ...(where !== undefined && { where }) }
     const { type } = options
     this.#isInOrder = log || type === 'exclusive' || type === 'failover'
     const { leaseMs = limits.groupLeaseMs, visibilityMs = limits.queueVisibilityMs } = opening.options
@@ -146,7 +148,7 @@ class ConsumerSession {
   }
 
   #consume(group: Consumable): void {
-    const records: Deliveries = group.consume({ concurrency: this.#concurrency })[Symbol.asyncIterator]()
+    const records: Deliveries = group.consume(this.#asked)[Symbol.asyncIterator]()
     this.#records = records
     void this.#deliver(records)
   }

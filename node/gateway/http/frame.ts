@@ -64,6 +64,7 @@ export const subscribeOpening = z.strictObject({
     .optional(),
   /** If true, the peer sends `{ type: 'filled' }` when it has sent all existing records. */
   marksEnd: z.boolean().optional(),
+  where: z.string().optional(),
 })
 /**
  * The messages from a subscriber to the peer.
@@ -114,7 +115,7 @@ export type GroupOpening = z.infer<typeof groupOpening>
 /** Stands for `Infinity`, which JSON cannot encode. */
 export const unlimited = 'unlimited'
 const concurrency = z.union([z.literal(unlimited).transform(() => Number.POSITIVE_INFINITY), jsonNumber])
-export const consumeOpening = groupOpening.extend({ concurrency: concurrency.optional() })
+export const consumeOpening = groupOpening.extend({ concurrency: concurrency.optional(), where: z.string().optional() })
 /**
  * A record above this size might exhaust the memory of the client that reads it. The peer sends each such record in a
  * separate WebSocket message.

@@ -25,6 +25,7 @@ const receiveBody = queueRef.extend({
   max: z.number(),
   waitMs: z.number().max(limits.apiPollMs),
   runs: z.boolean().optional(),
+  where: z.string().optional(),
 })
 /** The query parameter `batches` requests a binary response instead of JSON. Older peers ignore the parameter. */
 const receiveQuery = z.object({ batches: z.string().optional() })
@@ -39,6 +40,7 @@ const purgeBody = queueRef.extend({ keepInFlight: z.boolean().optional() })
 const browseBody = queueRef.extend({
   max: z.number().default(browseMax),
   offset: z.int().min(0).default(0),
+  where: z.string().optional(),
 })
 
 export type QueueRecordJson = Omit<PlainMessage<string>, 'topic' | 'id'> & {
@@ -73,11 +75,11 @@ export function queueRoutes(broker: ApiBroker, served: Served): Route[] {
       query: receiveQuery,
       body: receiveBody,
       async handle({ query, body, request, reply }) {
-        const { max, waitMs, runs } = body
+        const { max, waitMs, runs, where } = body
         const connection = served.connectionOf(request.raw)
         const hangUp = hangUpSignal(reply)
         connection.wait(1)
-        const asked = { max, waitMs, runs, signal: hangUp }
+        const asked = { max, waitMs, runs, where, signal: hangUp }
         const received = queueOf(body).receive(asked, connection.holder)
         const records = await received.finally(() => connection.wait(-1))
         const returnAll = () => {
@@ -134,8 +136,8 @@ export function queueRoutes(broker: ApiBroker, served: Served): Route[] {
         '{ records, next }, each with its value as base64. `next` is the offset of the next page, if there may be one',
       body: browseBody,
       async handle({ body }): Promise<BrowsedJson> {
-        const { max, offset } = body
-        const found = await queueOf(body).browsePart({ max, offset, bytesMax: limits.apiAnswerBytes })
+        const { max, offset, where } = body
+        const found = await queueOf(body).browsePart({ max, offset, where, bytesMax: limits.apiAnswerBytes })
         const shown = found.slice(0, countFitting(found))
         const last = shown.at(-1)
         const mayBeMore = shown.length < found.length || shown.length >= max

@@ -63,6 +63,7 @@ class SubscriptionSession {
     this.#subscription = topic.subscribe({
       name: opening.name,
       from: startOf(opening.from),
+      where: opening.where,
       keepsOffsets: !this.#isResumed,
       ...(opening.points && { points: opening.points }),
       ...(opening.marksEnd && { marksEnd: true }),

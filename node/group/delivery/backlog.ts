@@ -20,6 +20,8 @@ import { RecordIndex } from './record-index.ts'
  */
 export type ReturnReason = 'refused' | 'unused' | 'gone' | 'rejected' | 'expired'
 
+export type RecordId = Pick<BacklogEntry, 'feed' | 'index'>
+
 type TermOf = (slot: number) => number | undefined
 type AttemptsOf = (slot: number, feed: FeedId, index: number) => number
 
@@ -185,6 +187,19 @@ export class Backlog {
       taken.push(delivery)
       if (runMax > 0) this.#takeRun(record, term, attemptsOf, taken, runMax)
       if (taken.length >= Math.max(max, runMax)) break
+    }
+    return taken
+  }
+
+  /** Assigns up to `max` of the given records to one consumer. Skips the records that are not ready. */
+  takeNamed(records: readonly RecordId[], max: number, termOf: TermOf, attemptsOf: AttemptsOf): Delivery[] {
+    const taken: Delivery[] = []
+    for (const { feed, index } of records) {
+      if (taken.length >= max) break
+      const record = this.isWaiting(feed, index) ? this.#index.get(feed, index) : undefined
+      const term = record && termOf(record.entry.slot)
+      if (record !== undefined && term !== undefined && this.#order.takeNamed(record))
+        taken.push(this.#assign(record, this.#nextAttempt(record, attemptsOf), term))
     }
     return taken
   }

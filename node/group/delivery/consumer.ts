@@ -1,14 +1,17 @@
 /**
  * The async iterator that `consume()` returns. It yields the records of this member's slots and, for a queue, records
- * borrowed from other members.
+ * borrowed from other members. Records that match a selector, or belong to a message group, come from a picker.
  */
 
 import { limits } from '../../limits.ts'
+import type { Selector } from '../../message/selector/selector.ts'
+import { checkWhere } from '../../message/where.ts'
 import type { Codec } from '../../topic/codec.ts'
 import type { ConsumeOptions } from '../../types.ts'
 import { checkConcurrency, checkNames, checkSignal } from '../../validate.ts'
 import { Borrower } from '../lending/borrower.ts'
 import type { Member } from '../member.ts'
+import { PickedRecords } from '../picking/picked-records.ts'
 import { DeliveredRecord, decode } from './delivered-record.ts'
 import type { Delivery, LoadedRecord } from './delivery.ts'
 import type { Dispatcher } from './dispatcher.ts'
@@ -54,6 +57,8 @@ export class Consumer<T>
   readonly #waiters: PromiseWithResolvers<Result<T>>[] = []
   readonly #borrower: Borrower
   readonly #seat: Seat | undefined
+  readonly #selector: Selector | undefined
+  #picked: PickedRecords | undefined
   #prefetch: Prefetch
   /**
    * The buffer of records that the application has not received yet. A record may stay in this array for a while after
@@ -73,6 +78,7 @@ export class Consumer<T>
     const { concurrency = 1, signal } = options
     checkConcurrency(concurrency, 'unlimited')
     checkSignal(signal)
+    this.#selector = checkWhere(options.where)
     this.#concurrency = concurrency
     this.#prefetch = new Prefetch(concurrency)
     this.#member = member
@@ -97,6 +103,7 @@ export class Consumer<T>
 
   /** How many records the dispatcher may assign to this consumer. Each borrowed record lowers this number by one. */
   get concurrency(): number {
+    if (this.#selector !== undefined) return 0
     // Even with unlimited concurrency, buffer at most `groupConcurrencyMax` records for the application.
     return this.#inFlight + Math.min(this.#room, limits.groupConcurrencyMax) + this.#prefetch.size
   }
@@ -105,7 +112,7 @@ export class Consumer<T>
     // With unlimited concurrency, avoid reading `#borrower.size`. That getter loops over all borrowed records, and such
     // a consumer may have a very large number of them.
     if (this.#concurrency === Number.POSITIVE_INFINITY) return this.#concurrency
-    return this.#concurrency - this.#inFlight - this.#borrower.size
+    return this.#concurrency - this.#inFlight - this.#borrower.size - (this.#picked?.size ?? 0)
   }
 
   /**
@@ -161,6 +168,8 @@ export class Consumer<T>
     // This method also runs after a borrowed record is settled. A waiting `next()` call may then be within the
     // concurrency limit again, so answer such calls first.
     this.#serve()
+    this.#pick()
+    if (this.#selector !== undefined) return
     // Borrow in a later microtask. The dispatcher can then first assign records from the slots that our own member
     // holds.
     queueMicrotask(() => {
@@ -193,6 +202,7 @@ export class Consumer<T>
 
   takeBack(): LoadedRecord[] {
     this.#unaskedSince = undefined
+    this.#picked?.returnUnread()
     const unused = this.#waiting()
     this.#queue = []
     for (const { delivery } of unused) this.#pass(delivery, undefined)
@@ -204,12 +214,13 @@ export class Consumer<T>
     this.#pass(delivery, undefined)
     // The application now has room, so deliver a prefetched record.
     if (wasInFlight && this.#waiters.length > 0 && this.#ready > 0) queueMicrotask(() => this.#serve())
+    this.#picked?.wake()
   }
 
   onBeat(now: number): void {
     // A borrowed record may have timed out, which makes room for another record.
     this.#serve()
-    if (this.#ready > 0 && this.#waiters.length === 0) this.#unaskedSince ??= now
+    if ((this.#ready > 0 || this.#picked?.hasUnread) && this.#waiters.length === 0) this.#unaskedSince ??= now
     const waiting = this.#waiting()
     if (!this.#prefetch.isSlow(waiting[0]?.delivery)) return
     for (const { delivery } of waiting.slice(Math.max(0, this.#room))) this.#dispatcher?.requeue(delivery)
@@ -227,6 +238,7 @@ export class Consumer<T>
     this.#signal?.removeEventListener('abort', this.#onAbort)
     this.#dispatcher?.leave(this, this.takeBack())
     this.#borrower.end()
+    this.#picked?.end()
     this.#member.leave(this)
     this.#seat?.leave().catch(() => undefined)
     this.#serve()
@@ -240,9 +252,28 @@ export class Consumer<T>
       if (this.#ended) return
       this.#dispatcher = await this.#member.join(this)
       if (this.#dispatcher === undefined) this.end()
+      else this.#pick()
     } catch (error) {
       this.fail(error)
     }
+  }
+
+  #pick(): void {
+    if (this.#picked !== undefined) {
+      this.#picked.wake()
+      return
+    }
+    const pickers = this.#ended || this.#dispatcher === undefined ? undefined : this.#member.pickersFor(this.#selector)
+    this.#picked =
+      pickers &&
+      new PickedRecords(pickers, {
+        selector: this.#selector,
+        room: () => (this.#waiters.length === 0 ? 0 : this.#room),
+        onChange: () => {
+          this.#dispatcher?.serve()
+          this.onOffer()
+        },
+      })
   }
 
   #serve(): void {
@@ -261,6 +292,8 @@ export class Consumer<T>
   #nextRecord(): DeliveredRecord<T> | undefined {
     const dispatcher = this.#dispatcher
     if (dispatcher === undefined) return undefined
+    const picked = this.#picked && this.#nextPicked(this.#picked)
+    if (picked !== undefined) return picked
     while (this.#ready > 0 && this.#room > 0) {
       const loaded = this.#queue.shift() as LoadedRecord
       const { delivery } = loaded
@@ -285,6 +318,18 @@ export class Consumer<T>
    */
   #refill(dispatcher: Dispatcher): void {
     if (this.#ready === 0 || this.#ready === limits.groupConcurrencyMax / 2) dispatcher.serve()
+  }
+
+  #nextPicked(records: PickedRecords): DeliveredRecord<T> | undefined {
+    for (let picked = records.next(); picked !== undefined; picked = records.next()) {
+      const { loaded, handler } = picked
+      const value = decode(this.#codec, loaded)
+      if (value === undefined) void handler.onUndecodable(loaded)
+      else if (handler.deliver(loaded.delivery)) return new DeliveredRecord<T>(handler, loaded, value.value as T)
+      // The later records may belong to the same message group, and must not overtake this record.
+      else records.returnUnread()
+    }
+    return undefined
   }
 
   #nextBorrowed(): DeliveredRecord<T> | undefined {

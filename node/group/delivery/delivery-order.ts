@@ -120,6 +120,21 @@ export class DeliveryOrder {
     this.#ready.delete(record.lane ?? record)
   }
 
+  /**
+   * Takes a record that a consumer has requested by name, and returns false if the record must wait. The record may
+   * overtake the earlier records of its key, because those do not match the consumer's selector.
+   */
+  takeNamed(record: QueuedRecord): boolean {
+    const { lane } = record
+    if (lane !== undefined && lane.out > 0) return false
+    if (lane !== undefined && lane.records[0] !== record) {
+      if (!isKeyLane(lane)) return false
+      lane.records.unshift(...lane.records.splice(lane.records.indexOf(record), 1))
+    }
+    this.takeOutOfTurn(record)
+    return true
+  }
+
   #wake(lane: Lane, goesLast?: boolean): void {
     const [first] = lane.records
     if (first?.state !== 'waiting' || first.dueAt > 0) return
@@ -137,6 +152,7 @@ export class DeliveryOrder {
     const lane = record.lane ?? record
     const { offset, tenant, priority = limits.queuePriority } = record.entry
     if (isDeadLetterCandidate(record)) this.deadLetterCandidates.push(record)
+    if (record.entry.group !== undefined) return
     if (this.isLogOrder) this.#ready.add(lane, limits.queuePriority, offset)
     else {
       if (lane.list === undefined) lane.tenant = tenant

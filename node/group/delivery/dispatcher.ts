@@ -11,7 +11,7 @@ import type { FeedDeliveries } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
 import type { Progress } from '../progress/progress.ts'
 import { receivesMaxOf } from '../settings.ts'
-import type { AdmitLarge, Backlog, ReturnReason } from './backlog.ts'
+import type { AdmitLarge, Backlog, RecordId, ReturnReason } from './backlog.ts'
 import { DeadLetterMover } from './dead-letter-mover.ts'
 import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, UnusedAttempt } from './delivery.ts'
 import type { DeliveryLog } from './delivery-log.ts'
@@ -149,6 +149,21 @@ export class Dispatcher implements AckHandler {
     this.#recipients.delete(target)
     for (const { delivery } of unused) this.requeue(delivery)
     this.serve()
+  }
+
+  /**
+   * Assigns up to `max` of the given records to a target that has joined, regardless of its concurrency. Resolves when
+   * the records have been pushed to the target.
+   */
+  async assign(target: DeliveryTarget, records: readonly RecordId[], max: number): Promise<void> {
+    const { backlog, clock, termOf } = this.#options
+    const recipient = this.#recipients.get(target)
+    if (recipient === undefined || this.#closed || clock.now() < this.#pausedUntil) return
+    const taken = backlog.takeNamed(records, max, termOf, this.#attemptsOf)
+    for (const delivery of taken) delivery.assignedTo = recipient
+    recipient.count += taken.length
+    recipient.lowAt = recipient.count >>> 1
+    await this.#loadAndPush(target, taken, undefined, () => undefined)
   }
 
   assignedCount(target: DeliveryTarget): number {

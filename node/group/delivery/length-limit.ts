@@ -78,8 +78,14 @@ export class LengthLimit {
     const lengthMax = this.#length + log.endOffset - end + (clock.now() < againAt ? 0 : this.#out)
     if (maxBytes === 0 && end >= 0 && !this.#isFull(lengthMax)) return true
     const fits = () => !this.#isFull() && (maxBytes === 0 || this.#bytes + bytes <= maxBytes)
-    if (clock.now() >= againAt || fits()) await this.#measure(countReady)
+    const isCheap = this.#length + this.#out <= limits.queueShortLength
+    if (clock.now() >= againAt || isCheap || fits()) await this.#measure(countReady)
     return fits()
+  }
+
+  /** Discards the last measurement, so that the emptied queue does not go on refusing records. */
+  onPurged(): void {
+    this.#measured = { end: -1, againAt: Number.NEGATIVE_INFINITY }
   }
 
   close(): void {

@@ -2,10 +2,12 @@
  * Finds the open records in a topic's log. A record is open if it is at or after the group's start and has not been
  * acknowledged.
  */
+import type { Selector } from '../../message/selector/selector.ts'
+import { checkWhere } from '../../message/where.ts'
 import type { Clock } from '../../ports.ts'
 import type { StoredBatch, TopicLog } from '../../store/topic-log.ts'
 import { originalOf } from '../../topic/compaction-copy.ts'
-import { recordsOf } from '../../topic/message.ts'
+import { OpenedRecord, recordsOf } from '../../topic/message.ts'
 import { isForOthers } from '../../topic/recipient.ts'
 import type { FeedId, PeerId } from '../../types.ts'
 import type { Batch, SignedHead } from '../../wire/head.ts'
@@ -30,6 +32,8 @@ export interface OpenRecordsOptions extends Pick<DuplicateFilterOptions, 'duplic
   /** Returns the wall-clock time. Expiry times are compared with this clock. */
   wallTime(): number
   start(): Start
+  /** Returns the group's setting `where`. */
+  where(): string | undefined
   latestBy(author: PeerId, since: number): number
 }
 
@@ -58,6 +62,7 @@ export class OpenRecords {
    */
   readonly #latest = new Map<FeedId, number>()
   #rewinds = 0
+  #filter: { where: string | undefined; selector: Selector | undefined } = { where: undefined, selector: undefined }
 
   constructor(options: OpenRecordsOptions) {
     this.#options = options
@@ -95,7 +100,7 @@ export class OpenRecords {
   }
 
   of(batch: Batch, filter?: DuplicateFilter): OpenRecord[] {
-    const { slots, progress, attributesOf, byKey, clock, group, wallTime } = this.#options
+    const { slots, progress, attributesOf, byKey, clock, wallTime } = this.#options
     const { feed, fields: head } = batch.head
     const since = this.wantedSince(batch.head)
     const open: OpenRecord[] = []
@@ -106,8 +111,7 @@ export class OpenRecords {
       const attributes = attributesOf?.(records, i) ?? {}
       const { dedupId, notBefore = 0, expires } = attributes
       const slot = slots.of(feed, head.firstIndex + i, key, dedupId)
-      if (progress.isDone(slot, feed, head.firstIndex + i) || isForOthers(records, i, group)) continue
-      if (this.isRepeated(records, i, key)) continue
+      if (progress.isDone(slot, feed, head.firstIndex + i) || this.isSkipped(batch.head, records, i, key)) continue
       const time = head.time + records.timeDelta(i)
       if (time < since) continue
       const isExpired = expires !== undefined && expires <= wallTime()
@@ -127,10 +131,21 @@ export class OpenRecords {
   }
 
   /**
+   * Whether the group never delivers the record. Such a record is addressed to another group, does not match the
+   * group's selector, or is a needless copy.
+   */
+  isSkipped(head: SignedHead, records: RecordBatch, i: number, key: string | undefined): boolean {
+    if (isForOthers(records, i, this.#options.group) || this.#isRepeated(records, i, key)) return true
+    const where = this.#options.where()
+    if (where !== this.#filter.where) this.#filter = { where, selector: checkWhere(where) }
+    return this.#filter.selector?.matches(new OpenedRecord({ head, records, offset: 0 }, i)) === false
+  }
+
+  /**
    * Whether the record is a copy that the group should skip. Topic compaction makes a copy by publishing a record
    * again. The group skips the copy if the original is acknowledged or precedes the group's start.
    */
-  isRepeated(records: RecordBatch, i: number, key: string | undefined): boolean {
+  #isRepeated(records: RecordBatch, i: number, key: string | undefined): boolean {
     const original = originalOf(records, i)
     if (original === undefined) return false
     const { slots, progress, start, latestBy } = this.#options

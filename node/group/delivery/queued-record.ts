@@ -33,6 +33,8 @@ export interface BacklogEntry {
   readonly notBefore?: number
   readonly priority?: number
   readonly dedupId?: string | undefined
+  /** The record's message group. Such a record is delivered only when a consumer requests it by name. */
+  readonly group?: string | undefined
   /**
    * A label that the sender sets, such as a customer id. Tenants take turns at delivery, so that one tenant's backlog
    * does not delay the others.

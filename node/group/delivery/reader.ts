@@ -4,11 +4,12 @@
  */
 import { limits } from '../../limits.ts'
 import type { StoredBatch } from '../../store/topic-log.ts'
+import { awaitBatch } from '../../topic/find.ts'
 import { recordsOf } from '../../topic/message.ts'
-import { isForOthers } from '../../topic/recipient.ts'
 import type { FeedId } from '../../types.ts'
 import type { Batch } from '../../wire/head.ts'
 import type { RecordBatch } from '../../wire/record.ts'
+import type { NamedRecord } from '../picking/candidate.ts'
 import type { Backlog } from './backlog.ts'
 import { type Duplicates, rememberedMs, type Sent, scopedId } from './duplicates.ts'
 import { Lag, type LagOptions, type Tally } from './lag.ts'
@@ -32,6 +33,8 @@ export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions, 
   /** Called after each batch is read. `hasOurs` is true if the batch added records to the backlog. */
   onRead(hasOurs: boolean): void
   onCaughtUp?(): void
+  /** Called for each record that belongs to a message group, in any slot. */
+  onGrouped?(): void
 }
 
 /**
@@ -71,9 +74,9 @@ export class Reader {
   #again = false
   #closed = false
 
-  constructor(options: ReaderOptions) {
+  constructor(options: ReaderOptions, open: OpenRecords = new OpenRecords(options)) {
     this.#options = options
-    this.#open = new OpenRecords(options)
+    this.#open = open
     this.#low = new LowWatermark(options, this.#open, (feed, next) => this.#onFeedDone(feed, next))
     this.#lag = new Lag(options, this.#open)
     this.#limit = new ReadLimit(options, this.#open)
@@ -149,6 +152,30 @@ export class Reader {
     this.#isReading = true
     // Ignore a disk error, because the next change of the log triggers another read.
     void this.#readAll().catch(() => undefined)
+  }
+
+  /**
+   * Adds these records to the backlog, even if the backlog is full. A consumer with a selector may need records that
+   * lie far behind the records that nobody wants. Waits briefly for records that have not reached this peer yet.
+   */
+  async readNamed(named: readonly NamedRecord[]): Promise<void> {
+    const { log, backlog, clock, slots } = this.#options
+    const until = clock.now() + limits.groupPickWaitMs
+    const missing = named.filter(({ feed, index }) => !backlog.has(feed, index))
+    const ends = new Float64Array(slots.count)
+    for (const some of Map.groupBy(missing, ({ feed, seq }) => `${feed}/${seq}`).values()) {
+      const { feed, seq } = some[0] as NamedRecord
+      const batch = await awaitBatch(log, clock, { feed, seq, until })
+      const [records, offset] = [batch && recordsOf(batch), log.offsetOf(feed, seq)]
+      if (batch === undefined || records === undefined || offset === undefined || this.#closed) continue
+      const at = { batch, offset, nextOffset: offset + records.count }
+      const since = this.#open.wantedSince(batch.head)
+      for (const { index, from } of some) {
+        const i = index - batch.head.fields.firstIndex
+        if (i >= 0 && i < records.count && from <= index) this.#takeOne(at, records, i, ends.fill(from), since, [])
+      }
+      this.#options.onRead(true)
+    }
   }
 
   onRoom(): void {
@@ -326,18 +353,17 @@ export class Reader {
     since: number,
     ours: (boolean | undefined)[],
   ): void {
-    const { backlog, progress, slots, isOurs, byKey, group } = this.#options
+    const { backlog, progress, slots, isOurs, byKey } = this.#options
     const { feed, fields: head } = batch.head
     const index = head.firstIndex + i
     const key = byKey ? records.key(i) : undefined
     const attributes = correctedAttributes(this.#options, records, i, batch.head)
+    if (attributes?.group !== undefined) this.#options.onGrouped?.()
     const inKey = byKey && key !== undefined && attributes?.dedupId !== undefined
     const dedupId = inKey ? scopedId(key, attributes) : attributes?.dedupId
     const slot = slots.of(feed, index, key, dedupId)
-    // Skip a record that is addressed to other groups. Also skip a compaction copy if this group does not need the
-    // original record. We do not acknowledge a skipped record separately, because the acknowledgement of the next
-    // record in the same slot covers it.
-    if (isForOthers(records, i, group) || this.#open.isRepeated(records, i, key)) return
+    // A skipped record needs no acknowledgement, because the acknowledgement of the slot's next record covers it.
+    if (this.#open.isSkipped(batch.head, records, i, key)) return
     const window =
       dedupId === undefined ? 0 : this.#windowOf(dedupId, { feed, index, slot, time: head.time + records.timeDelta(i) })
     const from = ends[slot] as number

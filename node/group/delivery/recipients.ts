@@ -34,6 +34,10 @@ export class Recipients {
     return this.#present.has(target)
   }
 
+  get(target: DeliveryTarget): Recipient | undefined {
+    return this.#present.get(target)
+  }
+
   countOf(target: DeliveryTarget): number {
     return this.#present.get(target)?.count ?? 0
   }

@@ -6,7 +6,7 @@ import type { RecordBatch } from '../../wire/record.ts'
 import type { BacklogEntry } from './queued-record.ts'
 
 export interface SendAttributes
-  extends Pick<BacklogEntry, 'notBefore' | 'priority' | 'tenant' | 'expires' | 'dedupId'> {
+  extends Pick<BacklogEntry, 'notBefore' | 'priority' | 'tenant' | 'expires' | 'dedupId' | 'group'> {
   /**
    * If true, records with the same `dedupId` are duplicates even if their keys differ. Otherwise, in a group that
    * orders records by key, duplicates must also have the same key.

@@ -6,6 +6,7 @@
  */
 import { z } from 'zod'
 import { limits } from '../../limits.ts'
+import { isSelector } from '../../message/where.ts'
 import type { FeedId, PeerId } from '../../types.ts'
 import { isTopicName } from '../../wire/topic.ts'
 import type { ReportedSlot } from '../membership/leases.ts'
@@ -66,6 +67,7 @@ const settings = z
     leaseMs: z.number().positive(),
     ...changeable,
     quorum: z.boolean(),
+    where: z.string().refine(isSelector).optional(),
   })
   .transform(withReceives)
 /**
@@ -196,6 +198,14 @@ const message = z.discriminatedUnion('type', [
     max: count.min(1).max(limits.groupConcurrencyMax),
     /** True if the borrower accepts several records of one key at once. See `DeliveryTarget.takesRuns`. */
     runs: z.boolean().optional(),
+  }),
+  /** Like `ask`, for particular records. Each entry is [feed, batch number, index, from]. The answer is `lend`. */
+  z.object({
+    type: z.literal('pick'),
+    to: peer,
+    id: count,
+    max: count.min(1).max(limits.groupConcurrencyMax),
+    records: z.array(z.tuple([feed, count, count, count])).max(limits.groupConcurrencyMax),
   }),
   z.object({
     type: z.literal('lend'),

@@ -5,17 +5,18 @@
 import type { SteadyClock } from '../../feed/steady.ts'
 import { limits } from '../../limits.ts'
 import type { TopicLog } from '../../store/topic-log.ts'
+import { awaitBatch } from '../../topic/find.ts'
 import { recordsOf } from '../../topic/message.ts'
 import type { DeadReason, FeedId, GroupSettings, PeerId } from '../../types.ts'
-import type { Batch } from '../../wire/head.ts'
 import { type AckHandler, Delivery, type LoadedRecord, type UnusedAttempt } from '../delivery/delivery.ts'
 import type { DeliveryLog } from '../delivery/delivery-log.ts'
 import { leaseLost } from '../delivery/lease-lost.ts'
 import type { AttributesOf } from '../delivery/send-attributes.ts'
 import { WakeTimer } from '../delivery/wake-timer.ts'
 import type { GroupMessage } from '../journal/message.ts'
+import type { NamedRecord } from '../picking/candidate.ts'
 import { receivesMaxOf } from '../settings.ts'
-import type { Lend, Returned } from './loans.ts'
+import type { Ask, Lend, PickMessage, Returned } from './loans.ts'
 
 /**
  * How long a loan is extended while its record is moved to the dead letters. This is somewhat longer than the move can
@@ -91,9 +92,20 @@ export class BorrowedRecords implements AckHandler {
    * Asks the member `from` to lend up to `max` records. Resolves with an empty list if the member has none to lend, or
    * does not answer in time.
    */
-  async ask(from: PeerId, max: number, runs = false): Promise<LoadedRecord[]> {
+  ask(from: PeerId, max: number, runs = false): Promise<LoadedRecord[]> {
+    return this.#borrow({ type: 'ask', to: from, id: ++this.#lastAsk, max, ...(runs && { runs }) })
+  }
+
+  /** Like `ask`, but the member may lend only the named records. */
+  pick(from: PeerId, named: readonly NamedRecord[], max: number): Promise<LoadedRecord[]> {
+    const records = named.map((each): PickMessage['records'][number] => [each.feed, each.seq, each.index, each.from])
+    return this.#borrow({ type: 'pick', to: from, id: ++this.#lastAsk, max, records })
+  }
+
+  async #borrow(message: Ask | PickMessage): Promise<LoadedRecord[]> {
     const { clock, send } = this.#options
-    const id = ++this.#lastAsk
+    const { to: from, id } = message
+    const runs = message.type === 'ask' && message.runs
     const asked = clock.now()
     const answered = new Promise<Lend | undefined>((resolve) => {
       const timer = clock.after(limits.groupLoanWaitMs, () => resolve(undefined))
@@ -103,7 +115,7 @@ export class BorrowedRecords implements AckHandler {
         resolve(lend.message)
       })
     })
-    await send({ type: 'ask', to: from, id, max, ...(runs && { runs }) }).catch(() => undefined)
+    await send(message).catch(() => undefined)
     const lend = await answered
     this.#asks.delete(id)
     if (lend === undefined) return []
@@ -253,9 +265,9 @@ export class BorrowedRecords implements AckHandler {
    * time, or if the record has just expired.
    */
   async #load(record: LentRecord, { from, asked, until, late }: LoanRequest): Promise<LoadedRecord | undefined> {
-    const { log } = this.#options
+    const { log, clock, attributesOf, deliveryLog } = this.#options
     const [slot, feed, seq, index, start, attempt, term] = record
-    const batch = await this.#batchOf(feed, seq)
+    const batch = await awaitBatch(log, clock, { feed, seq, until: clock.now() + limits.groupLoanWaitMs })
     const at = index - (batch?.head.fields.firstIndex ?? 0)
     const records = batch && at >= 0 && at < batch.head.fields.count ? recordsOf(batch) : undefined
     if (batch === undefined || records === undefined) {
@@ -266,7 +278,6 @@ export class BorrowedRecords implements AckHandler {
     const time = batch.head.fields.time + records.timeDelta(at)
     const place = { slot, feed, index, from: start, offset, lane: undefined, seq, time }
     const delivery = new Delivery(place, attempt, term)
-    const { clock, attributesOf, deliveryLog } = this.#options
     const { expires = Number.POSITIVE_INFINITY } = attributesOf?.(records, at) ?? {}
     // Drop the record only if it expired after we requested the loan (at the time `asked`). The lender never lends an
     // expired record. So if the expiry time is before `asked`, the sender's clock is merely behind ours.
@@ -292,28 +303,6 @@ export class BorrowedRecords implements AckHandler {
     const { batch, offset } = stored
     const records = recordsOf(batch)
     return records && { delivery, batch: { head: batch.head, records, offset }, at: delivery.offset - offset }
-  }
-
-  /**
-   * Reads a batch from our log, and waits for it if needed. The lender has the batch, so replication will bring it
-   * here.
-   */
-  async #batchOf(feed: FeedId, seq: number): Promise<Batch | undefined> {
-    const { log, clock } = this.#options
-    const end = clock.now() + limits.groupLoanWaitMs
-    for (;;) {
-      const batch = await log.read(feed, seq).catch(() => undefined)
-      if (batch !== undefined || clock.now() >= end) return batch
-      await new Promise<void>((resolve) => {
-        const off = log.onChange(done)
-        const timer = clock.after(end - clock.now(), done)
-        function done(): void {
-          off()
-          timer.cancel()
-          resolve()
-        }
-      })
-    }
   }
 
   #returnUndelivered(from: PeerId, records: readonly LentRecord[]): void {

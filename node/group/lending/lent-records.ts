@@ -7,13 +7,16 @@ import type { FeedId, GroupSettings, PeerId } from '../../types.ts'
 import type { Delivery, DeliveryTarget, LoadedRecord } from '../delivery/delivery.ts'
 import type { Dispatcher } from '../delivery/dispatcher.ts'
 import type { GroupMessage } from '../journal/message.ts'
-import type { Ask, Lend, Returned } from './loans.ts'
+import type { NamedRecord } from '../picking/candidate.ts'
+import type { Ask, Lend, PickMessage, Returned } from './loans.ts'
 
 export interface LentRecordsOptions {
   dispatcher: Dispatcher
   /** The group's settings, which may change at any time. */
   settings: Readonly<Pick<GroupSettings, 'visibilityMs'>>
   send(message: GroupMessage): Promise<unknown>
+  /** Adds these records to the backlog, if they are in our slots. */
+  readNamed(records: readonly NamedRecord[]): Promise<void>
 }
 
 interface Loan extends DeliveryTarget {
@@ -36,6 +39,26 @@ export class LentRecords {
    */
   onAsk(to: PeerId, { id, max, runs = false }: Ask): void {
     if (this.#loans.size >= limits.groupLoansMax) return
+    const { loan, endIfEmpty } = this.#newLoan(to, id, max, runs)
+    queueMicrotask(() => {
+      // Stop the dispatcher from adding records to this loan. They would be too late for our answer to the borrower.
+      loan.concurrency = 0
+      endIfEmpty()
+    })
+  }
+
+  /** Answers a request for particular records. */
+  async onPick(to: PeerId, { id, max, records }: PickMessage): Promise<void> {
+    if (this.#loans.size >= limits.groupLoansMax) return
+    const { dispatcher, readNamed } = this.#options
+    const named = records.map(([feed, seq, index, from]) => ({ feed, seq, index, from }))
+    const { loan, endIfEmpty } = this.#newLoan(to, id, 0, false)
+    await readNamed(named).catch(() => undefined)
+    await dispatcher.assign(loan, named, max)
+    endIfEmpty()
+  }
+
+  #newLoan(to: PeerId, id: number, max: number, runs: boolean): { loan: Loan; endIfEmpty(): void } {
     const { dispatcher } = this.#options
     const lent: LoadedRecord[] = []
     const loan: Loan = {
@@ -50,22 +73,18 @@ export class LentRecords {
       },
       onRevoked: (delivery) => {
         this.#lent.delete(idOf(delivery))
-        if (dispatcher.assignedCount(loan) === 0) onNothingLeft()
+        endIfEmpty()
       },
     }
-    const onNothingLeft = () => {
-      if (!this.#loans.delete(loan)) return
+    const endIfEmpty = () => {
+      if (dispatcher.assignedCount(loan) > 0 || !this.#loans.delete(loan)) return
       dispatcher.leave(loan, [])
       // Send an empty answer, because the borrower is waiting for one.
       if (lent.length === 0) this.#sendLend(loan, id, lent)
     }
     this.#loans.add(loan)
     dispatcher.join(loan)
-    queueMicrotask(() => {
-      // Stop the dispatcher from adding records to this loan. They would be too late for our answer to the borrower.
-      loan.concurrency = 0
-      if (dispatcher.assignedCount(loan) === 0) onNothingLeft()
-    })
+    return { loan, endIfEmpty }
   }
 
   takeBackFromDead(isDead: (peer: PeerId) => boolean): void {

@@ -17,6 +17,7 @@ const returnedMs = 1_000
 const earlyMs = 10_000
 
 export type Ask = Extract<GroupMessage, { type: 'ask' }>
+export type PickMessage = Extract<GroupMessage, { type: 'pick' }>
 export type Lend = Extract<GroupMessage, { type: 'lend' }>
 export type Returned = Extract<GroupMessage, { type: 'return' }>
 

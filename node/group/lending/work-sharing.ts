@@ -44,7 +44,7 @@ export interface WorkSharingOptions extends Pick<LoansOptions, 'mayLend'> {
 }
 
 type Beat = Extract<GroupMessage, { type: 'beat' }>
-type SharingMessage = Extract<GroupMessage, { type: 'stock' | 'ask' | 'lend' | 'return' }>
+type SharingMessage = Extract<GroupMessage, { type: 'stock' | 'ask' | 'pick' | 'lend' | 'return' }>
 
 export class WorkSharing {
   readonly loans: Loans
@@ -125,6 +125,9 @@ export class WorkSharing {
         if (message.to !== me || by === me) break
         this.#isAnnounced = false
         this.#lent?.onAsk(by, message)
+        break
+      case 'pick':
+        if (message.to === me && by !== me && !isOld) void this.#lent?.onPick(by, message)
         break
       case 'lend':
         if (isOld) this.loans.onMissed()

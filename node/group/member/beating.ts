@@ -152,6 +152,7 @@ export class Beating {
       }
     }
     if (granted) this.#core.opened?.reader.restart()
+    if (granted) this.#core.pickers?.wake()
     settling.check()
   }
 

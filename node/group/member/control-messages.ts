@@ -95,6 +95,7 @@ export class ControlMessages {
         break
       case 'stock':
       case 'ask':
+      case 'pick':
       case 'lend':
       case 'return':
         sharing.onMessage(by, message, isOld)
@@ -176,6 +177,7 @@ export class ControlMessages {
       return isWanted(start, entry, (since) => (author ? parts.topics.latestBy(author, since) : since))
     })
     this.#core.opened?.reader.rewind()
+    this.#core.pickers?.wake()
   }
 
   #enforceExclusive(by: PeerId): void {

@@ -40,6 +40,8 @@ import { Rest } from '../membership/rest.ts'
 import type { Rivals } from '../membership/rivals.ts'
 import { beatMsOf, Roster } from '../membership/roster.ts'
 import { slotCount } from '../membership/slots.ts'
+import type { FinderParts } from '../picking/finder.ts'
+import type { Pickers } from '../picking/pickers.ts'
 import type { CheckedGroupOptions } from '../settings.ts'
 import { Beating } from './beating.ts'
 import { ControlMessages } from './control-messages.ts'
@@ -89,6 +91,7 @@ export interface Opened {
   /** `emptyCheck` and `lengthLimit` exist only for queues. */
   readonly emptyCheck: EmptyCheck | undefined
   readonly lengthLimit: LengthLimit | undefined
+  readonly finderParts: FinderParts
 }
 
 export class MemberCore {
@@ -123,6 +126,9 @@ export class MemberCore {
   readonly carried: TopicName[] = []
   /** Undefined until this peer has opened the group. */
   opened: Opened | undefined
+  /** Undefined until a consumer has a selector, or the queue has a record of a message group. */
+  pickers: Pickers | undefined
+  hasGroups = false
   handedOverAt = Number.NEGATIVE_INFINITY
   arriving: Promise<unknown> | undefined
   isRead = false

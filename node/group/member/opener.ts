@@ -4,6 +4,7 @@ import type { TopicName } from '../../types.ts'
 import { Dispatcher, type DispatcherOptions } from '../delivery/dispatcher.ts'
 import { Duplicates, forAllKeys } from '../delivery/duplicates.ts'
 import { LengthLimit } from '../delivery/length-limit.ts'
+import { OpenRecords } from '../delivery/open-records.ts'
 import { Reader, type ReaderOptions, type SlotRecord } from '../delivery/reader.ts'
 import { EmptyCheck } from '../lending/empty-check.ts'
 import { Slots } from '../membership/slots.ts'
@@ -82,10 +83,13 @@ export class Opener {
       isLeaseValid: () => roster.isLeaseValid(clock.now()),
       isOutranked: this.#isOutranked,
       moveToDeadLetters: settlements.moveToDeadLetters,
+      readNamed: (records) => reader.readNamed(records),
       onUnused: (records) => reports.writeUnused(records),
       firstAttemptAt: (slot, feed, index) => state.progress.firstAttemptAt(slot, feed, index),
     })
-    const reader = this.#newReader({ log, duplicates, attributesOf })
+    const readerOptions = this.#readerOptions({ log, duplicates, attributesOf })
+    const open = new OpenRecords(readerOptions)
+    const reader = new Reader(readerOptions, open)
     const isQueue = attributesOf !== undefined
     this.#core.opened = {
       at: clock.now(),
@@ -96,6 +100,7 @@ export class Opener {
       deliveryLog,
       emptyCheck: isQueue ? this.#newEmptyCheck(log, reader) : undefined,
       lengthLimit: isQueue ? this.#newLengthLimit(log, reader, dispatcher) : undefined,
+      finderParts: { ...readerOptions, open },
     }
   }
 
@@ -164,11 +169,11 @@ export class Opener {
     })
   }
 
-  #newReader(parts: Pick<ReaderOptions, 'log' | 'duplicates' | 'attributesOf'>): Reader {
+  #readerOptions(parts: Pick<ReaderOptions, 'log' | 'duplicates' | 'attributesOf'>): ReaderOptions {
     const { options, roster, state, rest, backlog, sharing } = this.#core
     const { group, settings } = options
     const { topics, clock } = this.#core.parts
-    return new Reader({
+    return {
       ...parts,
       group,
       clock: this.#core.clock,
@@ -178,6 +183,7 @@ export class Opener {
       backlog,
       byKey: settings.type === 'key-shared',
       start: () => state.start,
+      where: () => settings.where,
       isStartFinal: () => state.isStartFinal(clock.now()),
       latestBy: (author, since) => topics.latestBy(author, since),
       behindMs: (author, stamp) => topics.behindMs(author, stamp),
@@ -199,7 +205,12 @@ export class Opener {
       onCaughtUp: () => {
         if (settings.strictPriority) this.#core.opened?.dispatcher.serve()
       },
-    })
+      onGrouped: () => {
+        if (this.#core.hasGroups) return
+        this.#core.hasGroups = true
+        queueMicrotask(() => this.#core.consumers.onOffer())
+      },
+    }
   }
 
   #newEmptyCheck(log: TopicLog, reader: Reader): EmptyCheck {
@@ -221,10 +232,12 @@ export class Opener {
 
   /**
    * Reads the send attributes of a record. Converts the time `notBefore` from the wall clock to our monotonic clock,
-   * but leaves the expiry as a wall-clock time.
+   * but leaves the expiry as a wall-clock time. A FIFO queue orders records by their keys, and ignores message groups.
    */
   readonly #attributesOf: NonNullable<MemberOptions['attributesOf']> = (records, at) => {
-    const attributes = this.#core.options.attributesOf?.(records, at) ?? {}
+    const { attributesOf, settings } = this.#core.options
+    const sent = attributesOf?.(records, at) ?? {}
+    const attributes = sent.group !== undefined && settings.type === 'key-shared' ? { ...sent, group: undefined } : sent
     const { notBefore } = attributes
     return notBefore === undefined ? attributes : { ...attributes, notBefore: this.#core.clock.of(notBefore) }
   }

@@ -103,6 +103,7 @@ export class QueueMember {
     const end = this.#core.opened?.log.endOffset ?? 0
     const feeds = this.#core.opened?.reader.markAllDone(kept) ?? []
     this.#core.opened?.dispatcher.removeDone()
+    this.#core.opened?.lengthLimit?.onPurged()
     // The purge frees the deduplication ids of the purged records for reuse, and every member must know that. So wait
     // until all friends have the new snapshot.
     for (const sum of state.snapshotParts(roster, feeds)) await controlLog.replicate(sum, Number.POSITIVE_INFINITY)

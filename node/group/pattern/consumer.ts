@@ -49,7 +49,7 @@ export class PatternConsumer<T>
 
   /** Throws `InvalidOption`. */
   constructor({ codec, clock }: PatternConsumerParts, options: ConsumeOptions, onEnd: (error: unknown) => void) {
-    checkNames('consume', options)
+    checkNames('consumeAll', options)
     const { concurrency = 1, signal } = options
     checkConcurrency(concurrency)
     checkSignal(signal)

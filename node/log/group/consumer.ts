@@ -30,7 +30,7 @@ export class LogConsumer<T> implements AsyncIterable<DeliveredLogRecord<T>>, Asy
 
   /** Throws `InvalidOption`. */
   constructor(options: LogConsumerOptions, asked: ConsumeOptions) {
-    checkNames('consume', asked)
+    checkNames('consumeAll', asked)
     const { concurrency = 1, signal } = asked
     checkConcurrency(concurrency, 'unlimited')
     checkSignal(signal)
