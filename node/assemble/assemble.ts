@@ -75,6 +75,7 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   const { options, ports, events, onClose } = assembly
   const { store, host, members, friends, placement, routing, temporary, queues, logs, membership } = rooms
   await placement.resume(store.state)
+  for (const [topic] of placement.held()) rooms.subjects.onHeld(topic)
   await logs.start()
   await members.join()
   membership.departure.look()

@@ -30,6 +30,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { TopicRegistry } from '../registry/topics.ts'
 import type { Routing } from '../routing/routing.ts'
 import type { Store } from '../store/store.ts'
+import type { Subjects } from '../subject/subjects.ts'
 import type { Sync } from '../sync/sync.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
@@ -89,6 +90,7 @@ export interface MessagingRooms {
   queues: Queues
   requests: Requests
   logs: Logs
+  subjects: Subjects
 }
 
 export interface Rooms extends NetworkRooms, MessagingRooms {

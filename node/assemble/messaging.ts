@@ -9,17 +9,16 @@ import { TemporaryQueues } from '../queue/temporary/queues.ts'
 import type { Entry } from '../registry/entry.ts'
 import { DeadLetters } from '../routing/dead-letters.ts'
 import { Routing } from '../routing/routing.ts'
+import { Subjects } from '../subject/subjects.ts'
 import { ReplicaPlacement } from '../topic/placement.ts'
 import { Topics } from '../topic/topics.ts'
 import type { PeerId } from '../types.ts'
 import { hasWildcard, isOwn } from '../wire/topic.ts'
 
-import type { Assembly, MessagingRooms, NetworkRooms } from './assembly.ts'
+import { type Assembly, type MessagingRooms, type NetworkRooms, roomsOf } from './assembly.ts'
 
-export function assembleMessaging(
-  { options, ports, events, onClose }: Assembly,
-  network: NetworkRooms,
-): MessagingRooms {
+export function assembleMessaging(assembly: Assembly, network: NetworkRooms): MessagingRooms {
+  const { options, ports, events, onClose } = assembly
   const { clock, random, meter } = ports
   const { store, key, hybrid, retainsSince, host, presence, absences, entries, exchange, registry } = network
   const { queueRegistry, pulses, calls, members, claims, friends, sync } = network
@@ -40,6 +39,7 @@ export function assembleMessaging(
     bytesMax: ports.disk.bytesMax,
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
+      else subjects.onHeld(topic)
     },
     onReleased: (topic) => events.emit({ type: 'released', topic }),
     onLimit: events.onLimit,
@@ -192,5 +192,24 @@ export function assembleMessaging(
   })
   onClose(() => logs.close())
   onClose(() => logs.bindings.close())
-  return { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
+  const subjects: Subjects = new Subjects({
+    ...network,
+    me: host.id,
+    clock,
+    random,
+    placement,
+    topics,
+    race,
+    bytesMax: ports.disk.bytesMax,
+    onLimit: events.onLimit,
+    tell,
+    met,
+    publish: (...message) => roomsOf(assembly).broker.publishToSubject(...message),
+    deleteQueue: async (queue) => {
+      await queues.rules.catalog.refresh()
+      if (queues.rules.catalog.has(queue)) await groups.deleteQueue(queue)
+    },
+  })
+  onClose(() => subjects.close())
+  return { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs, subjects }
 }

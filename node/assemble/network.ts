@@ -28,6 +28,7 @@ import { TopicRegistry, topicKinds } from '../registry/topics.ts'
 import { routingKinds } from '../routing/entries.ts'
 import { identityOf } from '../store/identity.ts'
 import { openStore } from '../store/store.ts'
+import { subjectBindingKind } from '../subject/bindings.ts'
 import { Sync } from '../sync/sync.ts'
 import { version } from '../version.ts'
 import { signingKeyOf } from '../wire/key.ts'
@@ -115,12 +116,14 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       growthKind,
       logBindingKind,
       endpointKind,
+      subjectBindingKind,
       ...memberKinds,
       ...userKinds,
     ],
     onEntry: (entry) => onRegistryEntry(assembly, entry),
     onDropped: (name) => {
       assembly.rooms?.routing.onDropped(name)
+      assembly.rooms?.subjects.onDropped(name)
       assembly.rooms?.broker.users.accounts.onEntry(name)
     },
     isHere: (peer) => absences.isHere(peer),

@@ -9,6 +9,7 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   const removed = members?.entries.onEntry(entry)
   if (removed !== undefined) rooms?.membership.onRemoval(removed)
   rooms?.routing.onEntry(entry)
+  rooms?.subjects.onEntry(entry)
   rooms?.temporary.onEntry(entry)
   rooms?.queues.rules.onEntry(entry)
   if (rooms?.policies.onEntry(entry)) {

@@ -6,16 +6,20 @@
  * - `queue-catalog.ts` finds and declares queues, and `queue.ts` has the operations on one queue.
  * - `exchanges.ts` manages exchanges and their bindings.
  * - `logs.ts` has the ordered logs, and `coordinator.ts` has their transactions and Kafka's groups.
+ * - `subjects.ts` subscribes to subjects and binds them to queues, and `client-ids.ts` claims client ids.
  * - `producer.ts` sends messages and applies the rules of each queue.
  * - `consumer.ts` defines deliveries, and the credit that limits a consumer's unacknowledged messages.
  */
 import type { z } from 'zod'
+import { GrapevineError } from '../errors.ts'
+import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { Catalog } from '../queue/catalog.ts'
 import type { Intake } from '../queue/intake.ts'
 import type { Policy } from '../queue/policies.ts'
 import type { Rules } from '../queue/rules.ts'
 import type { QueueRegistry } from '../registry/queues.ts'
+import type { Publication } from '../subject/parts.ts'
 import type { PeerEvent, ServedProtocol, TopicName } from '../types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../wire/namespace.ts'
 import type { Connections } from './connections.ts'
@@ -91,6 +95,19 @@ export class Broker {
     return this.#parts.connections.count(namespace).then((count) => {
       if (count > maxConnections) throw new Guard(anybody, namespace).refusal('quota', 'namespace', namespace)
     })
+  }
+
+  /** Publishes one message to a subject for the peer itself, as for a will. Rejects with `ConfirmTimeout`. */
+  async publishToSubject(namespace: string, publication: Publication, body: Uint8Array): Promise<void> {
+    let failures = 0
+    const outcomes = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => void failures++ }
+    const producer = this.enter(anybody, namespace).producer({ outcomes, hold() {} })
+    await producer.send({ exchange: undefined, routes: [], rank: 0, expiresMs: undefined, ...publication }, body)
+    await producer.stored()
+    if (failures === 0) return
+    const sentence = `the message for ${publication.subject.name} was not confirmed: it may still be delivered`
+    const data = { wanted: 1, copies: 0, timeoutMs: limits.confirmTimeoutMs, feed: '', seq: 0 }
+    throw new GrapevineError('ConfirmTimeout', sentence, data)
   }
 
   /** Whether a temporary queue has this stored name (the name with the namespace's prefix). */

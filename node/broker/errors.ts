@@ -17,7 +17,7 @@ export type Refusal =
   | 'quota'
 
 export interface Subject {
-  readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction'
+  readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction' | 'subject'
   readonly namespace: string
   readonly name: string
 }

@@ -8,6 +8,7 @@ import type { Queues } from '../queue/queues.ts'
 import type { TemporaryQueues } from '../queue/temporary/queues.ts'
 import type { QueueRegistry } from '../registry/queues.ts'
 import type { Routing } from '../routing/routing.ts'
+import type { Subjects } from '../subject/subjects.ts'
 import type { Topics } from '../topic/topics.ts'
 import type { Quota, TopicName } from '../types.ts'
 import { namespaceOf, storedNameOf } from '../wire/namespace.ts'
@@ -28,6 +29,7 @@ export interface BrokerParts {
   readonly policies: Policies
   readonly temporary: TemporaryQueues
   readonly routing: Routing
+  readonly subjects: Subjects
   readonly connections: Connections
   readonly users: MeshUsers
   readonly queueRegistry: QueueRegistry

@@ -1,11 +1,13 @@
 /** One client's access to one namespace. Every object that a scope returns validates names and checks permissions. */
 import type { Clock } from '../ports.ts'
+import { ClientIds } from './client-ids.ts'
 import { ScopeCoordinator } from './coordinator.ts'
 import { Exchanges } from './exchanges.ts'
 import { ScopeLogs } from './logs.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
 import { QueueCatalog, type SharedCatalogState } from './queue-catalog.ts'
+import { ScopeSubjects } from './subjects.ts'
 import { commit, type TransactionWork } from './transaction.ts'
 
 export class Scope implements AsyncDisposable {
@@ -15,6 +17,8 @@ export class Scope implements AsyncDisposable {
   readonly exchanges: Exchanges
   readonly logs: ScopeLogs
   readonly coordinator: ScopeCoordinator
+  readonly subjects: ScopeSubjects
+  readonly clientIds: ClientIds
   readonly #parts: BrokerParts
   readonly #guard: Guard
 
@@ -25,6 +29,8 @@ export class Scope implements AsyncDisposable {
     this.exchanges = new Exchanges(parts, guard)
     this.logs = new ScopeLogs(parts.logs, guard)
     this.coordinator = new ScopeCoordinator(parts.logs, guard)
+    this.subjects = new ScopeSubjects(parts, guard)
+    this.clientIds = new ClientIds(parts, guard)
     this.#parts = parts
     this.#guard = guard
   }
@@ -41,9 +47,10 @@ export class Scope implements AsyncDisposable {
     return commit((outcomes) => this.producer({ outcomes, hold() {} }), work)
   }
 
-  /** Deletes the client's exclusive queues. */
+  /** Deletes the client's exclusive queues, ends its subscriptions to subjects, and releases its client ids. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.queues.deleteOwn()
-    await this.#parts.routing.autoDeletion.done()
+    this.subjects.closeAll()
+    await Promise.all([this.#parts.routing.autoDeletion.done(), this.clientIds.releaseAll()])
   }
 }

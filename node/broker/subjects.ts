@@ -1,0 +1,179 @@
+/** One client's access to the subjects of its namespace. To publish, use a `Producer` with `Envelope.subject`. */
+import { closedError } from '../errors.ts'
+import type { Qos, SubjectAddress, SubjectFilter } from '../subject/address.ts'
+import type { StoredBinding } from '../subject/bindings.ts'
+import { isExpired, qosOf, type SubjectMessage } from '../subject/message.ts'
+import type { Session, SessionOptions } from '../subject/session.ts'
+import { SessionReading } from '../subject/session-reading.ts'
+import type { Will } from '../subject/session-table.ts'
+import type { Space } from '../subject/space.ts'
+import type { SubjectSink } from '../subject/subscriber.ts'
+import { SubjectSubscription } from '../subject/subscription.ts'
+import type { TopicName } from '../types.ts'
+import { isSubjectFilter, isSubjectName } from '../wire/subject.ts'
+import type { BrokerParts, Guard } from './parts.ts'
+
+export type { Qos, Session, SessionReading, SubjectAddress, SubjectFilter, SubjectMessage, SubjectSink, Will }
+export { isExpired, qosOf }
+
+export interface SubjectConsumer {
+  /** Call this when the sink has room again. */
+  resume(): void
+  close(): void
+}
+
+/** A filter to add to a session, and whether to deliver the retained values that it matches. */
+export interface FilterRequest {
+  readonly filter: SubjectFilter
+  readonly retained: boolean
+}
+
+/** Throws `BrokerError` unless the name is a subject to which the user may publish. */
+export function requirePublishable(guard: Guard, { name }: SubjectAddress): void {
+  if (!isSubjectName(name)) throw guard.refusal('invalid-name', 'subject', name)
+  guard.require('write', 'subject', name)
+}
+
+/** Calls throw or reject with `BrokerError`. Calls that read can also reject with `ReadTimeout`. */
+export class ScopeSubjects {
+  readonly #parts: BrokerParts
+  readonly #guard: Guard
+  #open: Set<SubjectSubscription> | undefined
+  #hasEnded = false
+
+  constructor(parts: BrokerParts, guard: Guard) {
+    this.#parts = parts
+    this.#guard = guard
+  }
+
+  get #space(): Space {
+    return this.#parts.subjects.space(this.#guard.namespace)
+  }
+
+  /** A filter can match subjects that the permission's pattern does not, so each message is checked too. */
+  readonly #mayRead = (name: string): boolean => this.#guard.may('read', name)
+
+  requireReadable(filter: string): void {
+    if (!isSubjectFilter(filter)) throw this.#guard.refusal('invalid-name', 'subject', filter)
+    this.#guard.require('read', 'subject', filter)
+  }
+
+  requirePublishable(address: SubjectAddress): void {
+    requirePublishable(this.#guard, address)
+  }
+
+  /**
+   * Starts a subscription that ends with the scope. It receives each matching message that is published after the call
+   * has resolved, and no message that was confirmed before the call. `sink` can be called before the call resolves.
+   */
+  async subscribe(
+    filters: readonly SubjectFilter[],
+    sink: SubjectSink,
+    options: { retained?: boolean } = {},
+  ): Promise<SubjectConsumer> {
+    for (const { filter } of filters) this.requireReadable(filter)
+    const space = this.#space
+    const [readers, values] = await Promise.all([space.readers(), options.retained ? space.retained() : undefined])
+    if (this.#hasEnded) throw closedError()
+    const subscription = new SubjectSubscription({
+      readers,
+      sink,
+      mayRead: this.#mayRead,
+      offset: readers.follower.offset,
+    })
+    for (const [at, filter] of filters.entries()) subscription.set(String(at), filter, values)
+    this.#open ??= new Set()
+    this.#open.add(subscription)
+    subscription.resume()
+    return {
+      resume: () => subscription.resume(),
+      close: () => {
+        this.#open?.delete(subscription)
+        subscription.close()
+      },
+    }
+  }
+
+  /** Yields the retained values that match the filter. */
+  async *retained(filter: string): AsyncGenerator<SubjectMessage> {
+    this.requireReadable(filter)
+    const values = await this.#space.retained()
+    for (const name of values.names(filter)) {
+      const message = this.#mayRead(name) ? await values.get(name) : undefined
+      if (message !== undefined) yield message
+    }
+  }
+
+  /**
+   * Claims a session, which can outlive its connection. Resolves with undefined if another connection keeps it. The
+   * caller must release the session. Deliveries begin with `reading.subscription.resume()`.
+   */
+  async session(
+    key: string,
+    sink: SubjectSink,
+    options: SessionOptions,
+  ): Promise<{ session: Session; reading: SessionReading } | undefined> {
+    if (options.will !== undefined) requirePublishable(this.#guard, options.will.subject)
+    const space = this.#space
+    const [sessions, readers] = await Promise.all([space.sessions(), space.readers('open')])
+    const session = await sessions.claim(this.#guard.namespace, key, options)
+    if (session === undefined) return undefined
+    const { resumed } = session
+    // The messages that were published while the session was offline must be here before it resumes.
+    if (resumed !== undefined) await space.readers()
+    const reading = new SessionReading({ space, readers, sink, mayRead: this.#mayRead, resumed })
+    session.reading = reading
+    if (session.ending !== undefined) reading.subscription.close()
+    return { session, reading }
+  }
+
+  /**
+   * Waits until filters can be added to a session, and returns the function that adds a filter. That function throws
+   * `BrokerError` or `QueueFull`.
+   */
+  async prepareFilters(reading: SessionReading, needsRetained: boolean): Promise<(request: FilterRequest) => void> {
+    const space = this.#space
+    const [, values] = await Promise.all([space.readers(), needsRetained ? space.retained() : undefined])
+    return ({ filter, retained }) => {
+      this.requireReadable(filter.filter)
+      reading.set(filter, retained ? values : undefined)
+    }
+  }
+
+  /** Returns the stored name of a queue, which `Session.joinQueue` needs. */
+  storedNameOf(queue: string): TopicName {
+    return this.#guard.storedName('queue', queue)
+  }
+
+  /** Leads the matching messages into a durable queue, until it is unbound or deleted. Rejects with `RegistryFull`. */
+  bind(queue: string, filter: SubjectFilter): Promise<void> {
+    return this.#change('bind', queue, filter)
+  }
+
+  unbind(queue: string, filter: SubjectFilter): Promise<void> {
+    return this.#change('unbind', queue, filter)
+  }
+
+  async bindings(queue: string): Promise<Omit<StoredBinding, 'namespace'>[]> {
+    const stored = this.storedNameOf(queue)
+    await this.#parts.queues.rules.catalog.refresh()
+    const own = this.#parts.subjects.bindings.list().filter((binding) => binding.queue === stored)
+    return own.map(({ queue: _, namespace: __, ...binding }) => binding)
+  }
+
+  closeAll(): void {
+    this.#hasEnded = true
+    for (const subscription of this.#open ?? []) subscription.close()
+    this.#open = undefined
+  }
+
+  async #change(change: 'bind' | 'unbind', queue: string, filter: SubjectFilter): Promise<void> {
+    const { subjects, queues } = this.#parts
+    const stored = this.storedNameOf(queue)
+    this.requireReadable(filter.filter)
+    this.#guard.require('write', 'queue', queue)
+    await queues.rules.catalog.refresh()
+    if (!queues.rules.catalog.has(stored)) throw this.#guard.refusal('not-found', 'queue', queue)
+    await subjects.bindings.change(change, this.#guard.namespace, stored, filter)
+  }
+}
