@@ -6,6 +6,7 @@ import type { LoadBudget } from '../group/delivery/load-budget.ts'
 import { limits } from '../limits.ts'
 import { deadLetterRouteOf, type Rules } from '../queue/rules.ts'
 import type { TemporaryQueue } from '../queue/temporary/queue.ts'
+import type { TemporaryOptions } from '../queue/temporary/queues.ts'
 import type { SharedQueue } from '../queue/temporary/shared-queue.ts'
 import { parseValue } from '../registry/kind.ts'
 import type { TopicName } from '../types.ts'
@@ -26,6 +27,8 @@ export interface Declaration {
   readonly protocol: string
   /** Protocol-specific settings that the gateway can read back later. They must be serialisable as a JSON object. */
   readonly settings: object
+  /** Set this if the protocol, not the client, chooses where dead letters go. The client then needs no rights there. */
+  readonly hasFixedDeadLetter?: boolean
 }
 
 /** The state that all scopes of a peer share. */
@@ -59,6 +62,7 @@ export class QueueCatalog {
   /** When `#own` grows beyond this size, the queues that have been deleted are removed from it. */
   #ownMax = 100
   #hasEnded = false
+  #unguarded: QueueCatalog | undefined
   #budget: LoadBudget | undefined
 
   constructor(parts: BrokerParts, guard: Guard, shared: SharedCatalogState) {
@@ -96,9 +100,60 @@ export class QueueCatalog {
    * reject with `RegistryFull` or `QueueFull`.
    */
   async declare(name: string, declaration: Declaration): Promise<Declared> {
-    const { declaring } = this.#shared
     const stored = this.#guard.storedName('queue', name)
-    this.#requireRights(name, declaration.rules)
+    this.#requireRights(name, declaration)
+    return this.#declareInTurn(name, stored, declaration)
+  }
+
+  /** The same catalog without permission checks, for queues that the gateway names and protects itself. */
+  get unguarded(): QueueCatalog {
+    this.#unguarded ??= new QueueCatalog(this.#parts, new Guard(anybody, this.#guard.namespace), this.#shared)
+    return this.#unguarded
+  }
+
+  /**
+   * Creates an exclusive queue with a name that no other client can choose. The queue replaces a leftover from the
+   * client's previous connection, on any peer.
+   */
+  async declareUnique(name: string, declaration: Omit<Declaration, 'kind'>): Promise<BrokerQueue> {
+    const stored = this.#guard.storedName('queue', name)
+    this.#requireRights(name, declaration)
+    requireQueueQuota(this.#parts, this.#guard, name, this.#shared.making)
+    const rules = { ...declaration.rules, name }
+    const queue = await this.#createTemporary(stored, { ...declaration, rules, kind: 'exclusive' }, { isUnique: true })
+    assert(queue !== undefined)
+    return this.#temporaryQueue(name, queue)
+  }
+
+  /**
+   * Passes the settings of this namespace's temporary queues to `listener`: first those that exist, and then each one
+   * that appears or disappears on any peer. Queues with generated names are left out. Returns a function that stops it.
+   */
+  watchTemporary(listener: (settings: string, exists: boolean) => void): () => void {
+    return this.#parts.temporary.announcements.watch((stored, about, exists) => {
+      if (namespaceOf(stored) === this.#guard.namespace) listener(about, exists)
+    })
+  }
+
+  /** Whether this peer knows of such a queue. Unlike `find`, this asks no other peer. */
+  knows(name: string): boolean {
+    const stored = storedNameOf(this.#guard.namespace, name)
+    return stored !== undefined && (this.#parts.queues.rules.catalog.has(stored) || this.#parts.temporary.has(stored))
+  }
+
+  /** Returns the settings of a temporary queue with a chosen name, without asking its peer. */
+  temporarySettings(name: string): string | undefined {
+    const stored = storedNameOf(this.#guard.namespace, name)
+    return stored && this.#parts.temporary.open(stored)?.about
+  }
+
+  /** A number that changes whenever a durable queue is declared or deleted. */
+  get changes(): number {
+    return this.#parts.queues.rules.catalog.changes
+  }
+
+  async #declareInTurn(name: string, stored: TopicName, declaration: Declaration): Promise<Declared> {
+    const { declaring } = this.#shared
     const named = nameOf(stored) === name ? declaration : { ...declaration, rules: { ...declaration.rules, name } }
     const declare = () => this.#declare(name, stored, named)
     const declared = declaring.get(stored)?.then(declare, declare) ?? declare()
@@ -116,10 +171,12 @@ export class QueueCatalog {
    */
   async generate(prefix: string, declaration: Declaration, options = { needsRight: true }): Promise<BrokerQueue> {
     if (options.needsRight) {
-      this.#requireRights(prefix, declaration.rules)
+      this.#requireRights(prefix, declaration)
       requireQueueQuota(this.#parts, this.#guard, prefix, this.#shared.making)
     }
-    const queue = await this.#createTemporary(undefined, declaration, this.#guard.storedName('queue', prefix))
+    const queue = await this.#createTemporary(undefined, declaration, {
+      prefix: this.#guard.storedName('queue', prefix),
+    })
     assert(queue !== undefined)
     return this.#temporaryQueue(
       nameOf(queue.name),
@@ -133,12 +190,13 @@ export class QueueCatalog {
     this.#hasEnded = true
     for (const queue of this.#own) queue.delete()
     this.#own.clear()
+    this.#unguarded?.deleteOwn()
   }
 
-  #requireRights(name: string, rules: Rules): void {
+  #requireRights(name: string, { rules, hasFixedDeadLetter }: Omit<Declaration, 'kind'>): void {
     this.#guard.require('configure', 'queue', name)
     const route = deadLetterRouteOf(rules)
-    if (route === undefined) return
+    if (route === undefined || hasFixedDeadLetter) return
     this.#guard.require('read', 'queue', name)
     this.#guard.require(
       'write',
@@ -214,11 +272,11 @@ export class QueueCatalog {
   async #createTemporary(
     stored: TopicName | undefined,
     { kind, rules, settings }: Declaration,
-    prefix = '',
+    options: Pick<TemporaryOptions, 'prefix' | 'isUnique'> = {},
   ): Promise<TemporaryQueue | undefined> {
     const isExclusive = kind === 'exclusive'
     const about = JSON.stringify({ ...settings, exclusive: isExclusive })
-    const queue = await this.#parts.temporary.declare(stored, { rules, about, prefix, isExclusive })
+    const queue = await this.#parts.temporary.declare(stored, { ...options, rules, about, isExclusive })
     if (queue !== undefined && isExclusive) this.#takeOwnership(queue)
     return queue
   }

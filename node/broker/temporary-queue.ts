@@ -2,6 +2,7 @@
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { TypedBindOptions } from '../message/properties.ts'
+import type { Selector } from '../message/selector/selector.ts'
 import type { Clock } from '../ports.ts'
 import type { SharedQueue } from '../queue/temporary/shared-queue.ts'
 import type { TopicName } from '../types.ts'
@@ -53,6 +54,7 @@ export class TemporaryQueueEngine implements QueueEngine {
     const end = queue.consume({
       priority: options.priority,
       isExclusive: options.isExclusive,
+      selector: options.selector,
       get credit() {
         return credit.value
       },
@@ -78,8 +80,8 @@ export class TemporaryQueueEngine implements QueueEngine {
     return { grant: (value) => credit.grant(value), resume: () => queue.deliver(), close }
   }
 
-  browse(): AsyncIterable<BrowsedMessage> {
-    throw new Error('SCAFFOLD')
+  async *browse(selector: Selector | undefined): AsyncGenerator<BrowsedMessage> {
+    yield* this.#queue.browse(selector)
   }
 
   async purge(): Promise<number> {

@@ -38,6 +38,18 @@ const request = z.discriminatedUnion('do', [
     // is accepted, and `failed` otherwise.
     isExclusive: z.boolean().optional(),
     run,
+    // Added after 98695bed. A host that applies the selector says so with `isSelecting` in its reply.
+    selector: z.string().optional(),
+  }),
+  // Added after 98695bed. The host sends a `record` reply for each message of one page, beginning with the message
+  // number `from` and ending before `until`. Its `done` reply has the `until` for the next page, if there is one.
+  z.object({
+    do: z.literal('browse'),
+    id,
+    queue,
+    from: whole,
+    until: whole.optional(),
+    selector: z.string().optional(),
   }),
   z.object({ do: z.literal('end'), id }),
   z.object({
@@ -74,6 +86,8 @@ const reply = z.discriminatedUnion('re', [
     count: whole.optional(),
     counts: counts.optional(),
     about: z.string().optional(),
+    isSelecting: z.boolean().optional(),
+    until: whole.optional(),
   }),
   z.object({ re: z.literal('failed'), id, reason: z.string() }),
   z.object({ re: z.literal('gone'), id }),

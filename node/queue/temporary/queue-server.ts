@@ -2,6 +2,9 @@
  * Serves this peer's temporary queues to consumers on other peers. If such a peer stops, the unsettled records of its
  * consumers are requeued.
  */
+import { isError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
+import { parseSelector, type Selector } from '../../message/selector/selector.ts'
 import type { PeerId } from '../../types.ts'
 import { reasonOf } from '../../wire/reason.ts'
 import type { QueueReply, QueueRequest } from './message.ts'
@@ -45,8 +48,14 @@ export class QueueServer {
       return
     }
     const queue = this.#options.queueOf(request.queue)
-    const reply = queue === undefined ? ({ re: 'gone', id } as const) : this.#answer(from, queue, request)
-    if (reply !== undefined) this.#options.reply(from, reply)
+    try {
+      const reply = queue === undefined ? ({ re: 'gone', id } as const) : this.#answer(from, queue, request)
+      if (reply !== undefined) this.#options.reply(from, reply)
+    } catch (error) {
+      // A newer peer may accept selectors that this version does not.
+      if (!isError(error, 'InvalidSelector')) throw error
+      this.#options.reply(from, { re: 'failed', id, reason: reasonOf(error) })
+    }
   }
 
   #onHeld(from: PeerId, request: AboutHolder): void {
@@ -71,6 +80,8 @@ export class QueueServer {
         return undefined
       case 'take':
         return this.#take(from, queue, request) ? undefined : { re: 'done', id }
+      case 'browse':
+        return this.#browse(from, queue, request)
       case 'count':
         return { re: 'done', id, counts: queue.counts(), about: queue.about }
       case 'touch':
@@ -118,20 +129,36 @@ export class QueueServer {
 
   #consume(peer: PeerId, queue: TemporaryQueue, request: QueueRequest & { do: 'consume' }): void {
     const { id, priority, isExclusive } = request
+    const selector = selectorIn(request)
     const holder = this.#hold(peer, queue, request)
     holder.credit = request.credit
     holder.end = queue.consume({
       priority,
       isExclusive,
+      selector,
       hasRoom: () => holder.records.size < holder.credit,
       onRecord: (record) => this.#send(id, holder, record),
       onAdmitted: (isAdmitted) => {
         if (!isAdmitted) {
           this.#holders.delete(id)
           this.#options.reply(peer, { re: 'failed', id, reason: 'the queue is in exclusive use' })
-        } else if (isExclusive !== undefined) this.#options.reply(peer, { re: 'done', id })
+        } else if (isExclusive !== undefined)
+          this.#options.reply(peer, { re: 'done', id, isSelecting: selector && true })
       },
     })
+  }
+
+  #browse(peer: PeerId, queue: TemporaryQueue, request: QueueRequest & { do: 'browse' }): QueueReply {
+    const all = queue.browse(selectorIn(request))
+    const { id, from, until = (all.at(-1)?.number ?? 0) + 1 } = request
+    let [count, bytes] = [0, 0]
+    for (const record of all) {
+      if (record.number < from || record.number >= until) continue
+      if (count++ === limits.temporaryCreditMax || bytes > limits.batchBytesMax) return { re: 'done', id, until }
+      bytes += record.value.length
+      this.#options.reply(peer, { re: 'record', id, number: record.number, attempt: record.attempt }, record)
+    }
+    return { re: 'done', id }
   }
 
   #take(peer: PeerId, queue: TemporaryQueue, request: Asker): boolean {
@@ -151,6 +178,10 @@ export class QueueServer {
     holder.records.set(number, record)
     this.#options.reply(holder.peer, { re: 'record', id, number, attempt: record.attempt }, record)
   }
+}
+
+function selectorIn({ selector }: { selector?: string | undefined }): Selector | undefined {
+  return selector === undefined ? undefined : parseSelector(selector)
 }
 
 function end(holder: Holder): void {

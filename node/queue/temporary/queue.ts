@@ -6,12 +6,14 @@
 import { isCycle } from '../../message/deaths.ts'
 import { deathsHeader, sendHeaders } from '../../message/headers.ts'
 import type { TypedBindOptions } from '../../message/properties.ts'
+import type { Selector } from '../../message/selector/selector.ts'
 import type { Clock, Timer } from '../../ports.ts'
 import type { DeadReason, Headers } from '../../types.ts'
 import { nameOf } from '../../wire/namespace.ts'
 import { isRefusing, type Rules } from '../rules.ts'
 import type { SharedMemory } from './memory.ts'
 import type { TemporaryBindings } from './queues.ts'
+import { Selections } from './selections.ts'
 import type {
   QueueCounts,
   SharedQueue,
@@ -44,6 +46,8 @@ export class QueuedRecord extends BaseRecord implements TemporaryRecord {
   readonly #queue: TemporaryQueue
   readonly number: number
   readonly expires: number
+  /** When the message arrived, in ms. */
+  time = 0
   priority = 0
   attempt = 0
   place: Place = 'waiting'
@@ -90,6 +94,8 @@ export class TemporaryQueue implements SharedQueue {
   #waiting = new WaitingMessages<QueuedRecord>()
   /** The consumers, sorted by priority. Consumers with the same priority take turns. */
   readonly #consumers: TemporaryConsumer[] = []
+  /** Undefined until a consumer has a selector. */
+  #selections: Selections<QueuedRecord> | undefined
   #sent = 0
   #inFlight = 0
   /** The memory used by all messages of the queue, including their overhead. */
@@ -154,7 +160,9 @@ export class TemporaryQueue implements SharedQueue {
     if (this.#isDeleted || !memory.take(size)) return false
     this.#bytes += size
     if (rules.maxPriority !== undefined) record.priority = Math.min(rankIn(headers), rules.maxPriority)
+    record.time = clock.now()
     this.#waiting.add(record)
+    this.#selections?.onReady(record, 'add')
     this.#newest = record
     this.deliver()
     if (!isRefusing(rules)) this.#enforceLengthLimit()
@@ -177,12 +185,17 @@ export class TemporaryQueue implements SharedQueue {
     consumer.onAdmitted?.(!isRefused)
     if (isRefused) return () => undefined
     this.#insertConsumer(consumer)
+    if (consumer.selector !== undefined) {
+      this.#selections ??= new Selections()
+      this.#selections.enter(consumer, this.#waiting.all())
+    }
     this.touch()
     this.deliver()
     return () => {
       const at = this.#consumers.indexOf(consumer)
       if (at < 0) return
       this.#consumers.splice(at, 1)
+      this.#selections?.leave(consumer)
       if (this.#consumers.length === 0 && this.#rules.autoDelete) return this.delete()
       this.touch()
       // Defer delivery to the next active consumer. The consumer that is leaving may still requeue records in this turn
@@ -196,6 +209,11 @@ export class TemporaryQueue implements SharedQueue {
     const record = this.#takeNext()
     this.#watchExpiry()
     return record
+  }
+
+  browse(selector: Selector | undefined): QueuedRecord[] {
+    const now = this.#parts.clock.now()
+    return this.#waiting.all().filter((record) => record.expires > now && selector?.matches(record) !== false)
   }
 
   touch(): void {
@@ -214,8 +232,9 @@ export class TemporaryQueue implements SharedQueue {
     try {
       while (this.ready > 0) {
         const consumer = this.#readyConsumer()
-        const record = consumer && this.#takeNext()
-        if (consumer === undefined || record === undefined) break
+        if (consumer === undefined) break
+        const record = this.#takeNext(consumer)
+        if (record === undefined) continue
         if (this.#consumers.length > 1 && !this.#rules.singleActive) this.#rotate(consumer)
         consumer.onRecord(record)
       }
@@ -248,6 +267,7 @@ export class TemporaryQueue implements SharedQueue {
     this.#unused?.cancel()
     this.#releaseMemory(this.#bytes)
     this.#waiting = new WaitingMessages()
+    this.#selections = undefined
     this.#inFlight = 0
     this.#parts.onDeleted()
     for (const consumer of this.#consumers.splice(0)) consumer.onQueueGone?.()
@@ -287,6 +307,7 @@ export class TemporaryQueue implements SharedQueue {
       record.place = 'waiting'
       this.#inFlight--
       this.#waiting.putBack(record)
+      this.#selections?.onReady(record, 'putBack')
       this.#deliverSoon()
     }
   }
@@ -306,16 +327,26 @@ export class TemporaryQueue implements SharedQueue {
   }
 
   #readyConsumer(): TemporaryConsumer | undefined {
-    if (!this.#rules.singleActive) return this.#consumers.find((each) => each.hasRoom())
+    if (!this.#rules.singleActive) return this.#consumers.find((each) => this.#canServe(each))
     const [active] = this.#consumers
-    return active?.hasRoom() ? active : undefined
+    return active !== undefined && this.#canServe(active) ? active : undefined
   }
 
-  #takeNext(): QueuedRecord | undefined {
+  #canServe(consumer: TemporaryConsumer): boolean {
+    return (consumer.selector === undefined || this.#selections?.nextFor(consumer) !== undefined) && consumer.hasRoom()
+  }
+
+  /** Returns undefined if the queue is empty, or if the consumer's next message has expired. */
+  #takeNext(consumer?: TemporaryConsumer): QueuedRecord | undefined {
     this.#dropExpired()
-    const record = this.#waiting.next
+    const record = consumer?.selector === undefined ? this.#waiting.next : this.#selections?.nextFor(consumer)
     if (record === undefined) return undefined
+    if (record !== this.#waiting.next && this.#hasExpired(record)) {
+      this.#remove(record, 'expired')
+      return undefined
+    }
     this.#waiting.remove(record)
+    this.#selections?.remove(record)
     record.place = 'out'
     record.attempt++
     this.#inFlight++
@@ -324,6 +355,7 @@ export class TemporaryQueue implements SharedQueue {
 
   #remove(record: QueuedRecord, reason?: DeadReason): void {
     this.#waiting.remove(record)
+    this.#selections?.remove(record)
     record.place = 'settled'
     this.#releaseMemory(sizeOf(record))
     if (reason !== undefined) this.#parts.onDead(record, reason)
@@ -341,9 +373,13 @@ export class TemporaryQueue implements SharedQueue {
   /** As in RabbitMQ, an expired message is removed only when it reaches the head of the queue. */
   #dropExpired(): void {
     for (let record = this.#waiting.next; record !== undefined; record = this.#waiting.next) {
-      if (record.expires === never || record === this.#newest || record.expires > this.#parts.clock.now()) return
+      if (!this.#hasExpired(record)) return
       this.#remove(record, 'expired')
     }
+  }
+
+  #hasExpired(record: QueuedRecord): boolean {
+    return record.expires !== never && record !== this.#newest && record.expires <= this.#parts.clock.now()
   }
 
   #watchExpiry(): void {

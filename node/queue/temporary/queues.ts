@@ -15,6 +15,7 @@ import { shown } from '../../wire/given.ts'
 import type { NameRace } from '../name-race.ts'
 import type { Policies } from '../policies.ts'
 import { noRules, type Rules } from '../rules.ts'
+import { Announcements } from './announcements.ts'
 import { SharedMemory } from './memory.ts'
 import type { PeerMessage, QueueReply, QueueRequest } from './message.ts'
 import { TemporaryQueue } from './queue.ts'
@@ -69,6 +70,11 @@ export interface TemporaryOptions {
    * merged if both sides of a network partition have declared the same name.
    */
   isExclusive?: boolean
+  /**
+   * Set this if no other client can choose the same name. Peers then need not compete for the name. An existing queue
+   * with the name is a leftover from the client's previous connection, and the new queue replaces it.
+   */
+  isUnique?: boolean | undefined
 }
 
 type SendingOptions = TemporarySendOptions & PublishOptions
@@ -93,6 +99,7 @@ const queueBytes = 2_048
 const unansweredRequests: readonly QueueRequest['do'][] = ['settle', 'credit', 'end']
 
 export class TemporaryQueues {
+  readonly announcements: Announcements
   readonly #options: TemporaryQueuesOptions
   readonly #transport: QueueTransport
   readonly #server: QueueServer
@@ -111,12 +118,21 @@ export class TemporaryQueues {
    * omitted.
    */
   readonly #sharedIds = new Map<string, string>()
+  /** The queues that were declared with `isUnique`. */
+  readonly #unique = new WeakSet<TemporaryQueue>()
   readonly #memory: SharedMemory
   readonly #receipts: Receipts
   readonly #withdrawing = new Set<Promise<void>>()
 
   constructor(options: TemporaryQueuesOptions) {
     this.#options = options
+    this.announcements = new Announcements({
+      names: () => this.#chosenNames(),
+      aboutOf: (name) => {
+        const place = this.#placeOf(name)
+        return place?.peer === options.me ? this.#byTarget.get(place.target)?.about : place?.about
+      },
+    })
     this.#memory = new SharedMemory(options.onLimit)
     this.#transport = new QueueTransport({ ...options, onMessage: (...message) => this.#onMessage(...message) })
     this.#receipts = new Receipts({ ...options, reply: (to, reply) => this.#sendControl(to, reply) })
@@ -136,10 +152,11 @@ export class TemporaryQueues {
   async declare(name: string | undefined, options: TemporaryOptions = {}): Promise<TemporaryQueue | undefined> {
     const { me, random, registry, race, tell } = this.#options
     if (name !== undefined) checkName(name)
-    const endClaim =
-      name === undefined ? () => {} : await race.enter(`${temporaryEntries}${name}`, () => this.has(name))
+    const isContested = name !== undefined && !options.isUnique
+    const endClaim = isContested ? await race.enter(`${temporaryEntries}${name}`, () => this.has(name)) : () => {}
     if (endClaim === undefined) return undefined
-    const isTaken = name !== undefined && this.has(name)
+    if (name !== undefined && options.isUnique) this.#byName.get(name)?.delete()
+    const isTaken = isContested && this.has(name)
     if (isTaken || !this.#memory.take(queueBytes)) {
       endClaim()
       if (isTaken) return undefined
@@ -186,10 +203,11 @@ export class TemporaryQueues {
 
   /** Lists the names of the temporary queues in the cluster. Generated names are listed only for this peer's queues. */
   names(): string[] {
-    const chosen = [...this.#options.registry.names(temporaryEntries)].map((entry) =>
-      entry.slice(temporaryEntries.length),
-    )
-    return [...this.#byName.keys(), ...chosen.filter((name) => this.has(name))]
+    return [...this.#byName.keys(), ...this.#chosenNames().filter((name) => this.has(name))]
+  }
+
+  #chosenNames(): string[] {
+    return [...this.#options.registry.names(temporaryEntries)].map((entry) => entry.slice(temporaryEntries.length))
   }
 
   /** Whether any peer has a temporary queue with this name. */
@@ -251,6 +269,7 @@ export class TemporaryQueues {
 
   /** Call this when a peer has joined or left the cluster. */
   onPeer(peer: PeerId): void {
+    this.announcements.checkAll()
     if (this.#options.isHere(peer)) {
       // Check for name conflicts now, because the peer's registry entries may have arrived before its presence card.
       for (const name of [...this.#sharedIds.keys()]) this.#resolveNameConflict(name)
@@ -295,8 +314,27 @@ export class TemporaryQueues {
   onEntry({ name: entry, value, author }: Entry): void {
     if (!entry.startsWith(temporaryEntries)) return
     const { target } = entryIn(value)
-    if (author !== this.#options.me) this.#resolveNameConflict(entry.slice(temporaryEntries.length))
-    else if (value !== '' && !this.#byTarget.has(target)) this.#withdraw(entry, target)
+    const name = entry.slice(temporaryEntries.length)
+    const own = this.#byName.get(name)
+    if (author === this.#options.me) {
+      if (value !== '' && !this.#byTarget.has(target)) this.#withdraw(entry, target)
+    } else if (own !== undefined && this.#unique.has(own)) this.#yieldOrReclaim(own, value)
+    else this.#resolveNameConflict(name)
+    this.announcements.check(name)
+  }
+
+  /**
+   * Another peer has written the entry of a queue with a unique name. Either the client has moved on to that peer, or
+   * the client came from that peer, which has now cleared the entry of its leftover.
+   */
+  #yieldOrReclaim(queue: TemporaryQueue, value: string): void {
+    const { registry, tell } = this.#options
+    if (value !== '') return queue.delete()
+    const [id] = [...this.#byTarget].find(([, each]) => each === queue) ?? []
+    registry
+      .put(`${temporaryEntries}${queue.name}`, `${id} ${queue.about}`)
+      .then(tell)
+      .catch(() => undefined)
   }
 
   /**
@@ -354,6 +392,7 @@ export class TemporaryQueues {
         if (id !== undefined) this.#withdraw(`${temporaryEntries}${name}`, id)
       },
     })
+    if (options.isUnique) this.#unique.add(queue)
     this.#byName.set(name, queue)
     this.#byTarget.set(target, queue)
     if (id !== undefined && !options.isExclusive) this.#sharedIds.set(name, id)

@@ -5,6 +5,7 @@
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { TypedBindOptions } from '../../message/properties.ts'
+import type { Selector } from '../../message/selector/selector.ts'
 import type { Clock, Random } from '../../ports.ts'
 import type { PeerId } from '../../types.ts'
 import type { QueueReply, QueueRequest } from './message.ts'
@@ -51,20 +52,35 @@ export class RemoteQueue implements SharedQueue {
 
   consume(consumer: TemporaryConsumer): () => void {
     const { request, listen, target, admitsConsumers, run } = this.#parts
-    const { priority = 0, isExclusive = false } = consumer
+    const { priority = 0, isExclusive = false, selector } = consumer
+    if (selector !== undefined && !admitsConsumers) {
+      consumer.onQueueGone?.()
+      return () => undefined
+    }
     const id = this.#newId()
     const remote = new RemoteConsumer(consumer, id, this.#parts)
     this.#consumers.add(remote)
     const forget = listen(id, (reply, message) => {
       if (reply.re === 'record') return remote.onRecord(reply, message)
-      if (reply.re === 'done') return consumer.onAdmitted?.(true)
+      if (reply.re === 'done' && (selector === undefined || reply.isSelecting)) return consumer.onAdmitted?.(true)
+      // An older peer has ignored the selector, so the consumer must not get its records.
+      if (reply.re === 'done') request({ do: 'end', id })
       forget()
       this.#consumers.delete(remote)
       remote.end()
       if (reply.re === 'failed') consumer.onAdmitted?.(false)
       else consumer.onQueueGone?.()
     })
-    request({ do: 'consume', id, queue: target, credit: remote.credit, priority, isExclusive, run })
+    request({
+      do: 'consume',
+      id,
+      queue: target,
+      credit: remote.credit,
+      priority,
+      isExclusive,
+      run,
+      selector: selector?.text,
+    })
     if (!admitsConsumers) consumer.onAdmitted?.(true)
     return () => {
       if (!this.#consumers.delete(remote)) return
@@ -91,6 +107,20 @@ export class RemoteQueue implements SharedQueue {
     const { request, run } = this.#parts
     const { id, reply, message } = await this.#ask({ do: 'take', run })
     return reply.re === 'record' ? new RemoteRecord(reply, message, new Settlements(id, request)) : undefined
+  }
+
+  async *browse(selector: Selector | undefined): AsyncGenerator<TemporaryMessage> {
+    let from = 0
+    let until: number | undefined
+    do {
+      const page: TemporaryMessage[] = []
+      const { reply } = await this.#ask({ do: 'browse', from, until, selector: selector?.text }, (number, message) => {
+        from = number + 1
+        page.push(message)
+      })
+      yield* page
+      until = reply.re === 'done' ? reply.until : undefined
+    } while (until !== undefined)
   }
 
   async counts(): Promise<QueueCounts> {
@@ -120,11 +150,17 @@ export class RemoteQueue implements SharedQueue {
     return Buffer.from(this.#parts.random.bytes(8)).toString('hex')
   }
 
-  async #ask(about: RequestBody): Promise<{ id: string; reply: QueueReply; message: TemporaryMessage }> {
+  /** With `onRecord`, a `record` reply goes to that function, and the request waits for a further reply. */
+  async #ask(
+    about: RequestBody,
+    onRecord?: (number: number, message: TemporaryMessage) => void,
+  ): Promise<{ id: string; reply: QueueReply; message: TemporaryMessage }> {
     const { target, peer, name, clock, request, listen } = this.#parts
     const id = this.#newId()
     const { promise, resolve, reject } = Promise.withResolvers<[QueueReply, TemporaryMessage]>()
-    const forget = listen(id, (...reply) => resolve(reply))
+    const forget = listen(id, (reply, message) =>
+      reply.re === 'record' && onRecord !== undefined ? onRecord(reply.number, message) : resolve([reply, message]),
+    )
     const timeoutMs = limits.requestMs
     const timer = clock.after(timeoutMs, () => {
       const sentence = `the peer that has queue ${name} did not answer within ${timeoutMs} ms: try again`
@@ -148,6 +184,7 @@ export class RemoteQueue implements SharedQueue {
 
 type RequestBody =
   | { do: 'take' | 'count' | 'purge' | 'delete'; run?: number | undefined }
+  | { do: 'browse'; from: number; until: number | undefined; selector: string | undefined }
   | { do: 'bind' | 'unbind'; exchange: string; options: TypedBindOptions; types: TypedBindOptions['types'] }
 
 /**

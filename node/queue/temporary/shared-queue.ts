@@ -1,5 +1,6 @@
 /** The interface of a temporary queue, which is the same whether the queue is on this peer or on another peer. */
 import type { TypedBindOptions } from '../../message/properties.ts'
+import type { Selector } from '../../message/selector/selector.ts'
 import type { Headers } from '../../types.ts'
 
 export interface TemporaryMessage {
@@ -27,6 +28,8 @@ export interface TemporaryConsumer {
    * advance. Call `queue.deliver()` when the value changes.
    */
   readonly credit?: number | undefined
+  /** If set, the consumer gets only matching messages. */
+  readonly selector?: Selector | undefined
   /** If true, the queue allows no other consumer. */
   readonly isExclusive?: boolean | undefined
   /**
@@ -116,6 +119,8 @@ export interface SharedQueue {
   deliver(): void
   /** Takes the next ready message without registering a consumer. */
   take(): TemporaryRecord | undefined | Promise<TemporaryRecord | undefined>
+  /** Yields the messages that are ready now, in arrival order, without consuming them. */
+  browse(selector: Selector | undefined): Iterable<TemporaryMessage> | AsyncIterable<TemporaryMessage>
   counts(): QueueCounts | Promise<QueueCounts>
   /** Marks the queue as used, which restarts its `unusedMs` timer. */
   touch(): void

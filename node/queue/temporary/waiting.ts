@@ -15,14 +15,16 @@ class PriorityLevel<M extends WaitingMessage> {
   /** The messages that have never been delivered. The array entries before the index `#first` are empty. */
   #fresh: (M | undefined)[] = []
   #first = 0
-  /** The requeued messages, which are all older than those in `#fresh`. After sorting, the oldest message is last. */
+  /** The requeued messages. After sorting, the oldest message is last. */
   readonly #returned: M[] = []
   #isSorted = true
 
   get next(): M | undefined {
     if (!this.#isSorted) this.#returned.sort((a, b) => b.number - a.number)
     this.#isSorted = true
-    return this.#returned.at(-1) ?? this.#fresh[this.#first]
+    const [returned, fresh] = [this.#returned.at(-1), this.#fresh[this.#first]]
+    // A requeued message is the younger one only if a consumer with a selector took it out of turn.
+    return returned === undefined || (fresh !== undefined && fresh.number < returned.number) ? fresh : returned
   }
 
   add(message: M): void {
@@ -34,11 +36,15 @@ class PriorityLevel<M extends WaitingMessage> {
     this.#isSorted = false
   }
 
-  /** `message` must be either the next message or the most recently added message. */
-  remove(message: M): void {
+  all(): M[] {
+    return [...this.#returned, ...(this.#fresh.slice(this.#first) as M[])]
+  }
+
+  /** Returns false if the message is not here. */
+  remove(message: M): boolean {
     if (this.#returned.at(-1) === message) this.#returned.pop()
     else if (this.#fresh[this.#first] === message) this.#fresh[this.#first++] = undefined
-    else this.#fresh.pop()
+    else if (!this.#removeInside(message)) return false
     if (this.#first === this.#fresh.length) {
       this.#fresh = []
       this.#first = 0
@@ -46,6 +52,20 @@ class PriorityLevel<M extends WaitingMessage> {
       this.#fresh = this.#fresh.slice(this.#first)
       this.#first = 0
     }
+    return true
+  }
+
+  #removeInside(message: M): boolean {
+    let [low, high] = [this.#first, this.#fresh.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.#fresh[middle] as M).number < message.number) low = middle + 1
+      else high = middle
+    }
+    const isFresh = this.#fresh[low] === message
+    const [list, at] = isFresh ? [this.#fresh, low] : [this.#returned, this.#returned.lastIndexOf(message)]
+    if (at >= 0) list.splice(at, 1)
+    return at >= 0
   }
 }
 
@@ -73,11 +93,16 @@ export class WaitingMessages<M extends WaitingMessage> {
     this.#levelFor(message).putBack(message)
   }
 
-  /** `message` must be either the next message or the most recently added message. */
+  /** Returns the messages in arrival order. */
+  all(): M[] {
+    return this.#levels.flatMap((level) => level?.all() ?? []).sort((a, b) => a.number - b.number)
+  }
+
+  /** Does nothing if the message is not here. */
   remove(message: M): void {
+    if (!this.#levels[message.priority]?.remove(message)) return
     this.length--
     this.bytes -= message.value.length
-    this.#levels[message.priority]?.remove(message)
   }
 
   #levelFor({ priority, value }: M): PriorityLevel<M> {
