@@ -1,7 +1,11 @@
 /** Limits for the clients of OpenWire, STOMP and AMQP 1.0. A request beyond a limit gets the protocol's error. */
-import { MiB, second } from './units.ts'
+import { KiB, MiB, second } from './units.ts'
 
 export const jmsLimits = {
+  /** The size of a message's body, plus the properties that do not fit into the headers of a record. */
+  jmsMessageBytesMax: 16 * MiB - 80 * KiB,
+  /** A shared, non-durable subscription is deleted after this time if its consumers died with their peer. */
+  jmsSharedUnusedMs: 60 * second,
   /** The destinations in one composite name. */
   jmsCompositePartsMax: 1_000,
   /** The nesting and the number of typed values in a message's properties, or in a body that is converted. */
@@ -20,12 +24,18 @@ export const jmsLimits = {
   /** The size of one OpenWire command. A larger command closes the connection. */
   openWireFrameBytesMax: 32 * MiB,
   /** The size of a command before the client has logged in. */
-  openWireGreetingBytesMax: MiB / 16,
+  openWireGreetingBytesMax: 64 * KiB,
   /** The nesting of structures in a command, and their number. */
   openWireDepthMax: 8,
   openWireStructuresMax: 1_000,
-  /** The sessions and the producers of one connection, each. */
-  openWireProducersMax: 100_000,
+  /** The encoded properties of one message. */
+  openWirePropertiesBytesMax: MiB,
+  /** A compressed body above this size can unpack to a megabyte, so the connection stores it before it reads on. */
+  openWirePackedBytes: KiB,
+  /** For each connection, the deleted temporary destinations that it remembers, and those of other protocols. */
+  openWireRememberedMax: 10_000,
+  /** The sessions of one connection, and its producers that have a window. */
+  openWireSessionsMax: 100_000,
   /** A silent client is disconnected after twice this time, unless it asks for less. ActiveMQ has the same value. */
   openWireInactivityMs: 30 * second,
 }

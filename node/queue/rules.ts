@@ -41,9 +41,13 @@ export const storedRules = z.object({
    * The destination of dead letters.
    * - `exchange` is the internal name of an exchange. If it is omitted, the routing key is used as the name of a queue.
    * - `route` is the routing key. If it is omitted, each message keeps its own routing key.
+   * - `onlyPersistent` drops the messages that a JMS client has sent as non-persistent, as ActiveMQ does.
    */
   deadLetter: z
-    .union([z.literal('drop'), z.object({ exchange: z.string().optional(), route: z.string().optional() })])
+    .union([
+      z.literal('drop'),
+      z.object({ exchange: z.string().optional(), route: z.string().optional(), onlyPersistent: flag }),
+    ])
     .optional(),
   /**
    * The topic name of the dead-letter queue, if an application or an SQS client has set one. If the rule `deadLetter`

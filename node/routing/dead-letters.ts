@@ -6,7 +6,7 @@
 import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
 import type { Member } from '../group/member.ts'
 import { isCycle, withDeath } from '../message/deaths.ts'
-import { deadLetterHeaders, deathsHeader, routingHeaders, sendHeaders } from '../message/headers.ts'
+import { deadLetterHeaders, deathsHeader, jmsHeaders, routingHeaders, sendHeaders } from '../message/headers.ts'
 import type { Clock } from '../ports.ts'
 import { headersWithoutTimes } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
@@ -68,7 +68,7 @@ export class DeadLetters {
    */
   async send(queue: string, rules: Rules, letter: Letter, reason: DeadReason): Promise<void> {
     const route = deadLetterRouteOf(rules)
-    if (route === undefined) return
+    if (route === undefined || (route.onlyPersistent && letter.headers[jmsHeaders.isTransient] !== undefined)) return
     const { queues, routing } = this.#options
     // Fetch the latest registry once, because a peer that has just started may not know the bindings yet.
     this.#met ??= Promise.resolve(queues.rules.catalog.refresh())

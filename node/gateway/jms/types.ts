@@ -16,7 +16,10 @@ export interface JmsMessage {
   readonly kind: BodyKind
   /** Undefined for a null body, which JMS distinguishes from an empty body. */
   readonly body: Uint8Array | undefined
-  /** The application properties. `AMQ_SCHEDULED_DELAY`, `_PERIOD`, `_REPEAT` and `_CRON` schedule the message. */
+  /**
+   * The application properties. If none has a type, selectors may compare their texts with numbers.
+   * `AMQ_SCHEDULED_DELAY`, `_PERIOD`, `_REPEAT` and `_CRON` schedule the message.
+   */
   readonly properties: ReadonlyMap<string, Property>
   readonly isPersistent: boolean
   /** From 0 to 9. JMS's default is 4. */
@@ -56,7 +59,7 @@ export interface Held {
   release(): void
   /** Returns a message that the application never saw. */
   returnUnused(): void
-  /** Moves a persistent message to `ActiveMQ.DLQ`, and drops any other message. */
+  /** Moves a persistent message of a queue or a named subscription to `ActiveMQ.DLQ`. Drops any other message. */
   reject(): void
 }
 
@@ -159,9 +162,12 @@ export interface JmsClient {
   ): Promise<Pick<SubscribeOptions, 'destination' | 'selector' | 'noLocal' | 'named'> | undefined>
   /** Deletes a durable subscription. Rejects with `not-found` or `in-use`. */
   unsubscribe(named: Pick<NamedSubscription, 'name' | 'isGlobal'>): Promise<void>
+  /** Throws if the client has too many open transactions. */
   begin(): JmsTransaction
   /** Creates a destination that lasts until `close`, and that only this client may read. By default, makes a name. */
   createTemporary(kind: 'temp-queue' | 'temp-topic', name?: string): Promise<Destination>
+  /** Reports the temporary destinations with chosen names on all peers, until the returned function is called. */
+  watchTemporary(listener: (destination: Destination, exists: boolean) => void): () => void
   /** Deletes a queue or a temporary destination. Rejects with `in-use` if it has consumers. */
   delete(destination: Destination): Promise<void>
   /** Resolves when all sends and settlements so far would survive a crash. Returns undefined if none is pending. */

@@ -1,0 +1,17 @@
+/** The operations of a client that have not finished. */
+export class Pending {
+  readonly #operations = new Set<Promise<unknown>>()
+
+  /** Ignores the result and any failure. The same promise may be added many times. */
+  add(operation: Promise<unknown> | void): void {
+    if (!(operation instanceof Promise) || this.#operations.has(operation)) return
+    const remove = () => this.#operations.delete(operation)
+    this.#operations.add(operation)
+    operation.then(remove, remove)
+  }
+
+  /** Waits only for the operations so far. Waiting until none is left would never end on a busy connection. */
+  done(): Promise<void> | undefined {
+    return this.#operations.size === 0 ? undefined : Promise.allSettled(this.#operations).then(() => undefined)
+  }
+}

@@ -1,0 +1,136 @@
+/** Reads one queue for a subscription. The source stands by while another consumer has the queue exclusively. */
+import type { Consumer, Sink } from '../../broker/consumer.ts'
+import { BrokerError } from '../../broker/errors.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
+import { limits } from '../../limits.ts'
+import type { Selector } from '../../message/selector/selector.ts'
+import type { Headers } from '../../types.ts'
+import type { Timer } from '../contract.ts'
+import type { Destination } from './destination.ts'
+import type { Exclusives, Ticket } from './exclusives.ts'
+import { pause, type Source, type Subscription } from './subscription.ts'
+
+export interface QueueSourceParts {
+  subscription: Subscription
+  exclusives: Exclusives
+  queue: BrokerQueue
+  selector: Selector | undefined
+  isExclusive: boolean
+  priority: number
+  destinationOf(headers: Headers): Destination
+  /** Resolves when the messages that the client has returned are back in their queues. */
+  settled(): Promise<void> | undefined
+  onGone(): void
+}
+
+/** The interval at which `drained` counts the queue's messages. */
+const countMs = 10
+
+export class QueueSource implements Source {
+  readonly #parts: QueueSourceParts
+  readonly #unwatch: () => void
+  #ticket: Ticket | undefined
+  #consumer: Consumer | undefined
+  #updating: Promise<unknown> = Promise.resolve()
+  #retry: Timer | undefined
+  #isClosed = false
+
+  constructor(parts: QueueSourceParts) {
+    this.#parts = parts
+    this.#unwatch = parts.exclusives.watch(parts.queue.name, () => this.#updateSoon())
+  }
+
+  /** Resolves when the source reads the queue or stands by. The caller must close the source even if this rejects. */
+  open(): Promise<void> {
+    const { exclusives, queue, isExclusive, priority } = this.#parts
+    const opening = this.#updating.then(async () => {
+      if (isExclusive) this.#ticket = await exclusives.enter(queue.name, priority)
+      await this.#update()
+    })
+    this.#updating = opening.catch(() => undefined)
+    return opening
+  }
+
+  resume(): void {
+    this.#consumer?.grant(this.#parts.subscription.credit)
+    this.#consumer?.resume()
+  }
+
+  async drained(): Promise<void> {
+    const { subscription, queue, selector } = this.#parts
+    const { clock } = subscription
+    // The count includes the messages that a selector leaves out, so such a consumer could wait in vain every time.
+    const end = clock.now() + (selector === undefined ? limits.jmsDrainMs : limits.jmsLookMs)
+    await pause(clock, 0)
+    while (this.#consumer !== undefined && subscription.hasRoom() && clock.now() < end) {
+      const ready = await queue.ready().catch(() => 0)
+      // Wait after the last count as well, because a message that has left the queue may still be on its way here.
+      await pause(clock, countMs)
+      if (ready === 0) return
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#unwatch()
+    this.#retry?.cancel()
+    await Promise.all([this.#detach(), this.#updating])
+    if (this.#ticket === undefined) return
+    // The next exclusive consumer must find the returned messages at the head of the queue.
+    await this.#parts.settled()
+    await this.#ticket.withdraw().catch(() => undefined)
+  }
+
+  get #isWanted(): boolean {
+    return !this.#isClosed && this.#parts.exclusives.isTurnOf(this.#parts.queue.name, this.#ticket)
+  }
+
+  #updateSoon(): void {
+    if (this.#isClosed) return
+    this.#updating = this.#updating.then(() => this.#update()).catch((error) => this.#onFailed(error))
+  }
+
+  #onFailed(error: unknown): void {
+    if (this.#isClosed) return
+    if (error instanceof BrokerError) this.#parts.onGone()
+    else this.#retryLater()
+  }
+
+  async #update(): Promise<void> {
+    if (this.#isWanted && this.#consumer === undefined) await this.#attach()
+    if (!this.#isWanted) await this.#detach()
+  }
+
+  async #attach(): Promise<void> {
+    const { subscription, queue, selector, isExclusive, priority, destinationOf } = this.#parts
+    let consumer: Consumer | undefined
+    const sink: Sink = {
+      hasRoom: () => subscription.hasRoom() && consumer !== undefined && consumer === this.#consumer,
+      onDelivery: (record) => subscription.deliver(record, destinationOf(record.headers)),
+      onCancelled: () => {
+        if (consumer === this.#consumer) this.#consumer = undefined
+        this.#retryLater()
+      },
+    }
+    try {
+      consumer = await queue.consume({ credit: subscription.credit, isExclusive, priority, selector }, sink)
+    } catch (error) {
+      if (!(error instanceof BrokerError) || error.refusal !== 'exclusive-consumer') throw error
+      return this.#retryLater()
+    }
+    this.#consumer = consumer
+    if (this.#isWanted) this.resume()
+  }
+
+  async #detach(): Promise<void> {
+    const consumer = this.#consumer
+    this.#consumer = undefined
+    await consumer?.close().catch(() => undefined)
+  }
+
+  #retryLater(): void {
+    if (this.#isClosed) return
+    this.#retry?.cancel()
+    this.#retry = this.#parts.subscription.clock.after(limits.jmsLookMs, () => this.#updateSoon())
+  }
+}

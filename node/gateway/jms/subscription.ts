@@ -1,0 +1,156 @@
+/**
+ * A subscription passes the messages of its sources to a gateway's sink, within the client's credit. A source is one
+ * queue, one set of topics or one browser. A composite or wildcard destination has several sources.
+ */
+import type { Settleable } from '../../broker/consumer.ts'
+import type { Clock } from '../contract.ts'
+import type { ClientConnection } from '../kit/connection.ts'
+import type { Destination } from './destination.ts'
+import type { Holdings } from './holdings.ts'
+import { messageOf, originIn, type Received } from './message.ts'
+import type { JmsSink, JmsSubscription } from './types.ts'
+
+export interface Source {
+  /** Called when the subscription may have room again, or its credit has changed. */
+  resume(): void
+  drained(): Promise<void>
+  /** Must stop delivering at once. Never rejects. */
+  close(): Promise<void>
+}
+
+export interface SubscriptionParts {
+  connection: Pick<ClientConnection, 'outbox' | 'budget' | 'clock'>
+  holdings: Holdings
+  sink: JmsSink
+  credit: number
+  newId(): string
+  onClosed(): void
+}
+
+/** A record of a queue. It has a `settlement` unless it comes from a browser. */
+export interface Offered extends Received {
+  readonly attempt?: number
+  readonly settlement?: Settleable
+}
+
+export class Subscription implements JmsSubscription {
+  readonly #parts: SubscriptionParts
+  readonly #sources = new Set<Source>()
+  credit: number
+  unsettled = 0
+  #state: 'opening' | 'running' | 'closed' = 'opening'
+  #ending: 'browsed' | 'gone' | undefined
+  /** True if `hasRoom` has returned false, so that a source waits for `resume`. */
+  #isAwaited = false
+  #willResume = false
+  #closing: Promise<void> | undefined
+
+  constructor(parts: SubscriptionParts) {
+    this.#parts = parts
+    this.credit = parts.credit
+  }
+
+  get clock(): Clock {
+    return this.#parts.connection.clock
+  }
+
+  get isClosed(): boolean {
+    return this.#state === 'closed'
+  }
+
+  add(source: Source): void {
+    if (this.isClosed) void source.close()
+    else this.#sources.add(source)
+  }
+
+  remove(source: Source): void {
+    this.#sources.delete(source)
+  }
+
+  hasRoom(): boolean {
+    const { connection, sink } = this.#parts
+    const hasRoom =
+      this.#state === 'running' &&
+      this.unsettled < this.credit &&
+      sink.hasRoom() &&
+      !connection.outbox.isFull &&
+      connection.budget.takesUnsettled()
+    this.#isAwaited ||= !hasRoom
+    return hasRoom
+  }
+
+  deliver(record: Offered, destination: Destination): void {
+    const { holdings, sink, newId } = this.#parts
+    const { attempt = 1, settlement, headers } = record
+    const message = messageOf(record, newId)
+    const originalDestination = destination.kind === 'queue' ? originIn(headers) : undefined
+    this.unsettled++
+    sink.onDelivery({
+      message,
+      destination,
+      originalDestination,
+      attempt,
+      held: holdings.hold(settlement, this.#onSettled),
+    })
+  }
+
+  /** Called by a source that will deliver no more messages. */
+  end(reason: 'browsed' | 'gone'): void {
+    if (this.#ending !== undefined) return
+    this.#ending = reason
+    if (this.#state === 'running') this.#parts.sink.onEnded(reason)
+  }
+
+  start(): void {
+    if (this.#state !== 'opening') return
+    this.#state = 'running'
+    if (this.#ending !== undefined) this.#parts.sink.onEnded(this.#ending)
+    this.#resumeSources()
+  }
+
+  grant(credit: number): void {
+    if (credit === this.credit) return
+    this.credit = credit
+    this.#resumeSoon()
+  }
+
+  resume(): void {
+    if (this.#isAwaited) this.#resumeSoon()
+  }
+
+  async drained(): Promise<void> {
+    await Promise.all(Array.from(this.#sources, (source) => source.drained()))
+  }
+
+  close(): Promise<void> {
+    if (this.#closing !== undefined) return this.#closing
+    this.#state = 'closed'
+    this.#closing = Promise.all(Array.from(this.#sources, (source) => source.close())).then(this.#parts.onClosed)
+    return this.#closing
+  }
+
+  readonly #onSettled = () => {
+    this.unsettled--
+    this.resume()
+  }
+
+  /** Waits for a microtask, because a gateway settles and grants many times for one frame. */
+  #resumeSoon(): void {
+    if (this.#willResume) return
+    this.#willResume = true
+    queueMicrotask(() => {
+      this.#willResume = false
+      this.#resumeSources()
+    })
+  }
+
+  #resumeSources(): void {
+    if (this.#state !== 'running') return
+    this.#isAwaited = false
+    for (const source of this.#sources) source.resume()
+  }
+}
+
+export function pause(clock: Clock, ms: number): Promise<void> {
+  return new Promise((resolve) => void clock.after(ms, resolve))
+}
