@@ -17,6 +17,7 @@ import { peer } from './command/peer.ts'
 import { addPub } from './command/pub.ts'
 import { queue } from './command/queue.ts'
 import { addRequest, addRespond } from './command/request.ts'
+import { schedule } from './command/schedule.ts'
 import { addSim } from './command/sim.ts'
 import { addStatus } from './command/status.ts'
 import { addSub } from './command/sub.ts'
@@ -45,7 +46,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Peers: [addUp, peer, addStatus, addFriends, addInvite, addOpen, addTop, addDoctor, addBackup, addRestore],
   Topics: [topic, addPub, addSub, addRequest, addRespond, addWhy],
   'Consumer groups': [addConsume, group],
-  Queues: [queue],
+  Queues: [queue, schedule],
   Exchanges: [exchange],
   Logs: [log, transaction],
   Users: [user],

@@ -5,6 +5,7 @@
  */
 
 import { amqp10Limits } from './limits/amqp10.ts'
+import { commitLimits } from './limits/commit.ts'
 import { coordinatorLimits } from './limits/coordinator.ts'
 import { friendsLimits } from './limits/friends.ts'
 import { gatewayLimits } from './limits/gateway.ts'
@@ -33,6 +34,7 @@ export const limits = {
   ...syncLimits,
   ...groupLimits,
   ...queueLimits,
+  ...commitLimits,
   ...membersLimits,
   ...logLimits,
   ...coordinatorLimits,

@@ -25,6 +25,7 @@ import { codecOf } from './topic/codec.ts'
 import type { SubscriptionSummary } from './topic/cursor-overview.ts'
 import type {
   CodecName,
+  CommitWork,
   DrainOptions,
   Exchange,
   ExchangeOptions,
@@ -50,6 +51,7 @@ import type {
   RecordSight,
   RemovePeerOptions,
   RequestOptions,
+  Schedules,
   Shortfall,
   Topic,
   TopicName,
@@ -147,6 +149,14 @@ class RunningPeer implements Peer {
 
   namespace(name: string): Namespace {
     return new NamespaceView(this, name)
+  }
+
+  async commit(work: CommitWork): Promise<void> {
+    return this.#running.application.commit(work)
+  }
+
+  get schedules(): Schedules {
+    return this.#running.application.schedules
   }
 
   get namespaces(): Namespaces {

@@ -21,7 +21,7 @@ const layers: string[][] = [
   ['topic', 'backup'],
   ['group'],
   ['queue', 'mesh'],
-  ['routing', 'log'],
+  ['routing', 'log', 'commit'],
   ['subject'],
   ['broker'],
   ['options', 'invite', 'assemble'],

@@ -3,6 +3,7 @@ import { atLeastOne, count, header, period } from '../argument.ts'
 import { addConsumerOptions, execVariables, whereOption } from '../consume/options.ts'
 import type { Noun } from '../noun.ts'
 import { create, deleteExisting, set } from '../queue/change.ts'
+import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
 import { browse, purge, redrive } from '../queue/contents.ts'
 import { receive, settle } from '../queue/receive.ts'
@@ -69,6 +70,12 @@ export const queue: Noun = {
         ).action(receive),
     },
     ack: { description: 'Acknowledge, requeue or reject received messages.', define: defineAck },
+    commit: {
+      description:
+        'Send messages and acknowledge received messages in one atomic step. Creates the queues that it sends to.',
+      mayCreateData: true,
+      define: defineCommit,
+    },
     browse: {
       description: 'Print the messages in a queue without receiving them.',
       define: (command) =>

@@ -11,7 +11,7 @@ const background: Readonly<Record<string, string>> = {
   Peers: '[Members](members.md), [Deployment](deployment.md), [Monitoring](monitoring.md) and [Backup](backup.md)',
   Topics: '[Topics](topics.md) and [Requests](requests.md)',
   'Consumer groups': '[Groups](groups.md)',
-  Queues: '[Queues](queues.md)',
+  Queues: '[Queues](queues.md) and [Commits and schedules](commits.md)',
   Exchanges: '[Routing](routing.md) and [AMQP](amqp.md)',
   Logs: '[Logs](logs.md) and [Kafka](kafka.md)',
   Users: '[Users](users.md)',

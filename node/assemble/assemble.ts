@@ -1,8 +1,10 @@
+import { Application } from '../broker/application.ts'
 import { Broker } from '../broker/broker.ts'
 import { Connections } from '../broker/connections.ts'
 import { Endpoints } from '../broker/endpoints.ts'
 import { MeshNamespaces } from '../broker/namespaces.ts'
 import { quotaOf } from '../broker/quotas.ts'
+import { Scheduler } from '../broker/scheduler.ts'
 import { MeshUsers } from '../broker/users.ts'
 import { isError } from '../errors.ts'
 import type { Friends } from '../friends/friends.ts'
@@ -12,6 +14,7 @@ import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
 import type { Entry } from '../registry/entry.ts'
 import type { PeerId } from '../types.ts'
+import { schedulesTopic } from '../wire/topic.ts'
 import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
@@ -66,8 +69,17 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   const quota = (namespace: string) => quotaOf(entries, namespace)
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
-  const broker = new Broker({ ...rooms, clock, random, endpoints, events, users, connections, quota })
-  return { ...rooms, mesh, membership, broker, namespaces: new MeshNamespaces({ ...rooms, users, tell }) }
+  const parts = { ...rooms, clock, random, endpoints, events, users, connections, quota }
+  const scheduler = new Scheduler({
+    parts,
+    registry: entries,
+    tell,
+    isUsed: () => placement.known().has(schedulesTopic),
+  })
+  onClose(() => scheduler.close())
+  const [broker, application] = [new Broker(parts), new Application(parts, scheduler)]
+  const namespaces = new MeshNamespaces({ ...rooms, users, tell })
+  return { ...rooms, mesh, membership, broker, scheduler, application, namespaces }
 }
 
 /** Resumes the work that the peer was doing before it last stopped, and starts to look for other peers. */
@@ -84,6 +96,8 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   // If the peer crashed, the registry can still have entries for its old temporary queues and their bindings.
   routing.temporary.withdrawLeftovers()
   temporary.withdrawLeftovers()
+  rooms.commits.start()
+  rooms.scheduler.start()
   queues.rules.start()
   for (const topic of options.carry) {
     await placement.carry(topic, 'carried').catch((error) => {

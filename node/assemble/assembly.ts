@@ -1,7 +1,10 @@
 /** The state that the steps of a peer's start-up share, and the modules (`Rooms`) that those steps create. */
 import type { PinningDisk } from '../backup/pins.ts'
+import type { Application } from '../broker/application.ts'
 import type { Broker } from '../broker/broker.ts'
+import type { Scheduler } from '../broker/scheduler.ts'
 import type { Claims } from '../claim/claims.ts'
+import type { Commits } from '../commit/commits.ts'
 import type { HybridClock } from '../feed/hlc.ts'
 import type { Friends } from '../friends/friends.ts'
 import type { Groups } from '../group/groups.ts'
@@ -91,12 +94,15 @@ export interface MessagingRooms {
   requests: Requests
   logs: Logs
   subjects: Subjects
+  commits: Commits
 }
 
 export interface Rooms extends NetworkRooms, MessagingRooms {
   mesh: Mesh
   membership: Membership
   broker: Broker
+  scheduler: Scheduler
+  application: Application
   namespaces: Namespaces
 }
 

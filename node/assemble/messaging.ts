@@ -1,3 +1,4 @@
+import { Commits } from '../commit/commits.ts'
 import { Groups } from '../group/groups.ts'
 import { PatternGroups } from '../group/pattern/pattern-groups.ts'
 import { Logs } from '../log/logs.ts'
@@ -13,7 +14,7 @@ import { Subjects } from '../subject/subjects.ts'
 import { ReplicaPlacement } from '../topic/placement.ts'
 import { Topics } from '../topic/topics.ts'
 import type { PeerId } from '../types.ts'
-import { hasWildcard, isOwn } from '../wire/topic.ts'
+import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../wire/topic.ts'
 
 import { type Assembly, type MessagingRooms, type NetworkRooms, roomsOf } from './assembly.ts'
 
@@ -39,9 +40,14 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     bytesMax: ports.disk.bytesMax,
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
+      else if (topic === commitsTopic) commits.onStored()
+      else if (topic === schedulesTopic) assembly.rooms?.scheduler.onStored()
       else subjects.onHeld(topic)
     },
-    onReleased: (topic) => events.emit({ type: 'released', topic }),
+    onReleased: (topic) => {
+      if (topic === commitsTopic) commits.onStored()
+      events.emit({ type: 'released', topic })
+    },
     onLimit: events.onLimit,
   })
   onClose(() => placement.close())
@@ -84,6 +90,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     onMisbehaved,
     onLimit: events.onLimit,
     deadLettersOf: (member) => queues.deadOf(member),
+    recovery: () => commits.recovery,
     sendDeadLetter: (...dead) => deadLetters.sendOfGroup(...dead),
   })
   onClose(() => groups.close())
@@ -211,5 +218,23 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     },
   })
   onClose(() => subjects.close())
-  return { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs, subjects }
+  const commits: Commits = new Commits({
+    me: host.id,
+    clock: host.clock,
+    wallTime: () => clock.now(),
+    random,
+    topics,
+    placement,
+    registry,
+    isHere: (peer) => !members.isUnreachable(peer) && isHere(peer),
+    openQueue: async (name) => {
+      const { catalog } = queues.rules
+      if (name === schedulesTopic) return roomsOf(assembly).scheduler.member().receipts
+      if (!catalog.has(name)) await catalog.refresh()
+      return catalog.has(name) ? (await queues.openWithCurrentSettings(name)).member.receipts : undefined
+    },
+  })
+  onClose(() => commits.close())
+  const rooms = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
+  return { ...rooms, subjects, commits }
 }

@@ -1,6 +1,7 @@
 import { endpointKind } from '../broker/endpoints.ts'
 import { namespaceKind } from '../broker/namespaces.ts'
 import { quotaKind } from '../broker/quotas.ts'
+import { cancelledScheduleKind } from '../broker/scheduler.ts'
 import { userKinds } from '../broker/user-entries.ts'
 import { Claims } from '../claim/claims.ts'
 import { GrapevineError } from '../errors.ts'
@@ -116,6 +117,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       growthKind,
       logBindingKind,
       endpointKind,
+      cancelledScheduleKind,
       subjectBindingKind,
       ...memberKinds,
       ...userKinds,

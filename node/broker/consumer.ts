@@ -1,4 +1,5 @@
 /** The interfaces through which a gateway consumes. They are the same for durable and temporary queues. */
+import type { QueueReceipt } from '../commit/commits.ts'
 import { limits } from '../limits.ts'
 import type { Selector } from '../message/selector/selector.ts'
 import type { Clock, Timer } from '../ports.ts'
@@ -25,6 +26,10 @@ export interface Settleable {
    * The message is redelivered after this time, unless `extend` is called. Undefined means that there is no timeout.
    */
   readonly visibilityMs: number | undefined
+  /** Lets another peer acknowledge the message when it finishes a commit. Undefined for a temporary queue. */
+  readonly queueReceipt: QueueReceipt | undefined
+  /** Whether the message is unsettled, and has not been given to another consumer. */
+  isHeld(): boolean
   extend(ms: number): Promise<void> | void
   ack(): Promise<void> | void
   /**

@@ -1,4 +1,5 @@
 /** The modules of a peer that the broker uses, and the checks that all objects of one scope share. */
+import type { Commits } from '../commit/commits.ts'
 import type { Groups } from '../group/groups.ts'
 import type { Logs } from '../log/logs.ts'
 import type { PeerEvents } from '../peer-events.ts'
@@ -22,6 +23,7 @@ export interface BrokerParts {
   readonly clock: Clock
   readonly random: Random
   readonly topics: Topics
+  readonly commits: Commits
   readonly logs: Logs
   readonly endpoints: Endpoints
   readonly groups: Groups

@@ -3,47 +3,14 @@
  * turn of the event loop. Messages for each durable queue are collected into a batch, which `flush` publishes.
  */
 import { limits } from '../limits.ts'
-import { sendHeaders } from '../message/headers.ts'
-import { routingHeadersOf } from '../routing/dead-letters.ts'
-import type { Route } from '../routing/routing.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { Outcomes, PublicTopic } from '../topic/topic.ts'
-import type { Headers, Outgoing, PublishOptions, TopicName } from '../types.ts'
+import type { Outgoing, PublishOptions, TopicName } from '../types.ts'
+import { type Destination, Destinations, overheadOf, type Target, valueFor } from './destinations.ts'
+import type { Envelope } from './envelope.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
-/**
- * Everything about a message except its body. Never modify an envelope. Reuse the same object for messages with equal
- * routing keys and headers, so that they are routed only once.
- */
-export interface Envelope {
-  /** If the exchange is undefined, each routing key in `routes` is the name of a queue. */
-  readonly exchange: string | undefined
-  readonly routes: readonly string[]
-  readonly headers: Headers
-  readonly expiresMs: number | undefined
-  /** The message's priority, from 0 to 255. It applies only in queues that have priorities. */
-  readonly rank: number
-  /** If set, the message is published to this subject, and `exchange` and `routes` are ignored. */
-  readonly subject?: SubjectAddress | undefined
-  /** A queue drops a message if it received a message with the same id within the last five minutes. */
-  readonly dedupId?: string | undefined
-  /** If set, the message is stored now, and sent to its destination when it is due. */
-  readonly schedule?: Schedule | undefined
-}
-
-/** Must survive `JSON.stringify`, because a schedule stores its envelope. */
-export interface SubjectAddress {
-  readonly name: string
-}
-
-/** The first delivery is `delayMs` after the send. With `cron`, it is `delayMs` after each time that matches. */
-export interface Schedule {
-  readonly delayMs?: number | undefined
-  /** The number of further deliveries after the first, `periodMs` apart. */
-  readonly repeat?: number | undefined
-  readonly periodMs?: number | undefined
-  readonly cron?: string | undefined
-}
+export type { Envelope }
 
 /**
  * Receives the outcome of each message. A message is first routed to some number of queues. Each of those queues then
@@ -71,30 +38,6 @@ export interface ProducerOptions {
   hold(bytes: number): void
 }
 
-/** Write permission on this name allows a user to send to any queue in the namespace by the queue's name. */
-export const defaultExchangeName = 'amq.default'
-
-/** The minimum memory overhead of a record that is waiting to be written to disk. */
-const recordBytes = 16
-
-interface Target {
-  readonly name: TopicName
-  /** The headers to store in this queue. Undefined if there are none. */
-  readonly headers: Headers | undefined
-  /** The bytes of memory that a message needs in addition to its body. */
-  readonly overhead: number
-  readonly mustAdmit: boolean
-}
-
-interface Destination {
-  readonly envelope: Envelope
-  readonly headers: Headers
-  readonly targets: readonly Target[]
-  readonly sendToOthers: Route['sendToOthers']
-  /** False if the exchange or queue is unknown here. It may exist anyway, because our copy of the registry can lag. */
-  readonly isFound: boolean
-}
-
 interface Batch {
   readonly records: Outgoing<Uint8Array>[]
   readonly tags: number[]
@@ -104,7 +47,7 @@ interface Batch {
 export class Producer {
   outcomes: SendOutcomes
   readonly #parts: BrokerParts
-  readonly #guard: Guard
+  readonly #destinations: Destinations
   readonly #hold: ProducerOptions['hold']
   readonly #batches = new Map<TopicName, Batch>()
   /** The most recent routing result. `flush` clears it after each turn, because queues can be created and deleted. */
@@ -116,7 +59,7 @@ export class Producer {
   constructor(parts: BrokerParts, guard: Guard, { outcomes, hold }: ProducerOptions) {
     this.outcomes = outcomes
     this.#parts = parts
-    this.#guard = guard
+    this.#destinations = new Destinations(parts, guard)
     this.#hold = hold
   }
 
@@ -137,7 +80,9 @@ export class Producer {
   /** Whether messages with this envelope can use `sendAlike` in the current turn. Throws `BrokerError`. */
   takesAlike(envelope: Envelope): boolean {
     const { targets, sendToOthers } = this.#destinationOf(envelope)
-    return targets.length === 1 && sendToOthers === undefined && targets[0]?.mustAdmit === false
+    const [target] = targets
+    const isPlain = target?.mustAdmit === false && (target.key ?? target.prefix ?? sendToOthers) === undefined
+    return targets.length === 1 && isPlain
   }
 
   /** A much faster equivalent of calling `send` for each body. Each body must be smaller than a batch. */
@@ -181,52 +126,9 @@ export class Producer {
   }
 
   #destinationOf(envelope: Envelope): Destination {
-    if (this.#last?.envelope === envelope) return this.#last
-    const { routing } = this.#parts
-    const { routes, rank } = envelope
-    const exchange = this.#exchangeOf(envelope)
-    const isPlain = exchange === undefined && rank === 0
-    const headers = isPlain
-      ? envelope.headers
-      : {
-          ...envelope.headers,
-          ...routingHeadersOf(exchange, routes),
-          ...(rank > 0 && { [sendHeaders.rank]: String(rank) }),
-        }
-    const { queues: names, sendToOthers } = routing.route(
-      { exchange, namespace: this.#guard.namespace, routes },
-      headers,
-    )
-    const targets = names.size === 0 ? [] : this.#targetsOf(names, envelope, headers)
-    const isFound =
-      exchange === undefined
-        ? targets.length > 0 || sendToOthers !== undefined
-        : routing.settings(exchange) !== undefined
-    this.#last = { envelope, headers, targets, sendToOthers, isFound }
+    // Each scheduled message needs an id of its own.
+    if (this.#last?.envelope !== envelope || envelope.schedule !== undefined) this.#last = this.#destinations.of(envelope)
     return this.#last
-  }
-
-  #targetsOf(names: Iterable<TopicName>, { expiresMs, rank }: Envelope, headers: Headers): Target[] {
-    const { intake } = this.#parts.queues.rules
-    const overhead = overheadOf(headers)
-    return Array.from(names, (name) => {
-      const ruled = intake.headersFor(name, { expiresMs, rank })
-      const all = isEmpty(ruled) ? headers : { ...headers, ...ruled }
-      return { name, headers: isEmpty(all) ? undefined : all, overhead, mustAdmit: intake.mustAdmit(name, expiresMs) }
-    })
-  }
-
-  #exchangeOf({ exchange: name, routes }: Envelope): TopicName | undefined {
-    const guard = this.#guard
-    if (name === undefined) {
-      if (!guard.may('write', defaultExchangeName) && !routes.every((route) => guard.may('write', route)))
-        throw guard.refusal('forbidden', 'exchange', defaultExchangeName)
-      return undefined
-    }
-    guard.require('write', 'exchange', name)
-    const exchange = guard.storedName('exchange', name)
-    if (this.#parts.routing.flags(exchange)?.isInternal) throw guard.refusal('internal-exchange', 'exchange', name)
-    return exchange
   }
 
   /**
@@ -234,15 +136,12 @@ export class Producer {
    * consumers, or limit the memory that the copies of a large message take.
    */
   async #sendInSteps(first: Destination, body: Uint8Array, onUnroutable?: () => void): Promise<void> {
-    const { catalog, intake } = this.#parts.queues.rules
+    const { intake } = this.#parts.queues.rules
     const { envelope } = first
-    if (!first.isFound) await catalog.refresh()
     // Wait until our earlier messages are stored, so that the queues' length checks include them.
-    else await this.stored()
-    this.#last = undefined
-    const destination = this.#destinationOf(envelope)
-    if (!destination.isFound && envelope.exchange !== undefined)
-      throw this.#guard.refusal('not-found', 'exchange', envelope.exchange)
+    if (first.isFound) await this.stored()
+    const destination = first.isFound ? this.#destinations.require(envelope) : await this.#destinations.lookUp(envelope)
+    this.#last = destination
     const { outcomes } = this
     const tag = this.#begin(destination, body, destination.targets.length, onUnroutable)
     let bytes = 0
@@ -296,15 +195,17 @@ export class Producer {
     )
   }
 
-  #collect({ name, headers, overhead }: Target, value: Uint8Array, tag: number): void {
+  #collect(target: Target, body: Uint8Array, tag: number): void {
+    const { name, key, headers, overhead } = target
+    const value = valueFor(target, body)
     let batch = this.#batches.get(name)
     if (batch === undefined) {
       batch = { records: [], tags: [], bytes: 0 }
       this.#batches.set(name, batch)
     }
-    batch.records.push(headers === undefined ? { value } : { value, headers })
+    batch.records.push({ value, key, headers })
     batch.tags.push(tag)
-    batch.bytes += value.length + overhead
+    batch.bytes += body.length + overhead
     this.#storing++
   }
 
@@ -344,15 +245,4 @@ export class Producer {
     this.#storing -= count
     if (this.#storing === 0) for (const resolve of this.#waiting.splice(0)) resolve()
   }
-}
-
-function isEmpty(headers: Headers): boolean {
-  for (const _ in headers) return false
-  return true
-}
-
-function overheadOf(headers: Headers): number {
-  let bytes = recordBytes
-  for (const name in headers) bytes += name.length + (headers[name]?.length ?? 0)
-  return bytes
 }

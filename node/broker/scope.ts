@@ -44,7 +44,7 @@ export class Scope implements AsyncDisposable {
    * After any other error nothing has happened, and the client still holds the messages in `acks`.
    */
   commit(work: TransactionWork): Promise<void> {
-    return commit((outcomes) => this.producer({ outcomes, hold() {} }), work)
+    return commit(this.#parts, this.#guard, work)
   }
 
   /** Deletes the client's exclusive queues, ends its subscriptions to subjects, and releases its client ids. */

@@ -1,20 +1,83 @@
+/** Routes the messages of a client's transaction, and commits them together with the client's acknowledgements. */
+import type { CommitAck, Write } from '../commit/commits.ts'
+import { tooLong } from '../queue/intake.ts'
+import type { TopicName } from '../types.ts'
 import type { Settleable } from './consumer.ts'
-import type { Envelope } from './producer.ts'
+import { type Destination, Destinations, valueFor } from './destinations.ts'
+import type { Envelope } from './envelope.ts'
+import type { BrokerParts, Guard } from './parts.ts'
 
-export interface TransactionWork {
-  readonly sends: readonly { readonly envelope: Envelope; readonly body: Uint8Array }[]
-  readonly acks: readonly Settleable[]
+export interface TransactionSend {
+  readonly envelope: Envelope
+  readonly body: Uint8Array
+  /** Called before the commit if no queue receives the message. */
+  readonly onUnroutable?: (() => void) | undefined
 }
 
-/** Interim, not atomic. SCAFFOLD */
+export interface TransactionWork {
+  readonly sends: readonly TransactionSend[]
+  readonly acks: readonly Pick<Settleable, 'ack' | 'isHeld' | 'queueReceipt'>[]
+}
+
+/** See `Scope.commit`. `more` are further writes that belong to the commit. */
 export async function commit(
-  producer: (outcomes: import('./producer.ts').SendOutcomes) => import('./producer.ts').Producer,
+  parts: BrokerParts,
+  guard: Guard,
   { sends, acks }: TransactionWork,
+  more: readonly Write[] = [],
 ): Promise<void> {
-  let failed = 0
-  const sender = producer({ isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => failed++ })
-  for (const { envelope, body } of sends) await sender.send(envelope, body)
-  await sender.stored()
-  if (failed > 0) throw new Error('not stored')
-  await Promise.all(acks.map((each) => each.ack()))
+  const routed = await route(new Destinations(parts, guard), sends)
+  const writes = await admit(parts, routed)
+  for (const { destination, onUnroutable } of routed)
+    if (destination.targets.length === 0 && destination.sendToOthers === undefined) onUnroutable?.()
+  await parts.commits.commit([...writes, ...more], acks.map(commitAckOf))
+  // Temporary queues keep nothing across a crash, so they get their messages after the commit. A full or deleted
+  // temporary queue drops them.
+  const others = routed.flatMap(({ destination: { sendToOthers, headers, envelope }, body }) => {
+    return sendToOthers?.(new Uint8Array(body), { headers, expiresMs: envelope.expiresMs }) ?? []
+  })
+  await Promise.allSettled(others.filter((sent) => sent !== 'stored'))
+}
+
+type Routed = TransactionSend & { destination: Destination }
+
+async function route(destinations: Destinations, sends: readonly TransactionSend[]): Promise<Routed[]> {
+  const routed: Routed[] = []
+  let isFresh = false
+  for (const send of sends) {
+    const { envelope } = send
+    const last = routed.at(-1)?.destination
+    let destination = last?.envelope === envelope && envelope.schedule === undefined ? last : destinations.of(envelope)
+    if (!destination.isFound) {
+      destination = isFresh && envelope.subject === undefined ? destinations.require(envelope) : await destinations.lookUp(envelope)
+      isFresh ||= envelope.subject === undefined
+    }
+    routed.push({ ...send, destination })
+  }
+  return routed
+}
+
+/** Applies the length limits of the queues to the whole transaction. Rejects with `QueueTooLong`. */
+async function admit(parts: BrokerParts, routed: readonly Routed[]): Promise<Write[]> {
+  const { intake } = parts.queues.rules
+  const writes: Write[] = []
+  const ahead = new Map<TopicName, { count: number; bytes: number }>()
+  for (const { destination, body } of routed)
+    for (const target of destination.targets) {
+      const { name: topic, key, headers = {} } = target
+      if (target.mustAdmit) {
+        const { count, bytes } = ahead.get(topic) ?? { count: 0, bytes: 0 }
+        const letter = { value: body, headers: destination.headers }
+        const admission = await intake.admit(topic, letter, destination.envelope.expiresMs, { count, bytes })
+        if (admission === 'refused') throw tooLong(topic)
+        if (admission === 'dropped') continue
+        ahead.set(topic, { count: count + 1, bytes: bytes + body.length })
+      }
+      writes.push({ topic, key, headers, value: valueFor(target, body) })
+    }
+  return writes
+}
+
+function commitAckOf(settleable: TransactionWork['acks'][number]): CommitAck {
+  return { receipt: settleable.queueReceipt, isHeld: () => settleable.isHeld(), ack: () => settleable.ack() }
 }

@@ -17,6 +17,7 @@ import { codecOf } from '../topic/codec.ts'
 import { patternIn } from '../topic/pattern.ts'
 import type {
   CodecName,
+  CommitWork,
   DrainOptions,
   Exchange,
   ExchangeOptions,
@@ -42,6 +43,7 @@ import type {
   RecordSight,
   RemovePeerOptions,
   RequestOptions,
+  Schedules,
   Shortfall,
   Topic,
   TopicOptions,
@@ -52,6 +54,7 @@ import type {
 import { checkNames, checkObject, confirmOptionsOf, invalidArgument } from '../validate.ts'
 import { parseRecordId } from '../wire/record-id.ts'
 import { parseTopic } from '../wire/topic.ts'
+import { remoteCommit, remoteSchedules } from './commits.ts'
 import { remoteEvents } from './events.ts'
 import { remoteExchange } from './exchange.ts'
 import { Link } from './link.ts'
@@ -107,6 +110,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   readonly publisher: RemoteOwner['publisher'] = new RemoteSender(this, publishing)
   readonly appender: RemoteOwner['appender'] = new RemoteSender(this, appending)
   readonly users: Users = remoteUsers(this)
+  readonly schedules: Schedules = remoteSchedules(this)
   readonly namespaces: Namespaces = remoteNamespaces(this)
   readonly producerParts = remoteProducerParts(this)
   readonly #work = new Map<Promise<unknown>, (() => void) | undefined>()
@@ -158,6 +162,10 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
 
   producer(id: string, options?: ProducerOptions): Producer {
     return new PublicProducer(this.producerParts, id, options)
+  }
+
+  commit(work: CommitWork): Promise<void> {
+    return remoteCommit(this, work)
   }
 
   transactions(): Promise<TransactionSummary[]> {

@@ -23,7 +23,7 @@ import type {
   RecordStanding,
   TopicName,
 } from '../types.ts'
-import { passingKindOf } from '../wire/topic.ts'
+import { passingKindOf, schedulesTopic } from '../wire/topic.ts'
 import { QueueCleanup } from './cleanup/queue-cleanup.ts'
 import { controlOf, controlPrefix, placeOf } from './control-topic.ts'
 import { Consumer } from './delivery/consumer.ts'
@@ -257,7 +257,8 @@ export class Groups {
     this.#compactControlLogs()
     this.#cleanup?.sweep(isTurnOfAll)
     for (const { options, isOpen } of members)
-      if (isOpen && passingKindOf(options.topic) === '$requests.') this.#cleanup?.sweepRequests(options)
+      if (isOpen && (passingKindOf(options.topic) === '$requests.' || options.topic === schedulesTopic))
+        this.#cleanup?.sweepInternal(options)
     if (isTurnOfAll) this.#closeIdleRequests()
     this.#overviews.sweep()
     for (const member of members) member.sweep(limits.groupSweepMs)

@@ -21,6 +21,15 @@ export const sendHeaders = {
   dedupScope: 'grapevine-dedup-scope',
 } as const
 
+/** The prefix of the deduplication ids that an atomic commit gives to its messages. */
+export const commitDedupPrefix = 'grapevine-commit-'
+
+export const scheduleHeaders = {
+  id: 'grapevine-schedule',
+  /** The number of messages that the schedule has sent before this one. */
+  occurrence: 'grapevine-occurrence',
+} as const
+
 export const routingHeaders = {
   exchange: 'grapevine-exchange',
   route: 'grapevine-route',

@@ -20,7 +20,7 @@ export interface IntakeOptions {
   catalog: Catalog
   clock: Clock
   /** Resolves with false if the queue has reached its length limit and rejects new messages. */
-  hasRoom(queue: TopicName, bytes: number): Promise<boolean>
+  hasRoom(queue: TopicName, bytes: number, count?: number): Promise<boolean>
   /**
    * Whether the queue may have the setting `overflow: 'reject-publish'`. This peer knows for certain only if it has the
    * queue open.
@@ -95,13 +95,15 @@ export class Intake {
    *
    * If the message's time to live or the queue's length limit is 0, the message is not allowed to wait in the queue.
    * Such a message is admitted only if the queue has a consumer.
+   *
+   * `ahead` describes the admitted messages of the same transaction, which are not stored yet.
    */
-  async admit(queue: TopicName, letter: Letter, expiresMs: number | undefined): Promise<Admission> {
+  async admit(queue: TopicName, letter: Letter, expiresMs: number | undefined, ahead = { count: 0, bytes: 0 }): Promise<Admission> {
     const { catalog, hasRoom, hasConsumers, onDead } = this.#options
     const rules = catalog.rulesOf(queue) ?? noRules
     const wouldWait = isImmediate(rules, expiresMs) && !(await hasConsumers(queue))
     const isFull =
-      (hasNoRoom(rules) && (wouldWait || isRefusing(rules))) || !(await hasRoom(queue, letter.value.length))
+      (hasNoRoom(rules) && (wouldWait || isRefusing(rules))) || !(await hasRoom(queue, ahead.bytes + letter.value.length, ahead.count + 1))
     if (!isFull && !wouldWait) return 'admitted'
     const isRefused = isFull && (isRefusing(rules) || !wouldWait)
     await (isRefused ? this.#onRefused(queue, letter) : onDead(queue, rules, letter, isFull ? 'maxlen' : 'expired'))

@@ -6,6 +6,7 @@
 import { isError } from '../errors.ts'
 import type { AckHandler, Delivery, LoadedRecord } from '../group/delivery/delivery.ts'
 import type { Receipts } from '../group/delivery/receipts.ts'
+import type { TopicName } from '../types.ts'
 
 export class LateSettler implements AckHandler {
   readonly #handler: AckHandler
@@ -14,6 +15,14 @@ export class LateSettler implements AckHandler {
   constructor(handler: AckHandler, receipts: Receipts) {
     this.#handler = handler
     this.#receipts = receipts
+  }
+
+  get topic(): TopicName {
+    return this.#handler.topic
+  }
+
+  maySettle(delivery: Delivery): boolean {
+    return this.#handler.maySettle(delivery)
   }
 
   get visibilityMs(): number {

@@ -149,15 +149,15 @@ export class PublicQueue<T> implements Queue<T> {
 
   /**
    * Resolves with false if the queue is full, and therefore does not accept new records. `bytes` is the size of the
-   * next value, if it is known.
+   * next `count` values, if it is known.
    */
-  async hasRoom(bytes = 0): Promise<boolean> {
+  async hasRoom(bytes = 0, count = 1): Promise<boolean> {
     const { member, rules } = this.#parts
     const countReady = async () => {
       const { unsettled } = await rules.usage.survey(this.name, 'messages')
       return (await this.currentCounts(unsettled)).ready
     }
-    return member.options.settings.overflow !== 'reject-publish' || member.queue.hasRoom(bytes, countReady)
+    return member.options.settings.overflow !== 'reject-publish' || member.queue.hasRoom(bytes, countReady, count)
   }
 
   /**

@@ -97,7 +97,7 @@ export class RuleKeeping {
     this.intake = new Intake({
       ...options,
       catalog,
-      hasRoom: async (queue, bytes) => (await queues.openWithCurrentSettings(queue)).queue.hasRoom(bytes),
+      hasRoom: async (queue, ...more) => (await queues.openWithCurrentSettings(queue)).queue.hasRoom(...more),
       mayRefuse: (queue) => {
         const member = queues.memberOf(queue)
         return member?.isOpen ? member.options.settings.overflow === 'reject-publish' : !catalog.isDeclared(queue)

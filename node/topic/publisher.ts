@@ -81,8 +81,8 @@ class OpenBatch {
     return this.body.count >= limits.batchRecordsMax || this.bytes >= this.bytesMax
   }
 
-  hasRoom(bytes: number, bytesMax: number): boolean {
-    return this.body.count < limits.batchRecordsMax && this.bytes + bytes <= Math.min(this.bytesMax, bytesMax)
+  hasRoom(bytes: number, bytesMax: number, count: number): boolean {
+    return this.body.count + count <= limits.batchRecordsMax && this.bytes + bytes <= Math.min(this.bytesMax, bytesMax)
   }
 
   add(record: RecordInput, bytes: number, sink: Sink): void {
@@ -145,14 +145,27 @@ export class Publisher {
     this.#onQueued(bytes)
   }
 
+  /** Queues the records in one batch, so that either all or none are stored. Returns false if they need more room. */
+  enqueueTogether(records: readonly RecordInput[], sink: Sink): boolean {
+    const sizes = records.map((record) => recordSize(record))
+    const bytes = sizes.reduce((sum, each) => sum + each, 0)
+    const isDelayed = records.some(({ headers }) => headers?.[sendHeaders.notBefore] !== undefined)
+    const bytesMax = isDelayed ? limits.queueDelayedBatchBytes : limits.batchBytesMax
+    if (!this.hasRoom || records.length > limits.batchRecordsMax || (records.length > 1 && bytes > bytesMax)) return false
+    const batch = this.#batchFor(bytes, bytesMax, records.length)
+    for (const [i, record] of records.entries()) batch.add(record, sizes[i] as number, sink)
+    this.#onQueued(bytes)
+    return true
+  }
+
   /** Returns a queued batch with space for `bytes`, starting a new batch if needed. Throws `QueueFull`. */
-  #batchFor(bytes: number, bytesMax: number = limits.batchBytesMax): OpenBatch {
+  #batchFor(bytes: number, bytesMax: number = limits.batchBytesMax, count = 1): OpenBatch {
     if (!this.hasRoom) {
       const message = `${limits.publishQueueBytesMax} bytes are waiting to be written: await earlier publishes, or use publishMany, which waits by itself`
       throw new GrapevineError('QueueFull', message, { limitBytes: limits.publishQueueBytesMax })
     }
     let batch = this.#queue.at(-1)
-    if (!batch?.hasRoom(bytes, bytesMax)) {
+    if (!batch?.hasRoom(bytes, bytesMax, count)) {
       batch = new OpenBatch()
       this.#queue.push(batch)
     }

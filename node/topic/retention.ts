@@ -7,7 +7,7 @@ import type { Clock, StateDb } from '../ports.ts'
 import type { StoredSettings } from '../registry/topics.ts'
 import type { RetentionRule, TopicLog } from '../store/topic-log.ts'
 import type { TopicName } from '../types.ts'
-import { isLogTopic, isOwn, isSummed, passingKindOf } from '../wire/topic.ts'
+import { commitsTopic, schedulesTopic, isLogTopic, isOwn, isSummed, passingKindOf } from '../wire/topic.ts'
 import { AgeClock } from './age-clock.ts'
 import type { OnLimit } from './stall-alerts.ts'
 
@@ -51,6 +51,7 @@ export class Retention {
     const { topic } = log
     // Ordered logs are exempt, because voters must keep the records that they have acknowledged.
     if (isLogTopic(topic)) return {}
+    if (topic === commitsTopic || topic === schedulesTopic) return {}
     const kind = passingKindOf(topic)
     const settings = this.#options.settings(topic)
     // `topic/compaction` shortens compacted topics, and applies the retention rules to their records without a key.

@@ -100,6 +100,15 @@ export class PublicTopic<T> implements Topic<T> {
     })
   }
 
+  /** Publishes the records as one batch, which is atomic. Returns undefined if they do not fit into one batch. */
+  publishTogether(records: readonly Outgoing<T>[]): Promise<Receipt> | undefined {
+    this.#parts.assertOpen()
+    const { promise, resolve, reject } = Promise.withResolvers<Receipt>()
+    const sink = new Single(confirmOptionsOf(none, this.#parts.confirmTimeoutMs), resolve, reject)
+    const encoded = records.map((record) => this.#outgoing(record))
+    return this.#parts.publisher().enqueueTogether(encoded, sink) ? promise : undefined
+  }
+
   /** Like calling `publish` for each record, but reports to `outcomes` instead of creating a promise per record. */
   publishEach(records: readonly Outgoing<T>[], options: PublishOptions, outcomes: Outcomes): void {
     let sink = new Each(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), outcomes, 0)

@@ -1,4 +1,6 @@
 /** The public types for peers, namespace access, cluster members and backups. */
+
+import type { CommitWork, Schedules } from './commit.ts'
 import type { CodecName, PeerId, TopicName } from './common.ts'
 import type { Exchange, ExchangeOptions, ExchangeSummary } from './exchange.ts'
 import type { GroupSummary } from './group.ts'
@@ -194,6 +196,13 @@ export interface Peer extends AsyncDisposable {
    * namespace without creating it first. Throws `InvalidOption`.
    */
   namespace(name: string): Namespace
+  /**
+   * Sends messages and acknowledges received messages, either all or none. Rejects with `CommitUnknown` if the outcome
+   * is unknown. After any other error, such as `TransactionAborted` or `QueueTooLong`, nothing has happened.
+   */
+  commit(work: CommitWork): Promise<void>
+  /** Sends messages later, once or repeatedly. */
+  readonly schedules: Schedules
   /** Lists, creates, configures and deletes namespaces. */
   readonly namespaces: Namespaces
   /** Manages the users that AMQP and SQS clients log in as, and the permissions of those users. */

@@ -53,6 +53,10 @@ const logTopics = '$logs.'
 /** The log that stores transactions and the groups of Kafka clients. */
 export const coordinatorLog = '$coordinator' as TopicName
 
+/** The journal of atomic commits, and the queue of scheduled messages. Retention does not apply to them. */
+export const commitsTopic = '$commits' as TopicName
+export const schedulesTopic = '$schedules' as TopicName
+
 /** Returns the name that refers to all partitions of the log with this id. */
 export function logNameOf(id: string): TopicName {
   return `${logTopics}${id}` as TopicName

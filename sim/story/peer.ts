@@ -312,6 +312,16 @@ export class SimulatedPeer implements Peer {
     setQuota: (...given) => this.#ask((peer) => peer.users.setQuota(...given)),
   }
 
+  commit(work: Parameters<Peer['commit']>[0]): Promise<void> {
+    return this.#ask((peer) => peer.commit(work))
+  }
+
+  readonly schedules: Peer['schedules'] = {
+    add: (...given) => this.#ask((peer) => peer.schedules.add(...given)),
+    list: () => this.#ask((peer) => peer.schedules.list()),
+    cancel: (id) => this.#ask((peer) => peer.schedules.cancel(id)),
+  }
+
   readonly namespaces: Peer['namespaces'] = {
     list: () => this.#ask((peer) => peer.namespaces.list()),
     get: (name) => this.#ask((peer) => peer.namespaces.get(name)),

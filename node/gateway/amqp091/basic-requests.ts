@@ -45,7 +45,7 @@ export const basicRequests: Requests<'basic'> = {
   },
 
   'basic.ack': (channel, { deliveryTag, multiple }) =>
-    settle(channel, { deliveryTag, multiple }, channel.transaction === undefined ? ackPatiently : ackNow),
+    settle(channel, { deliveryTag, multiple }, ackPatiently),
 
   'basic.nack': (channel, { deliveryTag, multiple, requeue }) =>
     settle(channel, { deliveryTag, multiple }, requeue ? putBack : reject),
@@ -61,11 +61,6 @@ export const basicRequests: Requests<'basic'> = {
   'basic.recover-async': (channel, { requeue }) => recover(channel, requeue),
 }
 
-/**
- * Acknowledges a message immediately, without batching. Acknowledgements in a transaction use this function, because
- * the reply to `tx.commit` has to wait for them.
- */
-const ackNow: Settle = (record) => record.ack()
 const putBack: Settle = (record) => record.nack()
 const reject: Settle = (record) => record.reject()
 

@@ -4,6 +4,7 @@
  */
 import type { Envelope, Producer, SendOutcomes } from '../../broker/producer.ts'
 import type { Scope } from '../../broker/scope.ts'
+import type { TransactionSend } from '../../broker/transaction.ts'
 import { limits } from '../../limits.ts'
 import { packContent } from '../../message/overflow.ts'
 import { changeProperties } from './change.ts'
@@ -62,6 +63,14 @@ export class Publisher {
    * Throws `AmqpError` or `BrokerError`.
    */
   publish(publish: Publish, content: Content): void | Promise<void> {
+    const { envelope, body, onUnroutable } = this.sendOf(publish, content)
+    const provided = provideExchange(this.#parts.scope, envelope.exchange ?? '')
+    if (provided === undefined) return this.producer.send(envelope, body, onUnroutable)
+    return provided.then(() => this.producer.send(envelope, body, onUnroutable))
+  }
+
+  /** Translates a message for the core. Throws `AmqpError`. */
+  sendOf(publish: Publish, content: Content): TransactionSend {
     if (publish.immediate) throw new AmqpError('NOT_IMPLEMENTED', 'immediate=true')
     const read = this.#properties.read(content.properties as Buffer)
     const last = this.#last
@@ -69,15 +78,9 @@ export class Publisher {
     const envelope = last !== undefined && this.#isRepeated ? last.envelope : this.#envelopeOf(publish, read)
     if (!this.#isRepeated) this.#last = { publish, read, envelope }
     const onUnroutable = publish.mandatory ? () => this.#parts.onUnroutable(publish, content) : undefined
-    if (read.exact.length <= limits.amqpPropertiesBytesMax) return this.#send(envelope, content.body, onUnroutable)
+    if (read.exact.length <= limits.amqpPropertiesBytesMax) return { envelope, body: content.body, onUnroutable }
     const { value, headers } = packContent({ value: content.body, headers: envelope.headers })
-    return this.#send({ ...envelope, headers }, value, onUnroutable)
-  }
-
-  #send(envelope: Envelope, body: Uint8Array, onUnroutable: (() => void) | undefined): void | Promise<void> {
-    const provided = provideExchange(this.#parts.scope, envelope.exchange ?? '')
-    if (provided === undefined) return this.producer.send(envelope, body, onUnroutable)
-    return provided.then(() => this.producer.send(envelope, body, onUnroutable))
+    return { envelope: { ...envelope, headers }, body: value, onUnroutable }
   }
 
   /**

@@ -1,9 +1,9 @@
-/** Buffers a channel's publishes and settlements until `tx.commit`, which then publishes the messages one by one. */
-import type { SendOutcomes } from '../../broker/producer.ts'
+/** Buffers a channel's publishes and settlements until `tx.commit`, which commits them atomically. */
 import { limits } from '../../limits.ts'
 import type { Channel } from './channel.ts'
 import { detached, keepIn } from './contents.ts'
-import type { Held, Settle } from './deliveries.ts'
+import { ackPatiently, type Held, type Settle } from './deliveries.ts'
+import { provideExchange } from './exchanges.ts'
 import type { Content } from './outbox.ts'
 import type { Publish } from './publisher.ts'
 
@@ -13,6 +13,9 @@ interface Message {
   /** The number of bytes reserved for the message in the connection's budget. */
   readonly bytes: number
 }
+
+const putBack: Settle = (record) => record.nack()
+const isDone: Settle = () => undefined
 
 export class Transaction {
   readonly #channel: Channel
@@ -47,45 +50,27 @@ export class Transaction {
   }
 
   /**
-   * Publishes the buffered messages, and then applies the buffered acknowledgements and rejections.
-   *
-   * The commit fails if a published message cannot be stored. In that case, the deliveries that the client acknowledged
-   * or rejected in this transaction are requeued.
+   * Commits the buffered messages and acknowledgements, and then applies the buffered rejections. If the commit fails,
+   * the deliveries that the client acknowledged or rejected in this transaction are requeued.
    */
   async commit(): Promise<void> {
-    const { deliveries } = this.#channel
+    const { deliveries, publisher, session } = this.#channel
     const [messages, settlements] = [this.#messages.splice(0), this.#settlements.splice(0)]
-    let isStored = false
+    const acks = settlements.flatMap(({ taken, act }) => (act === ackPatiently ? taken.map(({ record }) => record) : []))
+    let isCommitted = false
     try {
-      await this.#publishAll(messages)
-      isStored = true
+      const sends = messages.map(({ publish, content }) => publisher.sendOf(publish, content))
+      for (const { envelope } of sends) await provideExchange(session.scope, envelope.exchange ?? '')
+      await session.scope.commit({ sends, acks })
+      isCommitted = true
     } finally {
       this.#release(messages)
       for (const { taken, act } of settlements) {
         deliveries.unsettled.forget(taken)
-        this.#channel.settle(taken, isStored ? act : (record) => record.nack())
+        this.#channel.settle(taken, !isCommitted ? putBack : act === ackPatiently ? isDone : act)
       }
     }
     await deliveries.settled()
-  }
-
-  async #publishAll(messages: readonly Message[]): Promise<void> {
-    const { publisher, session } = this.#channel
-    let failed = 0
-    const outcomes: SendOutcomes = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => failed++ }
-    publisher.producer.outcomes = outcomes
-    let unstored = 0
-    for (const { publish, content, bytes } of messages) {
-      await publisher.publish(publish, content)
-      unstored += bytes
-      if (unstored <= limits.clientPublishingBytesMax) continue
-      // Wait until the messages so far are stored, because the peer accepts only a limited number of unstored bytes.
-      await publisher.stored()
-      session.budget.onProgress()
-      unstored = 0
-    }
-    await publisher.stored()
-    if (failed > 0) throw new Error(`${failed} of ${messages.length} messages could not be stored`)
   }
 
   #release(messages: readonly Message[]): void {

@@ -4,6 +4,7 @@ import { version } from '../../version.ts'
 import type { Connection, Served } from '../served.ts'
 import { backupRoute } from './backup.ts'
 import type { ApiBroker } from './broker.ts'
+import { commitRoutes } from './commit.ts'
 import { serveConsume } from './consume.ts'
 import { serveEvents, serveGroupEvents } from './events.ts'
 import { exchangeRoutes } from './exchange.ts'
@@ -81,6 +82,7 @@ export function routesOf(broker: ApiBroker, sessions: Sessions, history: History
     ...logRoutes(broker),
     logRecordsRoute(broker),
     ...transactionRoutes(broker),
+    ...commitRoutes(broker),
     requestRoute(broker),
     backupRoute(peer),
     ...recordRoutes(broker),

@@ -72,10 +72,10 @@ export class QueueCleanup {
   }
 
   /**
-   * Starts removing answered requests from the request topic `topic`. `group` is the consumer group of the responders.
-   * The group must be open on this peer.
+   * Starts removing the acknowledged records of an internal queue, such as answered requests. The group must be open on
+   * this peer.
    */
-  sweepRequests({ topic, group }: GroupPlace): void {
+  sweepInternal({ topic, group }: GroupPlace): void {
     const log = this.#parts.placement.openedLog(topic)
     if (log !== undefined && isLarge(log)) this.#watch(log, group)
   }

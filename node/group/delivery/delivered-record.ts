@@ -3,7 +3,7 @@ import { isError } from '../../errors.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { asOriginal } from '../../topic/compaction-copy.ts'
 import { OpenedRecord } from '../../topic/message.ts'
-import type { FeedId, QueueRecord, Settling } from '../../types.ts'
+import type { FeedId, QueueRecord, Settling, TopicName } from '../../types.ts'
 import { checkExtension } from '../../validate.ts'
 import { checkNackOptions } from '../settings.ts'
 import type { AckHandler, Delivery, DeliveryId, LoadedRecord, Settler } from './delivery.ts'
@@ -82,6 +82,14 @@ export class LocalSettlement extends Settlement<Delivery> {
     return this.#handler.visibilityMs
   }
 
+  get queueReceipt(): { queue: TopicName; receipt: string } {
+    return { queue: this.#handler.topic, receipt: receiptOf(this.#delivery) }
+  }
+
+  isHeld(): boolean {
+    return this.#handler.maySettle(this.#delivery)
+  }
+
   ackPatiently(): Promise<void> {
     return this.ack(true)
   }
@@ -125,8 +133,16 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     return receiptOf(this.#delivery)
   }
 
+  get queueReceipt(): LocalSettlement['queueReceipt'] {
+    return this.#settlement.queueReceipt
+  }
+
   get visibilityMs(): number {
     return this.#handler.visibilityMs
+  }
+
+  isHeld(): boolean {
+    return this.#settlement.isHeld()
   }
 
   ack(): Promise<void> {

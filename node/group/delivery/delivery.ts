@@ -1,6 +1,6 @@
 /** The `Delivery` class, and the other types that the backlog, the dispatcher and the consumers share. */
 import type { Opened } from '../../topic/message.ts'
-import type { FeedId, PeerId } from '../../types.ts'
+import type { FeedId, PeerId, TopicName } from '../../types.ts'
 import type { LoadBudget } from './load-budget.ts'
 import type { BacklogEntry, QueuedRecord } from './queued-record.ts'
 
@@ -134,7 +134,10 @@ export interface Settler<D> {
 }
 
 export interface AckHandler extends Settler<Delivery> {
+  readonly topic: TopicName
   readonly visibilityMs: number
+  /** Whether the application can still settle the delivery. */
+  maySettle(delivery: Delivery): boolean
   /**
    * Returns the wall-clock time of the record's first delivery. Undefined if that is unknown or the record is
    * acknowledged.

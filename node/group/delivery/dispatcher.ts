@@ -6,7 +6,7 @@
 import type { SteadyClock } from '../../feed/steady.ts'
 import { limits } from '../../limits.ts'
 import type { TopicLog } from '../../store/topic-log.ts'
-import type { DeadReason, FeedId, GroupSettings, PeerId } from '../../types.ts'
+import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../../types.ts'
 import type { FeedDeliveries } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
 import type { Progress } from '../progress/progress.ts'
@@ -124,6 +124,10 @@ export class Dispatcher implements AckHandler {
       finish: (delivery) => this.#finish(delivery),
       requeue: (delivery, delayMs) => void this.requeue(delivery, delayMs),
     })
+  }
+
+  get topic(): TopicName {
+    return this.#options.log.topic
   }
 
   get visibilityMs(): number {
@@ -566,14 +570,18 @@ export class Dispatcher implements AckHandler {
       throw leaseLost(group, delivery, 'unheard', holderOf(delivery.slot))
   }
 
-  #throwIfLost(delivery: Delivery): void {
-    const { group, backlog, ackTermOf, holderOf, clock } = this.#options
+  maySettle(delivery: Delivery): boolean {
+    const { backlog, ackTermOf, clock } = this.#options
     const now = clock.now()
-    const isOurs = ackTermOf(delivery.slot, now) === delivery.term
-    if (!delivery.isSettled && isOurs && backlog.isInTime(delivery, now)) return
-    // Do not throw for a purged record, because the application cannot know about the purge. Settling a purged record
-    // has no effect.
-    if (!delivery.isSettled && delivery.isPurged) return
+    if (delivery.isSettled) return false
+    // The application cannot know about a purge, so it may settle a purged record. That has no effect.
+    return delivery.isPurged || (ackTermOf(delivery.slot, now) === delivery.term && backlog.isInTime(delivery, now))
+  }
+
+  #throwIfLost(delivery: Delivery): void {
+    if (this.maySettle(delivery)) return
+    const { group, ackTermOf, holderOf } = this.#options
+    const isOurs = ackTermOf(delivery.slot) === delivery.term
     const reason = delivery.isSettled ? 'settled' : isOurs ? 'expired' : 'taken'
     throw leaseLost(group, delivery, reason, holderOf(delivery.slot))
   }

@@ -4,6 +4,7 @@
  * This file does no I/O. See docs/architecture/delivery.md, "Deduplication".
  */
 import { limits } from '../../limits.ts'
+import { commitDedupPrefix } from '../../message/headers.ts'
 import type { FeedId } from '../../types.ts'
 import type { SendAttributes } from './send-attributes.ts'
 
@@ -115,7 +116,8 @@ export class Duplicates {
     if (near !== undefined && near.time < end) one.lane = near.lane
     if (one === sent.at(-1)) forgetOld(sent, isDone)
     this.#young.set(id, sent)
-    this.#youngTime = Math.max(this.#youngTime, time)
+    // The ids of commits matter only for seconds, so forgetting them is no loss.
+    if (!id.includes(commitDedupPrefix)) this.#youngTime = Math.max(this.#youngTime, time)
     if (this.#young.size >= this.#idsMax) {
       if (this.#oldTime > time - limits.queueDedupMs) this.#hasForgotten = true
       this.#old = this.#young

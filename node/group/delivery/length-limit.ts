@@ -64,20 +64,20 @@ export class LengthLimit {
   }
 
   /**
-   * Whether the queue has room for one more record of this size. Rejects if reading the log fails.
+   * Whether the queue has room for `count` more records of this total size. Rejects if reading the log fails.
    *
    * `countReady` asks the other peers how many records are waiting. Our own count can be too low, because we may not
    * know that another member has requeued a record.
    */
-  async hasRoom(bytes: number, countReady?: () => Promise<number>): Promise<boolean> {
+  async hasRoom(bytes: number, countReady?: () => Promise<number>, count = 1): Promise<boolean> {
     const { clock, log, settings } = this.#options
     const { end, againAt } = this.#measured
     const { maxBytes = 0 } = settings
     // `lengthMax` is the length that the queue would have if no record had been consumed since the last measurement. If
     // even that length is below the limit, skip the measurement.
     const lengthMax = this.#length + log.endOffset - end + (clock.now() < againAt ? 0 : this.#out)
-    if (maxBytes === 0 && end >= 0 && !this.#isFull(lengthMax)) return true
-    const fits = () => !this.#isFull() && (maxBytes === 0 || this.#bytes + bytes <= maxBytes)
+    if (maxBytes === 0 && end >= 0 && !this.#isFull(lengthMax + count - 1)) return true
+    const fits = () => !this.#isFull(this.#length + count - 1) && (maxBytes === 0 || this.#bytes + bytes <= maxBytes)
     const isCheap = this.#length + this.#out <= limits.queueShortLength
     if (clock.now() >= againAt || isCheap || fits()) await this.#measure(countReady)
     return fits()
@@ -93,7 +93,7 @@ export class LengthLimit {
     this.#off()
   }
 
-  #isFull(length = this.#length): boolean {
+  #isFull(length: number): boolean {
     const { maxLength = 0, maxBytes = 0 } = this.#options.settings
     return (maxLength > 0 && length >= maxLength) || (maxBytes > 0 && this.#bytes >= maxBytes)
   }

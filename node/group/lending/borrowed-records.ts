@@ -7,7 +7,7 @@ import { limits } from '../../limits.ts'
 import type { TopicLog } from '../../store/topic-log.ts'
 import { awaitBatch } from '../../topic/find.ts'
 import { recordsOf } from '../../topic/message.ts'
-import type { DeadReason, FeedId, GroupSettings, PeerId } from '../../types.ts'
+import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../../types.ts'
 import { type AckHandler, Delivery, type LoadedRecord, type UnusedAttempt } from '../delivery/delivery.ts'
 import type { DeliveryLog } from '../delivery/delivery-log.ts'
 import { leaseLost } from '../delivery/lease-lost.ts'
@@ -78,6 +78,10 @@ export class BorrowedRecords implements AckHandler {
   constructor(options: BorrowedRecordsOptions) {
     this.#options = options
     this.#timer = new WakeTimer(options.clock, () => this.#onTime())
+  }
+
+  get topic(): TopicName {
+    return this.#options.log.topic
   }
 
   get visibilityMs(): number {
@@ -350,10 +354,14 @@ export class BorrowedRecords implements AckHandler {
     await this.#options.send({ type: 'return', to, ...what }).catch(() => undefined)
   }
 
+  maySettle(delivery: Delivery): boolean {
+    return !delivery.isSettled && this.#options.isLeaseValid() && this.isHeld(delivery)
+  }
+
   #throwIfLost(delivery: Delivery): void {
+    if (this.maySettle(delivery)) return
     const loan = this.#borrowed.get(delivery)
-    const { group, clock, isLeaseValid } = this.#options
-    if (!delivery.isSettled && isLeaseValid() && loan !== undefined && loan.until > clock.now()) return
+    const { group } = this.#options
     this.#borrowed.delete(delivery)
     throw leaseLost(group, delivery, delivery.isSettled ? 'settled' : 'expired', loan?.from)
   }

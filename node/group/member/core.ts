@@ -65,6 +65,8 @@ export interface MemberParts {
   onMisbehaved(peer: PeerId, reason: string): void
   onLimit: OnLimit
   newLoadBudget(): LoadBudget
+  /** Resolves when the commits that were unfinished at the peer's start have acknowledged their messages. */
+  recovery?(): Promise<void> | undefined
   deadLettersOf(member: Member): DeadLetters
   sendDeadLetter(member: Member, letter: RecordInput, reason: DeadReason): Promise<void>
 }

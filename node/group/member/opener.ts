@@ -34,6 +34,8 @@ export class Opener {
     // Fetch the existing records from friends before delivery starts. Otherwise we could deliver a record ahead of one
     // that has a higher priority, or ahead of an earlier record with the same key.
     this.#core.arriving = parts.sync.settled(topic, arriveMs, 'level')
+    const recovery = parts.recovery?.()
+    if (recovery !== undefined) this.#core.arriving = Promise.all([this.#core.arriving, recovery])
     await topics.meet(control, 'level')
     if (this.#core.failure !== undefined) throw this.#core.failure
     await controlLog.open(messages)

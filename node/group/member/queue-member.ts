@@ -186,9 +186,9 @@ export class QueueMember {
     return this.#core.settlements.deadLettersSent()
   }
 
-  /** Whether the length limit allows one more record of the size `bytes`. Rejects if the group cannot be opened. */
-  async hasRoom(bytes: number, countReady?: () => Promise<number>): Promise<boolean> {
+  /** Whether the length limit allows `count` more records of `bytes` in all. Rejects if the group cannot be opened. */
+  async hasRoom(bytes: number, countReady?: () => Promise<number>, count = 1): Promise<boolean> {
     await this.#core.member.open()
-    return this.#core.opened?.lengthLimit?.hasRoom(bytes, countReady) ?? true
+    return this.#core.opened?.lengthLimit?.hasRoom(bytes, countReady, count) ?? true
   }
 }

@@ -55,6 +55,9 @@ export interface TemporaryRecord extends TemporaryMessage {
    * Always undefined, because temporary queues have no visibility timeout. For the same reason, `extend` does nothing.
    */
   readonly visibilityMs: undefined
+  readonly queueReceipt: undefined
+  /** Always true, because a temporary queue never takes a message away from its consumer. */
+  isHeld(): boolean
   extend(): void
   ack(): void
   ackPatiently(): void
@@ -81,6 +84,14 @@ export abstract class BaseRecord {
 
   get visibilityMs(): undefined {
     return undefined
+  }
+
+  get queueReceipt(): undefined {
+    return undefined
+  }
+
+  isHeld(): boolean {
+    return true
   }
 
   extend(): void {}

@@ -1,0 +1,92 @@
+import { type Command, Option } from 'commander'
+import type { ScheduleSummary } from '../../node/index.ts'
+import { count, header, period } from '../argument.ts'
+import { notFound } from '../existing.ts'
+import type { Noun } from '../noun.ts'
+import { type PlaceOptions, withPeer } from '../open.ts'
+import { agoText, note, table, write, writeJson } from '../output.ts'
+import { argumentOf } from '../text.ts'
+
+interface AddOptions extends PlaceOptions {
+  queue?: string
+  exchange?: string
+  route?: string
+  subject?: string
+  header?: Record<string, string>
+  delay?: number
+  every?: number
+  repeat?: number
+  cron?: string
+}
+
+export const schedule: Noun = {
+  name: 'schedule',
+  description: 'Send messages later, once or repeatedly. Any running peer sends a message when it is due.',
+  verbs: {
+    add: {
+      description: 'Schedule a message for a queue, an exchange or a subject. Prints the id of the schedule.',
+      mayCreateData: true,
+      define: defineAdd,
+    },
+    list: {
+      description: 'List the schedules that have not ended.',
+      define: (command) => command.action(list),
+    },
+    cancel: {
+      description: 'Cancel a schedule. The messages that it has already sent stay.',
+      define: (command) => command.argument('<id>', 'the id, as `schedule list` shows it').action(cancel),
+    },
+  },
+}
+
+function defineAdd(command: Command): Command {
+  return command
+    .argument('<value>', 'the message', argumentOf)
+    .addOption(new Option('--queue <queue>', 'send to this queue').conflicts(['exchange', 'subject']))
+    .addOption(new Option('--exchange <exchange>', 'publish to this exchange').conflicts('subject'))
+    .option('--route <key>', 'the routing key for --exchange', argumentOf)
+    .option('--subject <subject>', 'publish to this subject', argumentOf)
+    .option('--header <name=value>', 'add this header to the message (repeatable)', header)
+    .option('--delay <duration>', 'wait this long before the first message, or after each time of --cron', period)
+    .option('--every <duration>', 'repeat the message with this period', period)
+    .option('--repeat <n>', 'repeat the message this many times (default with --every: until it is cancelled)', count)
+    .option('--cron <expression>', "send the message at these times, in UTC, such as '0 9 * * MON-FRI'", argumentOf)
+    .action(add)
+}
+
+async function add(value: string, options: AddOptions): Promise<void> {
+  const { queue, exchange, route, subject, header: headers, delay: delayMs, every: periodMs, cron } = options
+  const { repeat = periodMs === undefined ? 0 : -1 } = options
+  const message = { queue, exchange, route, subject, headers, value, codec: 'text' as const }
+  const id = await withPeer(options, ({ peer }) => peer.schedules.add(message, { delayMs, periodMs, repeat, cron }))
+  await (options.json ? writeJson({ id }) : write(`${id}\n`))
+}
+
+async function list(options: PlaceOptions): Promise<void> {
+  const schedules = await withPeer(options, ({ peer }) => peer.schedules.list())
+  if (options.json) return writeJson(schedules)
+  const rows = schedules.map((each) => [
+    each.id,
+    destinationOf(each),
+    new Date(each.nextAt).toISOString(),
+    repetitionOf(each),
+    String(each.sent),
+  ])
+  await write(table(['SCHEDULE', 'DESTINATION', 'NEXT', 'REPEATS', 'SENT'], rows))
+}
+
+function destinationOf({ queue, exchange, subject }: ScheduleSummary): string {
+  if (subject !== undefined) return `subject ${subject}`
+  return exchange === undefined ? `queue ${queue}` : `exchange ${exchange}`
+}
+
+function repetitionOf({ cron, repeat = 0, periodMs = 0 }: ScheduleSummary): string {
+  const times = repeat === -1 ? '' : `${repeat} times `
+  return [cron, repeat !== 0 && `${times}every ${agoText(0, periodMs)}`].filter(Boolean).join(', ') || '-'
+}
+
+async function cancel(id: string, options: PlaceOptions): Promise<void> {
+  if (!(await withPeer(options, ({ peer }) => peer.schedules.cancel(id)))) throw notFound('schedule', id)
+  if (options.json) await writeJson({ cancelled: id })
+  else note(`cancelled schedule ${id}`)
+}

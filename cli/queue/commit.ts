@@ -1,0 +1,29 @@
+/** `grapevine queue commit`. */
+import { type Command, InvalidArgumentError } from 'commander'
+import { type PlaceOptions, withPeer } from '../open.ts'
+import { note, writeJson } from '../output.ts'
+import { argumentOf } from '../text.ts'
+
+type Pair = [queue: string, text: string]
+
+export function defineCommit(command: Command): Command {
+  return command
+    .option('--send <queue=value>', 'send this value to the queue (repeatable)', pair)
+    .option('--ack <queue=receipt>', 'acknowledge the message that `queue receive` returned (repeatable)', pair)
+    .action(commit)
+}
+
+function pair(given: string, before: Pair[] = []): Pair[] {
+  const text = argumentOf(given)
+  const at = text.indexOf('=')
+  if (at > 0) return [...before, [text.slice(0, at), text.slice(at + 1)]]
+  throw new InvalidArgumentError('Give the name of the queue first, as in jobs=TEXT.')
+}
+
+async function commit(options: PlaceOptions & { send?: Pair[]; ack?: Pair[] }): Promise<void> {
+  const send = (options.send ?? []).map(([queue, value]) => ({ queue, value, codec: 'text' as const }))
+  const ack = (options.ack ?? []).map(([topic, receipt]) => ({ topic, receipt }))
+  await withPeer(options, ({ peer }) => peer.commit({ send, ack }))
+  if (options.json) await writeJson({ sent: send.length, acknowledged: ack.length })
+  else note(`committed: sent ${send.length}, acknowledged ${ack.length}`)
+}

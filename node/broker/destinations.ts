@@ -1,0 +1,160 @@
+/** Turns an envelope into the records to store. Checks the sender's permissions, and applies the rules of each queue. */
+import { sendHeaders } from '../message/headers.ts'
+import { routingHeadersOf } from '../routing/dead-letters.ts'
+import type { Route } from '../routing/routing.ts'
+import type { Headers, TopicName } from '../types.ts'
+import { schedulesTopic } from '../wire/topic.ts'
+import type { Envelope } from './envelope.ts'
+import type { BrokerParts, Guard } from './parts.ts'
+import { firstOccurrence, prefixOf } from './scheduled.ts'
+import { requirePublishable } from './subjects.ts'
+
+/** Write permission on this name allows a user to send to any queue in the namespace by the queue's name. */
+export const defaultExchangeName = 'amq.default'
+
+/** The minimum memory overhead of a record that is waiting to be written to disk. */
+const recordBytes = 16
+
+export interface Target {
+  readonly name: TopicName
+  readonly key: string | undefined
+  /** The headers to store in this topic. Undefined if there are none. */
+  readonly headers: Headers | undefined
+  /** The bytes to store in front of the body. */
+  readonly prefix: Uint8Array | undefined
+  /** The bytes of memory that a message needs in addition to its body. */
+  readonly overhead: number
+  readonly mustAdmit: boolean
+}
+
+export interface Destination {
+  readonly envelope: Envelope
+  readonly headers: Headers
+  readonly targets: readonly Target[]
+  readonly sendToOthers: Route['sendToOthers']
+  /** False if the exchange or queue is unknown here. It may exist anyway, because our copy of the registry can lag. */
+  readonly isFound: boolean
+}
+
+export class Destinations {
+  readonly #parts: BrokerParts
+  readonly #guard: Guard
+
+  constructor(parts: BrokerParts, guard: Guard) {
+    this.#parts = parts
+    this.#guard = guard
+  }
+
+  /** Throws `BrokerError`, or `InvalidOption` for an invalid schedule. */
+  of(envelope: Envelope): Destination {
+    const { schedule, subject, expiresMs } = envelope
+    if (schedule === undefined) return this.#now(envelope, undefined)
+    const { delayMs, repeat = 0, cron, id } = schedule
+    const occurrence = firstOccurrence(schedule, this.#parts.clock.now())
+    const direct = this.#now(envelope, delayMs)
+    // A durable queue can delay a message by itself, unless the time to live must begin at the end of the delay.
+    const isOnlyDelayed = repeat === 0 && (cron ?? id ?? subject ?? expiresMs ?? direct.sendToOthers) === undefined
+    if (isOnlyDelayed || !direct.isFound) return direct
+    const { random } = this.#parts
+    const scheduled = {
+      id: id ?? Buffer.from(random.bytes(16)).toString('hex'),
+      namespace: this.#guard.namespace,
+      envelope: { ...envelope, dedupId: undefined, schedule: undefined },
+      schedule: { delayMs, repeat, periodMs: schedule.periodMs, cron },
+      occurrence,
+    }
+    const prefix = prefixOf(scheduled)
+    const headers = { [sendHeaders.notBefore]: String(occurrence.at), ...dedupHeadersOf(envelope) }
+    const target = { name: schedulesTopic, key: undefined, headers, prefix, overhead: prefix.length, mustAdmit: false }
+    return { envelope, headers, targets: [target], sendToOthers: undefined, isFound: true }
+  }
+
+  /** Like `of`, but first fetches the latest registry. Rejects with `BrokerError` if the exchange does not exist. */
+  async lookUp(envelope: Envelope): Promise<Destination> {
+    const { queues, subjects } = this.#parts
+    await (envelope.subject === undefined ? queues.rules.catalog.refresh() : subjects.whenReady())
+    return this.require(envelope)
+  }
+
+  require(envelope: Envelope): Destination {
+    const destination = this.of(envelope)
+    if (destination.isFound || envelope.exchange === undefined || envelope.subject !== undefined) return destination
+    throw this.#guard.refusal('not-found', 'exchange', envelope.exchange)
+  }
+
+  #now(envelope: Envelope, delayMs: number | undefined): Destination {
+    const { routing, subjects } = this.#parts
+    const { namespace } = this.#guard
+    const { routes, rank, subject, dedupId } = envelope
+    const exchange = subject === undefined ? this.#exchangeOf(envelope) : undefined
+    const isPlain = exchange === undefined && rank === 0 && dedupId === undefined
+    const headers = isPlain
+      ? envelope.headers
+      : {
+          ...envelope.headers,
+          ...routingHeadersOf(exchange, routes),
+          ...(rank > 0 && { [sendHeaders.rank]: String(rank) }),
+          ...dedupHeadersOf(envelope),
+        }
+    if (subject !== undefined) {
+      requirePublishable(this.#guard, subject)
+      const route = subjects.route(namespace, subject, headers, envelope.expiresMs)
+      const own = route.records.map(({ topic: name, key, headers }) => {
+        return { name, key, headers, prefix: undefined, overhead: overheadOf(headers), mustAdmit: false }
+      })
+      const targets = [...own, ...this.#targetsOf(route.queues, { ...envelope, headers: route.headers }, delayMs)]
+      return { envelope, headers: route.headers, targets, sendToOthers: undefined, isFound: !subjects.whenReady() }
+    }
+    const { queues, sendToOthers } = routing.route({ exchange, namespace, routes }, headers)
+    const targets = queues.size === 0 ? [] : this.#targetsOf(queues, isPlain ? envelope : { ...envelope, headers }, delayMs)
+    const isFound =
+      exchange === undefined
+        ? targets.length > 0 || sendToOthers !== undefined
+        : routing.settings(exchange) !== undefined
+    return { envelope, headers, targets, sendToOthers, isFound }
+  }
+
+  #targetsOf(names: Iterable<TopicName>, envelope: Envelope, delayMs: number | undefined): Target[] {
+    const { intake } = this.#parts.queues.rules
+    const { expiresMs, rank, key, headers } = envelope
+    const overhead = overheadOf(headers)
+    return Array.from(names, (name) => {
+      const ruled = intake.headersFor(name, { expiresMs, rank, delayMs })
+      const all = isEmpty(ruled) ? headers : { ...headers, ...ruled }
+      const mustAdmit = intake.mustAdmit(name, expiresMs)
+      return { name, key, headers: isEmpty(all) ? undefined : all, prefix: undefined, overhead, mustAdmit }
+    })
+  }
+
+  #exchangeOf({ exchange: name, routes }: Envelope): TopicName | undefined {
+    const guard = this.#guard
+    if (name === undefined) {
+      if (!guard.may('write', defaultExchangeName) && !routes.every((route) => guard.may('write', route)))
+        throw guard.refusal('forbidden', 'exchange', defaultExchangeName)
+      return undefined
+    }
+    guard.require('write', 'exchange', name)
+    const exchange = guard.storedName('exchange', name)
+    if (this.#parts.routing.flags(exchange)?.isInternal) throw guard.refusal('internal-exchange', 'exchange', name)
+    return exchange
+  }
+}
+
+export function valueFor({ prefix }: Target, body: Uint8Array): Uint8Array {
+  return prefix === undefined ? body : Buffer.concat([prefix, body])
+}
+
+export function overheadOf(headers: Headers): number {
+  let bytes = recordBytes
+  for (const name in headers) bytes += name.length + (headers[name]?.length ?? 0)
+  return bytes
+}
+
+function dedupHeadersOf({ dedupId }: Envelope): Headers {
+  return dedupId === undefined ? {} : { [sendHeaders.dedup]: dedupId }
+}
+
+function isEmpty(headers: Headers): boolean {
+  for (const _ in headers) return false
+  return true
+}

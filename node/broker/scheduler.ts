@@ -1,0 +1,160 @@
+/**
+ * Sends scheduled messages when they are due. They wait as delayed records in an internal queue, from which every peer
+ * that stores the queue consumes. One atomic commit sends the message, stores its next occurrence, and acknowledges the
+ * record. See docs/architecture/commits.md, "Schedules".
+ */
+import { isError } from '../errors.ts'
+import { Consumer } from '../group/delivery/consumer.ts'
+import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
+import type { Member } from '../group/member.ts'
+import { limits } from '../limits.ts'
+import { scheduleHeaders, sendHeaders } from '../message/headers.ts'
+import type { Timer } from '../ports.ts'
+import { attributesOf } from '../queue/headers.ts'
+import { checkQueueOptions } from '../queue/settings.ts'
+import type { Entry } from '../registry/entry.ts'
+import type { EntryKind } from '../registry/kind.ts'
+import type { Registry } from '../registry/registry.ts'
+import { codecOf } from '../topic/codec.ts'
+import { recordsOf } from '../topic/message.ts'
+import { schedulesTopic } from '../wire/topic.ts'
+import { BrokerError } from './errors.ts'
+import { type BrokerParts, Guard } from './parts.ts'
+import { anybody } from './permissions.ts'
+import { nextOccurrence, prefixOf, type Scheduled, scheduledIn } from './scheduled.ts'
+import { commit } from './transaction.ts'
+
+/** The entry `schedule/ID` marks a schedule as cancelled. It is removed when the schedule's record is next due. */
+export const cancelledScheduleKind: EntryKind = { prefix: 'schedule/', isRemoval: (value) => value === '' }
+
+export interface SchedulerOptions {
+  parts: BrokerParts
+  registry: Registry
+  /** Whether any peer stores the queue of scheduled messages. */
+  isUsed(): boolean
+  /** Sends the entry to the connected peers, and resolves when they have it. */
+  tell(entry: Entry): Promise<void>
+}
+
+export class Scheduler {
+  readonly #options: SchedulerOptions
+  #isRunning = false
+  #isOpen = false
+  #isStored = false
+  #retry: Timer | undefined
+
+  constructor(options: SchedulerOptions) {
+    this.#options = options
+  }
+
+  /** Call this once the peer has opened its stored topics. */
+  start(): void {
+    this.#isOpen = true
+    this.#consumeIfStored()
+  }
+
+  /** Call this when the peer has begun to store the queue of scheduled messages. */
+  onStored(): void {
+    this.#isStored = true
+    this.#consumeIfStored()
+  }
+
+  #consumeIfStored(): void {
+    if (this.#isRunning || !this.#isOpen || !this.#isStored) return
+    this.#isRunning = true
+    this.#consume().catch((error) => {
+      if (isError(error, 'PeerClosed') || !this.#isOpen) return
+      this.#isRunning = false
+      this.#retry = this.#options.parts.clock.after(limits.scheduleRetryMs, () => this.#consumeIfStored())
+    })
+  }
+
+  close(): void {
+    this.#isOpen = false
+    this.#retry?.cancel()
+  }
+
+  member(): Member {
+    const checked = checkQueueOptions(schedulesTopic, { maxReceives: 0, dropDead: true, deadLetter: 'unused' })
+    return this.#options.parts.groups.member(schedulesTopic, '_schedule', checked, attributesOf)
+  }
+
+  /** Yields the schedules of a namespace that have not ended. */
+  async *list(namespace: string): AsyncGenerator<Scheduled & { body: Uint8Array }> {
+    const { parts, isUsed } = this.#options
+    await parts.topics.joined()
+    if (!isUsed()) return
+    const member = this.member()
+    await member.level()
+    // The next occurrence is stored a moment before the current one is acknowledged.
+    const seen = new Set<string>()
+    for await (const { at, open } of member.openRecords()) {
+      const records = recordsOf(at.batch)
+      for (const each of records === undefined ? [] : open.map((i) => scheduledIn(records.value(i)))) {
+        if (each.namespace !== namespace || seen.has(each.id) || this.#isCancelled(each.id)) continue
+        seen.add(each.id)
+        yield each
+      }
+    }
+  }
+
+  /** Resolves with false if the namespace has no such schedule. Rejects with `RegistryFull`. */
+  async cancel(namespace: string, id: string): Promise<boolean> {
+    for await (const each of this.list(namespace)) {
+      if (each.id !== id) continue
+      await this.#mark(id, 'cancelled')
+      return true
+    }
+    return false
+  }
+
+  #isCancelled(id: string): boolean {
+    return Boolean(this.#options.registry.get(`${cancelledScheduleKind.prefix}${id}`)?.value)
+  }
+
+  async #mark(id: string, value: string): Promise<void> {
+    const { registry, tell } = this.#options
+    await tell(await registry.put(`${cancelledScheduleKind.prefix}${id}`, value))
+  }
+
+  async #consume(): Promise<void> {
+    // Fetch the registry first, so that a peer that was down knows the cancellations.
+    await this.#options.parts.queues.rules.catalog.refresh()
+    const options = { concurrency: limits.scheduleConcurrency }
+    for await (const record of new Consumer<Uint8Array>(this.member(), codecOf('bytes'), options))
+      this.#send(record)
+        .catch((error) => (isPermanent(error) ? record.ack() : record.nack({ delayMs: limits.scheduleRetryMs })))
+        .catch(() => undefined)
+  }
+
+  async #send(record: DeliveredRecord<Uint8Array>): Promise<void> {
+    const { parts } = this.#options
+    const { body, ...scheduled } = scheduledIn(record.value)
+    const { id, namespace, occurrence } = scheduled
+    if (this.#isCancelled(id)) {
+      await record.ack()
+      return this.#mark(id, '')
+    }
+    // Both sides of a network partition may send an occurrence. The ids merge the two series again afterwards.
+    const dedupId = `${id}/${occurrence.number}`
+    const headers = {
+      ...scheduled.envelope.headers,
+      [scheduleHeaders.id]: id,
+      [scheduleHeaders.occurrence]: String(occurrence.number),
+    }
+    const next = nextOccurrence(scheduled, parts.clock.now())
+    const stored = next && {
+      topic: schedulesTopic,
+      key: undefined,
+      headers: { [sendHeaders.notBefore]: String(next.at), [sendHeaders.dedup]: dedupId },
+      value: Buffer.concat([prefixOf({ ...scheduled, occurrence: next }), body]),
+    }
+    const work = { sends: [{ envelope: { ...scheduled.envelope, headers, dedupId }, body }], acks: [record.settlement] }
+    await commit(parts, new Guard(anybody, namespace), work, stored === undefined ? [] : [stored])
+  }
+}
+
+/** Whether the schedule can never be sent, for example because its exchange was deleted. */
+function isPermanent(error: unknown): boolean {
+  return error instanceof BrokerError || error instanceof SyntaxError || isError(error, 'RecordTooLarge')
+}

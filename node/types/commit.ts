@@ -1,0 +1,55 @@
+/** The public types of atomic commits and schedules. See docs/commits.md. */
+import type { CodecName, Headers } from './common.ts'
+
+/** The first delivery is `delayMs` after the send. With `cron`, a delivery is `delayMs` after each matching time. */
+export interface Schedule {
+  delayMs?: number | undefined
+  /** The number of further deliveries after the first, `periodMs` apart. -1 means no end. */
+  repeat?: number | undefined
+  periodMs?: number | undefined
+  /** A cron expression in UTC, such as `0 * * * *`. */
+  cron?: string | undefined
+}
+
+/** A message and its destination. Give exactly one of `queue`, `exchange` and `subject`. */
+export interface AddressedMessage {
+  /** The name of a queue. The queue is created if it does not exist. */
+  queue?: string | undefined
+  exchange?: string | undefined
+  /** The routing key for `exchange`. Default: empty. */
+  route?: string | undefined
+  subject?: string | undefined
+  value: unknown
+  /** How `value` is encoded. Default: `json`. */
+  codec?: CodecName | undefined
+  headers?: Headers | undefined
+  /** This field and the following fields are described in `SendOptions`. */
+  groupId?: string | undefined
+  stickyGroup?: string | undefined
+  priority?: number | undefined
+  expiresMs?: number | undefined
+  dedupId?: string | undefined
+}
+
+export interface CommitWork {
+  send?: readonly AddressedMessage[] | undefined
+  /** The received messages to acknowledge. `topic` is the name of the queue, so you can pass a `QueueRecord`. */
+  ack?: readonly { readonly topic: string; readonly receipt: string }[] | undefined
+}
+
+export interface ScheduleSummary extends Schedule, Pick<AddressedMessage, 'queue' | 'exchange' | 'route' | 'subject'> {
+  id: string
+  /** When the next message is due, in ms since 1970. */
+  nextAt: number
+  /** How many messages the schedule has sent. */
+  sent: number
+}
+
+export interface Schedules {
+  /** Stores a message for later, and resolves with the id of its schedule. */
+  add(message: AddressedMessage, schedule: Schedule): Promise<string>
+  /** Lists the schedules that have not ended, up to 10,000. */
+  list(): Promise<ScheduleSummary[]>
+  /** Resolves with false if there is no such schedule. A message that is being sent at this moment still arrives. */
+  cancel(id: string): Promise<boolean>
+}
