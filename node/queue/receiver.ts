@@ -325,7 +325,8 @@ export class Receiver implements LocalConsumer {
   }
 
   #isInFlight(delivery: Delivery): boolean {
-    return delivery.assignedTo !== undefined || this.#member.queue.borrowed?.isHeld(delivery) === true
+    const isPicked = delivery.assignedTo !== undefined
+    return this.#unsettled.has(delivery) || isPicked || this.#member.queue.borrowed?.isHeld(delivery) === true
   }
 
   #hasIncomingRecords(dispatcher: Dispatcher): boolean {
