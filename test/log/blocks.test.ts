@@ -5,6 +5,7 @@ import type { BrokerPartition } from '../../node/broker/logs.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
 import { limits } from '../../node/limits.ts'
 import { partitionOfKey } from '../../node/log/key-hash.ts'
+import { LeaderCalls } from '../../node/log/leader-calls.ts'
 import type { Log, LogRecord, Peer } from '../../node/types.ts'
 import { setBlockTransaction } from '../../node/wire/block.ts'
 import type { BlockRecord } from '../../node/wire/block-record.ts'
@@ -62,6 +63,29 @@ test(
     }
     await until(async () => (await partition.append(block, 30_000).catch(() => -1)) === 0, 60_000, 'the first offset')
     assert.equal([await append(1, 3), await append(0, 2), await append(1, 2)], ['out-of-order', 'fenced', '2'])
+  },
+  slow,
+)
+
+test(
+  'a request to start a producer that reaches the coordinator twice does not fence that producer',
+  async ({ use }) => {
+    const peer = await peerOf(use)
+    await peer.log('orders').create()
+    const partition = await partitionOf(peer, 'orders')
+    const { ask } = LeaderCalls.prototype
+    // A call is sent again when its link reopens, and the caller takes the first answer.
+    LeaderCalls.prototype.ask = async function (...call) {
+      const answer = await ask.apply(this, call)
+      await ask.apply(this, call)
+      return answer
+    }
+    const producer = await producerOf(peer, 'copier', partition).finally(() => {
+      LeaderCalls.prototype.ask = ask
+    })
+    assert.is(await producer.write(keyed('a', '1')), 0)
+    await producerOf(peer, 'copier', partition)
+    assert.is(await refusalOf(producer.end('commit')), 'fenced-producer')
   },
   slow,
 )

@@ -64,6 +64,7 @@ export class Coordination {
   readonly #logs: Logs
   #creating: Promise<LogEntry> | undefined
   #running: Running | undefined
+  #requests = 0
 
   constructor(logs: Logs) {
     this.#logs = logs
@@ -103,7 +104,9 @@ export class Coordination {
     const { calls, steady } = this.#logs
     const topic = await this.open()
     const endsAt = steady.now() + timeoutMs
-    const outcome = await calls.ask(topic, operationCall, { operation, request }, timeoutMs).catch((error) => {
+    // A call can reach the coordinator twice. Starting a producer is the only operation that needs an id to notice that.
+    const sent = operation === 'startProducer' ? { requestId: this.#newRequestId(), ...request } : request
+    const outcome = await calls.ask(topic, operationCall, { operation, request: sent }, timeoutMs).catch((error) => {
       // A coordinator's log is deleted only after another coordinator has taken over.
       if (!isError(error, 'NoLog')) throw error
     })
@@ -134,6 +137,11 @@ export class Coordination {
   #stop(): void {
     this.#running?.journal.close()
     this.#running = undefined
+  }
+
+  #newRequestId(): string {
+    const { me, clock } = this.#logs
+    return `${me.slice(-8)}/${clock.now()}/${this.#requests++}`
   }
 
   #newPublisher(): string {

@@ -29,6 +29,7 @@ import {
   type NumberedRef,
   type ProducerRef,
   refOf,
+  type StartRequest,
   type StoredTransaction,
   type TransactionRef,
   Transactions,
@@ -188,7 +189,7 @@ export class CoordinatorState {
     return {}
   }
 
-  async startProducer(request: TransactionRef & { timeoutMs: number }): Promise<ProducerRef> {
+  async startProducer(request: StartRequest): Promise<ProducerRef> {
     return refOf(await this.#transactions.start(request))
   }
 

@@ -25,9 +25,13 @@ export interface TransactionRef extends ProducerRef {
 /** With `transaction`, the request is refused unless the producer's latest transaction has that number. */
 export type NumberedRef = TransactionRef & { readonly transaction?: number | undefined }
 
+export type StartRequest = TransactionRef & { readonly timeoutMs: number; readonly requestId?: string }
+
 export interface StoredTransaction extends TransactionRef {
   /** The producer before its epoch was last raised. It is kept so that a repeated request can be recognised. */
   readonly previous?: ProducerRef | undefined
+  /** The id of the request that started this producer, so that a second copy of the request does not fence it. */
+  readonly startedBy?: string | undefined
   readonly timeoutMs: number
   /** The number of the current or last transaction. */
   readonly number: number
@@ -106,21 +110,23 @@ export class Transactions {
    * Gives the id to a new producer, and fences and aborts the previous producer. If the request has a `producer` of 0
    * or more, the current producer asks for a new epoch instead.
    */
-  async start(request: TransactionRef & { timeoutMs: number }): Promise<ProducerRef> {
-    const { id, timeoutMs } = request
+  async start(request: StartRequest): Promise<ProducerRef> {
+    const { id, timeoutMs, requestId: startedBy } = request
     await this.#awaitMarkers(id)
     const known = this.#settled(id)
     if (known === undefined) {
       if (this.#all.size >= limits.coordinatorTransactionsMax) refuse('full')
       const empty = { number: 0, state: 'none', partitions: [], offsets: [], startedAt: 0 } as const
-      return this.#save({ ...empty, id, timeoutMs, producer: this.#parts.newProducer(), epoch: 0 })
+      return this.#save({ ...empty, id, timeoutMs, startedBy, producer: this.#parts.newProducer(), epoch: 0 })
     }
+    if (startedBy !== undefined && known.startedBy === startedBy) return known
     const isRenewal = request.producer >= 0
     if (isRenewal && !isSame(request, known)) {
       if (!isSame(request, known.previous) || known.state === 'open') refuse('fenced-producer')
       return known
     }
-    const next = { ...known, ...this.#raised(known), timeoutMs, previous: isRenewal ? refOf(known) : undefined }
+    const previous = isRenewal ? refOf(known) : undefined
+    const next = { ...known, ...this.#raised(known), timeoutMs, startedBy, previous }
     if (known.state !== 'open') return this.#save({ ...next, state: 'none', outcome: undefined })
     this.#decide(next, 'abort', { producer: known.producer, epoch: known.epoch + 1 })
     await this.#awaitMarkers(id)
