@@ -3,7 +3,7 @@ export class Pending {
   readonly #operations = new Set<Promise<unknown>>()
 
   /** Ignores the result and any failure. The same promise may be added many times. */
-  add(operation: Promise<unknown> | void): void {
+  add(operation: unknown): void {
     if (!(operation instanceof Promise) || this.#operations.has(operation)) return
     const remove = () => this.#operations.delete(operation)
     this.#operations.add(operation)

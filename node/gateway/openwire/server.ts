@@ -1,5 +1,16 @@
+/**
+ * An OpenWire server, which lets applications that use ActiveMQ's own JMS client connect to a peer.
+ *
+ * `connection.ts` greets the client and orders its commands, and `requests.ts` passes them to `../jms`, which has
+ * ActiveMQ's behaviour. `frames.ts`, `codec.ts` and `structures.ts` turn bytes into commands. See docs/activemq.md.
+ */
+import { GrapevineError } from '../../errors.ts'
 import type { Peer } from '../../types.ts'
-import type { AccessOptions } from '../access.ts'
+import { Access, type AccessOptions } from '../access.ts'
+import { brokerOf } from '../contract.ts'
+import { isLoopback } from '../http/guard.ts'
+import { Listener } from '../kit/listener.ts'
+import { Connection } from './connection.ts'
 
 export interface OpenWireOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
@@ -7,9 +18,44 @@ export interface OpenWireOptions extends Partial<AccessOptions> {
 }
 
 export interface OpenWireServer extends AsyncDisposable {
+  /** The address that the server listens on, as `HOST:PORT`. */
+  readonly address: string
+  /** The URL for clients: `tcp://HOST:PORT` or `ssl://HOST:PORT`. */
   readonly endpoint: string
+  /** Closes the server and all of its connections. The peer keeps running. */
+  close(): Promise<void>
 }
 
-export function serveOpenWire(_options: OpenWireOptions): Promise<OpenWireServer> {
-  throw new Error('SCAFFOLD')
+/**
+ * Starts an OpenWire server. A server on any address other than loopback needs both users and a certificate. Throws
+ * `InvalidOption` if either is missing, or if the users file or a TLS file is invalid. Throws `ListenFailed` if the
+ * address is in use.
+ */
+export async function serveOpenWire(options: OpenWireOptions): Promise<OpenWireServer> {
+  const { listener, close } = await openOpenWire(options)
+  const where = await listener.listen().catch(async (error) => {
+    await close()
+    throw error
+  })
+  const endpoint = where.endpoint.replace('openwires:', 'ssl:').replace('openwire:', 'tcp:')
+  return { address: where.address, endpoint, close, [Symbol.asyncDispose]: close }
+}
+
+/** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
+export async function openOpenWire(options: OpenWireOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
+  const { peer, listen = '127.0.0.1:61616', users, tls } = options
+  const broker = brokerOf(peer, 'openwire')
+  const access = await Access.open('OpenWire', { listen, users, tls }, broker)
+  if (access.certificate === undefined && !isLoopback(access.where.host)) {
+    const sentence = `OpenWire cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
+    access.close()
+    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+  }
+  const listener = new Listener({
+    protocol: 'openwire',
+    broker,
+    access,
+    converse: (connection) => new Connection({ connection, broker, logins: access.logins, brokerName: peer.id }),
+  })
+  return { listener, close: () => listener.close() }
 }

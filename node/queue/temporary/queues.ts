@@ -329,7 +329,10 @@ export class TemporaryQueues {
    */
   #yieldOrReclaim(queue: TemporaryQueue, value: string): void {
     const { registry, tell } = this.#options
-    if (value !== '') return queue.delete()
+    if (value !== '') {
+      queue.delete()
+      return
+    }
     const [id] = [...this.#byTarget].find(([, each]) => each === queue) ?? []
     registry
       .put(`${temporaryEntries}${queue.name}`, `${id} ${queue.about}`)
