@@ -1,7 +1,7 @@
 /** Finds, creates and deletes the queues behind one client's destinations. Calls reject with errors of the core. */
 import { z } from 'zod'
+import { defaultExchangeName } from '../../broker/destinations.ts'
 import type { Right, User } from '../../broker/permissions.ts'
-import { defaultExchangeName } from '../../broker/producer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Declaration, Rules } from '../../broker/queue-catalog.ts'
 import type { Scope } from '../../broker/scope.ts'

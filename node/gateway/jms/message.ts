@@ -1,12 +1,11 @@
 /** Converts between JMS messages and the records of the core. `message/jms.ts` has the headers of the JMS fields. */
 import { isUtf8 } from 'node:buffer'
-import type { Schedule } from '../../broker/producer.ts'
 import { limits } from '../../limits.ts'
 import { deadLetterHeaders } from '../../message/headers.ts'
 import { jmsHeadersOf, jmsPartsIn, untypedJmsHeadersOf } from '../../message/jms.ts'
 import { type Content, packContent, unpackContent } from '../../message/overflow.ts'
 import type { Property } from '../../message/properties.ts'
-import type { Headers } from '../../types.ts'
+import type { Headers, Schedule } from '../../types.ts'
 import { nameOf } from '../../wire/namespace.ts'
 import { subjectHeaders } from '../../wire/subject.ts'
 import { type Destination, destinationOf } from './destination.ts'

@@ -1,5 +1,6 @@
 /** Sends one client's messages in order, and tells the caller when each message is stored. */
-import type { Envelope, Producer } from '../../broker/producer.ts'
+import type { Envelope } from '../../broker/envelope.ts'
+import type { Producer } from '../../broker/producer.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { limits } from '../../limits.ts'
 import { type Destination, isTopic, partsOf } from './destination.ts'
