@@ -38,6 +38,8 @@ export const workloadKinds = [
   'log',
   'names',
   'gateways',
+  'selectors',
+  'commits',
   'kafka',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
