@@ -21,6 +21,7 @@ import { schedule } from './command/schedule.ts'
 import { addSim } from './command/sim.ts'
 import { addStatus } from './command/status.ts'
 import { addSub } from './command/sub.ts'
+import { subject } from './command/subject.ts'
 import { addTop } from './command/top.ts'
 import { topic } from './command/topic.ts'
 import { transaction } from './command/transaction.ts'
@@ -48,6 +49,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   'Consumer groups': [addConsume, group],
   Queues: [queue, schedule],
   Exchanges: [exchange],
+  Subjects: [subject],
   Logs: [log, transaction],
   Users: [user],
   Namespaces: [namespace],

@@ -20,6 +20,8 @@ import type {
   QueueOptions,
   QueueRules,
   RequestOptions,
+  Subjects,
+  SubjectsOptions,
   Topic,
   TopicName,
   TopicOptions,
@@ -67,6 +69,10 @@ export class NamespaceView implements Namespace {
         return { type, ...(alternate !== undefined && { alternate: plain(alternate) }) }
       },
     })
+  }
+
+  subjects<T = unknown>(options: SubjectsOptions<CodecName> = {}): Subjects<T> {
+    return this.#peer.subjects<T>({ ...options, namespace: this.name })
   }
 
   log<T = unknown>(name: string, options?: LogOptions<CodecName>): Log<T> {

@@ -21,6 +21,7 @@ import { NamespaceView } from './namespace.ts'
 import { PeerEvents } from './peer-events.ts'
 import type { Bindings } from './queue/queue.ts'
 import type { TemporaryQueues } from './queue/temporary/queues.ts'
+import { PublicSubjects } from './subject/public-subjects.ts'
 import { codecOf } from './topic/codec.ts'
 import type { SubscriptionSummary } from './topic/cursor-overview.ts'
 import type {
@@ -53,6 +54,8 @@ import type {
   RequestOptions,
   Schedules,
   Shortfall,
+  Subjects,
+  SubjectsOptions,
   Topic,
   TopicName,
   TopicOptions,
@@ -145,6 +148,10 @@ class RunningPeer implements Peer {
 
   exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {
     return this.#running.routing.exchange<T>(name, options)
+  }
+
+  subjects<T = unknown>(options: SubjectsOptions<CodecName> = {}): Subjects<T> {
+    return new PublicSubjects<T>(options, (namespace) => this.#running.broker.subjectsIn(namespace))
   }
 
   namespace(name: string): Namespace {

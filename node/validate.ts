@@ -84,6 +84,10 @@ const names = {
   drain: ['timeoutMs'],
   mesh: ['timeoutMs'],
   nack: ['delayMs'],
+  subjects: ['codec', 'namespace'],
+  publishSubject: ['headers', 'retain', 'expiresMs'],
+  subscribeSubjects: ['name', 'where', 'retained', 'signal'],
+  bindSubjects: ['where'],
 }
 
 const internalNames: Partial<Record<keyof typeof names, string[]>> = {

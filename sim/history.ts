@@ -13,7 +13,6 @@ import { KafkaHistory } from './kafka/history.ts'
 import { LogHistory } from './log-history.ts'
 import { NameHistory } from './name-history.ts'
 import { RequestHistory } from './request-history.ts'
-import { WorkHistory } from './work/history.ts'
 
 export type Outcome =
   /** `publish` resolved. */
@@ -131,7 +130,6 @@ export class History {
   readonly logs: LogHistory
   readonly logNames: NameHistory
   readonly gateways: GatewayHistory
-  readonly work = new WorkHistory()
   readonly kafka: KafkaHistory
   readonly names = new Map<PeerId, string>()
   confirmed = 0

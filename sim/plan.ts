@@ -38,8 +38,6 @@ export const workloadKinds = [
   'log',
   'names',
   'gateways',
-  'selectors',
-  'commits',
   'kafka',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]

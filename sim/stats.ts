@@ -50,8 +50,7 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
         delays.push(at - publication.at)
     }
   }
-  const { orders } = history.work
-  const messages = [...history.gateways.messages, ...orders.map((order) => ({ ...order, deaths: [] }))]
+  const { messages } = history.gateways
   const { records, scans } = history.kafka
   const first = copies.histogram.reduce((sum, count) => sum + count, 0)
   return {

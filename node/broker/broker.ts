@@ -24,6 +24,7 @@ import type { PeerEvent, ServedProtocol, TopicName } from '../types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../wire/namespace.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoints } from './endpoints.ts'
+import { LocalSubjects } from './local-subjects.ts'
 import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
@@ -95,6 +96,11 @@ export class Broker {
     return this.#parts.connections.count(namespace).then((count) => {
       if (count > maxConnections) throw new Guard(anybody, namespace).refusal('quota', 'namespace', namespace)
     })
+  }
+
+  /** Returns the backend of `peer.subjects()`. */
+  subjectsIn(namespace: string): LocalSubjects {
+    return new LocalSubjects(this, this.#parts, namespace)
   }
 
   /** Publishes one message to a subject for the peer itself, as for a will. Rejects with `ConfirmTimeout`. */

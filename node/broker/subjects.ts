@@ -53,6 +53,13 @@ export class ScopeSubjects {
   /** A filter can match subjects that the permission's pattern does not, so each message is checked too. */
   readonly #mayRead = (name: string): boolean => this.#guard.may('read', name)
 
+  /** Makes this peer store the namespace's sessions and messages, so that it has them before a client moves here. */
+  prepare(): void {
+    const space = this.#space
+    // A failure is ignored, because the first client tries again.
+    void Promise.allSettled([space.sessions(), space.readers('open')])
+  }
+
   requireReadable(filter: string): void {
     if (!isSubjectFilter(filter)) throw this.#guard.refusal('invalid-name', 'subject', filter)
     this.#guard.require('read', 'subject', filter)

@@ -13,6 +13,7 @@ import { checkTransactionalId, PublicProducer } from '../log/transaction/produce
 import { NamespaceView } from '../namespace.ts'
 import { checkRequestOptions } from '../queue/requests.ts'
 import { checkQueueOptions } from '../queue/settings.ts'
+import { PublicSubjects } from '../subject/public-subjects.ts'
 import { codecOf } from '../topic/codec.ts'
 import { patternIn } from '../topic/pattern.ts'
 import type {
@@ -45,6 +46,8 @@ import type {
   RequestOptions,
   Schedules,
   Shortfall,
+  Subjects,
+  SubjectsOptions,
   Topic,
   TopicOptions,
   TopicStatus,
@@ -66,6 +69,7 @@ import { remoteProducerParts } from './producer.ts'
 import { RemoteQueue } from './queue.ts'
 import { RemoteSender } from './sender.ts'
 import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
+import { remoteSubjects } from './subjects.ts'
 import { publishing, RemoteTopic } from './topic.ts'
 import { remoteUsers } from './users.ts'
 
@@ -142,6 +146,10 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
 
   exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {
     return remoteExchange<T>(this, name, options)
+  }
+
+  subjects<T = unknown>(options: SubjectsOptions<CodecName> = {}): Subjects<T> {
+    return new PublicSubjects<T>(options, (namespace) => remoteSubjects(this, namespace))
   }
 
   namespace(name: string): Namespace {

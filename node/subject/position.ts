@@ -10,7 +10,7 @@ export type Position = Readonly<Record<string, number>>
 
 /** Exceeds `limits.batchRecordsMax`. Stored positions depend on this number, so it must never change. */
 const placesPerBatch = 32_768
-/** A position keeps this many of the newest feeds even if their records are gone here, since other peers clean later. */
+/** A position keeps this many of the newest feeds even if their records are gone here. Other peers may have them. */
 const recentFeeds = 32
 
 export function placeOf(seq: number, at: number): number {

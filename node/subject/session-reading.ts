@@ -99,7 +99,7 @@ export class SessionReading {
     return (offset === undefined ? undefined : await messageAt(this.#readers.log, offset, false)) ?? 'gone'
   }
 
-  /** Notes that the client is about to publish a message with this deduplication id. Save the session before it does. */
+  /** Notes that the client will publish a message with this deduplication id. Save the session before that. */
   beginPublish(id: string): void {
     this.#pending ??= new Map()
     if (!this.#pending.has(id)) this.#pending.set(id, this.#readers.position)

@@ -51,6 +51,15 @@ export class Sessions {
     }
   }
 
+  /** Ends a session and its connection. Resolves with false if there is no session with this key. */
+  async delete(namespace: string, key: string): Promise<boolean> {
+    await this.table.barrier.pass()
+    if (!this.table.rows.has(key)) return false
+    const session = await this.claim(namespace, key, { takesOver: true, onLost() {} })
+    await session?.release()
+    return true
+  }
+
   isBusy(key: string): boolean {
     return this.owned.has(key) || this.#claiming.has(key)
   }

@@ -31,6 +31,7 @@ export class Subjects {
   readonly #parts: SubjectParts
   readonly #byId = new Map<string, Space>()
   readonly #byNamespace = new Map<string, Space>()
+  readonly #closeListeners = new Set<() => void>()
   #bindings: SubjectBindings | undefined
   #meeting: Promise<void> | undefined
   #hasMet = false
@@ -74,9 +75,9 @@ export class Subjects {
 
   /** Throws `QueueFull` if this peer already reads too many namespaces. */
   space(namespace: string): Space {
+    if (this.#isClosed) throw closedError()
     const known = this.#byNamespace.get(namespace)
     if (known !== undefined) return known
-    if (this.#isClosed) throw closedError()
     if (this.#byNamespace.size >= limits.subjectNamespacesMax) {
       const sentence = `this peer has subjects in ${limits.subjectNamespacesMax} namespaces: use another peer`
       throw new GrapevineError('QueueFull', sentence, { limitBytes: 0 })
@@ -104,7 +105,23 @@ export class Subjects {
     this.#bindings?.onChange(name)
   }
 
-  close(): void {
+  /** Calls `act` when the peer closes. Returns a function that removes the listener. */
+  onClose(act: () => void): () => void {
+    this.#closeListeners.add(act)
+    return () => void this.#closeListeners.delete(act)
+  }
+
+  /** Releases the sessions first, so that their progress is saved. */
+  async close(): Promise<void> {
+    const owned = [...this.#byId.values()].flatMap((space) => [...(space.openSessions?.owned.values() ?? [])])
+    const released = Promise.all(owned.map((session) => session.release()))
+    for (const act of this.#closeListeners) act()
+    if (owned.length > 0) {
+      const late = Promise.withResolvers<void>()
+      const timer = this.#parts.clock.after(limits.subjectAskMs, late.resolve)
+      await Promise.race([released, late.promise])
+      timer.cancel()
+    }
     this.#isClosed = true
     for (const space of this.#byId.values()) space.close()
   }

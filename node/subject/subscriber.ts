@@ -31,7 +31,7 @@ export interface Progress {
   readonly resumedAt: number
 }
 
-/** The deduplication ids of the newest messages. Retries have their own list, since their originals can be very late. */
+/** The deduplication ids of the newest messages. Retries have their own list, as their originals can be late. */
 export interface Seen {
   readonly ids: string[]
   readonly retries: string[]

@@ -8,6 +8,7 @@ import type { Log, LogOptions, LogSummary } from './log.ts'
 import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
 import type { FriendStatus, MeshPeer, PeerEvent, PeerStatus, RecordSight, TopicStatus } from './status.ts'
+import type { Subjects, SubjectsOptions } from './subject.ts'
 import type { RequestOptions, Topic, TopicOptions } from './topic.ts'
 import type { Producer, ProducerOptions, TransactionSummary } from './transaction.ts'
 import type { Users } from './users.ts'
@@ -30,6 +31,7 @@ export interface Namespace
     | 'queues'
     | 'exchange'
     | 'exchanges'
+    | 'subjects'
     | 'log'
     | 'logs'
     | 'producer'
@@ -146,6 +148,10 @@ export interface Peer extends AsyncDisposable {
    * exchange does not exist and you pass no `type`. Also rejects with `InvalidOption` or `InvalidTopic`.
    */
   exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>>
+  /** Gives access to subjects, which are also the topics of MQTT, JMS and STOMP clients. Throws `InvalidOption`. */
+  subjects(options: SubjectsOptions<'bytes'> & { codec: 'bytes' }): Subjects<Uint8Array>
+  subjects(options: SubjectsOptions<'text'> & { codec: 'text' }): Subjects<string>
+  subjects<T = unknown>(options?: SubjectsOptions<CodecName>): Subjects<T>
   /** Lists all exchanges with their bindings, sorted by name. */
   exchanges(): Promise<ExchangeSummary[]>
   /**

@@ -31,6 +31,8 @@ import type {
   RequestOptions,
   Shortfall,
   StartPosition,
+  Subjects,
+  SubjectsOptions,
   Topic,
   TopicOptions,
   TopicStatus,
@@ -45,6 +47,7 @@ import {
   logProxy,
   producerProxy,
   queueProxy,
+  subjectsProxy,
   subscriptionProxy,
   tableProxy,
 } from './proxy.ts'
@@ -249,6 +252,11 @@ export class SimulatedPeer implements Peer {
     const asking = this.#asking()
     return exchangeProxy(asking, await asking(() => this.#host.peer.exchange<T>(name, options)))
   }
+
+  readonly subjects: Peer['subjects'] = <T>(options?: SubjectsOptions<CodecName>): Subjects<T> =>
+    this.#following(() =>
+      subjectsProxy(this.#asking(), (act) => this.#within(act), this.#within(() => this.#host.peer.subjects<T>(options))),
+    )
 
   exchanges(): Promise<ExchangeSummary[]> {
     return this.#ask((peer) => peer.exchanges())

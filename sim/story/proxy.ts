@@ -2,7 +2,7 @@
  * Proxies for objects that live in a simulated process. Each call runs inside that process, and rejects if the process
  * dies before the call completes.
  */
-import type { Exchange, Group, Log, LogGroup, Producer, Queue, Subscription, Table } from '../../node/index.ts'
+import type { Exchange, Group, Log, LogGroup, Producer, Queue, Subjects, Subscription, Table } from '../../node/index.ts'
 
 export type CallInside = <R>(act: () => Promise<R>) => Promise<R>
 
@@ -68,6 +68,27 @@ export function exchangeProxy<T>(ask: CallInside, inside: Exchange<T>): Exchange
     unbind: (exchange, options) => ask(() => inside.unbind(exchange, options)),
     configure: (change) => ask(() => inside.configure(change)),
     delete: () => ask(() => inside.delete()),
+  }
+}
+
+/** `within` runs a synchronous call inside the process. */
+export function subjectsProxy<T>(ask: CallInside, within: <R>(act: () => R) => R, inside: Subjects<T>): Subjects<T> {
+  return {
+    publish: (...given) => ask(() => inside.publish(...given)),
+    subscribe: (...given) => {
+      const subscription = within(() => inside.subscribe(...given))
+      const ready = ask(() => subscription.ready)
+      ready.catch(() => undefined)
+      const close = () => ask(() => subscription.close())
+      return { ready, close, ...iterableProxy(ask, subscription), [Symbol.asyncDispose]: close }
+    },
+    retained: (...given) => ask(() => inside.retained(...given)),
+    clearRetained: (subject) => ask(() => inside.clearRetained(subject)),
+    subscribers: () => ask(() => inside.subscribers()),
+    deleteSubscriber: (name) => ask(() => inside.deleteSubscriber(name)),
+    bind: (...given) => ask(() => inside.bind(...given)),
+    unbind: (...given) => ask(() => inside.unbind(...given)),
+    bindings: () => ask(() => inside.bindings()),
   }
 }
 

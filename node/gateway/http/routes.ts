@@ -26,6 +26,7 @@ import { requestRoute, serveRespond } from './respond.ts'
 import { type Route, route } from './route.ts'
 import { sendRoutes } from './send.ts'
 import { type Sessions, sessionRoutes } from './session.ts'
+import { serveSubjects, subjectRoutes } from './subject.ts'
 import { serveSubscribe } from './subscribe.ts'
 import { subscriptionsRoute } from './subscriptions.ts'
 import { topicRoutes } from './topic.ts'
@@ -79,6 +80,7 @@ export function routesOf(broker: ApiBroker, sessions: Sessions, history: History
     ...groupRoutes(broker),
     ...queueRoutes(broker, served),
     ...exchangeRoutes(broker),
+    ...subjectRoutes(broker),
     ...logRoutes(broker),
     logRecordsRoute(broker),
     ...transactionRoutes(broker),
@@ -120,6 +122,11 @@ export const socketRoutes: SocketRoute[] = [
     summary:
       'Consumes as a member of a group, or from a queue. Send `taken` before you process a record, because a delivery counts as an attempt only if the record was taken. If a client never sends `taken`, its deliveries count unless it still answers pings.',
     serve: serveConsume,
+  },
+  {
+    path: '/v1/subject/subscribe',
+    summary: 'Delivers the messages of the subjects that match a filter.',
+    serve: serveSubjects,
   },
   { path: '/v1/log/appends', summary: 'Appends a stream of records to logs.', serve: serveAppend },
   {

@@ -1,0 +1,128 @@
+/** Implements the public API for subjects on an embedded peer. It uses a scope, as a gateway does. */
+import { closedError } from '../errors.ts'
+import { checkWhere } from '../message/where.ts'
+import type { SubjectBackend, SubscribeRequest } from '../subject/public-subjects.ts'
+import type { OpenSubscription, SubscriptionEvents } from '../subject/public-subscription.ts'
+import { expiryOf } from '../subject/session-table.ts'
+import type {
+  PeerId,
+  SubjectBinding,
+  SubjectPublishOptions,
+  SubjectSubscriber,
+  SubjectValue,
+  TopicName,
+} from '../types.ts'
+import type { Broker } from './broker.ts'
+import { copyOf, NamedSubscriber, ownPrefix } from './named-subscriber.ts'
+import type { BrokerParts } from './parts.ts'
+import { anybody } from './permissions.ts'
+import type { Scope } from './scope.ts'
+import type { SubjectMessage } from './subjects.ts'
+
+const nothing = (): Promise<void> => Promise.resolve()
+
+export class LocalSubjects implements SubjectBackend {
+  readonly #broker: Broker
+  readonly #parts: BrokerParts
+  readonly #scope: Scope
+
+  constructor(broker: Broker, parts: BrokerParts, namespace: string) {
+    this.#broker = broker
+    this.#parts = parts
+    this.#scope = broker.enter(anybody, namespace)
+  }
+
+  publish(
+    name: string,
+    value: Uint8Array,
+    { headers = {}, retain, expiresMs }: SubjectPublishOptions = {},
+  ): Promise<void> {
+    return this.#broker.publishToSubject(
+      this.#scope.namespace,
+      { subject: { name, retain }, headers, expiresMs },
+      value,
+    )
+  }
+
+  open(request: SubscribeRequest, events: SubscriptionEvents): OpenSubscription {
+    let open: OpenSubscription | undefined
+    const unwatch = this.#parts.subjects.onClose(() => events.onFailed(closedError()))
+    const opening =
+      request.name === undefined
+        ? this.#subscribe(request, events)
+        : NamedSubscriber.open(this.#scope.subjects, { ...request, name: request.name }, events)
+    const opened = opening.then((each) => {
+      open = each
+      events.onReady()
+      each.resume()
+    }, events.onFailed)
+    return { resume: () => open?.resume(), close: () => opened.then(() => open?.close()).finally(unwatch) }
+  }
+
+  async retained(filter: string, max: number): Promise<SubjectValue<Uint8Array>[]> {
+    const values: SubjectValue<Uint8Array>[] = []
+    for await (const message of this.#scope.subjects.retained(filter)) if (values.push(copyOf(message)) === max) break
+    return values
+  }
+
+  async subscribers(): Promise<SubjectSubscriber[]> {
+    const { table } = await this.#parts.subjects.space(this.#scope.namespace).sessions()
+    await table.barrier.pass()
+    const subscribers = [...table.rows.values()].flatMap(({ key, session }): SubjectSubscriber[] => {
+      if (session === undefined || session.expiresMs === 0) return []
+      const { filters = [], queues = [], held = [], owner } = session
+      const expiresAt = expiryOf(session)
+      return [
+        {
+          name: key.startsWith(ownPrefix) ? key.slice(ownPrefix.length) : key,
+          filters: [...filters.map(({ filter }) => filter), ...queues.map((queue) => this.#queueNameOf(queue))],
+          peer: owner?.peer as PeerId | undefined,
+          inFlight: held.length,
+          expiresAt: Number.isFinite(expiresAt) ? expiresAt : undefined,
+        },
+      ]
+    })
+    return subscribers.sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  async deleteSubscriber(name: string): Promise<boolean> {
+    const sessions = await this.#parts.subjects.space(this.#scope.namespace).sessions()
+    return sessions.delete(this.#scope.namespace, name.includes('/') ? name : `${ownPrefix}${name}`)
+  }
+
+  async change(change: 'bind' | 'unbind', { queue, filter, where }: SubjectBinding): Promise<void> {
+    const { subjects, queues } = this.#parts
+    const stored = this.#scope.subjects.storedNameOf(queue)
+    await queues.rules.catalog.refresh()
+    if (change === 'bind' && !queues.rules.catalog.has(stored)) await queues.openWithCurrentSettings(stored)
+    await subjects.bindings.change(change, this.#scope.namespace, stored, { filter, selector: checkWhere(where) })
+  }
+
+  async bindings(): Promise<SubjectBinding[]> {
+    await this.#parts.queues.rules.catalog.refresh()
+    return this.#parts.subjects.bindings
+      .list()
+      .filter(({ namespace }) => namespace === this.#scope.namespace)
+      .map(({ queue, filter, selector }) => ({ queue: this.#queueNameOf(queue), filter, where: selector }))
+      .sort((a, b) => (`${a.queue} ${a.filter}` < `${b.queue} ${b.filter}` ? -1 : 1))
+  }
+
+  #queueNameOf(stored: string): string {
+    return this.#parts.queues.rules.catalog.nameOf(stored as TopicName)
+  }
+
+  async #subscribe(
+    { filter, where, retained }: SubscribeRequest,
+    events: SubscriptionEvents,
+  ): Promise<OpenSubscription> {
+    const onMessage = (message: SubjectMessage) =>
+      events.onMessage({ ...copyOf(message), isRetained: message.isRetained, ack: nothing })
+    const filters = [{ filter, selector: checkWhere(where) }]
+    const { resume, close } = await this.#scope.subjects.subscribe(
+      filters,
+      { hasRoom: events.hasRoom, onMessage },
+      { retained },
+    )
+    return { resume, close: async () => close() }
+  }
+}
