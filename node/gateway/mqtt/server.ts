@@ -1,5 +1,21 @@
+/**
+ * An MQTT server for versions 3.1, 3.1.1 and 5, over TCP and WebSocket on one port. Its topics are the core's subjects.
+ *
+ * `connection.ts` orders the packets of a connection, and `client.ts` executes them. `publisher.ts` has the messages
+ * from a client, and `deliveries.ts` the messages to it. See docs/mqtt.md.
+ */
+import { anybody } from '../../broker/permissions.ts'
+import { GrapevineError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
-import type { AccessOptions } from '../access.ts'
+import { defaultNamespace } from '../../wire/namespace.ts'
+import { Access, type AccessOptions } from '../access.ts'
+import { brokerOf } from '../contract.ts'
+import { isLoopback } from '../http/guard.ts'
+import { atMost } from '../kit/at-most.ts'
+import { Listener } from '../kit/listener.ts'
+import { OptionalWebSocket } from '../kit/websocket.ts'
+import { Connection } from './connection.ts'
 
 export interface MqttOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
@@ -7,9 +23,51 @@ export interface MqttOptions extends Partial<AccessOptions> {
 }
 
 export interface MqttServer extends AsyncDisposable {
+  /** The address that the server listens on, as `HOST:PORT`. */
+  readonly address: string
+  /** The URL for clients: `mqtt://HOST:PORT` or `mqtts://HOST:PORT`. The same port accepts WebSocket clients. */
   readonly endpoint: string
+  /** Closes the server and all of its connections. The peer keeps running. */
+  close(): Promise<void>
 }
 
-export function serveMqtt(_options: MqttOptions): Promise<MqttServer> {
-  throw new Error('SCAFFOLD')
+/**
+ * Starts an MQTT server. A server on any address other than loopback needs both users and a certificate. Throws
+ * `InvalidOption` if either is missing, or if the users file or a TLS file is invalid. Throws `ListenFailed` if the
+ * address is in use.
+ */
+export async function serveMqtt(options: MqttOptions): Promise<MqttServer> {
+  const { listener, close } = await openMqtt(options)
+  const where = await listener.listen().catch(async (error) => {
+    await close()
+    throw error
+  })
+  return { ...where, close, [Symbol.asyncDispose]: close }
+}
+
+/** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
+export async function openMqtt(options: MqttOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
+  const { peer, listen = '127.0.0.1:1883', users, tls } = options
+  const broker = brokerOf(peer, 'mqtt')
+  const access = await Access.open('MQTT', { listen, users, tls }, broker)
+  if (access.certificate === undefined && !isLoopback(access.where.host)) {
+    const sentence = `MQTT cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
+    access.close()
+    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+  }
+  broker.enter(anybody, defaultNamespace).subjects.prepare()
+  const parts = { broker, logins: access.logins, releasing: new Set<Promise<void>>() }
+  const subprotocols = ['mqtt', 'mqttv3.1']
+  const listener = new Listener({
+    protocol: 'mqtt',
+    broker,
+    access,
+    wrap: (stream) => new OptionalWebSocket(stream, { subprotocols, access }),
+    converse: (client) => new Connection(client, parts),
+  })
+  const close = async () => {
+    await listener.close()
+    await atMost(broker.clock, limits.subjectAskMs, Promise.all(parts.releasing))
+  }
+  return { listener, close }
 }

@@ -1,0 +1,234 @@
+/** An MQTT connection. It executes the client's packets one at a time and in order, and ends the client's session. */
+import type { IConnectPacket, IDisconnectPacket, IPublishPacket, Packet } from 'mqtt-packet'
+import type { Broker } from '../../broker/broker.ts'
+import { BrokerError } from '../../broker/errors.ts'
+import type { SubjectSink } from '../../broker/subjects.ts'
+import { limits } from '../../limits.ts'
+import { defaultNamespace } from '../../wire/namespace.ts'
+import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import type { Logins } from '../kit/login.ts'
+import { MqttClient } from './client.ts'
+import { MqttError, reasonOf, reasons, returnCodeOf } from './errors.ts'
+import {
+  checkConnect,
+  clientIdOf,
+  clientLimitsOf,
+  connackOf,
+  expiresMsOf,
+  logIn,
+  sessionOptionsOf,
+} from './handshake.ts'
+import { PacketReader } from './reader.ts'
+import { PacketWriter } from './writer.ts'
+
+export interface ServerParts {
+  broker: Broker
+  logins: Logins
+  /** The sessions that are being released. The server waits for them when it closes, so that their wills are sent. */
+  releasing: Set<Promise<void>>
+}
+
+/** A packet that waits for its turn, or the error that follows the last valid packet. */
+type Input = { packet: Packet; bytes: Buffer } | { error: unknown }
+
+const versionNames: Readonly<Record<number, string>> = { 3: '3.1', 4: '3.1.1', 5: '5' }
+/** The approximate memory that a decoded packet takes in addition to its bytes. */
+const packetBytes = 400
+
+export class Connection implements Conversation {
+  readonly #client: ClientConnection
+  readonly #parts: ServerParts
+  readonly #reader: PacketReader
+  readonly #writer: PacketWriter
+  #inputs: Input[] = []
+  #inputBytes = 0
+  #mqtt: MqttClient | undefined
+  #namespace = defaultNamespace
+  #clientId = ''
+  /** Resolves when the packet that has to wait is executed. Undefined while no packet has to wait. */
+  #working: Promise<void> | undefined
+  #isReading = true
+  /** True once further packets are ignored. A client that only closes its socket still has its packets executed. */
+  #isFailed = false
+  #isEnding = false
+
+  constructor(client: ClientConnection, parts: ServerParts) {
+    this.#client = client
+    this.#parts = parts
+    this.#reader = new PacketReader(client.budget)
+    this.#writer = new PacketWriter(client.outbox)
+  }
+
+  describe(): ConversationStatus {
+    const protocol = `MQTT ${versionNames[this.#writer.version]}`
+    const client = { client_id: this.#clientId.slice(0, limits.servedNameCharsMax) }
+    return { protocol, namespace: this.#namespace, channels: 0, client }
+  }
+
+  onData(chunk: Buffer): void {
+    if (!this.#isReading) return
+    const waiting = this.#inputs.length
+    try {
+      this.#reader.read(chunk, (packet, bytes) => this.#inputs.push({ packet, bytes }))
+    } catch (error) {
+      this.#isReading = false
+      this.#inputs.push({ error })
+    }
+    this.#writer.version = this.#reader.version || this.#writer.version
+    if (this.#working === undefined) this.#work()
+    else this.#hold(chunk.length + packetBytes * (this.#inputs.length - waiting))
+  }
+
+  onRoom(): void {
+    this.#mqtt?.deliveries.resume()
+  }
+
+  onBlocked(): void {}
+
+  onForced(reason: string): void {
+    this.#fail(new MqttError('administrative', reason))
+  }
+
+  onClosed(): void {
+    this.#isReading = false
+    this.#end()
+  }
+
+  renew(now: number): void {
+    this.#mqtt?.deliveries.renew(now)
+  }
+
+  /** Executes packets until none is left, or until a packet has to wait. */
+  #work(): void {
+    const inputs = this.#inputs
+    let done = 0
+    let waiting: Promise<void> | undefined
+    const following = () =>
+      inputs.slice(done).flatMap((each) => ('packet' in each && each.packet.cmd === 'publish' ? [each.packet] : []))
+    try {
+      while (done < inputs.length && waiting === undefined && !this.#isFailed)
+        waiting = this.#execute(inputs[done++] as Input, following) ?? undefined
+    } catch (error) {
+      this.#fail(error)
+    }
+    this.#inputs = this.#isFailed ? [] : inputs.slice(done)
+    this.#mqtt?.publisher.flush()
+    this.#working = waiting?.catch(this.#fail).then(() => this.#work())
+    const left = this.#inputs.reduce((sum, each) => sum + packetBytes + ('bytes' in each ? each.bytes.length : 0), 0)
+    this.#hold(left - this.#inputBytes)
+  }
+
+  #hold(bytes: number): void {
+    if (bytes === 0) return
+    this.#inputBytes += bytes
+    this.#client.budget.hold(bytes)
+  }
+
+  #execute(input: Input, following: () => IPublishPacket[]): void | Promise<void> {
+    if ('error' in input) throw input.error
+    const { packet, bytes } = input
+    if (this.#mqtt === undefined) return this.#connect(packet as IConnectPacket)
+    this.#client.served.did(packet.cmd)
+    if (packet.cmd === 'disconnect') return this.#disconnect(this.#mqtt, packet)
+    return this.#mqtt.onPacket(packet, bytes, following)
+  }
+
+  async #connect(packet: IConnectPacket): Promise<void> {
+    const { broker, logins } = this.#parts
+    const client = this.#client
+    checkConnect(packet)
+    const options = sessionOptionsOf(packet)
+    const { login, namespace } = await logIn(packet, client, logins)
+    const clientId = clientIdOf(packet, broker)
+    this.#namespace = namespace
+    this.#clientId = clientId
+    const scope = broker.enter(login.user, namespace)
+    client.served.identify(`mqtt/${versionNames[this.#writer.version]}`, logins.isOpen ? undefined : login.user.name)
+    // The kit closes a connection that is silent for two intervals, and MQTT allows one and a half keep-alive periods.
+    client.open(login, packet.keepalive ? { ms: packet.keepalive * 750, send: sendNothing } : undefined)
+    await broker.checkConnectionQuota(namespace)
+    const { sink, onLost } = this.#callbacks()
+    const claimed = await scope.subjects
+      .session(`mqtt/${clientId}`, sink, { ...options, takesOver: true, onLost })
+      .catch(unavailable)
+    if (claimed === undefined) throw new MqttError('unavailable', 'the client id is in use')
+    const mqtt = new MqttClient(
+      { ...claimed, client, writer: this.#writer, scope, clientId, fail: this.#fail },
+      clientLimitsOf(packet),
+    )
+    this.#mqtt = mqtt
+    if (this.#isEnding) mqtt.stop()
+    if (this.#isFailed) return
+    client.served.holds(() => this.#mqtt?.deliveries.count ?? 0)
+    client.served.did('connect')
+    this.#writer.packet(connackOf(packet, clientId, claimed.session.resumed !== undefined))
+    if (!this.#isEnding) await mqtt.start()
+  }
+
+  #callbacks(): { sink: SubjectSink; onLost(): void } {
+    return {
+      sink: {
+        hasRoom: () => this.#mqtt?.deliveries.hasRoom() ?? false,
+        onMessage: (message, matched) => this.#mqtt?.deliveries.onMessage(message, matched),
+      },
+      onLost: () => this.#fail(new MqttError('takenOver', 'another connection has taken over the client id')),
+    }
+  }
+
+  #disconnect({ link: { session } }: MqttClient, { reasonCode = 0, properties }: IDisconnectPacket): void {
+    const seconds = properties?.sessionExpiryInterval
+    if (seconds !== undefined && (Array.isArray(seconds) || (seconds > 0 && session.expiresMs === 0)))
+      throw new MqttError('protocolError', 'a session that ends with its connection cannot get an expiry interval')
+    if (seconds !== undefined) session.expiresMs = expiresMsOf(seconds)
+    if (reasonCode === reasons.success) session.will = undefined
+    this.#isFailed = true
+    this.#isReading = false
+    this.#client.end()
+    this.#end()
+  }
+
+  readonly #fail = (error: unknown): void => {
+    if (this.#isFailed) return
+    this.#isFailed = true
+    this.#isReading = false
+    const reasonCode = reasonOf(error)
+    const returnCode = returnCodeOf(reasonCode)
+    if (this.#mqtt !== undefined) {
+      if (this.#writer.version === 5) this.#writer.packet({ cmd: 'disconnect', reasonCode })
+    } else if (this.#writer.version === 5) {
+      const isForced = reasonCode === reasons.administrative || reasonCode === reasons.takenOver
+      this.#writer.packet({
+        cmd: 'connack',
+        sessionPresent: false,
+        reasonCode: isForced ? reasons.unavailable : reasonCode,
+      })
+    } else if (returnCode !== undefined) this.#writer.packet({ cmd: 'connack', sessionPresent: false, returnCode })
+    this.#client.end()
+    this.#end()
+  }
+
+  #end(): void {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    this.#mqtt?.stop()
+    const { releasing } = this.#parts
+    const released = this.#release().finally(() => releasing.delete(released))
+    releasing.add(released)
+  }
+
+  /** Releases the session after the client's last packets, so that its will follows its messages. */
+  async #release(): Promise<void> {
+    // `#work` may be running right now, and sets `#working` only when it returns.
+    await Promise.resolve()
+    while (this.#working !== undefined) await this.#working
+    if (this.#mqtt?.link.session.will !== undefined) await this.#mqtt.publisher.idle()
+    await this.#mqtt?.link.session.release()
+  }
+}
+
+function sendNothing(): void {}
+
+function unavailable(error: unknown): never {
+  if (error instanceof BrokerError || reasonOf(error) === reasons.quota) throw error
+  throw new MqttError('unavailable', 'the session could not be read or stored')
+}

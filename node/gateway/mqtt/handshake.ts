@@ -1,0 +1,105 @@
+/** Handles `CONNECT`: checks the packet, logs the client in, and claims its session. */
+import type { IConnackPacket, IConnectPacket } from 'mqtt-packet'
+import type { Broker } from '../../broker/broker.ts'
+import type { Will } from '../../broker/subjects.ts'
+import { limits } from '../../limits.ts'
+import { packContent } from '../../message/overflow.ts'
+import { defaultNamespace } from '../../wire/namespace.ts'
+import type { ClientConnection } from '../kit/connection.ts'
+import type { Login, Logins } from '../kit/login.ts'
+import type { ClientLimits } from './deliveries.ts'
+import { MqttError } from './errors.ts'
+import { checkProperties, headersOf } from './properties.ts'
+
+const neverExpires = 0xffff_ffff
+
+export function expiresMsOf(seconds: number): number {
+  return seconds === neverExpires ? Number.POSITIVE_INFINITY : seconds * 1_000
+}
+
+/** Throws `MqttError`. */
+export function checkConnect({ protocolId, protocolVersion, clientId, clean, properties, will }: IConnectPacket): void {
+  if ((protocolId === 'MQIsdp') !== (protocolVersion === 3))
+    throw new MqttError('unsupportedVersion', 'the name of the protocol does not match its level')
+  checkProperties(properties)
+  if (properties?.receiveMaximum === 0 || properties?.maximumPacketSize === 0 || (will?.qos ?? 0) > 2)
+    throw new MqttError('protocolError', 'a limit is 0, or the will has an invalid QoS')
+  if (properties?.authenticationMethod !== undefined)
+    throw new MqttError('badAuthenticationMethod', 'enhanced authentication is not supported')
+  const needsId = protocolVersion === 3 || (protocolVersion === 4 && !clean)
+  if ((clientId === '' && needsId) || Buffer.byteLength(clientId) > limits.mqttClientIdBytesMax)
+    throw new MqttError('invalidClientId', 'the client id is missing or too long')
+}
+
+/** As in RabbitMQ, the user name `NAMESPACE:NAME` chooses a namespace. Rejects with `MqttError`. */
+export async function logIn(
+  { username = '', password }: IConnectPacket,
+  { ends }: ClientConnection,
+  logins: Logins,
+): Promise<{ login: Login; namespace: string }> {
+  const colon = logins.loginOf(username) === undefined ? username.lastIndexOf(':') : -1
+  const namespace = colon > 0 ? username.slice(0, colon) : defaultNamespace
+  const name = username.slice(colon + 1)
+  const credentials =
+    password === undefined && ends.certifiedName !== undefined
+      ? { name: ends.certifiedName, password: undefined }
+      : { name, password: password?.toString() ?? '' }
+  const login = await logins.logIn(credentials, ends.remoteHost)
+  if (login === undefined || !login.user.mayEnter(namespace))
+    throw new MqttError('notAuthorized', 'the user name or the password is wrong, or the user has no access')
+  return { login, namespace }
+}
+
+export function sessionOptionsOf(packet: IConnectPacket): {
+  resumes: boolean
+  expiresMs: number
+  will: Will | undefined
+} {
+  const { protocolVersion, clean, properties } = packet
+  const seconds = protocolVersion === 5 ? (properties?.sessionExpiryInterval ?? 0) : clean ? 0 : neverExpires
+  return { resumes: !clean, expiresMs: expiresMsOf(seconds), will: packet.will && willOf(packet.will) }
+}
+
+function willOf({ topic, payload, qos = 0, retain, properties }: NonNullable<IConnectPacket['will']>): Will {
+  if (/[+#]/.test(topic)) throw new MqttError('invalidTopic', 'the topic of the will has wildcards')
+  const { value, headers } = packContent({ value: Buffer.from(payload), headers: headersOf(properties) })
+  return {
+    subject: { name: topic, qos, retain },
+    headers: { ...headers },
+    expiresMs: properties?.messageExpiryInterval ? properties.messageExpiryInterval * 1_000 : undefined,
+    body: Buffer.from(value).toString('base64'),
+    delayMs: (properties?.willDelayInterval ?? 0) * 1_000,
+  }
+}
+
+export function clientLimitsOf({ protocolVersion, properties }: IConnectPacket): ClientLimits {
+  const most = protocolVersion === 5 ? limits.mqttInFlightMax : limits.mqtt3InFlightMax
+  return {
+    inFlightMax: Math.min(properties?.receiveMaximum ?? most, most),
+    packetBytesMax: properties?.maximumPacketSize ?? Number.POSITIVE_INFINITY,
+  }
+}
+
+export function clientIdOf({ clientId }: IConnectPacket, broker: Broker): string {
+  return clientId === '' ? `auto-${broker.randomId()}` : clientId
+}
+
+export function connackOf(
+  { clientId: given, protocolVersion }: IConnectPacket,
+  clientId: string,
+  isResumed: boolean,
+): IConnackPacket {
+  const properties = {
+    receiveMaximum: limits.mqttReceiveMax,
+    maximumPacketSize: limits.mqttPacketBytesMax,
+    topicAliasMaximum: limits.mqttAliasMax,
+    ...(given === '' && { assignedClientIdentifier: clientId }),
+  }
+  return {
+    cmd: 'connack',
+    sessionPresent: isResumed && protocolVersion !== 3,
+    returnCode: 0,
+    reasonCode: 0,
+    properties,
+  }
+}

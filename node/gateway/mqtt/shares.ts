@@ -1,0 +1,114 @@
+/**
+ * A shared subscription, `$share/GROUP/FILTER`, is a durable queue of that name, bound to the filter. The core deletes
+ * the queue when its last session has unsubscribed or ended.
+ */
+import { createHash } from 'node:crypto'
+import type { Consumer, Sink } from '../../broker/consumer.ts'
+import type { Qos } from '../../broker/subjects.ts'
+import { limits } from '../../limits.ts'
+import { subjectHeaders } from '../../wire/subject.ts'
+import type { Deliveries } from './deliveries.ts'
+import { MqttError } from './errors.ts'
+import type { Link, StoredState } from './state.ts'
+
+interface Share {
+  qos: Qos
+  tag: number
+  consumer: Consumer | undefined
+}
+
+const prefix = '$share/'
+
+export function isShared(topic: string): boolean {
+  return topic.startsWith(prefix)
+}
+
+export class Shares {
+  readonly #link: Link
+  readonly #deliveries: Deliveries
+  readonly #shares: Map<string, Share>
+  #isClosed = false
+
+  constructor(link: Link, deliveries: Deliveries, stored: StoredState['shares']) {
+    this.#link = link
+    this.#deliveries = deliveries
+    this.#shares = new Map(stored.map(({ topic, qos, tag }) => [topic, { qos, tag, consumer: undefined }]))
+  }
+
+  stored(): StoredState['shares'] {
+    return Array.from(this.#shares, ([topic, { qos, tag }]) => ({ topic, qos, tag }))
+  }
+
+  /** Starts the consumers of a resumed session. */
+  async start(): Promise<void> {
+    for (const [topic, share] of this.#shares) await this.#consume(topic, share)
+  }
+
+  async add(topic: string, qos: Qos, tag: number): Promise<void> {
+    const { scope, session } = this.#link
+    const known = this.#shares.get(topic)
+    scope.subjects.requireReadable(filterIn(topic))
+    if (known !== undefined) return void Object.assign(known, { qos, tag })
+    if (this.#shares.size >= limits.mqttSharesMax)
+      throw new MqttError('quota', 'the client has too many shared subscriptions')
+    const share = { qos, tag, consumer: undefined }
+    this.#shares.set(topic, share)
+    try {
+      await session.joinQueue(scope.subjects.storedNameOf(queueNameOf(topic)))
+      await this.#consume(topic, share)
+    } catch (error) {
+      await this.delete(topic)
+      throw error
+    }
+  }
+
+  async delete(topic: string): Promise<boolean> {
+    const { scope, session } = this.#link
+    const share = this.#shares.get(topic)
+    if (!this.#shares.delete(topic)) return false
+    await share?.consumer?.close()
+    await session.leaveQueue(scope.subjects.storedNameOf(queueNameOf(topic)))
+    return true
+  }
+
+  resume(): void {
+    for (const { consumer } of this.#shares.values()) consumer?.resume()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const { consumer } of this.#shares.values()) consumer?.close().catch(() => undefined)
+  }
+
+  async #consume(topic: string, share: Share): Promise<void> {
+    const { scope, fail } = this.#link
+    const [name, filter] = [queueNameOf(topic), filterIn(topic)]
+    const isWanted = () => !this.#isClosed && this.#shares.get(topic) === share
+    const rules = { deadLetter: 'drop', keepPlace: true } as const
+    const { queue } = await scope.queues.declare(name, { kind: 'durable', rules, protocol: 'mqtt', settings: {} })
+    await scope.subjects.bind(name, { filter })
+    const sink: Sink = {
+      hasRoom: () => this.#deliveries.hasRoom(),
+      onDelivery: (delivery) => {
+        // A message that was sent directly to the queue has no subject.
+        const subject = delivery.headers[subjectHeaders.name] ?? filter.replace(/[+#]/g, '_')
+        this.#deliveries.onShared(subject, delivery, delivery.settlement, { filter, qos: share.qos, tag: share.tag })
+      },
+      // The queue can be deleted by an operator, or by a peer that had not yet heard of this subscription.
+      onCancelled: () => void (isWanted() && this.#consume(topic, share).catch(fail)),
+    }
+    share.consumer = await queue.consume({ credit: limits.mqttShareCredit, isExclusive: false, priority: 0 }, sink)
+    if (!isWanted()) await share.consumer.close()
+  }
+}
+
+function filterIn(topic: string): string {
+  const filter = /^\$share\/[^/+#]+\/(.+)$/s.exec(topic)?.[1]
+  if (filter === undefined) throw new MqttError('invalidFilter', 'a shared subscription needs a group and a filter')
+  return filter
+}
+
+function queueNameOf(topic: string): string {
+  if (Buffer.byteLength(topic) <= limits.routeBytesMax) return topic
+  return `${prefix}${createHash('sha256').update(topic).digest('hex')}`
+}

@@ -1,0 +1,53 @@
+/** The objects that the parts of one connection share, and the data that the gateway stores with a session. */
+import { z } from 'zod'
+import type { Scope } from '../../broker/scope.ts'
+import type { Session, SessionReading } from '../../broker/subjects.ts'
+import type { ClientConnection } from '../kit/connection.ts'
+import type { PacketWriter } from './writer.ts'
+
+export interface Link {
+  readonly client: ClientConnection
+  readonly writer: PacketWriter
+  readonly scope: Scope
+  readonly session: Session
+  readonly reading: SessionReading
+  readonly clientId: string
+  /** Closes the connection, and tells an MQTT 5 client why. */
+  fail(error: unknown): void
+}
+
+const qos = z.literal([0, 1, 2])
+
+const storedState = z.object({
+  /** The packets that the client has not completed. `message` is absent once only the release of the id remains. */
+  sent: z.array(
+    z.object({
+      id: z.int(),
+      message: z.string().optional(),
+      qos,
+      retain: z.boolean(),
+      subscriptionIds: z.array(z.int()),
+    }),
+  ),
+  /** The client's QoS 2 packets that it has not released. */
+  received: z.array(
+    z.object({ id: z.int(), dedupId: z.string().optional(), checksum: z.number(), isStored: z.boolean() }),
+  ),
+  shares: z.array(z.object({ topic: z.string(), qos, tag: z.int() })),
+})
+export type StoredState = z.infer<typeof storedState>
+
+const empty: StoredState = { sent: [], received: [], shares: [] }
+
+export function stateOf({ resumed }: Session): StoredState {
+  return resumed === undefined ? empty : (storedState.safeParse(resumed.state).data ?? empty)
+}
+
+/** Packs the options of a subscription that only the gateway reads into the `tag` of its filter. */
+export function tagOf(subscriptionId: number, keepsRetain: boolean): number {
+  return 2 * subscriptionId + Number(keepsRetain)
+}
+
+export function optionsIn(tag = 0): { subscriptionId: number; keepsRetain: boolean } {
+  return { subscriptionId: Math.floor(tag / 2), keepsRetain: tag % 2 === 1 }
+}
