@@ -127,7 +127,10 @@ class Parser {
     const pattern = likePatternOf(text, escaping?.text)
     this.#searchedChars += pattern.searchedChars
     if (this.#searchedChars > limits.selectorSearchedCharsMax)
-      this.#fail({ position }, `its patterns have more than ${limits.selectorSearchedCharsMax} characters between two %`)
+      this.#fail(
+        { position },
+        `its patterns have more than ${limits.selectorSearchedCharsMax} characters between two %`,
+      )
     return this.#node({ kind: 'like', pattern }, left, [left])
   }
 
@@ -225,7 +228,8 @@ class Parser {
   }
 
   #checkDepth(depth: number): void {
-    if (depth > limits.selectorDepthMax) this.#fail(this.#next, `it nests deeper than ${limits.selectorDepthMax} levels`)
+    if (depth > limits.selectorDepthMax)
+      this.#fail(this.#next, `it nests deeper than ${limits.selectorDepthMax} levels`)
   }
 
   get #next(): Token {
