@@ -30,6 +30,13 @@ export interface Conversation {
 
 export type ConversationStatus = Pick<ConnectionInfo, 'protocol' | 'namespace' | 'channels' | 'client'>
 
+export interface Heartbeat {
+  readonly ms: number
+  /** How long the client may be silent. Default: two intervals. */
+  readonly silenceMs?: number
+  send(): void
+}
+
 export interface ConnectionParts {
   stream: ByteStream
   clock: Clock
@@ -100,9 +107,9 @@ export class ClientConnection implements OpenConnection {
    * Marks the login as complete and cancels the login deadline.
    *
    * If `heartbeat` is given, the connection calls `heartbeat.send` twice per heartbeat interval. The connection then
-   * also closes if the client is silent for two intervals.
+   * also closes if the client is silent for too long.
    */
-  open(login: Login, heartbeat?: { ms: number; send(): void }): void {
+  open(login: Login, heartbeat?: Heartbeat): void {
     if (this.#isEnding) return
     this.#login = login
     this.#parts.broker.connections.open.add(this)
@@ -181,12 +188,12 @@ export class ClientConnection implements OpenConnection {
     this.#parts.stream.setPaused(isPaused)
   }
 
-  #onHeartbeat({ ms, send }: { ms: number; send(): void }): void {
+  #onHeartbeat({ ms, silenceMs = 2 * ms, send }: Heartbeat): void {
     // While reading is paused, we cannot see the client's heartbeats, so the heartbeat timeout normally does not apply.
     // It does apply if the client has left too much output unread (`isUnread`). In that case, the client times out when
     // it stops reading its output.
     const isSilenceExpected = this.#isPaused && !this.budget.isUnread
-    if (!isSilenceExpected && this.clock.now() - this.#lastActivityAt > 2 * ms) this.destroy()
+    if (!isSilenceExpected && this.clock.now() - this.#lastActivityAt > silenceMs) this.destroy()
     else if (this.outbox.isEmpty) send()
   }
 

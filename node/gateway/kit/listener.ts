@@ -19,6 +19,8 @@ export interface ListenerOptions {
    * listener's URL. With TLS, the scheme gets an `s`, as in `amqps`.
    */
   protocol: string
+  /** Replaces the whole scheme of the URL, for a protocol whose clients expect another one. */
+  scheme?: string | undefined
   broker: Broker
   access: Access
   converse(connection: ClientConnection): Conversation
@@ -55,7 +57,8 @@ export class Listener {
     this.#port = { server, destroySockets: trackSockets(server) }
     const address = await access.listen(server)
     access.watch(server, broker)
-    const endpoint = `${protocol}${access.certificate === undefined ? '' : 's'}://${address}`
+    const { scheme = `${protocol}${access.certificate === undefined ? '' : 's'}` } = this.#options
+    const endpoint = `${scheme}://${address}`
     this.#served.open(endpoint)
     return { address, endpoint }
   }

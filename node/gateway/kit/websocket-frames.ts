@@ -76,7 +76,8 @@ export class FrameReader {
     bytes.copy(this.#mask, 0, start - 4, start)
     this.#maskAt = 0
     if (!isControl) {
-      this.#left = short < 126 ? short : short === 126 ? bytes.readUInt16BE(at + 2) : Number(bytes.readBigUInt64BE(at + 2))
+      this.#left =
+        short < 126 ? short : short === 126 ? bytes.readUInt16BE(at + 2) : Number(bytes.readBigUInt64BE(at + 2))
       this.#isInMessage = !isFinal
       return start
     }
@@ -91,7 +92,8 @@ export class FrameReader {
   #unmask(from: Buffer, to: Buffer, offset: number): void {
     const mask = this.#mask
     const maskAt = this.#maskAt
-    for (let at = 0; at < from.length; at++) to[offset + at] = (from[at] as number) ^ (mask[(maskAt + at) & 3] as number)
+    for (let at = 0; at < from.length; at++)
+      to[offset + at] = (from[at] as number) ^ (mask[(maskAt + at) & 3] as number)
     this.#maskAt = (maskAt + from.length) & 3
   }
 }

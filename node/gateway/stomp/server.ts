@@ -1,5 +1,17 @@
+/**
+ * A server for STOMP 1.0 to 1.2 that behaves like ActiveMQ's, over TCP and WebSocket.
+ *
+ * `frames.ts` turns bytes into frames, `connection.ts` logs the client in, and `session.ts` executes its frames with a
+ * `JmsClient`. See docs/stomp.md.
+ */
+import { GrapevineError } from '../../errors.ts'
 import type { Peer } from '../../types.ts'
-import type { AccessOptions } from '../access.ts'
+import { Access, type AccessOptions } from '../access.ts'
+import { brokerOf } from '../contract.ts'
+import { isLoopback } from '../http/guard.ts'
+import { Listener } from '../kit/listener.ts'
+import { OptionalWebSocket } from '../kit/websocket.ts'
+import { Connection } from './connection.ts'
 
 export interface StompOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
@@ -7,9 +19,46 @@ export interface StompOptions extends Partial<AccessOptions> {
 }
 
 export interface StompServer extends AsyncDisposable {
+  /** The address that the server listens on, as `HOST:PORT`. WebSocket clients use the same address. */
+  readonly address: string
+  /** The URL for clients: `stomp://HOST:PORT` or `stomps://HOST:PORT`. */
   readonly endpoint: string
+  /** Closes the server and all of its connections. The peer keeps running. */
+  close(): Promise<void>
 }
 
-export function serveStomp(_options: StompOptions): Promise<StompServer> {
-  throw new Error('SCAFFOLD')
+const subprotocols = ['v12.stomp', 'v11.stomp', 'v10.stomp', 'stomp']
+
+/**
+ * Starts a STOMP server. A server on any address other than loopback needs both users and a certificate. Throws
+ * `InvalidOption` if either is missing, or if the users file or a TLS file is invalid. Throws `ListenFailed` if the
+ * address is in use.
+ */
+export async function serveStomp(options: StompOptions): Promise<StompServer> {
+  const { listener, close } = await openStomp(options)
+  const where = await listener.listen().catch(async (error) => {
+    await close()
+    throw error
+  })
+  return { ...where, close, [Symbol.asyncDispose]: close }
+}
+
+/** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
+export async function openStomp(options: StompOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
+  const { peer, listen = '127.0.0.1:61613', users, tls } = options
+  const broker = brokerOf(peer, 'stomp')
+  const access = await Access.open('STOMP', { listen, users, tls }, broker)
+  if (access.certificate === undefined && !isLoopback(access.where.host)) {
+    const sentence = `STOMP cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
+    access.close()
+    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+  }
+  const listener = new Listener({
+    protocol: 'stomp',
+    broker,
+    access,
+    wrap: (stream) => new OptionalWebSocket(stream, { subprotocols, prefersText: true, access }),
+    converse: (client) => new Connection({ client, broker, logins: access.logins }),
+  })
+  return { listener, close: () => listener.close() }
 }

@@ -1,0 +1,163 @@
+/** Executes the frames of a client that has logged in. A refused frame gets an ERROR, and the connection stays open. */
+import { limits } from '../../limits.ts'
+import { JmsError } from '../jms/errors.ts'
+import type { JmsClient } from '../jms/types.ts'
+import type { ClientConnection } from '../kit/connection.ts'
+import type { Frame } from './frames.ts'
+import { messageOf } from './message.ts'
+import { Names } from './names.ts'
+import type { Replies } from './replies.ts'
+import { type Output, type Pending, Subscription } from './subscription.ts'
+import { Transaction } from './transaction.ts'
+
+export interface SessionParts {
+  readonly client: ClientConnection
+  readonly jms: JmsClient
+  readonly output: Output
+  readonly replies: Replies
+}
+
+export class Session {
+  readonly #parts: SessionParts
+  readonly #names: Names
+  /** By id. A STOMP 1.0 subscription without an id is listed under its destination. */
+  readonly #subscriptions = new Map<string, Subscription>()
+  readonly #pending = new Map<string, Pending>()
+  readonly #transactions = new Map<string, Transaction>()
+  #subscribed = 0
+
+  constructor(parts: SessionParts) {
+    this.#parts = parts
+    this.#names = new Names(parts.jms)
+  }
+
+  /** Returns a promise if the next frame must wait. */
+  execute(frame: Frame): Promise<void> | undefined {
+    const refuse = (error: unknown) => {
+      this.#transactions.get(frame.command === 'SEND' ? (frame.headers.get('transaction') ?? '') : '')?.fail(error)
+      this.#parts.replies.refuse(frame, error)
+    }
+    try {
+      return this.#execute(frame)?.catch(refuse)
+    } catch (error) {
+      refuse(error)
+      return undefined
+    }
+  }
+
+  #execute(frame: Frame): Promise<void> | undefined {
+    const { command, headers } = frame
+    if (command === 'SUBSCRIBE') return this.#subscribe(frame)
+    if (command === 'UNSUBSCRIBE') return this.#unsubscribe(frame)
+    if (command === 'COMMIT') return this.#commit(frame)
+    if (command === 'SEND') {
+      const creating = this.#names.prepare(headers.get('destination'), headers.get('reply-to'))
+      if (creating !== undefined) return creating.then(() => this.#send(frame))
+      this.#send(frame)
+    } else if (command === 'ACK' || command === 'NACK') this.#settle(frame, command)
+    else if (command === 'BEGIN') this.#begin(frame)
+    else if (command === 'ABORT') {
+      this.#endTransaction(frame).abort()
+      this.#parts.replies.answer(frame)
+    } else throw new JmsError('illegal-state', 'the client is already connected')
+    return undefined
+  }
+
+  #send(frame: Frame): void {
+    const { client, jms, replies } = this.#parts
+    const destination = this.#names.destinationOf(required(frame, 'destination'))
+    const message = messageOf(frame, this.#names, client.clock.now())
+    replies.answer(frame, (this.#transactionOf(frame) ?? jms).send(destination, message))
+  }
+
+  async #subscribe(frame: Frame): Promise<void> {
+    const { client, jms, output, replies } = this.#parts
+    const text = required(frame, 'destination')
+    const key = idIn(frame, output.version === '1.0' && !frame.headers.has('id') ? 'destination' : 'id')
+    if (this.#subscriptions.has(key)) throw new JmsError('illegal-state', `the subscription ${key} already exists`)
+    const parts = { output, names: this.#names, number: ++this.#subscribed, pending: this.#pending }
+    const subscription = new Subscription(parts, frame)
+    await this.#names.prepare(text)
+    await subscription.open(jms, this.#names.destinationOf(text), frame)
+    this.#subscriptions.set(key, subscription)
+    client.served.wait(1)
+    replies.answer(frame, undefined, () => subscription.start())
+  }
+
+  /** With the header `activemq.subscriptionName`, this also deletes a durable subscription. */
+  async #unsubscribe(frame: Frame): Promise<void> {
+    const { client, jms, replies } = this.#parts
+    const { headers } = frame
+    const name = headers.get('activemq.subscriptionName')
+    const id = headers.get('id')
+    const [key = '', subscription] =
+      id === undefined
+        ? ([...this.#subscriptions].find(([, each]) => each.destinationText === headers.get('destination')) ?? [])
+        : [id, this.#subscriptions.get(id)]
+    if (subscription === undefined && name === undefined) throw new JmsError('not-found', 'no subscription matched')
+    if (subscription !== undefined) {
+      this.#subscriptions.delete(key)
+      client.served.wait(-1)
+      await subscription.close()
+    }
+    if (name !== undefined) await jms.unsubscribe({ name })
+    replies.answer(frame, this.#settledFor(frame))
+  }
+
+  #settle(frame: Frame, command: 'ACK' | 'NACK'): void {
+    const { output, replies } = this.#parts
+    const { headers } = frame
+    const transaction = this.#transactionOf(frame)
+    const key = output.version === '1.2' ? required(frame, 'id') : required(frame, 'message-id')
+    const entry = this.#pending.get(key)
+    if (entry === undefined) throw new JmsError('illegal-state', `unexpected ${command} for the message ${key}`)
+    const entries = entry.subscription.take(entry, command)
+    if (transaction !== undefined) transaction.settle(entries, command)
+    else if (command === 'NACK') entry.held.reject()
+    else for (const { held } of entries) held.ack(headers.has('receipt') ? 'now' : 'patiently')
+    replies.answer(frame, this.#settledFor(frame))
+  }
+
+  #begin(frame: Frame): void {
+    const id = idIn(frame, 'transaction')
+    if (this.#transactions.has(id)) throw new JmsError('illegal-state', `the transaction ${id} has already begun`)
+    this.#transactions.set(id, new Transaction(this.#parts.jms.begin()))
+    this.#parts.replies.answer(frame)
+  }
+
+  async #commit(frame: Frame): Promise<void> {
+    await this.#endTransaction(frame).commit()
+    this.#parts.replies.answer(frame, this.#settledFor(frame))
+  }
+
+  #endTransaction(frame: Frame): Transaction {
+    const id = required(frame, 'transaction')
+    const transaction = this.#transactionOf(frame) as Transaction
+    this.#transactions.delete(id)
+    return transaction
+  }
+
+  #transactionOf({ headers }: Frame): Transaction | undefined {
+    const id = headers.get('transaction')
+    const transaction = id === undefined ? undefined : this.#transactions.get(id)
+    if (id !== undefined && transaction === undefined) throw new JmsError('not-found', `there is no transaction ${id}`)
+    return transaction
+  }
+
+  #settledFor({ headers }: Frame): Promise<void> | undefined {
+    return headers.has('receipt') ? this.#parts.jms.settled() : undefined
+  }
+}
+
+function required({ command, headers }: Frame, name: string): string {
+  const value = headers.get(name)
+  if (value === undefined || value === '') throw new JmsError('illegal-state', `${command} needs the header ${name}`)
+  return value
+}
+
+function idIn(frame: Frame, name: string): string {
+  const id = required(frame, name)
+  if (id.length > limits.stompIdCharsMax)
+    throw new JmsError('limit', `the header ${name} is longer than ${limits.stompIdCharsMax} characters`)
+  return id
+}
