@@ -3,7 +3,8 @@
  * a peer.
  *
  * `connection.ts` performs the handshake and owns the channels, and `channel.ts` executes their commands. `frames.ts`
- * and `codec.ts` turn bytes into frames and methods. See docs/amqp.md.
+ * and `codec.ts` turn bytes into frames and methods. `either-version.ts` hands AMQP 1.0 clients to `../amqp10`. See
+ * docs/amqp.md.
  */
 import { GrapevineError } from '../../errors.ts'
 import type { Peer } from '../../types.ts'
@@ -11,7 +12,7 @@ import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { isLoopback } from '../http/guard.ts'
 import { Listener } from '../kit/listener.ts'
-import { Connection } from './connection.ts'
+import { EitherVersion } from './either-version.ts'
 import { adoptQueues } from './queues.ts'
 
 export interface AmqpOptions extends Partial<AccessOptions> {
@@ -57,7 +58,7 @@ export async function openAmqp(options: AmqpOptions): Promise<{ listener: Listen
     protocol: 'amqp',
     broker,
     access,
-    converse: (client) => new Connection({ client, broker, logins: access.logins }),
+    converse: (client) => new EitherVersion({ client, broker, logins: access.logins }),
   })
   return { listener, close: () => listener.close() }
 }

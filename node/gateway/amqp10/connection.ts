@@ -1,0 +1,200 @@
+/**
+ * An AMQP 1.0 connection that behaves like ActiveMQ's. This file has the protocol headers, `open` and `close`.
+ *
+ * `frames.ts`, `composites.ts`, `decode.ts` and `encode.ts` are the codec. `container.ts` owns the sessions, and each
+ * session owns its links, which call a `JmsClient`. The port is that of `../amqp091`. See docs/amqp10.md.
+ */
+import { limits } from '../../limits.ts'
+import { version } from '../../version.ts'
+import { defaultNamespace } from '../../wire/namespace.ts'
+import type { Broker } from '../contract.ts'
+import { openJmsClient } from '../jms/client.ts'
+import { JmsError } from '../jms/errors.ts'
+import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import { namespaceOfHost } from '../kit/host.ts'
+import type { Login, Logins } from '../kit/login.ts'
+import { Steps } from '../kit/steps.ts'
+import { errorValueOf, type Fields } from './composites.ts'
+import { Container } from './container.ts'
+import { AmqpError } from './errors.ts'
+import { type Frame, FrameReader, FrameWriter, frameIn, protocolHeaders } from './frames.ts'
+import { Sasl } from './sasl.ts'
+import { entriesIn, symbol, symbolMap, textIn } from './values.ts'
+
+const soleConnection = 'sole-connection-for-container'
+const offered = ['ANONYMOUS-RELAY', 'DELAYED_DELIVERY', 'SHARED-SUBS', soleConnection]
+const properties = { product: 'Grapevine', version, 'queue-prefix': 'queue://', 'topic-prefix': 'topic://' }
+
+export interface ConnectionParts {
+  client: ClientConnection
+  broker: Broker
+  logins: Logins
+}
+
+export class Connection implements Conversation {
+  readonly #parts: ConnectionParts
+  readonly #reader: FrameReader
+  readonly #writer: FrameWriter
+  readonly #steps: Steps
+  readonly #sasl: Sasl
+  /** Each state but the last two is named after what the client must send next. */
+  #state: 'header' | 'sasl' | 'open' | 'opened' | 'closed' = 'header'
+  #isReading = true
+  #login: Login | undefined
+  #container: Container | undefined
+  #about: Pick<ConversationStatus, 'namespace' | 'client'> = { namespace: defaultNamespace, client: {} }
+
+  constructor(parts: ConnectionParts) {
+    const { client, logins } = parts
+    this.#parts = parts
+    this.#writer = new FrameWriter(client.outbox)
+    this.#sasl = new Sasl(client, logins, this.#writer)
+    this.#steps = new Steps(client.budget, (error) => this.#fail(error))
+    this.#reader = new FrameReader(client.budget, {
+      onHeader: (header) => this.#steps.run(header.length, () => this.#onHeader(header)),
+      onFrame: (bytes) => this.#steps.run(bytes.length, () => this.#onFrame(bytes)),
+    })
+  }
+
+  onData(chunk: Buffer): void {
+    if (!this.#isReading || this.#state === 'closed') return
+    try {
+      this.#reader.read(chunk)
+    } catch (error) {
+      this.#isReading = false
+      this.#steps.run(0, () => this.#fail(error))
+    }
+  }
+
+  onRoom(): void {
+    this.#container?.resume()
+  }
+
+  onBlocked(): void {}
+
+  onForced(reason: string): void {
+    this.#fail(new AmqpError('amqp:connection:forced', reason))
+  }
+
+  /** The frames that have arrived still run, so that the client's last acknowledgements take effect. */
+  onClosed(): void {
+    this.#isReading = false
+    if (this.#container === undefined) this.#state = 'closed'
+    else this.#container.isOpen = false
+    this.#steps.run(0, () => this.#container?.close('failed'))
+  }
+
+  renew(now: number): void {
+    this.#container?.jms.renew(now)
+  }
+
+  describe(): ConversationStatus {
+    return { protocol: 'AMQP 1.0', channels: this.#container?.sessions.size ?? 0, ...this.#about }
+  }
+
+  async #onHeader(header: Buffer): Promise<void> {
+    if (this.#state !== 'header') throw new AmqpError('amqp:connection:framing-error', 'expected a frame')
+    if (this.#login === undefined && header.equals(protocolHeaders.sasl)) {
+      this.#state = 'sasl'
+      this.#writer.header('sasl')
+      this.#sasl.offer()
+      return
+    }
+    const isAmqp = header.equals(protocolHeaders.amqp)
+    if (isAmqp) this.#login ??= await this.#sasl.skip()
+    if (this.#state !== 'header') return
+    this.#writer.header(this.#login === undefined ? 'sasl' : 'amqp')
+    if (this.#login === undefined || !isAmqp) throw new AmqpError('amqp:not-allowed', 'expected another header')
+    this.#reader.frameBytesMax = limits.amqp10FrameBytesMax
+    this.#state = 'open'
+  }
+
+  #onFrame(bytes: Buffer): Promise<void> | undefined {
+    const frame = this.#state === 'closed' ? undefined : frameIn(bytes)
+    if (frame === undefined) return undefined
+    const { name, fields } = frame.performative
+    if (this.#state === 'sasl') return this.#onSasl(frame)
+    if (this.#state === 'open' && name === 'open') return this.#open(fields, this.#login as Login)
+    if (this.#state !== 'opened') throw new AmqpError('amqp:illegal-state', `${name} is not expected now`)
+    this.#parts.client.served.did(name)
+    return name === 'close' ? this.#close() : this.#container?.onFrame(frame)
+  }
+
+  async #onSasl({ performative }: Frame): Promise<void> {
+    const outcome = await this.#sasl.onFrame(performative)
+    if (outcome === 'refused') throw new AmqpError('amqp:unauthorized-access', 'the login was refused')
+    if (outcome === 'challenged' || this.#state === 'closed') return
+    this.#login = outcome
+    this.#state = 'header'
+  }
+
+  async #open(fields: Fields<'open'>, login: Login): Promise<void> {
+    const { client, broker, logins } = this.#parts
+    const { containerId = '', hostname, maxFrameSize, idleTimeOut, desired = [] } = fields
+    const writer = this.#writer
+    writer.frameBytesMax = Math.max(512, Math.min(maxFrameSize || Number.POSITIVE_INFINITY, limits.amqp10FrameBytesMax))
+    const namespace = namespaceOfHost(hostname)
+    this.#about = { namespace, client: textsIn(fields) }
+    const { product = 'amqp', version: release = '1.0' } = this.#about.client
+    client.served.identify(`${product.replaceAll(' ', '_')}/${release}`, logins.isOpen ? undefined : login.user.name)
+    const jms = openJmsClient({ broker, connection: client, login, namespace })
+    const container = new Container({ client, jms, writer, containerId, fail: (error) => this.#fail(error) })
+    this.#container = container
+    const ms = Math.min(Math.max(idleTimeOut || limits.amqp10IdleMs, limits.amqp10HeartbeatMinMs), limits.amqp10IdleMs)
+    const send = () => idleTimeOut && this.#state === 'opened' && writer.heartbeat()
+    client.open(login, { ms, silenceMs: 2 * limits.amqp10IdleMs, send })
+    await broker.checkConnectionQuota(namespace)
+    // Other clients may use one container id for several connections, until they make a durable subscription.
+    if (desired.includes(soleConnection)) await container.claim()
+    if (this.#state !== 'open') return
+    this.#state = 'opened'
+    this.#sendOpen(false)
+  }
+
+  #sendOpen(isRefused: boolean): void {
+    this.#writer.frame(0, 'open', {
+      containerId: 'grapevine',
+      maxFrameSize: limits.amqp10FrameBytesMax,
+      channelMax: limits.amqp10SessionsMax - 1,
+      idleTimeOut: limits.amqp10IdleMs,
+      offered,
+      properties: symbolMap({ ...properties, 'amqp:connection-establishment-failed': isRefused || undefined }),
+    })
+  }
+
+  async #close(): Promise<void> {
+    this.#state = 'closed'
+    await this.#container?.close('detached')
+    this.#writer.frame(0, 'close', {})
+    this.#parts.client.end()
+  }
+
+  #fail(error: unknown): void {
+    const state = this.#state
+    if (state === 'closed') return
+    this.#state = 'closed'
+    // A `close` must follow an `open`, even if the peer refuses the connection.
+    if (state === 'open') this.#sendOpen(true)
+    const isTaken = error instanceof JmsError && error.reason === 'client-id-in-use'
+    const value = isTaken
+      ? errorValueOf(
+          new AmqpError('amqp:invalid-field', error.message),
+          symbolMap({ 'invalid-field': symbol('container-id') }),
+        )
+      : errorValueOf(error)
+    void this.#container?.close('failed')
+    if (state === 'open' || state === 'opened') this.#writer.frame(0, 'close', { error: value })
+    this.#parts.client.end()
+  }
+}
+
+/** Returns the properties that identify the application, truncated for display. */
+function textsIn({ containerId, properties }: Fields<'open'>): Record<string, string> {
+  const given = entriesIn(properties).set('connection_name', containerId ?? null)
+  const texts: Record<string, string> = {}
+  for (const name of ['product', 'version', 'platform', 'connection_name']) {
+    const text = textIn(given.get(name))
+    if (text !== undefined) texts[name] = text.slice(0, limits.servedNameCharsMax)
+  }
+  return texts
+}

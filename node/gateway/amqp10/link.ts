@@ -1,0 +1,101 @@
+/** What the links of a connection share, and what every link does: attaching, failing and detaching. */
+import { type Destination, type DestinationKind, destinationOf } from '../jms/destination.ts'
+import type { JmsClient } from '../jms/types.ts'
+import type { ClientConnection } from '../kit/connection.ts'
+import { errorValueOf, type Fields } from './composites.ts'
+import type { Deliveries } from './deliveries.ts'
+import type { SessionOutput } from './session-output.ts'
+import type { Transactions } from './transactions.ts'
+
+export interface ConnectionState {
+  readonly client: ClientConnection
+  readonly jms: JmsClient
+  readonly transactions: Transactions
+  /** False once the connection is ending. */
+  readonly isOpen: boolean
+  linkCount: number
+  /** Reserves the container id as the JMS client id, unless the connection has done so already. */
+  claim(): Promise<void>
+  /** Closes the connection with an error. */
+  fail(error: unknown): void
+}
+
+export interface LinkParts {
+  readonly connection: ConnectionState
+  readonly output: SessionOutput
+  readonly deliveries: Deliveries
+  readonly handle: number
+}
+
+/** Why a link ends. With `closed`, the client has also asked to delete the link's durable subscription. */
+export type Ending = 'closed' | 'detached' | 'failed'
+
+const capabilityKinds: Readonly<Record<string, DestinationKind>> = {
+  queue: 'queue',
+  topic: 'topic',
+  'temporary-queue': 'temp-queue',
+  'temporary-topic': 'temp-topic',
+}
+
+export abstract class Link {
+  protected readonly parts: LinkParts
+  /** True once the peer has sent its `detach`, or the session has ended. Frames for the link are then ignored. */
+  isDetached = false
+  /** The temporary destination that this link has created, and that ends with the link. */
+  #dynamic: Destination | undefined
+
+  constructor(parts: LinkParts) {
+    this.parts = parts
+  }
+
+  /** Answers the client's `attach`. A refusal is an `attach` without a terminus, followed by a `detach`. */
+  async attach(asked: Fields<'attach'>): Promise<void> {
+    const { output, handle } = this.parts
+    const { name, isReceiver, senderSettleMode, source, target } = asked
+    const common = { name, handle, isReceiver: !isReceiver, senderSettleMode, source, target }
+    const count = isReceiver ? { initialDeliveryCount: 0 } : {}
+    try {
+      output.frame('attach', { ...common, ...count, ...(await this.open(asked)) })
+      this.start()
+    } catch (error) {
+      output.frame('attach', { ...common, ...count, [isReceiver ? 'source' : 'target']: undefined })
+      this.fail(error)
+    }
+  }
+
+  /** Closes the link with an error. */
+  fail(error: unknown): void {
+    if (this.isDetached) return
+    const { output, handle } = this.parts
+    this.end('failed').catch(() => undefined)
+    output.frame('detach', { handle, closed: true, error: errorValueOf(error) })
+  }
+
+  /** Rejects if a durable subscription cannot be deleted. */
+  async end(ending: Ending): Promise<void> {
+    if (this.isDetached) return
+    this.isDetached = true
+    await this.release(ending)
+    // If the destination still has a consumer, it lasts until the connection closes.
+    if (this.#dynamic !== undefined) await this.parts.connection.jms.delete(this.#dynamic).catch(() => undefined)
+  }
+
+  abstract onFlow(flow: Fields<'flow'>): void
+
+  /** Returns the fields of the answer that differ from the client's `attach`. */
+  protected abstract open(asked: Fields<'attach'>): Promise<Fields<'attach'>>
+  protected abstract start(): void
+  protected abstract release(ending: Ending): Promise<void> | void
+
+  /** Returns the destination of a source or target, and creates it if the terminus is dynamic. */
+  protected async destinationOf(terminus: Fields<'target'>): Promise<Destination | undefined> {
+    const { address, dynamic, capabilities = [] } = terminus
+    const name = capabilities.find((each) => Object.hasOwn(capabilityKinds, each))
+    const kind = name === undefined ? undefined : capabilityKinds[name]
+    if (!dynamic) return address ? destinationOf(address, kind) : undefined
+    this.#dynamic = await this.parts.connection.jms.createTemporary(
+      kind?.endsWith('topic') ? 'temp-topic' : 'temp-queue',
+    )
+    return this.#dynamic
+  }
+}
