@@ -11,17 +11,19 @@ import { meshOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import * as amqp from './amqp091/endpoint.ts'
+import { endpointOf as openWireOf } from './openwire/endpoint.ts'
 import * as sqs from './sqs/endpoint.ts'
 
 const test = suite('gateway')
 const slow = { deadlineMs: 120_000 }
 
-/** Each protocol has a peer of its own. */
+/** Each protocol has a peer of its own, except that OpenWire shares the peer of the API. */
 async function protocolsOf(use) {
   const peers = await meshOf(use, 3)
   const [api, amqpPeer, sqsPeer] = peers
   const channel = await amqp.channelTo(use, await amqp.endpointOf(use, amqpPeer))
   const endpoint = await sqs.endpointOf(use, sqsPeer)
+  const jms = await (await openWireOf(use, { peer: api })).connect()
   const queueOf = (name) => api.queue(name, { codec: 'text' })
   const senders = {
     api: (name, text) => queueOf(name).send(text),
@@ -38,7 +40,8 @@ async function protocolsOf(use) {
     await until(() => peers.every(isKnown), 10_000, 'the rules')
     for (const [protocol, send] of Object.entries(senders)) await send(name, protocol)
   }
-  return { api, channel, endpoint, queueOf, senders, receivers, sendThroughAll }
+  const allSenders = { ...senders, openwire: (name, text) => jms.send(name, text) }
+  return { api, channel, endpoint, jms, queueOf, senders: allSenders, receivers, sendThroughAll }
 }
 
 async function threeFrom(receive, name) {
@@ -83,7 +86,7 @@ test(
 )
 
 /** What each protocol does with a queue. A new protocol adds a row. */
-function rowsOf({ channel, endpoint, queueOf, api }) {
+function rowsOf({ channel, endpoint, jms, queueOf, api }) {
   const arnOf = (name) => `arn:aws:sqs:eu-west-1:000000000000:${name}`
   return {
     api: {
@@ -109,6 +112,25 @@ function rowsOf({ channel, endpoint, queueOf, api }) {
       async take(name) {
         const got = await channel.get(name)
         return got && { text: got.content.toString(), ack: () => channel.ack(got), giveBack: () => channel.nack(got) }
+      },
+    },
+    // OpenWire creates a queue by using it, and cannot give it rules. The API adds them.
+    openwire: {
+      expiresMs: 300,
+      declare: (name) => jms.request({ kind: 'DestinationInfo', destination: { kind: 'Queue', name } }),
+      async declareWithDeadLetters(name, deadLetter) {
+        await this.declare(name)
+        await api.queue(name, { maxReceives: 1, deadLetter }).browse({ max: 0 })
+      },
+      async declareExpiring(name, expiresMs) {
+        await this.declare(name)
+        await queueOf(name).configure({ expiresMs })
+      },
+      async take(name) {
+        const consumer = await jms.consume(name, { prefetchSize: 1 })
+        const got = await consumer.poll(500)
+        const close = () => consumer.close(got)
+        return got ? { text: got.text, ack: () => consumer.ack(got).then(close), giveBack: close } : close()
       },
     },
     sqs: {

@@ -1,7 +1,7 @@
 /** Converts between JMS messages and the records of the core. `message/jms.ts` has the headers of the JMS fields. */
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../../limits.ts'
-import { deadLetterHeaders } from '../../message/headers.ts'
+import { deadLetterHeaders, scheduleHeaders } from '../../message/headers.ts'
 import { jmsHeadersOf, jmsPartsIn, untypedJmsHeadersOf } from '../../message/jms.ts'
 import { type Content, packContent, unpackContent } from '../../message/overflow.ts'
 import type { Property } from '../../message/properties.ts'
@@ -84,7 +84,7 @@ export function messageOf(record: Received, newId: () => string): JmsMessage {
     priority: fields.priority,
     timestamp: fields.timestamp ?? Math.floor(record.time ?? 0),
     expiration: fields.expiration,
-    id: fields.messageId ?? (record.id === undefined ? newId() : `ID:${record.id}`),
+    id: idOf(record, fields.messageId) ?? newId(),
     correlationId: fields.correlationId,
     replyTo: fields.replyTo ? destinationOf(fields.replyTo) : undefined,
     type: fields.type,
@@ -94,6 +94,13 @@ export function messageOf(record: Received, newId: () => string): JmsMessage {
     contentEncoding: fields.contentEncoding,
     native: headers,
   }
+}
+
+/** Each repeat of a schedule is a message of its own. */
+function idOf({ id, headers }: Received, given: string | undefined): string | undefined {
+  if (given === undefined) return id && `ID:${id}`
+  const occurrence = headers[scheduleHeaders.occurrence] ?? '0'
+  return occurrence === '0' ? given : `${given}:${occurrence}`
 }
 
 /** A topic's message without a content type is bytes, because ActiveMQ delivers the messages of MQTT as bytes. */

@@ -7,6 +7,9 @@ export class ProtocolError extends Error {}
 
 export class RolledBackError extends Error {}
 
+/** A message was sent to a temporary destination that does not exist. The error's message is the qualified name. */
+export class GoneError extends Error {}
+
 /** Version 5 of the client needs the package `javax`. Version 6 converts it to `jakarta`. */
 const classNames: Readonly<Record<JmsReason, string>> = {
   forbidden: 'java.lang.SecurityException',
@@ -26,6 +29,8 @@ export function throwableOf(error: unknown): Throwable {
   if (error instanceof ProtocolError) return { className: 'java.io.IOException', message: error.message }
   if (error instanceof RolledBackError)
     return { className: 'javax.jms.TransactionRolledBackException', message: error.message }
+  if (error instanceof GoneError)
+    return { className: 'org.apache.activemq.DestinationDoesNotExistException', message: error.message }
   const { reason, message } = jmsErrorOf(error)
   return { className: classNames[reason], message }
 }

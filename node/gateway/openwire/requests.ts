@@ -1,10 +1,10 @@
 /** Executes the commands of a client that has logged in. */
 import { limits } from '../../limits.ts'
-import { isTemporary } from '../jms/destination.ts'
+import { isTemporary, textOf } from '../jms/destination.ts'
 import { JmsError, jmsErrorOf } from '../jms/errors.ts'
 import { Advisories, isAdvisory, operations } from './advisories.ts'
 import { Consumer, type Dispatched, lastSeenUnknown } from './consumer.ts'
-import { required } from './errors.ts'
+import { GoneError, required } from './errors.ts'
 import { destinationIn, messageIn } from './message.ts'
 import type { MessageKind, Structure } from './structures.ts'
 import { Transactions } from './transactions.ts'
@@ -107,8 +107,9 @@ export class Requests {
       const [destination, message] = [destinationIn(given.destination), messageIn(given)]
       const options = { isDeduplicated: this.#isFaultTolerant }
       await (transaction?.work ?? this.#wire.client).send(destination, message, options).catch((error: JmsError) => {
+        if (error.reason !== 'not-found' || !isTemporary(destination)) throw error
         // A reply to a requester that has left is no reason to alarm a connection that did not wait for the result.
-        if (responseRequired || error.reason !== 'not-found' || !isTemporary(destination)) throw error
+        if (responseRequired) throw new GoneError(textOf(destination))
       })
     })()
     if (!responseRequired) transaction?.dependOn(done)

@@ -1,0 +1,181 @@
+/** What one peer does with logins, permissions, pulls and bad input. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { deflateSync } from 'node:zlib'
+import * as assert from 'uvu/assert'
+import { encodeMap } from '../../../node/gateway/jms/primitives.ts'
+import { ownFormat } from '../../../node/gateway/openwire/greeting.ts'
+import type { Draft } from '../../../node/gateway/openwire/structures.ts'
+import { limits } from '../../../node/limits.ts'
+import { serveOpenWire } from '../../../node/openwire.ts'
+import { codeOf, peerOf } from '../../helper/mesh.ts'
+import { mutated, random } from '../../helper/random.ts'
+import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
+import { certificates } from '../certificates.ts'
+import { ackTypes, at, Client, frameOf, propertiesOf } from './client.ts'
+import { endpointOf, refusalOf } from './endpoint.ts'
+
+const test = suite('gateway')
+const slow = { deadlineMs: 120_000 }
+
+function errorsOf({ others }: Client): string[] {
+  return others.flatMap((each) => (each.kind === 'ConnectionError' ? `${each.exception?.message}` : []))
+}
+
+test(
+  'over TLS, a user needs the password, and rights for everything but temporary destinations',
+  async ({ use, dir }) => {
+    const peer = await peerOf(use)
+    const users = join(dir(), 'users')
+    writeFileSync(users, 'admin:secret\n')
+    assert.is(await codeOf(serveOpenWire({ peer, listen: '0.0.0.0:0', users })), 'InvalidOption')
+    await peer.users.add('ann', { password: 'secret' })
+    await peer.users.setRights('ann', '/', { configure: '^ann', write: '^ann', read: '^ann' })
+    const { connect } = await endpointOf(use, { peer, tls: certificates.old })
+    const login = { ca: readFileSync(certificates.old.cert), userName: 'ann', password: 'secret', clientId: 'app' }
+    assert.match(await refusalOf(connect({ ...login, password: 'wrong' })), 'java.lang.SecurityException')
+    const ann = await connect(login)
+    await peer.queue('bob', { codec: 'text' }).send('private')
+    const forbidden = [ann.send('bob', ''), ann.send('ann,bob', ''), ann.send('topic://bob', ''), ann.consume('bob')]
+    forbidden.push(
+      ann.consume('topic://>'),
+      ann.consume('topic://bob', { subscriptionName: 's' }),
+      ann.consume('ActiveMQ.DLQ'),
+    )
+    for (const refusal of await Promise.all(forbidden.map(refusalOf)))
+      assert.match(refusal, 'java.lang.SecurityException')
+    assert.match(await refusalOf(ann.consume('subscription://app/s')), 'is reserved')
+    const replies = await ann.createTemporary('temp-queue')
+    const durable = await ann.consume('topic://ann.>', { subscriptionName: 's' })
+    await ann.send(`ann,topic://ann.news,${replies}`, 'mine')
+    for (const consumer of [await ann.consume('>'), durable, await ann.consume(replies)])
+      assert.equal(await consumer.take(1), ['mine'])
+    assert.is((await peer.queue('bob').stats()).ready, 1)
+  },
+  slow,
+)
+
+test(
+  'a consumer gets its prefetch size beyond what it has seen, or one message for each pull, and appears in the status',
+  async ({ use }) => {
+    const { peer, connect } = await endpointOf(use, { peer: await peerOf(use) })
+    const client = await connect()
+    for (const text of 'abcd') await client.send('q', text)
+    const pushed = await client.consume('q', { prefetchSize: 2 })
+    const [, second] = [await pushed.next(), await pushed.next()]
+    const inFlight = async () => (await peer.status()).serves?.[0]?.clients.map((each) => each.inFlight)
+    assert.equal(await inFlight(), [2])
+    await pushed.ack(second, { ackType: ackTypes.seen })
+    const third = await pushed.next()
+    assert.equal(await inFlight(), [3])
+    await pushed.ack(third, { firstMessageId: undefined, messageCount: 3 })
+    await pushed.close()
+    const pulled = await client.consume('q', { prefetchSize: 0 })
+    const pull = (timeout: number) => {
+      client.write({ kind: 'MessagePull', consumerId: pulled.id, timeout })
+      return pulled.poll(60_000)
+    }
+    assert.is((await pull(0))?.text, 'd')
+    assert.equal([await pull(-1), await pull(10)], [null, null])
+  },
+  slow,
+)
+
+test(
+  'a refused command gets an exception, and the connection goes on',
+  async ({ use }) => {
+    const client = await (await endpointOf(use, { peer: await peerOf(use) })).connect()
+    const bomb = deflateSync(Buffer.alloc(limits.openWireFrameBytesMax + 1))
+    const nested = Buffer.concat([Buffer.from('000000010001610c', 'hex'), Buffer.alloc(5_000, '000000010c', 'hex')])
+    const refusals: [Promise<unknown>, string][] = [
+      [client.request({ kind: 'TransactionInfo', transactionId: { kind: 'XATransactionId' } }), 'XA transactions'],
+      [client.request({ kind: 'TransactionInfo', type: 5 }), 'XA transactions'],
+      [client.consume('q', { selector: 'a = = 1' }), 'InvalidSelectorException'],
+      [client.consume('topic://t', { subscriptionName: 's' }), 'needs a connection with a client id'],
+      [client.send('q.>', ''), 'InvalidDestinationException'],
+      [client.send('q', 'x'.repeat(limits.jmsMessageBytesMax + 1)), 'ResourceAllocationException'],
+      [client.send('q', '', { content: bomb, compressed: true }), 'damaged or too large'],
+      [client.send('q', '', { properties: nested }), 'nested too deeply'],
+      [client.send('q', '', { properties: propertiesOf({ AMQ_SCHEDULED_DELAY: 'soon' }) }), 'whole number'],
+      [client.request({ kind: 'DestinationInfo', destination: at('temp-queue://ID:other:1') }), 'id of the connection'],
+    ]
+    const seen = await Promise.all(refusals.map(([request]) => refusalOf(request)))
+    for (const [index, [, expected]] of refusals.entries()) assert.match(seen[index] as string, expected)
+    const transaction = client.begin()
+    client.write(client.message('q', 'half', { transactionId: transaction.id }))
+    client.write(client.message('q.*', 'refused', { transactionId: transaction.id }))
+    assert.match(await refusalOf(transaction.commit()), 'TransactionRolledBackException')
+    await client.send('q', 'whole')
+    assert.equal(await (await client.consume('q')).take(1), ['whole'])
+  },
+  slow,
+)
+
+test(
+  'a client that breaks the protocol is told why and disconnected, and a silent client is disconnected',
+  async ({ use }) => {
+    const { address } = await endpointOf(use, { peer: await peerOf(use) })
+    const greeting = frameOf(ownFormat)
+    let endless: Draft = { kind: 'Message' }
+    for (let depth = 0; depth < 20; depth++) endless = { kind: 'Message', dataStructure: endless }
+    const impatient = encodeMap(new Map([['MaxInactivityDuration', { type: 'long', value: 100n }]]))
+    const inputs: [Buffer[], string | undefined][] = [
+      [[Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'is larger than'],
+      [[frameOf({ kind: 'ShutdownInfo' })], 'must begin with WireFormatInfo'],
+      [[frameOf({ ...ownFormat, version: 2 })], 'too old'],
+      [[greeting, Buffer.from('0010000000', 'hex')], 'is larger than'],
+      [[greeting, frameOf({ kind: 'SessionInfo' })], 'before ConnectionInfo'],
+      [[greeting, frameOf(endless)], 'nested too deeply'],
+      [[frameOf({ ...ownFormat, properties: impatient })], undefined],
+    ]
+    for (const [frames, expected] of inputs) {
+      const client = new Client(address)
+      client.socket.write(Buffer.concat(frames))
+      await client.closed
+      if (expected === undefined) assert.ok(client.others.some(({ kind }) => kind === 'KeepAliveInfo'))
+      else assert.match(errorsOf(client).join(), expected)
+    }
+  },
+  slow,
+)
+
+test(
+  'damaged commands harm neither the peer nor its other clients',
+  async ({ use }) => {
+    const { peer, connect } = await endpointOf(use, { peer: await peerOf(use) })
+    const draw = random(Number(process.env.GRAPEVINE_SEED ?? 1))
+    const witness = await connect()
+    const consumer = await witness.consume('witnessed')
+    for (let round = 0; round < (process.env.GRAPEVINE_SOAK === undefined ? 60 : 3_000); round++) {
+      const client = await connect()
+      const consumerId = { kind: 'ConsumerId', value: 1 } as const
+      const transactionId = { kind: 'LocalTransactionId', value: 1 } as const
+      const properties = propertiesOf({ n: 1, AMQ_SCHEDULED_DELAY: 0 })
+      const { messageId: lastMessageId } = client.message('q', '')
+      const commands: Draft[] = [
+        { kind: 'ConsumerInfo', consumerId, destination: at('q'), selector: 'n > 0', prefetchSize: 1 },
+        { kind: 'TransactionInfo', transactionId },
+        client.message('q', 'text', { properties, replyTo: at('temp-topic://x'), groupId: 'g' }),
+        client.message('topic://t', 'text', { properties, transactionId, expiration: 1 }),
+        { kind: 'MessageAck', consumerId, ackType: ackTypes.consumed, lastMessageId },
+        { kind: 'MessagePull', consumerId, timeout: 1 },
+        { kind: 'TransactionInfo', transactionId, type: 2 },
+        { kind: 'RemoveInfo', objectId: consumerId },
+      ]
+      for (const command of commands) {
+        const whole = frameOf(command).subarray(4)
+        const body = draw() < 0.2 ? mutated(draw, whole) : whole
+        client.socket.write(Buffer.concat([Buffer.from(body.length.toString(16).padStart(8, '0'), 'hex'), body]))
+      }
+      await client.close()
+      assert.not.match(errorsOf(client).join(), /Cannot read|is not a function|out of range/)
+    }
+    await witness.send('witnessed', 'alive')
+    assert.equal(await consumer.take(1), ['alive'])
+    await until(async () => (await peer.status()).serves?.[0]?.connections === 1, 30_000, 'only the witness is left')
+  },
+  { deadlineMs: 600_000 },
+)
+
+test.run()
