@@ -55,7 +55,7 @@ export const namespace: Noun = {
 export function addQuotaOptions(command: Command, parse: (text: string) => Limit): Command {
   return command
     .option('--max-queues <n>', 'the maximum number of queues. Only AMQP and SQS clients are held to this limit', parse)
-    .option('--max-connections <n>', 'the maximum number of AMQP and Kafka connections, on all peers together', parse)
+    .option('--max-connections <n>', 'the maximum number of client connections, on all peers together', parse)
 }
 
 async function list(options: PlaceOptions): Promise<void> {

@@ -126,7 +126,7 @@ export function addUp(program: Command): void {
     )
     .option(
       '--serve <list>',
-      'the protocols to serve, separated by commas: `sqs`, `amqp`, `kafka` or `rabbitmq-api` (the RabbitMQ management API). `all` means `sqs,amqp`. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`',
+      'the protocols to serve, separated by commas: `sqs`, `amqp` (0-9-1 and 1.0), `kafka`, `openwire`, `stomp`, `mqtt` or `rabbitmq-api` (the RabbitMQ management API). `activemq` means `openwire,stomp,mqtt,amqp`, and `all` means `sqs,amqp`. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka), 61616 (openwire), 61613 (stomp), 1883 (mqtt) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`',
       serving,
     )
     .option(
@@ -141,22 +141,19 @@ export function addUp(program: Command): void {
     .option('--no-kafka-auto-create', 'do not create a Kafka topic when a client first uses it')
     .option(
       '--users <file>',
-      'a file of users that AMQP, SQS and Kafka clients can log in as, with one NAME:PASSWORD per line',
+      'a file of users that the clients of --serve can log in as, with one NAME:PASSWORD per line',
     )
     .addOption(
       new Option(
         '--user <name:password>',
-        'a user that AMQP, SQS and Kafka clients can log in as (repeatable). Use this option only for testing, because `ps` shows the password to everyone',
+        'a user that the clients of --serve can log in as (repeatable). Use this option only for testing, because `ps` shows the password to everyone',
       )
         .argParser(user)
         .conflicts('users'),
     )
     .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve opens (PEM)')
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
-    .option(
-      '--tls-ca <file>',
-      'the CA certificate (PEM) for verifying AMQP and Kafka clients that log in with a client certificate',
-    )
+    .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')
     .addOption(
       new Option('--log <level>', 'write diagnostic messages of this level to stderr')
         .choices(['silent', 'error', 'warn', 'info', 'debug'])

@@ -16,7 +16,7 @@ export function deleteUser(jsonKey: 'deleted' | 'removed'): Verb {
 
 export const user: Noun = {
   name: 'user',
-  description: 'Manage the users that AMQP, SQS and Kafka clients log in with.',
+  description: 'Manage the users that the clients of AMQP, Kafka and the other protocols log in with.',
   verbs: {
     list: {
       description: 'List the users with their permissions.',
@@ -28,7 +28,7 @@ export const user: Noun = {
     },
     create: {
       description:
-        'Create a user, who has no permissions yet. The password is read from the terminal or from stdin. Once the cluster has a user, all AMQP, SQS and Kafka clients must log in.',
+        'Create a user, who has no permissions yet. The password is read from the terminal or from stdin. Once the cluster has a user, the clients of all protocols must log in.',
       define: (command) =>
         command
           .argument('<name>', 'the name of the new user')

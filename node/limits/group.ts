@@ -104,6 +104,8 @@ export const groupLimits = {
   groupPickRetryMsMin: 20,
   groupPickRetryMsMax: 1 * second,
   groupPickRetryMs: 100,
+  /** After a search without a result, a consumer pauses for 1 ms for each so many candidates that it has searched. */
+  groupPickSearchedPerMs: 1_000,
   /** How long the holder of a slot waits for a requested record that has not been replicated to it yet. */
   groupPickWaitMs: 500,
   /** How many matching records a selector's scan finds in advance. Priorities apply among these records. */

@@ -266,7 +266,7 @@ export class Receiver implements LocalConsumer {
       if (call.records.length > 0) call.end()
     }
     const taker = { keepsGroups: false, pickRoom: () => call.max, onPicked }
-    return this.#member.pickersFor(call.selector)?.join(taker, call.selector)
+    return this.#member.pickersFor(call.selector)?.join(taker, call.selector ?? 'grouped')
   }
 
   push(loaded: LoadedRecord): void {

@@ -219,6 +219,21 @@ test("a sticky group moves to another consumer, in order, when its consumer's pe
     assert.equal(valuesOf(others.find(({ length }) => length > 0) ?? []), range(20))
   }))
 
+test('messages with and without a sticky group keep their order', () =>
+  simulate({ peers: 1 }, async (world) => {
+    const [a] = world.peers
+    const got = collect(a, { concurrency: 30 })
+    const optionsOf = (i: number) => (i > 40 && i % 3 === 0 ? { stickyGroup: `g${i % 2}` } : {})
+    await Promise.all(range(20).map((i) => jobs(a).send(i)))
+    await Promise.all(
+      range(200)
+        .slice(20)
+        .map((i) => jobs(a).send(i, optionsOf(i))),
+    )
+    await world.until(() => got.length === 200)
+    assert.equal(valuesOf(got), range(200))
+  }))
+
 test('receive returns one message of a sticky group at a time', () =>
   simulate({ peers: 2 }, async (world) => {
     const [a, b] = world.peers

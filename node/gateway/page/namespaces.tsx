@@ -86,7 +86,7 @@ export function Namespace({ name }: { name: string }) {
           <SettingsForm act={save}>
             <QuotaFields {...namespace.quota} />
             <p class="soft wide">
-              The quota applies to AMQP, SQS and Kafka clients on all peers together. Existing queues and connections
+              The quota applies to the clients of all protocols on all peers together. Existing queues and connections
               remain.
             </p>
           </SettingsForm>

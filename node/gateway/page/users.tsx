@@ -1,4 +1,4 @@
-/** Lists the user accounts for AMQP, SQS and Kafka clients. */
+/** Lists the user accounts that clients log in with. */
 import type { UserSummary } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
@@ -17,7 +17,7 @@ export function Users() {
         <Create existing={users} />
       </Title>
       <p class="soft">
-        AMQP, SQS and Kafka clients log in as these users. Permissions do not restrict peers or this console.
+        The clients of all protocols log in as these users. Permissions do not restrict peers or this console.
       </p>
       {users === undefined && <Loading />}
       {users?.length === 0 && <Empty>There are no users yet.</Empty>}
@@ -74,7 +74,7 @@ function Create({ existing }: { existing: UserSummary[] | undefined }) {
     <Ask label="New user…" title="New user" verb="Create" act={create}>
       {existing?.length === 0 && (
         <p class="bad">
-          Once the cluster has had a user, every new AMQP, SQS and Kafka connection must log in. This cannot be undone.
+          Once the cluster has had a user, every new client connection must log in. This cannot be undone.
         </p>
       )}
       <label>

@@ -1,6 +1,6 @@
 /**
  * The async iterator that `consume()` returns. It yields the records of this member's slots and, for a queue, records
- * borrowed from other members. Records that match a selector, or belong to a message group, come from a picker.
+ * borrowed from other members. With a selector, or in a queue with message groups, all records come from a picker.
  */
 
 import { limits } from '../../limits.ts'
@@ -103,9 +103,14 @@ export class Consumer<T>
 
   /** How many records the dispatcher may assign to this consumer. Each borrowed record lowers this number by one. */
   get concurrency(): number {
-    if (this.#selector !== undefined) return 0
+    if (this.#picks) return 0
     // Even with unlimited concurrency, buffer at most `groupConcurrencyMax` records for the application.
     return this.#inFlight + Math.min(this.#room, limits.groupConcurrencyMax) + this.#prefetch.size
+  }
+
+  /** Records without a message group are picked too, so that they keep their order among the other records. */
+  get #picks(): boolean {
+    return this.#selector !== undefined || this.#member.queue.hasGroups
   }
 
   get #room(): number {
@@ -169,7 +174,7 @@ export class Consumer<T>
     // concurrency limit again, so answer such calls first.
     this.#serve()
     this.#pick()
-    if (this.#selector !== undefined) return
+    if (this.#picks) return
     // Borrow in a later microtask. The dispatcher can then first assign records from the slots that our own member
     // holds.
     queueMicrotask(() => {
@@ -268,7 +273,9 @@ export class Consumer<T>
       pickers &&
       new PickedRecords(pickers, {
         selector: this.#selector,
-        room: () => (this.#waiters.length === 0 ? 0 : this.#room),
+        // Records that were assigned to us before we began to pick come first.
+        room: () =>
+          this.#waiters.length > 0 && this.#dispatcher?.assignedCount(this) === this.#inFlight ? this.#room : 0,
         onChange: () => {
           this.#dispatcher?.serve()
           this.onOffer()

@@ -143,6 +143,11 @@ export class QueueMember {
     })
   }
 
+  /** Whether this member has read a record that belongs to a message group. */
+  get hasGroups(): boolean {
+    return this.#core.hasGroups
+  }
+
   get recordBytesMax(): number {
     return this.#core.opened?.reader.recordBytesMax ?? 0
   }

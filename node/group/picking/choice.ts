@@ -36,33 +36,42 @@ export class Choice {
   readonly chosen: Candidate[] = []
   /** How many candidates were examined. */
   examined = 0
+  /** The position after the last candidate that was found to be gone. */
+  goneEnd = 0
   /** The earliest time at which a skipped candidate may become available. */
   nextAt = Number.POSITIVE_INFINITY
   /** True if the takers have room for more records than the candidates can supply. */
   isShort = false
   readonly #input: ChoiceInput
   readonly #rooms: Map<Taker, number>
-  /** For each group met so far, the only taker that may have its next record, or null if no taker may. */
-  readonly #next = new Map<string, Taker | null>()
+  /**
+   * For each group met so far, the only taker that may have its next record, or null if no taker may. `claimed` stands
+   * for the taker that will get the group's first record in this round.
+   */
+  readonly #next = new Map<string, Taker | 'claimed' | null>()
+  /** Whether a taker is a `receive()` call, which gets one record of a group at a time. */
+  readonly #hasPollers: boolean
   #room = 0
   #bytes = 0
 
   constructor(input: ChoiceInput) {
     this.#input = input
     this.#rooms = new Map(input.rooms)
+    this.#hasPollers = [...input.rooms.keys()].some(({ keepsGroups }) => !keepsGroups)
     for (const room of input.rooms.values()) this.#room += room
     for (const candidate of input.candidates) {
       const isFull = this.chosen.length >= limits.groupPickMax || this.#bytes >= limits.groupLoadedBytesMax
       if (this.#room === 0 || isFull) return
+      this.examined++
+      if (candidate.group !== undefined && this.#next.get(candidate.group) === null) continue
       const standing = input.standingOf(candidate)
       // Later records must not overtake a record whose slot is moving to another member.
       if (standing === 'unheld') {
         this.#waitUntil(input.now + limits.groupPickRetryMs)
         return
       }
-      this.examined++
-      if (standing === 'gone') continue
-      if (candidate.group === undefined) this.#consider(candidate, standing)
+      if (standing === 'gone') this.goneEnd = this.examined
+      else if (candidate.group === undefined) this.#consider(candidate, standing)
       else this.#considerInGroup(candidate, candidate.group, standing)
     }
     this.isShort = this.#room > 0
@@ -86,8 +95,7 @@ export class Choice {
 
   #considerInGroup(candidate: Candidate, group: string, standing: Standing): void {
     const { owners, byKey } = this.#input
-    const next = this.#next.get(group)
-    if (next === null) return
+    const next = this.#next.get(group) ?? undefined
     this.#next.set(group, null)
     if (standing === 'ours') {
       const taker = candidate.taken?.taker
@@ -97,9 +105,11 @@ export class Choice {
       return
     }
     const owner = next ?? owners.get(group)
-    // Request only the first record of a group that we do not own. Another consumer may have that record.
-    if (owner === undefined || owner === 'elsewhere') {
-      if (this.#mayClaim(candidate, group, owner)) this.#consider(candidate, standing)
+    if (owner === undefined || owner === 'elsewhere' || owner === 'claimed') {
+      const isChosen =
+        (owner === 'claimed' || this.#mayClaim(candidate, group, owner)) && this.#consider(candidate, standing)
+      // If another consumer may have this record, the later records wait for the answer.
+      if (isChosen && standing === 'free' && !byKey && !this.#hasPollers) this.#next.set(group, 'claimed')
       return
     }
     const room = this.#rooms.get(owner) ?? 0
@@ -111,9 +121,8 @@ export class Choice {
 
   /** The group's owner on another peer, or else the preferred peer, gets a head start. */
   #mayClaim(candidate: Candidate, group: string, owner: 'elsewhere' | undefined): boolean {
-    const { now, byKey, rooms, isPreferred } = this.#input
-    if (byKey || (owner === undefined && isPreferred(group))) return true
-    if ([...rooms.keys()].some(({ keepsGroups }) => !keepsGroups)) return true
+    const { now, byKey, isPreferred } = this.#input
+    if (byKey || this.#hasPollers || (owner === undefined && isPreferred(group))) return true
     candidate.firstSince ??= Math.max(now, candidate.retryAt)
     const at = candidate.firstSince + limits.queueGroupClaimMs
     if (at > now) this.#waitUntil(at)

@@ -22,7 +22,7 @@ export class PickedRecords implements Taker {
 
   constructor(pickers: Pickers, options: PickedRecordsOptions) {
     this.#options = options
-    this.#picking = pickers.join(this, options.selector)
+    this.#picking = pickers.join(this, options.selector ?? 'all')
   }
 
   /** Includes the records that were settled since the picker's last round. */

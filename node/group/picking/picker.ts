@@ -89,7 +89,11 @@ export class Picker {
     while (this.#again) {
       this.#again = false
       const rooms = this.#rooms()
-      const chosen = rooms.size === 0 ? [] : this.#choose(rooms)
+      if (rooms.size === 0) continue
+      const { chosen, examined } = this.#choose(rooms)
+      // A long list of records that belong to other consumers must not be searched again for every new record.
+      const pauseMs = chosen.length === 0 ? Math.floor(examined / limits.groupPickSearchedPerMs) : 0
+      if (pauseMs > 0) await new Promise<void>((resolve) => void this.#parts.clock.after(pauseMs, resolve))
       if (chosen.length === 0) continue
       const room = [...rooms.values()].reduce((sum, each) => sum + each, 0)
       this.#divide(chosen, await this.#parts.request(chosen, Math.min(room, chosen.length)))
@@ -108,7 +112,7 @@ export class Picker {
     return rooms
   }
 
-  #choose(rooms: Map<Taker, number>): Candidate[] {
+  #choose(rooms: Map<Taker, number>): Choice {
     const { clock, wallTime, isHeld, standingOf } = this.#parts
     const { finder, key } = this.source
     const wallNow = wallTime()
@@ -125,11 +129,11 @@ export class Picker {
         return 'gone'
       },
     })
-    finder.prune(key, choice.examined)
+    finder.prune(key, choice.goneEnd)
     if (choice.nextAt < Number.POSITIVE_INFINITY) this.#timer.wakeAt(choice.nextAt)
     if (choice.isShort) finder.want(key, this.wake)
     if (choice.isShort && finder.isFull) this.#onFull()
-    return choice.chosen
+    return choice
   }
 
   #divide(chosen: readonly Candidate[], answers: Answers): void {
@@ -151,6 +155,7 @@ export class Picker {
       candidate.taken = { taker, delivery: answer.loaded.delivery }
       candidate.refusals = 0
       if (group !== undefined && taker.keepsGroups && !this.#parts.byKey) this.#owners.set(group, taker)
+      else broken.add(group)
       const share = shares.get(taker) ?? []
       shares.set(taker, share)
       share.push(answer)

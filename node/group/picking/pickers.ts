@@ -24,8 +24,8 @@ export interface Picking {
   leave(): void
 }
 
-/** The name of the finder and picker for the message groups of takers without a selector. */
-const grouped = ''
+/** What a taker wants. `grouped` means only the records of message groups. */
+export type Wanted = Selector | 'all' | 'grouped'
 
 export class Pickers {
   readonly #parts: PickerParts & { finder: FinderParts }
@@ -38,10 +38,9 @@ export class Pickers {
     this.#parts = parts
   }
 
-  /** Without a selector, the taker gets the records of message groups. */
-  join(taker: Taker, selector: Selector | undefined): Picking {
-    const name = nameOf(selector)
-    const picker = this.#pickers.get(name) ?? this.#newPicker(selector)
+  join(taker: Taker, wanted: Wanted): Picking {
+    const name = nameOf(wanted)
+    const picker = this.#pickers.get(name) ?? this.#newPicker(wanted)
     this.#pickers.set(name, picker)
     picker.takers.add(taker)
     picker.wake()
@@ -81,24 +80,27 @@ export class Pickers {
     for (const { finder } of this.#finders.values()) finder.close()
   }
 
-  #newPicker(selector: Selector | undefined): Picker {
-    const equality = selector?.equality
+  #newPicker(wanted: Wanted): Picker {
+    const equality = typeof wanted === 'string' ? undefined : wanted.equality
     const source = equality
       ? { finder: this.#finder(`index ${equality.name}`, (each) => textOf(each, equality.name)), key: equality.text }
-      : this.#sourceFor(selector)
+      : this.#sourceFor(wanted)
     // A shared index can be filled by records with other values. The picker then needs a scan of its own.
     const picker: Picker = new Picker(this.#parts, source, () => {
       if (equality === undefined || picker.source !== source) return
       source.finder.unwant(source.key)
-      picker.source = this.#sourceFor(selector)
+      picker.source = this.#sourceFor(wanted)
       picker.wake()
     })
     return picker
   }
 
-  #sourceFor(selector: Selector | undefined): Source {
-    const keyOf: KeyOf = (message, group) => ((selector?.matches(message) ?? group !== undefined) ? '' : undefined)
-    return { finder: this.#finder(`scan ${selector?.text ?? grouped}`, keyOf), key: '' }
+  #sourceFor(wanted: Wanted): Source {
+    const keyOf: KeyOf = (message, group) => {
+      const isWanted = wanted === 'all' || (wanted === 'grouped' ? group !== undefined : wanted.matches(message))
+      return isWanted ? '' : undefined
+    }
+    return { finder: this.#finder(nameOf(wanted), keyOf), key: '' }
   }
 
   #finder(name: string, keyOf: KeyOf): Finder {
@@ -125,8 +127,8 @@ export class Pickers {
 }
 
 /** Selectors that share a list of candidates must share a picker too, even if they are spelt differently. */
-function nameOf(selector: Selector | undefined): string {
-  if (selector === undefined) return grouped
-  const { equality, text } = selector
+function nameOf(wanted: Wanted): string {
+  if (typeof wanted === 'string') return wanted
+  const { equality, text } = wanted
   return equality === undefined ? `scan ${text}` : JSON.stringify([equality.name, equality.text])
 }
