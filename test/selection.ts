@@ -11,6 +11,9 @@ export interface Selection {
 /** Tests that need Python, Go, Java or the AWS command line. They run with `--clients`, or when they are named. */
 const clients = [
   'test/client/amqp091/programs.test.ts',
+  'test/client/amqp10/qpid.test.ts',
+  'test/client/jms/java.test.ts',
+  'test/client/jms/manual.test.ts',
   'test/client/kafka/connect.test.ts',
   'test/client/kafka/java.test.ts',
   'test/client/kafka/programs.test.ts',
@@ -20,6 +23,8 @@ const clients = [
   'test/client/sqs/celery.test.ts',
   'test/client/sqs/java.test.ts',
   'test/client/sqs/users.test.ts',
+  'test/client/stomp/python.test.ts',
+  'test/differential/jms/recorded.test.ts',
 ]
 
 /** Long runs, which only run when they or their room are named. */
