@@ -1,11 +1,12 @@
 /** A link on which the client receives the messages of a subscription, as far as its credit allows. */
-import { textOf } from '../jms/destination.ts'
+import { isTopic, partsOf, textOf } from '../jms/destination.ts'
 import type { JmsDelivery, JmsSink, JmsSubscription, NamedSubscription } from '../jms/types.ts'
 import { composite, compositeIn, type Fields, fieldsIn } from './composites.ts'
 import { type Outcome, outcomeOf } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
 import { type Ending, Link } from './link.ts'
 import { messageParts } from './outgoing-message.ts'
+import { Retained } from './retained.ts'
 import { sourceOf, subscriptionNameOf, type Wanted, wantedBy } from './source.ts'
 
 const settledMode = 1
@@ -15,6 +16,7 @@ export class OutgoingLink extends Link implements JmsSink {
   defaultOutcome: Outcome = 'release'
   #subscription: JmsSubscription | undefined
   #durable: NamedSubscription | undefined
+  #retained: Retained | undefined
   #isPresettled = false
   #messageBytesMax = Number.POSITIVE_INFINITY
   #deliveryCount = 0
@@ -42,6 +44,7 @@ export class OutgoingLink extends Link implements JmsSink {
   resume(): void {
     const [subscription, drain] = [this.#subscription, this.#drain]
     if (this.isDetached || subscription === undefined) return
+    this.#sendReturned()
     subscription.resume()
     if (!drain?.isWaitingForRoom) return
     drain.isWaitingForRoom = false
@@ -58,10 +61,33 @@ export class OutgoingLink extends Link implements JmsSink {
   }
 
   hasRoom(): boolean {
-    return this.#credit > 0 && !this.isDetached && this.parts.connection.isOpen && this.parts.output.hasRoom
+    return this.#canSend && this.#retained?.hasRoom !== false
   }
 
   onDelivery(delivery: JmsDelivery): void {
+    try {
+      this.#send(
+        this.#retained !== undefined && isTopic(delivery.destination) ? this.#retained.add(delivery) : delivery,
+      )
+    } catch (error) {
+      delivery.held.release()
+      this.fail(error)
+    }
+  }
+
+  get #canSend(): boolean {
+    return this.#credit > 0 && !this.isDetached && this.parts.connection.isOpen && this.parts.output.hasRoom
+  }
+
+  #sendReturned(): void {
+    while (this.#retained !== undefined && this.#canSend && !this.parts.connection.client.outbox.isFull) {
+      const delivery = this.#retained.nextReturned()
+      if (delivery === undefined) return
+      this.#send(delivery)
+    }
+  }
+
+  #send(delivery: JmsDelivery): void {
     const { connection, output, deliveries, handle } = this.parts
     const parts = messageParts(delivery, connection.client.clock.now())
     if (parts.reduce((sum, part) => sum + part.length, 0) > this.#messageBytesMax) {
@@ -93,6 +119,8 @@ export class OutgoingLink extends Link implements JmsSink {
     this.#messageBytesMax = asked.maxMessageSize || Number.POSITIVE_INFINITY
     this.defaultOutcome = outcomeOf(compositeIn(source.defaultOutcome)) ?? this.defaultOutcome
     this.#subscription = await connection.jms.subscribe({ ...wanted, credit: 0 }, this)
+    if (!this.#isPresettled && wanted.named === undefined && partsOf(wanted.destination).some(isTopic))
+      this.#retained = new Retained(connection.client.budget, () => this.resume())
     this.#durable = wanted.named?.isDurable ? wanted.named : undefined
     connection.client.served.wait(1)
     return {
@@ -115,6 +143,7 @@ export class OutgoingLink extends Link implements JmsSink {
     const closed = this.#subscription.close()
     // A client that ends a link in an orderly way has settled the messages that its application has seen.
     deliveries.returnAllOf(this, ending === 'failed' ? 'release' : 'returnUnused')
+    this.#retained?.close()
     await closed
     if (ending === 'closed' && this.#durable !== undefined) await connection.jms.unsubscribe(this.#durable)
   }

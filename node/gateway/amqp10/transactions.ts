@@ -5,6 +5,7 @@ import type { Held, JmsClient, JmsMessage, JmsTransaction } from '../jms/types.t
 import { composite, compositeIn } from './composites.ts'
 import type { Outcome } from './deliveries.ts'
 import { AmqpError, amqpErrorOf, decodeError } from './errors.ts'
+import { RetainedMessage } from './retained.ts'
 import { isBody, sectionsIn, valueIn } from './sections.ts'
 import { accepted } from './session-output.ts'
 import type { Value } from './values.ts'
@@ -36,7 +37,7 @@ export class Transaction {
   }
 
   settle(held: Held, outcome: Outcome, onEnded: (result: Result) => void): void {
-    if (outcome === 'ack') this.#work.ack(held)
+    if (outcome === 'ack') this.#work.ack(held instanceof RetainedMessage ? held.original : held)
     this.#settled.push({ held, outcome, onEnded })
   }
 
@@ -51,7 +52,7 @@ export class Transaction {
       throw error
     })
     for (const { held, outcome, onEnded } of this.#settled) {
-      if (outcome !== 'ack') held[outcome]()
+      held[outcome]()
       onEnded('committed')
     }
   }

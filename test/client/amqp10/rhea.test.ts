@@ -78,6 +78,25 @@ test('each outcome has its effect, and credit limits the deliveries', async ({ u
   )
 })
 
+test('a subscriber to a topic gets released and failed messages again, in order', async ({ use }) => {
+  const connection = await connectTo(use, (await endpointOf(use)).server)
+  const inbox = await inboxOf(connection, { source: 'topic://news', credit_window: 0, autoaccept: false })
+  const send = await senderOf(connection, 'topic://news')
+  for (const body of ['a', 'b', 'c', 'd']) await send({ body })
+  inbox.link.add_credit(3)
+  const [a, b, c] = [await inbox.next(), await inbox.next(), await inbox.next()]
+  c.delivery.release()
+  b.delivery.accept()
+  a.delivery.modified({ delivery_failed: true })
+  await send({ body: 'e' })
+  inbox.link.add_credit(3)
+  const again = [await inbox.next(), await inbox.next(), await inbox.next()]
+  assert.equal(
+    again.map(({ message }) => `${message.body}${message.delivery_count}`),
+    ['a1', 'c0', 'd0'],
+  )
+})
+
 test('a refused link gets its error, and the connection goes on', async ({ use }) => {
   const connection = await connectTo(use, (await endpointOf(use)).server)
   assert.is(await refusalOf(senderOf(connection, 'temp-queue://gone')), 'amqp:not-found')
