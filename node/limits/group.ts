@@ -104,6 +104,8 @@ export const groupLimits = {
   groupPickRetryMsMin: 20,
   groupPickRetryMsMax: 1 * second,
   groupPickRetryMs: 100,
+  /** How long later records wait for a record that its holder fails to supply. This outlasts the takeover of a slot. */
+  groupPickOrderMs: 15 * second,
   /** After a search without a result, a consumer pauses for 1 ms for each so many candidates that it has searched. */
   groupPickSearchedPerMs: 1_000,
   /** How long the holder of a slot waits for a requested record that has not been replicated to it yet. */

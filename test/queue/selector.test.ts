@@ -50,6 +50,20 @@ test('consumers on three peers get exactly the messages that they select, in ord
     assert.ok(rest.every(({ value, attempt }) => value % 4 === 3 && attempt === 1))
   }))
 
+test('selected messages keep their order while another member is paused', () =>
+  simulate({ peers: 2 }, async (world) => {
+    const [a, b] = world.peers
+    const got = collect(a, { where: "kind = 'wanted'" })
+    collect(b, { where: "kind = 'other'" })
+    await world.sleep(10_000)
+    await b.pause()
+    fill(a, range(100), () => ({ kind: 'wanted' })).catch(() => undefined)
+    await world.sleep(3_500)
+    await b.resume()
+    await world.until(() => got.length === 100)
+    assert.equal(valuesOf(got), range(100))
+  }))
+
 test(
   'a message is found behind more unwanted messages than a backlog or an index holds',
   () =>

@@ -22,6 +22,8 @@ export interface Candidate extends NamedRecord {
   retryAt: number
   /** How often the holder has refused the record since it was last picked. */
   refusals: number
+  /** Set if the holder failed to supply the record, although nobody has it. Later records wait until this time. */
+  blocksUntil: number | undefined
   /** Since when the record has been the first of a group that no consumer on this peer owns. */
   firstSince: number | undefined
   /** The latest delivery of the record to a consumer on this peer. */

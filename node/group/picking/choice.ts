@@ -70,6 +70,10 @@ export class Choice {
         this.#waitUntil(input.now + limits.groupPickRetryMs)
         return
       }
+      if (standing !== 'gone' && candidate.retryAt > input.now && (candidate.blocksUntil ?? 0) > input.now) {
+        this.#waitUntil(candidate.retryAt)
+        return
+      }
       if (standing === 'gone') this.goneEnd = this.examined
       else if (candidate.group === undefined) this.#consider(candidate, standing)
       else this.#considerInGroup(candidate, candidate.group, standing)

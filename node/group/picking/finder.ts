@@ -169,6 +169,7 @@ export class Finder {
         group,
         retryAt: attributes.notBefore ?? 0,
         refusals: 0,
+        blocksUntil: undefined,
         firstSince: undefined,
         taken: undefined,
       })

@@ -141,11 +141,12 @@ export class Picker {
     const shares = new Map<Taker, PickedRecord[]>()
     /** The groups that miss a record. Their later records must go back. */
     const broken = new Set<string | undefined>()
+    let isBlocked = false
     for (const candidate of chosen) {
       const { group } = candidate
       const answer = answers.get(candidate)
-      if (answer === 'refused') this.#onRefused(candidate)
-      const isInOrder = group === undefined || !broken.has(group)
+      if (answer === 'refused' && this.#onRefused(candidate) === 'blocking') isBlocked = true
+      const isInOrder = !isBlocked && (group === undefined || !broken.has(group))
       const taker = typeof answer === 'object' && isInOrder ? this.#takerFor(group, rooms) : undefined
       if (typeof answer !== 'object' || taker === undefined) {
         broken.add(group)
@@ -154,6 +155,7 @@ export class Picker {
       }
       candidate.taken = { taker, delivery: answer.loaded.delivery }
       candidate.refusals = 0
+      candidate.blocksUntil = undefined
       if (group !== undefined && taker.keepsGroups && !this.#parts.byKey) this.#owners.set(group, taker)
       else broken.add(group)
       const share = shares.get(taker) ?? []
@@ -179,10 +181,22 @@ export class Picker {
     this.takers.add(taker)
   }
 
-  #onRefused(candidate: Candidate): void {
+  /**
+   * If no other consumer has the refused record, its holder is slow or has died. Later records then wait for a while, so
+   * that they do not overtake the record.
+   */
+  #onRefused(candidate: Candidate): 'blocking' | 'skipped' {
+    const { clock, wallTime, standingOf, byKey } = this.#parts
+    const now = clock.now()
     const waitMs = Math.min(limits.groupPickRetryMsMin * 2 ** candidate.refusals++, limits.groupPickRetryMsMax)
-    candidate.retryAt = this.#parts.clock.now() + waitMs
+    candidate.retryAt = now + waitMs
     candidate.taken = undefined
+    if (byKey || this.source.finder.isGone(candidate, wallTime())) return 'skipped'
+    if (['free', 'unheld'].includes(standingOf(candidate))) candidate.blocksUntil ??= now + limits.groupPickOrderMs
+    else if (candidate.blocksUntil === undefined) return 'skipped'
+    // The slow holder may have lent the record to us after all, in which case the record is on its way back.
+    else candidate.blocksUntil = Math.min(candidate.blocksUntil, now + limits.groupLoanWaitMs)
+    return candidate.blocksUntil > now ? 'blocking' : 'skipped'
   }
 
   #disown(group: string): void {
