@@ -8,6 +8,7 @@ import { GrapevineError } from '../errors.ts'
 import type { Entry } from '../registry/entry.ts'
 import { type EntryKind, invalidName } from '../registry/kind.ts'
 import type { Registry } from '../registry/registry.ts'
+import type { Subjects } from '../subject/subjects.ts'
 import type { NamespaceSummary, Namespaces, Quota } from '../types.ts'
 import { checkNamespace, checkObject, checkOptions } from '../validate.ts'
 import { defaultNamespace } from '../wire/namespace.ts'
@@ -29,6 +30,7 @@ const deleteOptions = z.strictObject({ force: z.boolean().default(false).describ
 
 export interface NamespaceParts extends ContentParts {
   readonly entries: Registry
+  readonly subjects: Subjects
   /** Sends the entry to the connected peers, and resolves when they have it. */
   tell(entry: Entry): Promise<void>
 }
@@ -72,10 +74,12 @@ export class MeshNamespaces implements Namespaces {
     const { force } = checkOptions(deleteOptions, options)
     if (name === defaultNamespace) throw refusal('name', 'the default namespace / cannot be deleted')
     const contents = await this.#find(name)
-    if (contents.length > 0 && !force)
+    const deleteSubjects = await this.#parts.subjects.contentsOf(name)
+    if ((contents.length > 0 || deleteSubjects !== undefined) && !force)
       throw refusal('force', `namespace ${name} is not empty: set \`force\` to delete it with its contents`)
     for (const kind of Map.groupBy(contents, ({ kind }) => kind).values())
       await Promise.all(kind.map((content) => content.delete()))
+    await deleteSubjects?.()
     await Promise.all([this.#parts.users.setQuota(name, {}), this.#put(name, '')])
   }
 

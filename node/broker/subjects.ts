@@ -57,7 +57,7 @@ export class ScopeSubjects {
   prepare(): void {
     const space = this.#space
     // A failure is ignored, because the first client tries again.
-    void Promise.allSettled([space.sessions(), space.readers('open')])
+    Promise.all([space.sessions(), space.readers('open')]).catch(() => undefined)
   }
 
   requireReadable(filter: string): void {

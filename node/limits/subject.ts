@@ -10,7 +10,7 @@ export const subjectLimits = {
   /** The filters of one subscriber, and their total size. Further filters are refused. */
   subjectFiltersMax: 20_000,
   subjectFiltersBytesMax: 2 * MiB,
-  /** The readers that catch up for slow subscribers at the same time. Further subscribers share the next reader. */
+  /** The readers that catch up for slow subscribers at the same time. Further subscribers take turns. */
   subjectReadersMax: 4,
   /**
    * How far a subscriber that is not durable may fall behind. Beyond this, it misses the oldest messages. While a

@@ -22,7 +22,7 @@ export interface SubjectAddress {
 export interface SubjectFilter {
   readonly filter: string
   readonly selector?: Selector | undefined
-  /** Messages with this `origin` do not match. */
+  /** Messages with this `origin` do not match. Retained values match regardless of their origin. */
   readonly notFrom?: string | undefined
   /** The highest quality of service with which the messages are delivered. Default: 1. */
   readonly qos?: Qos | undefined

@@ -2,6 +2,7 @@
  * Ends the sessions whose peer has died, publishes wills that are due, and deletes expired sessions. Every peer that
  * stores the sessions does this, whether or not it serves clients. The peers take turns, so normally only one acts.
  */
+import assert from 'node:assert/strict'
 import type { Timer } from '../ports.ts'
 import type { PeerId } from '../types.ts'
 import { expiryOf, type Row, willTimeOf } from './session-table.ts'
@@ -50,7 +51,7 @@ export class SessionDuties {
       const turn = row.author === parts.me && row.session?.owner === undefined ? 0 : 1 + rank
       if (this.#ticks - since >= turn * turnTicks && due.push(row) === rowsAtOnce) break
     }
-    if (due.length > 0) void this.#work(due)
+    if (due.length > 0) this.#work(due).catch(assert.ifError)
   }
 
   #rank(): number {

@@ -1,4 +1,5 @@
 /** Reads a log in order, and passes its records on in slices that are small enough for one turn of the event loop. */
+import assert from 'node:assert/strict'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { TopicLog } from '../store/topic-log.ts'
@@ -11,6 +12,29 @@ export interface Slice extends Opened {
 }
 
 const retryMs = 1_000
+
+/** The cost of reading a slice, in records. */
+const sliceCost = 10
+
+/**
+ * Lets other work run between slices, but only after a fixed amount of reading. On a busy peer, every turn of the event
+ * loop is over its time at once, and a reader that read one small batch in each turn would never catch up.
+ */
+export class Pace {
+  readonly #clock: Clock
+  #cost = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  after(slice: Slice | undefined): Promise<void> | undefined {
+    this.#cost += sliceCost + (slice === undefined ? 0 : slice.to - slice.from)
+    if (this.#cost < limits.deliveredMax) return undefined
+    this.#cost = 0
+    return this.#clock.breathe()
+  }
+}
 
 export class LogFollower {
   /** The offset of the next record to read. */
@@ -49,10 +73,11 @@ export class LogFollower {
     this.#isChanged = true
     if (this.#isReading || this.#isClosed) return
     this.#isReading = true
-    void this.#read()
+    this.#read().catch(assert.ifError)
   }
 
   async #read(): Promise<void> {
+    const pace = new Pace(this.#clock)
     while (!this.#isClosed) {
       this.#isChanged = false
       const step = await readSlice(this.log, this.offset)
@@ -65,7 +90,7 @@ export class LogFollower {
       if (step.slice !== undefined) this.#onSlice(step.slice)
       this.offset = step.next
       if (this.#waiting.length > 0) this.#release(step.next)
-      await this.#clock.breathe()
+      await pace.after(step.slice)
     }
     this.#isReading = false
     this.#release(Number.POSITIVE_INFINITY)

@@ -4,17 +4,22 @@
  * and remembers only an offset. When it has room again, another reader reads the log for it until it has caught up. No
  * reader ever waits for a subscriber. See docs/architecture/subjects.md.
  */
+import assert from 'node:assert/strict'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import type { SubjectFilter } from './address.ts'
-import { LogFollower, readSlice, type Slice } from './follower.ts'
+import { LogFollower, Pace, readSlice, type Slice } from './follower.ts'
 import { SubjectMessage } from './message.ts'
 import { endOf, merged, type Position, placeOf } from './position.ts'
 import type { Interest, Subscriber } from './subscriber.ts'
 import { FilterIndex } from './tree.ts'
 
 const retryMs = 1_000
+/** Subscribers whose offsets are at most this far apart share a reader. */
+const nearRecords = 10_000
+/** After this many slices, a reader lets the waiting subscribers go first, so that no backlog delays them. */
+const stepsPerTurn = 100
 
 /** The subscribers that read the log together. */
 export class Reader {
@@ -147,13 +152,11 @@ export class Readers {
       if (subscriber.offset >= this.follower.offset) this.#move(subscriber, this.#live)
       else if (this.#catchingUp < limits.subjectReadersMax) {
         const reader = new Reader()
-        // The last free reader takes every waiting subscriber, so that none waits for more than one pass of the log.
-        const isLast = this.#catchingUp === limits.subjectReadersMax - 1
-        const isNear = ({ offset }: Subscriber) => Math.abs(offset - subscriber.offset) <= 10 * limits.deliveredMax
+        const isNear = ({ offset }: Subscriber) => Math.abs(offset - subscriber.offset) <= nearRecords
         for (const other of this.#waiting)
-          if (other.offset < this.follower.offset && (isLast || isNear(other))) this.#move(other, reader)
+          if (other.offset < this.follower.offset && isNear(other)) this.#move(other, reader)
         this.#catchingUp++
-        void this.#catchUp(reader)
+        this.#catchUp(reader).catch(assert.ifError)
       }
     }
   }
@@ -165,7 +168,8 @@ export class Readers {
   }
 
   async #catchUp(reader: Reader): Promise<void> {
-    for (let offset = 0; reader.members.size > 0; ) {
+    const pace = new Pace(this.#clock)
+    for (let [offset, steps] = [0, 0]; reader.members.size > 0; steps++) {
       let oldest = Number.POSITIVE_INFINITY
       for (const member of reader.members) {
         member.offset = Math.max(member.offset, offset)
@@ -175,6 +179,13 @@ export class Readers {
         for (const member of reader.members) this.#move(member, this.#live)
         break
       }
+      if (steps >= stepsPerTurn && this.#waiting.size > 0) {
+        for (const member of reader.members) {
+          reader.remove(member)
+          this.#waiting.add(member)
+        }
+        break
+      }
       const liveOffset = this.follower.offset
       const step = await readSlice(this.log, oldest)
       if (step === 'end') offset = liveOffset
@@ -182,7 +193,7 @@ export class Readers {
       else {
         if (step.slice !== undefined) reader.deliver(step.slice, this.#clock.now())
         offset = step.next
-        await this.#clock.breathe()
+        await pace.after(step.slice)
       }
     }
     this.#catchingUp--

@@ -52,9 +52,9 @@ export class RetainedValues {
     }
   }
 
-  /** Yields the subjects that match the filter and have a retained value. */
-  *names(filter: string): Generator<string> {
-    for (const { name } of this.#rows.matchedBy(filter)) yield name
+  /** Yields the subjects that have a retained value. With a filter, yields only those that match it. */
+  *names(filter?: string): Generator<string> {
+    for (const { name } of filter === undefined ? this.#rows.values() : this.#rows.matchedBy(filter)) yield name
   }
 
   /** Resolves with undefined if the subject has no retained value, or if the value has expired. */

@@ -5,7 +5,7 @@ import { sendHeaders } from '../message/headers.ts'
 import type { FeedId } from '../types.ts'
 import type { SubjectFilter } from './address.ts'
 import { filterOf } from './bindings.ts'
-import { readSlice } from './follower.ts'
+import { Pace, readSlice } from './follower.ts'
 import { messageAt, retainedIdPrefix, type SubjectMessage } from './message.ts'
 import { merged, offsetOf, offsetOfPlace, type Position, seqOf } from './position.ts'
 import type { Readers } from './readers.ts'
@@ -141,6 +141,7 @@ export class SessionReading {
     const found = new Set<string>()
     const [from] = this.#pending?.values() ?? []
     const end = log.endOffset
+    const pace = new Pace(this.#space.parts.clock)
     for (let offset = from === undefined ? end : offsetOf(log, from); offset < end; ) {
       const step = await readSlice(log, offset)
       if (typeof step === 'string') break
@@ -150,7 +151,7 @@ export class SessionReading {
         if (id !== undefined && this.#pending?.has(id)) found.add(id)
       }
       offset = step.next
-      await this.#space.parts.clock.breathe()
+      await pace.after(slice)
     }
     return found
   }

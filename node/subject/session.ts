@@ -131,7 +131,7 @@ export class Session {
   onRow(row: Row): void {
     if (this.#ending !== undefined || compare(row, { claim: this.claim, count: this.#count }) <= 0) return
     if (row.claim !== this.claim) {
-      void this.#end(() => Promise.resolve())
+      this.#end(() => Promise.resolve()).catch(() => undefined)
       this.#onLost()
       return
     }

@@ -162,7 +162,7 @@ export class Sessions {
       if (!isResumed) await this.deleteUnused(previous?.queues)
     } catch (error) {
       session.will = undefined
-      void session.release()
+      session.release().catch(() => undefined)
       throw error
     }
     return session
@@ -173,7 +173,7 @@ export class Sessions {
     if (will === undefined) return
     const { subject, headers, expiresMs, body } = will
     const publication = {
-      subject: { ...subject, retry: 'unknown' as const },
+      subject,
       headers,
       expiresMs,
       dedupId: `will-${claim}`,

@@ -55,7 +55,7 @@ export class Space {
     this.messagesTopic = topicOf('messages', id)
     this.retainedTopic = topicOf('retained', id)
     const cleanup = new MessageCleanup(this)
-    this.#timer = parts.clock.every(limits.subjectSweepMs, () => void cleanup.sweep())
+    this.#timer = parts.clock.every(limits.subjectSweepMs, () => void cleanup.sweep().catch(() => undefined))
   }
 
   /** The offset of the oldest message that a subscriber on this peer has yet to read. */

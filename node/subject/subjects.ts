@@ -15,7 +15,7 @@ import type { Headers, TopicName } from '../types.ts'
 import { subjectHeaders } from '../wire/subject.ts'
 import type { SubjectAddress } from './address.ts'
 import { SubjectBindings } from './bindings.ts'
-import { type SubjectParts, spaceIdOf, topicPrefixes } from './parts.ts'
+import { type SubjectParts, spaceIdOf, topicOf, topicPrefixes } from './parts.ts'
 import { ownerCalls } from './sessions.ts'
 import { Space } from './space.ts'
 
@@ -87,6 +87,25 @@ export class Subjects {
     return space
   }
 
+  /** Returns a function that deletes the namespace's sessions and retained values, or undefined if it has none. */
+  async contentsOf(namespace: string): Promise<(() => Promise<void>) | undefined> {
+    const { placement, publish } = this.#parts
+    const known = placement.known()
+    const has = (kind: 'sessions' | 'retained') => known.has(topicOf(kind, spaceIdOf(namespace)))
+    const sessions = has('sessions') ? await this.space(namespace).sessions() : undefined
+    await sessions?.table.barrier.pass()
+    const keys = [...(sessions?.table.rows.keys() ?? [])]
+    const retained = async () => (has('retained') ? [...(await this.space(namespace).retained()).names()] : [])
+    if (keys.length === 0 && (await retained()).length === 0) return undefined
+    const clear = (name: string) =>
+      publish(namespace, { subject: { name, retain: true }, headers: {} }, new Uint8Array(0))
+    return async () => {
+      // The sessions go first, because their wills can be retained.
+      await inPortions(keys, async (key) => sessions?.delete(namespace, key))
+      await inPortions(await retained(), clear)
+    }
+  }
+
   /** Starts the duties that come with storing a topic, if the topic belongs to subjects. */
   onHeld(topic: TopicName): void {
     const { messages, sessions } = topicPrefixes
@@ -147,4 +166,9 @@ export class Subjects {
     const { time, tick } = this.#parts.hybrid.stamp()
     return `${time.toString(36).padStart(10, '0')}${tick.toString(36).padStart(7, '0')}${this.#parts.me.slice(-4)}`
   }
+}
+
+async function inPortions<T>(items: readonly T[], act: (item: T) => Promise<unknown>): Promise<void> {
+  for (let at = 0; at < items.length; at += limits.deliveredMax)
+    await Promise.all(items.slice(at, at + limits.deliveredMax).map(act))
 }

@@ -1,6 +1,7 @@
 /** A subscriber as a gateway uses it. It delivers the retained values of a new filter before any further message. */
+import assert from 'node:assert/strict'
 import type { SubjectFilter } from './address.ts'
-import { accepts, type SubjectMessage } from './message.ts'
+import type { SubjectMessage } from './message.ts'
 import type { Readers } from './readers.ts'
 import type { RetainedValues } from './retained.ts'
 import { type SubjectSink, Subscriber } from './subscriber.ts'
@@ -60,7 +61,7 @@ export class SubjectSubscription {
   /** Starts or continues the deliveries. Call it after `set`, and whenever the sink has room again. */
   resume(): void {
     if (this.#runs === undefined) this.#parts.readers.resume(this.subscriber)
-    else if (!this.#isSendingRetained) void this.#sendRetained(this.#runs)
+    else if (!this.#isSendingRetained) this.#sendRetained(this.#runs).catch(assert.ifError)
   }
 
   close(): void {
@@ -82,7 +83,7 @@ export class SubjectSubscription {
       else if (mayRead(name)) {
         // A value that cannot be read from the disk is skipped, and the store reports the damage.
         const message = await run.values.get(name).catch(() => undefined)
-        if (message !== undefined && accepts(run.filter, message)) run.next = message
+        if (message !== undefined && (run.filter.selector?.matches(message) ?? true)) run.next = message
       }
     }
     this.#isSendingRetained = false

@@ -48,6 +48,11 @@ export class SubjectTree<V> {
     return matchedBy(this.#root, filter.split('/'), 0)
   }
 
+  *values(node = this.#root): Generator<V> {
+    if (node.value !== undefined) yield node.value
+    for (const child of node.children?.values() ?? []) yield* this.values(child)
+  }
+
   #delete(node: TreeNode<V>, levels: readonly string[], depth: number): void {
     const level = levels[depth]
     if (level === undefined) {

@@ -134,12 +134,13 @@ export class MqttClient {
     // Deliver the messages that were confirmed before this request, as far as the client has room for them.
     await this.publisher.idle()
     await scope.subjects.prepareFilters(reading, false)
+    await this.deliveries.acknowledged
     const granted: number[] = []
     for (const topic of unsubscriptions) {
       const wasKnown = isShared(topic) ? await this.#shares.delete(topic) : reading.delete(topic)
       granted.push(wasKnown ? reasons.success : reasons.noSubscription)
     }
-    await session.saveIfDurable()
+    if (granted.includes(reasons.success)) await session.saveIfDurable()
     writer.packet({ cmd: 'unsuback', messageId, granted })
   }
 }

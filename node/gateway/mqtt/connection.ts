@@ -147,6 +147,8 @@ export class Connection implements Conversation {
     // The kit closes a connection that is silent for two intervals, and MQTT allows one and a half keep-alive periods.
     client.open(login, packet.keepalive ? { ms: packet.keepalive * 750, send: sendNothing } : undefined)
     await broker.checkConnectionQuota(namespace)
+    // A client that has given up waiting may be connected to another peer by now, and must not lose its session there.
+    if (this.#isEnding && this.#inputs.length === 0) return
     const { sink, onLost } = this.#callbacks()
     const claimed = await scope.subjects
       .session(`mqtt/${clientId}`, sink, { ...options, takesOver: true, onLost })

@@ -43,6 +43,8 @@ export class Deliveries {
   #isRoomAwaited = false
   #isClosed = false
   #lastId = 0
+  /** Resolves when the acknowledgements of shared subscriptions so far would survive a crash. */
+  #acknowledged: Promise<unknown> | undefined
 
   constructor(link: Link, stored: StoredState['sent'], clientLimits: ClientLimits, onRoom: () => void) {
     this.#link = link
@@ -59,6 +61,15 @@ export class Deliveries {
 
   get count(): number {
     return this.#inFlight.size
+  }
+
+  /** The number of messages that a shared subscription may reserve for this client. */
+  get shareCredit(): number {
+    return Math.min(limits.mqttShareCredit, this.#limits.inFlightMax)
+  }
+
+  get acknowledged(): Promise<unknown> | undefined {
+    return this.#acknowledged
   }
 
   stored(): StoredState['sent'] {
@@ -193,7 +204,8 @@ export class Deliveries {
   #settle(id: number, sent: InFlight): void {
     if (sent.message !== undefined) this.#link.reading.held.delete(sent.message)
     if (sent.message !== undefined && this.#awaited?.get(sent.message) === id) this.#awaited.delete(sent.message)
-    sent.shared?.settlement.ackPatiently()?.catch(ignore)
+    const acking = sent.shared?.settlement.ackPatiently()?.catch(ignore)
+    if (acking !== undefined) this.#acknowledged = this.#acknowledged?.then(() => acking) ?? acking
     sent.message = sent.shared = undefined
   }
 

@@ -95,9 +95,14 @@ export class Shares {
         this.#deliveries.onShared(subject, delivery, delivery.settlement, { filter, qos: share.qos, tag: share.tag })
       },
       // The queue can be deleted by an operator, or by a peer that had not yet heard of this subscription.
-      onCancelled: () => void (isWanted() && this.#consume(topic, share).catch(fail)),
+      onCancelled: () => {
+        if (isWanted()) this.#consume(topic, share).catch(fail)
+      },
     }
-    share.consumer = await queue.consume({ credit: limits.mqttShareCredit, isExclusive: false, priority: 0 }, sink)
+    share.consumer = await queue.consume(
+      { credit: this.#deliveries.shareCredit, isExclusive: false, priority: 0 },
+      sink,
+    )
     if (!isWanted()) await share.consumer.close()
   }
 }
