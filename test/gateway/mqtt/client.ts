@@ -48,8 +48,8 @@ export class TestClient {
   }
 
   /** Returns the first packet of this kind. Rejects if the connection ends without one. */
-  async next(cmd: string) {
-    const late = AbortSignal.timeout(patienceMs)
+  async next(cmd: string, waitMs = patienceMs) {
+    const late = AbortSignal.timeout(waitMs)
     for (;;) {
       const at = this.inbox.findIndex((packet) => packet.cmd === cmd)
       if (at >= 0) return this.inbox.splice(at, 1)[0]
@@ -73,7 +73,12 @@ export class TestClient {
   }
 
   async subscribe(topic: string, { properties = undefined, ...options } = {}): Promise<number> {
-    this.send({ cmd: 'subscribe', messageId: this.#nextId(), subscriptions: [{ topic, qos: 1, ...options }], properties })
+    this.send({
+      cmd: 'subscribe',
+      messageId: this.#nextId(),
+      subscriptions: [{ topic, qos: 1, ...options }],
+      properties,
+    })
     return (await this.next('suback')).granted[0]
   }
 
