@@ -11,9 +11,17 @@ const secondsUsual = 60
 /** Workloads that use consumer groups, whose members coordinate through a control log. */
 const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request', 'gateways']
 /** The minimum and maximum number of peers, for workloads that do not use the default range. */
-const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = { names: [2, 9], gateways: [3, 5], kafka: [3, 5] }
+const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
+  names: [2, 9],
+  gateways: [3, 5],
+  kafka: [3, 5],
+  mqtt: [3, 5],
+}
 /** The time limit for recovery after the faults: twice the longest back-off, stall or repair wait in limits.ts. */
 const livenessMs = 120_000
+
+/** Lets a short run remove the messages of subjects. */
+const subjectStrain: { strain: Strain } = { strain: { bounds: { segmentBytesMin: 4 * KiB, subjectSweepMs: 2_000 } } }
 
 export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const random = new Rng(`${seed}/plan`)
@@ -46,7 +54,9 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
       ? drawLeases(new Rng(`${seed}/leases`), kinds.includes('kafka'))
       : shared
         ? drawStrain(new Rng(`${seed}/strain`))
-        : drawSegments(new Rng(`${seed}/segments`))
+        : kinds.includes('mqtt')
+          ? subjectStrain
+          : drawSegments(new Rng(`${seed}/segments`))
   const plan: Plan = { seed, peers, quality, ...strain, workload, timeline, safetyMs, livenessMs, blackout }
   return wish.focus === undefined ? plan : focusOn(wish.focus, plan)
 }

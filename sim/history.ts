@@ -11,6 +11,7 @@ import { GatewayHistory } from './gateway/history.ts'
 import { GroupHistory } from './group-history.ts'
 import { KafkaHistory } from './kafka/history.ts'
 import { LogHistory } from './log-history.ts'
+import { MqttHistory } from './mqtt/history.ts'
 import { NameHistory } from './name-history.ts'
 import { RequestHistory } from './request-history.ts'
 
@@ -131,6 +132,7 @@ export class History {
   readonly logNames: NameHistory
   readonly gateways: GatewayHistory
   readonly kafka: KafkaHistory
+  readonly mqtt = new MqttHistory()
   readonly names = new Map<PeerId, string>()
   confirmed = 0
   delivered = 0

@@ -6,6 +6,7 @@
 import type { GroupType, limits } from '../node/index.ts'
 import type { FaultEvent, FaultKind } from './fault/kinds.ts'
 import type { KafkaPlan } from './kafka/draw.ts'
+import type { MqttPlan } from './mqtt/draw.ts'
 import type { LinkQuality } from './world/network.ts'
 
 export interface PeerPlan {
@@ -39,6 +40,7 @@ export const workloadKinds = [
   'names',
   'gateways',
   'kafka',
+  'mqtt',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
 
@@ -207,6 +209,7 @@ export interface WorkloadPlan {
   names?: NamesPlan
   gateways?: GatewaysPlan
   kafka?: KafkaPlan
+  mqtt?: MqttPlan
 }
 
 /** AMQP and SQS clients. All queues share one dead-letter queue, which a client on the peer `deadReader` consumes. */

@@ -104,6 +104,7 @@ export function withPeers(plan: Plan, names: string[]): Plan {
       ...(groups === undefined ? {} : { groups }),
       ...(plan.workload.names && { names: plan.workload.names }),
       ...(plan.workload.gateways && { gateways: withClients(plan.workload.gateways, left) }),
+      ...(plan.workload.mqtt && { mqtt: plan.workload.mqtt }),
       ...(kafka && { kafka: { ...kafka, readers: kafka.readers.filter(here) } }),
       ...(logs === undefined ? {} : { logs: logs.map((log) => withAppenders(log, left)) }),
       ...(deleters === undefined ? {} : { deleters: deleters.filter(here) }),

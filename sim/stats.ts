@@ -52,17 +52,20 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
   }
   const { messages } = history.gateways
   const { records, scans } = history.kafka
+  const { mqtt } = history
   const first = copies.histogram.reduce((sum, count) => sum + count, 0)
   return {
     peers: plan.peers.length,
-    published: history.publications.length + messages.length + records.length,
+    published: history.publications.length + messages.length + records.length + mqtt.messages.length,
     confirmed:
       history.publications.filter(isStored).length +
       messages.filter(({ isConfirmed }) => isConfirmed).length +
+      mqtt.messages.filter(({ confirmedAt }) => confirmedAt !== undefined).length +
       records.filter(({ isAcknowledged }) => isAcknowledged).length,
     delivered:
       delivered +
       messages.filter(({ isDone, deaths }) => isDone || deaths.length > 0).length +
+      mqtt.clients.reduce((sum, { received }) => sum + received.size, 0) +
       scans.reduce((sum, { offsets }) => sum + offsets.size, 0),
     lost,
     duplicated: duplicatedIn(history.readings),

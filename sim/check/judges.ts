@@ -20,6 +20,7 @@ import {
 } from './judge.ts'
 import { Kafka } from './kafka.ts'
 import { Latency } from './latency.ts'
+import { Mqtt } from './mqtt.ts'
 import { Named } from './named.ts'
 import { Ordered } from './ordered.ts'
 import { Repaired } from './repaired.ts'
@@ -53,6 +54,7 @@ export class Judges {
       ['G1', this.#confirmedLoss],
       ['G2', new DeliveredOnce(evidence)],
       ['G2', new Latency(evidence)],
+      ['G2', new Mqtt(evidence)],
       ['G3', new FeedOrder(evidence)],
       ['G4', new Convergence(evidence)],
       ['G5', new Bounded(evidence)],

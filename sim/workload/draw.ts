@@ -2,6 +2,7 @@
 
 import { drawGateways } from '../gateway/draw.ts'
 import { drawKafka } from '../kafka/draw.ts'
+import { drawMqtt } from '../mqtt/draw.ts'
 import type { PeerPlan, PublisherPlan, ReaderPlan, WorkloadKind, WorkloadPlan } from '../plan.ts'
 import { Rng } from '../world/random.ts'
 import { drawDeletions } from './draw-deletion.ts'
@@ -156,6 +157,9 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   },
   kafka: ({ seed, names, safetyMs, plan }) => {
     plan.kafka = drawKafka(new Rng(`${seed}/kafka`), names, safetyMs)
+  },
+  mqtt: ({ seed, plan }) => {
+    plan.mqtt = drawMqtt(new Rng(`${seed}/mqtt`))
   },
   names: ({ seed, plan }) => {
     const random = new Rng(`${seed}/names`)

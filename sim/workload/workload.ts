@@ -4,6 +4,7 @@
 
 import { runClients } from '../gateway/clients.ts'
 import { KafkaClients } from '../kafka/clients.ts'
+import { MqttClients } from '../mqtt/clients.ts'
 import { PayloadCheck } from '../payload.ts'
 import type { Plan } from '../plan.ts'
 import { SimPeer } from '../world/peer.ts'
@@ -31,6 +32,7 @@ export class Workload {
   readonly #deleters: Deleter[]
   readonly #logWriters: LogWriter[]
   readonly #kafka: KafkaClients | undefined
+  readonly #mqtt: MqttClients | undefined
   /** All readers share one payload checker and its cache, because most readers receive the same records. */
   readonly #check: PayloadCheck
 
@@ -66,6 +68,7 @@ export class Workload {
       log.writers.map((each, at) => new LogWriter(stage, log, each, `${plan.seed}/log/${log.name}/${at}`)),
     )
     this.#kafka = plan.workload.kafka && new KafkaClients(stage.history, plan, plan.workload.kafka)
+    this.#mqtt = plan.workload.mqtt && new MqttClients(stage.history, plan, plan.workload.mqtt)
     stage.onUp((peer) => this.#onUp(peer))
   }
 
@@ -86,6 +89,7 @@ export class Workload {
     const { gateways } = this.#plan.workload
     if (peer instanceof SimPeer && gateways !== undefined) void runClients(this.#stage, this.#plan, gateways, peer)
     if (peer instanceof SimPeer) void this.#kafka?.onUp(peer)
+    if (peer instanceof SimPeer) void this.#mqtt?.onUp(peer)
     for (const each of [...this.#responders, ...this.#askers])
       if (each.options.plan.peer === peer.name) void each.run(peer)
   }

@@ -7,7 +7,7 @@ import type { Suite } from '../helper/suite.ts'
 export const patient = { deadlineMs: 120_000 }
 
 /** For each kind of plan: the first seed, and the seed after the last. */
-type Seeds = Record<'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka', [from: number, to: number]>
+type Seeds = Record<'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka' | 'mqtt', [from: number, to: number]>
 
 export async function passing(plan: Plan): Promise<RunResult> {
   const result = await runPlan(plan)
@@ -32,6 +32,8 @@ export function testSeeds(test: Suite, seeds: Seeds): void {
     testPlan(test, `deletions, seed ${seed}`, drawPlan(seed, { peers: 3, seconds: 20, workload: ['deletion'] }))
   for (const seed of each(seeds.gateways))
     testPlan(test, `gateways, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['gateways'] }))
+  for (const seed of each(seeds.mqtt))
+    testPlan(test, `MQTT, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['mqtt'] }))
   for (const seed of each(seeds.kafka))
     testPlan(test, `Kafka, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['kafka'] }))
 }

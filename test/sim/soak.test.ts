@@ -4,6 +4,13 @@ import { testSeeds } from './seeds.ts'
 
 const test = suite('sim')
 
-testSeeds(test, { allFaults: [18, 50], focus: [2, 3], deletions: [4, 12], gateways: [3, 9], kafka: [3, 9] })
+testSeeds(test, {
+  allFaults: [18, 50],
+  focus: [2, 3],
+  deletions: [4, 12],
+  gateways: [3, 9],
+  kafka: [3, 9],
+  mqtt: [2, 9],
+})
 
 test.run()

@@ -1,0 +1,87 @@
+/**
+ * Checks G2 for MQTT clients with persistent sessions: every confirmed message arrives, and with QoS 2 only once.
+ * See docs/architecture/simulator.md, "How the simulator judges MQTT".
+ */
+import { flagsOf } from '../fault/kinds.ts'
+import { calmAfterMs } from '../gateway/machine.ts'
+import { calmFrom } from '../kafka/client.ts'
+import type { MqttClientNotes, MqttMessage } from '../mqtt/history.ts'
+import { type Evidence, type Judge, some, type Violation } from './judge.ts'
+
+/** The time that peers need to find each other after their first start. */
+const startMs = 3_000
+
+export class Mqtt implements Judge {
+  readonly #evidence: Evidence
+
+  constructor(evidence: Evidence) {
+    this.#evidence = evidence
+  }
+
+  verdict(): Violation[] {
+    const { wrong, clients } = this.#evidence.history.mqtt
+    const all = [...wrong, ...clients.flatMap((client) => [...this.#forgotten(client), ...this.#repeated(client)])]
+    return some(all, (text) => text).map((text) => ({ promise: 'G2', at: 0, text, ids: [] }))
+  }
+
+  pending(): string[] {
+    const { clients, messages } = this.#evidence.history.mqtt
+    const late = clients.filter(({ workedAt }) => workedAt < calmFrom(this.#evidence))
+    const missing = clients.flatMap(({ name, subscribedAt = Number.POSITIVE_INFINITY, received }) =>
+      messages
+        .filter((message) => message.confirmedAt !== undefined && message.at > subscribedAt)
+        .filter((message) => !received.has(message.id) && !this.#mayBeLost(message))
+        .map(
+          ({ id, publisher, at }) =>
+            `${name} lacks message ${id}, which ${publisher.name} sent at ${Math.round(at)} ms`,
+        ),
+    )
+    return [...some(late, ({ name }) => `${name} makes no progress`), ...some(missing, (text) => text)]
+  }
+
+  #forgotten({ name, connections }: MqttClientNotes): string[] {
+    return connections
+      .slice(1)
+      .filter(({ isPresent, askedAt, at }) => !isPresent && !this.#wasSplit(askedAt, at))
+      .map(({ at }) => `the session of ${name} was gone at ${Math.round(at)} ms`)
+  }
+
+  /** A repeat is excused if the subscriber or the publisher may have continued from an outdated session. */
+  #repeated(client: MqttClientNotes): string[] {
+    const { messages } = this.#evidence.history.mqtt
+    return [...client.received].flatMap(([id, times]) => {
+      const message = messages[id]
+      if (message === undefined) return `${client.name} received message ${id}, which nobody sent`
+      if (times.length < 2 || client.qos === 1 || message.publisher.qos === 1) return []
+      const last = times.at(-1) as number
+      const moves = [...client.connections, ...message.publisher.connections]
+      if (moves.some(({ askedAt, at }) => at >= message.at && at <= last && this.#wasSplit(askedAt, at))) return []
+      return `${client.name} received message ${id} with QoS 2 at ${times.map(Math.round).join(' and ')} ms`
+    })
+  }
+
+  /** As in G1, a message is safe unless all disks with a copy are lost. In a split, one disk can have the only copy. */
+  #mayBeLost({ at, confirmedAt = at }: MqttMessage): boolean {
+    const losses = this.#evidence.history.peerNotes.filter((note) => note.what === 'lost' && note.at >= at)
+    return new Set(losses.map(({ peer }) => peer)).size > (this.#wasSplit(at, confirmedAt) ? 0 : 1)
+  }
+
+  /**
+   * Whether a peer may have been unable to reach the newest copy of a session. The crash of one peer is no such reason,
+   * because every write has a second copy.
+   */
+  #wasSplit(from: number, to: number): boolean {
+    const { faults, peerNotes } = this.#evidence.history
+    const since = from - calmAfterMs
+    const active = faults.filter(({ at, endedAt = Number.POSITIVE_INFINITY }) => at <= to && endedAt >= since)
+    if (from < startMs || active.some(({ event }) => ['links', 'process', 'disk'].includes(flagsOf(event).disturbs)))
+      return true
+    const notes = peerNotes.filter(({ at }) => at <= to)
+    const wasDown = (peer: string) => {
+      const own = notes.filter((note) => note.peer === peer).slice(1)
+      return own.some(({ at }) => at >= since) || (own.length > 0 && own.at(-1)?.what !== 'started')
+    }
+    const lost = new Set(notes.filter(({ what }) => what === 'lost').map(({ peer }) => peer))
+    return lost.size > 1 || this.#evidence.plan.peers.filter(({ name }) => wasDown(name)).length > 1
+  }
+}
