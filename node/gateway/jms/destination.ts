@@ -12,6 +12,8 @@ export interface Destination {
 export const deadLetterQueue: Destination = { kind: 'queue', name: 'ActiveMQ.DLQ' }
 
 const qualified = /^(queue|topic|temp-queue|temp-topic):\/\//
+/** Matches the usual name, which has one part and no options. */
+const plainName = /^[\w.-]+$/
 
 /** Returns the qualified name, such as `topic://prices`. */
 export function textOf({ kind, name }: Destination): string {
@@ -34,6 +36,7 @@ export function isTopic({ kind }: Destination): boolean {
 
 /** Splits a composite name such as `a,topic://b`, and removes its options. Throws `JmsError`. */
 export function partsOf({ kind, name }: Destination): Destination[] {
+  if (plainName.test(name)) return [{ kind, name }]
   const [path = ''] = name.split('?', 1)
   const texts = new Set(path.split(',', limits.jmsCompositePartsMax + 1).map((part) => part.trim()))
   if (texts.size > limits.jmsCompositePartsMax)

@@ -56,6 +56,10 @@ export class Destinations {
     return this.#user.may(right, this.#scope.namespace, name)
   }
 
+  mayReadSubject(subject: string): boolean {
+    return this.#user.may('read', this.#scope.namespace, subject)
+  }
+
   require(right: Right, destination: Destination): void {
     if (this.may(right, destination)) return
     const isForAll = right === 'write' && !isTopic(destination)
@@ -81,6 +85,8 @@ export class Destinations {
       await this.provideDeadLetters()
       return this.open(destination)
     }
+    // An operator may have deleted the dead-letter queue. A failure to create it must not keep clients from this queue.
+    if (found !== undefined && !isTemporary(destination)) await this.provideDeadLetters()?.catch(() => undefined)
     const queue = found ?? (await this.declare(name, declarationOf({})))
     const topic = virtualTopicOf(name)
     if (topic !== undefined && (await this.#scope.subjects.bindings(name)).length === 0)

@@ -4,7 +4,6 @@ import { limits } from '../../limits.ts'
 import { deadLetterHeaders, scheduleHeaders } from '../../message/headers.ts'
 import { jmsHeadersOf, jmsPartsIn, untypedJmsHeadersOf } from '../../message/jms.ts'
 import { type Content, packContent, unpackContent } from '../../message/overflow.ts'
-import type { Property } from '../../message/properties.ts'
 import type { Headers, Schedule } from '../../types.ts'
 import { nameOf } from '../../wire/namespace.ts'
 import { subjectHeaders } from '../../wire/subject.ts'
@@ -109,24 +108,19 @@ function guessKind({ name, headers }: Received, body: Uint8Array, contentType: s
   return (contentType === undefined ? !isFromTopic : textual.test(contentType)) && isUtf8(body) ? 'text' : 'bytes'
 }
 
-/** Returns the topic that a message in a queue was copied from. */
-export function topicIn(headers: Headers): Destination | undefined {
-  const subject = headers[subjectHeaders.name]
-  return subject === undefined ? undefined : topicOf(subject)
-}
-
 /** Returns where a dead letter, or the copy of a topic's message, was first sent to. */
 export function originIn(headers: Headers): Destination | undefined {
-  const queue = headers[deadLetterHeaders.topic]
-  return topicIn(headers) ?? (queue === undefined ? undefined : destinationOf(nameOf(queue)))
+  const [subject, queue] = [headers[subjectHeaders.name], headers[deadLetterHeaders.topic]]
+  if (subject !== undefined) return topicOf(subject)
+  return queue === undefined ? undefined : destinationOf(nameOf(queue))
 }
 
 /** Reads the properties of ActiveMQ's scheduler. Throws `JmsError`. */
 export function scheduleOf(properties: JmsMessage['properties']): Schedule | undefined {
   if (properties.size === 0) return undefined
-  const [delayMs, periodMs, repeat] = ['DELAY', 'PERIOD', 'REPEAT'].map((name) =>
-    countOf(`AMQ_SCHEDULED_${name}`, properties.get(`AMQ_SCHEDULED_${name}`)),
-  )
+  const delayMs = countIn(properties, 'AMQ_SCHEDULED_DELAY')
+  const periodMs = countIn(properties, 'AMQ_SCHEDULED_PERIOD')
+  const repeat = countIn(properties, 'AMQ_SCHEDULED_REPEAT')
   const cron = properties.get('AMQ_SCHEDULED_CRON')?.text || undefined
   if (!delayMs && !repeat && cron === undefined) return undefined
   return { delayMs: delayMs && Math.max(0, delayMs), periodMs: periodMs && Math.max(0, periodMs), repeat, cron }
@@ -140,7 +134,8 @@ function withoutSchedule(properties: JmsMessage['properties']): JmsMessage['prop
   return new Map([...properties].filter(([name]) => !name.startsWith('AMQ_SCHEDULED_')))
 }
 
-function countOf(name: string, property: Property | undefined): number | undefined {
+function countIn(properties: JmsMessage['properties'], name: string): number | undefined {
+  const property = properties.get(name)
   if (property === undefined || property.type === 'null') return undefined
   if (/^-?\d{1,15}$/.test(property.text)) return Number(property.text)
   throw new JmsError('invalid-message', `${name} must be a whole number`)

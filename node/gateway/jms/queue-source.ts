@@ -17,7 +17,8 @@ export interface QueueSourceParts {
   selector: Selector | undefined
   isExclusive: boolean
   priority: number
-  destinationOf(headers: Headers): Destination
+  /** Returns undefined for a message that the client may not see. That message is dropped. */
+  destinationOf(headers: Headers): Destination | undefined
   /** Resolves when the messages that the client has returned are back in their queues. */
   settled(): Promise<void> | undefined
   onGone(): void
@@ -106,7 +107,11 @@ export class QueueSource implements Source {
     let consumer: Consumer | undefined
     const sink: Sink = {
       hasRoom: () => subscription.hasRoom() && consumer !== undefined && consumer === this.#consumer,
-      onDelivery: (record) => subscription.deliver(record, destinationOf(record.headers)),
+      onDelivery: (record) => {
+        const destination = destinationOf(record.headers)
+        if (destination !== undefined) subscription.deliver(record, destination)
+        else Promise.resolve(record.ackPatiently()).catch(() => undefined)
+      },
       onCancelled: () => {
         if (consumer === this.#consumer) this.#consumer = undefined
         this.#retryLater()

@@ -4,6 +4,7 @@ import type { Scope } from '../../broker/scope.ts'
 import { limits } from '../../limits.ts'
 import { convertingPrefix, parseSelector, type Selector } from '../../message/selector/selector.ts'
 import type { Headers } from '../../types.ts'
+import { subjectHeaders } from '../../wire/subject.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import {
   type Destination,
@@ -20,10 +21,9 @@ import type { Destinations } from './destinations.ts'
 import { JmsError } from './errors.ts'
 import { Exclusives } from './exclusives.ts'
 import type { Holdings } from './holdings.ts'
-import { topicIn } from './message.ts'
 import type { NamedSubscriptions } from './named.ts'
-import { isOwnQueue, subjectOf } from './names.ts'
-import { QueueSource } from './queue-source.ts'
+import { isOwnQueue, subjectOf, topicOf } from './names.ts'
+import { QueueSource, type QueueSourceParts } from './queue-source.ts'
 import { browserSource, topicSource, wildcardSource } from './sources.ts'
 import { Subscription } from './subscription.ts'
 import type { JmsSink, NamedSubscription, SubscribeOptions } from './types.ts'
@@ -132,7 +132,12 @@ export class Subscriptions {
     const settings = { topic, selector: selector?.text ?? '', noLocal, isShared: named.isShared }
     await this.left()
     const queue = await this.#parts.named.open(named, settings, this.#filtersOf(request, parts))
-    const destinationOf = (headers: Headers) => topicIn(headers) ?? (parts[0] as Destination)
+    // A wildcard can match topics that the user's permissions do not, and a binding knows no user.
+    const destinationOf = (headers: Headers) => {
+      const subject = headers[subjectHeaders.name]
+      if (subject === undefined) return parts[0]
+      return this.#parts.destinations.mayReadSubject(subject) ? topicOf(subject) : undefined
+    }
     // The binding applies the selector, so the queue has only matching messages.
     const plain = { ...request, selector: undefined, isExclusive: false }
     await this.#readQueue(plain, queue, destinationOf, () => subscription.end('gone'))
@@ -185,7 +190,7 @@ export class Subscriptions {
   async #readQueue(
     request: Request,
     queue: BrokerQueue,
-    destinationOf: (headers: Headers) => Destination,
+    destinationOf: QueueSourceParts['destinationOf'],
     onGone: () => void,
   ): Promise<void> {
     const { subscription } = request

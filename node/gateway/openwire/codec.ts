@@ -20,6 +20,8 @@ interface Layout {
   readonly kind: Kind
   readonly code: number
   readonly fields: readonly { name: string; type: FieldType; since: number }[]
+  /** Has all fields already. V8 would turn an object that gets so many fields one by one into a slow dictionary. */
+  readonly blank: Readonly<Record<string, unknown>>
 }
 
 const layouts = Object.entries(structures).map(([name, [code, fields]]): Layout => {
@@ -28,6 +30,7 @@ const layouts = Object.entries(structures).map(([name, [code, fields]]): Layout 
   return {
     kind,
     code,
+    blank: Object.fromEntries([['kind', kind], ...listed.map(([name]) => [name, undefined])]),
     fields: listed.map(([name, type]) => ({ name, type, since: isSinceVersion10(kind, name) ? 10 : 0 })),
   }
 })
@@ -56,9 +59,9 @@ class Reader extends ByteReader {
     const code = this.octet()
     const layout = byCode.get(code)
     if (layout === undefined) throw new ProtocolError(`the type ${code} is not supported`)
-    const structure: Record<string, unknown> = { kind: layout.kind }
+    const structure = { ...layout.blank }
     for (const { name, type, since } of layout.fields)
-      structure[name] = since > this.#version ? undefined : this.#value(type, depth)
+      if (since <= this.#version) structure[name] = this.#value(type, depth)
     return structure as Structure
   }
 

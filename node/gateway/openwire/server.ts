@@ -37,8 +37,7 @@ export async function serveOpenWire(options: OpenWireOptions): Promise<OpenWireS
     await close()
     throw error
   })
-  const endpoint = where.endpoint.replace('openwires:', 'ssl:').replace('openwire:', 'tcp:')
-  return { address: where.address, endpoint, close, [Symbol.asyncDispose]: close }
+  return { ...where, close, [Symbol.asyncDispose]: close }
 }
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
@@ -53,6 +52,7 @@ export async function openOpenWire(options: OpenWireOptions): Promise<{ listener
   }
   const listener = new Listener({
     protocol: 'openwire',
+    scheme: access.certificate === undefined ? 'tcp' : 'ssl',
     broker,
     access,
     converse: (connection) => new Connection({ connection, broker, logins: access.logins, brokerName: peer.id }),

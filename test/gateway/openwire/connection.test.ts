@@ -52,6 +52,9 @@ test(
     for (const consumer of [await ann.consume('>'), durable, await ann.consume(replies)])
       assert.equal(await consumer.take(1), ['mine'])
     assert.is((await peer.queue('bob').stats()).ready, 1)
+    await peer.users.setRights('ann', '/', { configure: '^ann', write: '^ann', read: '^ann/[^s]' })
+    for (const name of ['secret', 'public']) await ann.send(`topic://ann.${name}`, name)
+    assert.equal(await durable.take(1), ['public'])
   },
   slow,
 )
