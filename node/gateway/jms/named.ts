@@ -1,6 +1,6 @@
 /**
  * Durable and shared subscriptions. Each is a durable queue that is bound to the subscription's topics, so its messages
- * are acknowledged, redelivered and dead-lettered like those of any queue. The queue's settings say what it is bound to.
+ * are acknowledged, redelivered and dead-lettered like those of any queue. The queue's settings name the topics.
  */
 import { z } from 'zod'
 import type { BrokerQueue } from '../../broker/queue.ts'

@@ -1,8 +1,8 @@
 /**
  * One OpenWire consumer: its prefetch window, its pulls, and the messages that it has not acknowledged.
  *
- * The client redelivers messages itself after a rollback or `recover`. A message therefore stays with its consumer until
- * it is acknowledged, declared poison, or the consumer closes.
+ * The client redelivers messages itself after a rollback or `recover`. A message therefore stays with its consumer
+ * until it is acknowledged, declared poison, or the consumer closes.
  */
 import type { Timer } from '../contract.ts'
 import type { Destination } from '../jms/destination.ts'

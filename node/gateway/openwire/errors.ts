@@ -7,7 +7,7 @@ export class ProtocolError extends Error {}
 
 export class RolledBackError extends Error {}
 
-/** A message was sent to a temporary destination that does not exist. The error's message is the qualified name. */
+/** A producer names a temporary destination that does not exist. The error's message is the qualified name. */
 export class GoneError extends Error {}
 
 /** Version 5 of the client needs the package `javax`. Version 6 converts it to `jakarta`. */

@@ -33,7 +33,7 @@ export class Requests {
   readonly #transactions: Transactions
   readonly #consumers = new Map<string, Consumer>()
   readonly #sessions = new Set<number>()
-  /** The producers that have a window, and therefore need a `ProducerAck` for each message. The value is the session. */
+  /** The session of each producer that has a window, and therefore needs a `ProducerAck` for each message. */
   readonly #windows = new Map<string, number>()
   #advisories: Advisories | undefined
 
@@ -151,7 +151,11 @@ export class Requests {
     const id = required(producerId, 'producer id')
     if (windowSize > 0) addTo(this.#windows, 'producers with a window').set(keyOf(id), id.sessionId)
     const to = destination && destinationIn(destination)
-    return to === undefined || isTemporary(to) ? undefined : blocking(this.#wire.client.prepare(to))
+    if (to === undefined) return undefined
+    const prepared = this.#wire.client.prepare(to).catch((error: JmsError) => {
+      throw error.reason === 'not-found' && isTemporary(to) ? new GoneError(textOf(to)) : error
+    })
+    return blocking(prepared)
   }
 
   #onConsumer(info: Structure<'ConsumerInfo'>): Outcome {

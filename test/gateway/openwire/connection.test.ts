@@ -4,7 +4,11 @@ import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
 import * as assert from 'uvu/assert'
 import { encodeMap } from '../../../node/gateway/jms/primitives.ts'
+import type { StreamEvents } from '../../../node/gateway/kit/stream.ts'
+import { decode } from '../../../node/gateway/openwire/codec.ts'
+import { FrameReader } from '../../../node/gateway/openwire/frames.ts'
 import { ownFormat } from '../../../node/gateway/openwire/greeting.ts'
+import { openOpenWire } from '../../../node/gateway/openwire/server.ts'
 import type { Draft } from '../../../node/gateway/openwire/structures.ts'
 import { limits } from '../../../node/limits.ts'
 import { serveOpenWire } from '../../../node/openwire.ts'
@@ -13,7 +17,7 @@ import { mutated, random } from '../../helper/random.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { certificates } from '../certificates.ts'
-import { ackTypes, at, Client, frameOf, propertiesOf } from './client.ts'
+import { ackTypes, at, Client, frameOf, propertiesOf, unlimited } from './client.ts'
 import { endpointOf, refusalOf } from './endpoint.ts'
 
 const test = suite('gateway')
@@ -180,5 +184,31 @@ test(
   },
   { deadlineMs: 600_000 },
 )
+
+test('the gateway serves a stream that is no socket, and reads a login that arrives byte by byte', async ({ use }) => {
+  const { listener, close } = await openOpenWire({ peer: await peerOf(use) })
+  use(close)
+  const kinds: string[] = []
+  const frames = new FrameReader(unlimited, (frame) => kinds.push(decode(frame, 12).kind))
+  const { promise, resolve } = Promise.withResolvers<StreamEvents>()
+  const end = () => void promise.then(({ onClosed }) => onClosed())
+  const hosts = { remoteHost: '127.0.0.1', remotePort: 1, localHost: '127.0.0.1', localPort: 2 }
+  listener.accept({
+    ends: { ...hosts, isSecure: false, certifiedName: undefined },
+    start: resolve,
+    write(chunks) {
+      frames.read(Buffer.concat(chunks))
+      void promise.then(({ onSent }) => onSent())
+    },
+    setPaused() {},
+    end,
+    destroy: end,
+  })
+  const { onData } = await promise
+  const login = frameOf({ kind: 'ConnectionInfo', responseRequired: true })
+  for (const byte of Buffer.concat([frameOf(ownFormat), login])) onData(Buffer.of(byte))
+  await until(() => kinds.length === 3, 30_000, 'the response')
+  assert.equal(kinds, ['WireFormatInfo', 'BrokerInfo', 'Response'])
+})
 
 test.run()

@@ -133,6 +133,8 @@ test(
       await owner.request(remove)
       assert.equal(await announced(advisories), [at(name), 1])
       assert.match(await refusalOf(other.send(name, 'late')), 'DestinationDoesNotExistException')
+      const producer = { kind: 'ProducerInfo', producerId: { kind: 'ProducerId' }, destination: at(name) } as const
+      assert.match(await refusalOf(owner.request(producer)), 'DestinationDoesNotExistException')
     }
     const name = await owner.createTemporary('temp-queue', 1)
     const returned = await three.connect({ connectionId: { kind: 'ConnectionId', value: owner.id } })

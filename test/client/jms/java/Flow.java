@@ -5,6 +5,7 @@ import java.security.cert.CertificateFactory;
 import java.util.*;
 import java.util.concurrent.*;
 import javax.net.ssl.TrustManagerFactory;
+import javax.transaction.xa.*;
 import org.apache.activemq.ActiveMQSslConnectionFactory;
 import org.apache.activemq.ActiveMQXASslConnectionFactory;
 
@@ -46,7 +47,8 @@ public class Flow {
   public static void main(String[] args) throws Exception {
     var store = KeyStore.getInstance("PKCS12");
     store.load(null, null);
-    store.setCertificateEntry("peer", CertificateFactory.getInstance("X.509").generateCertificate(new FileInputStream(args[0])));
+    var certificate = CertificateFactory.getInstance("X.509").generateCertificate(new FileInputStream(args[0]));
+    store.setCertificateEntry("peer", certificate);
     trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
     trust.init(store);
     var a = session(args[1], Session.AUTO_ACKNOWLEDGE);
@@ -69,7 +71,8 @@ public class Flow {
     var large = (MapMessage) c.createConsumer(orders, "amount > 100").receive(WAIT_MS);
     System.out.println("selected: " + large.getObjectProperty("amount") + " " + large.getObjectProperty("tags") + " "
         + large.getMapNames().nextElement());
-    System.out.println("browsed: " + ((Message) c.createBrowser(orders, "amount < 100").getEnumeration().nextElement()).getIntProperty("amount"));
+    var small = (Message) c.createBrowser(orders, "amount < 100").getEnumeration().nextElement();
+    System.out.println("browsed: " + small.getIntProperty("amount"));
 
     var worker = b.createConsumer(orders);
     for (int attempt = 1; attempt <= 7; attempt++) {
@@ -77,7 +80,8 @@ public class Flow {
       b.createProducer(b.createQueue("app.results")).send(b.createTextMessage("rolled back"));
       b.rollback();
     }
-    System.out.println("dead: " + c.createConsumer(c.createQueue("ActiveMQ.DLQ")).receive(WAIT_MS).getIntProperty("amount"));
+    var dead = c.createConsumer(c.createQueue("ActiveMQ.DLQ")).receive(WAIT_MS);
+    System.out.println("dead: " + dead.getIntProperty("amount"));
     b.createProducer(b.createQueue("app.results")).send(b.createTextMessage("committed"));
     b.commit();
     System.out.println("result: " + text(c.createConsumer(c.createQueue("app.results"))));
@@ -112,8 +116,8 @@ public class Flow {
     var xa = new ActiveMQXASslConnectionFactory(args[1]);
     xa.setKeyAndTrustManagers(null, trust.getTrustManagers(), null);
     try {
-      xa.createXAConnection("app", "secret").createXASession().getXAResource().recover(0);
-    } catch (javax.transaction.xa.XAException error) {
+      xa.createXAConnection("app", "secret").createXASession().getXAResource().recover(XAResource.TMSTARTRSCAN);
+    } catch (XAException error) {
       System.out.println("XA: " + error.getCause().getMessage());
     }
     System.exit(0);
