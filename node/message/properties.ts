@@ -6,7 +6,7 @@
 import type { BindOptions, Headers } from '../types.ts'
 import { ownPrefix, typesHeader, widthsHeader } from './headers.ts'
 
-export const standardHeaders = {
+const standardHeaders = {
   contentType: 'content-type',
   contentEncoding: 'content-encoding',
   correlationId: 'correlation-id',

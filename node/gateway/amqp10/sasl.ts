@@ -1,4 +1,4 @@
-/** Logs a client in with SASL: `PLAIN` by password, `EXTERNAL` by certificate, and `ANONYMOUS` if there are no users. */
+/** Logs a client in with SASL: `PLAIN` by password, `EXTERNAL` by certificate, or `ANONYMOUS` without users. */
 import type { ClientConnection } from '../kit/connection.ts'
 import { type Credentials, type Login, type Logins, plainCredentialsIn } from '../kit/login.ts'
 import type { Composite } from './composites.ts'

@@ -3,7 +3,7 @@ import { limits } from '../../limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import { PartialBytes } from '../kit/partial.ts'
 
-export const versions = ['1.2', '1.1', '1.0'] as const
+const versions = ['1.2', '1.1', '1.0'] as const
 export type Version = (typeof versions)[number]
 
 const commands = [

@@ -91,7 +91,7 @@ export class Subscription implements JmsSink {
     const unique = `${number}.${tag}`
     let id = delivery.message.id ?? unique
     if (this.#mode !== 'auto') {
-      // Before 1.2, the message id names the delivery. Two deliveries can have the same id, so the second gets a suffix.
+      // Before 1.2, the message id names the delivery. If two deliveries have the same id, the second gets a suffix.
       if (output.version !== '1.2' && (pending.has(id) || id.length > limits.stompIdCharsMax))
         id = `${id.slice(0, limits.stompIdCharsMax)}#${unique}`
       const key = output.version === '1.2' ? unique : id
