@@ -183,7 +183,7 @@ class Client implements JmsClient {
   }
 
   async #close(): Promise<void> {
-    const left = this.#subscriptions.close()
+    const left = this.#subscriptions.close().catch(() => undefined)
     const ending = Array.from(this.#transactions, (transaction) => transaction.close())
     // A commit that fails leaves its messages with the client, so they can be released only afterwards.
     if (this.#transactions.size > 0) await Promise.all(ending)

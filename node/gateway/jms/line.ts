@@ -17,7 +17,7 @@ export class Line {
       return
     }
     const running = task()
-    if (running !== undefined) void this.#runAfter(running)
+    if (running !== undefined) this.#runAfter(running).catch(() => undefined)
   }
 
   async #runAfter(first: Promise<void>): Promise<void> {

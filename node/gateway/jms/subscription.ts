@@ -59,7 +59,7 @@ export class Subscription implements JmsSubscription {
   }
 
   add(source: Source): void {
-    if (this.isClosed) void source.close()
+    if (this.isClosed) source.close().catch(() => undefined)
     else this.#sources.add(source)
   }
 

@@ -202,7 +202,7 @@ export class Subscriptions {
       queue,
       destinationOf,
       settled: () => this.#parts.holdings.parts.pending.done(),
-      onGone: () => void leave().then(onGone),
+      onGone: () => void leave().then(onGone, onGone),
     })
     subscription.add(source)
     await source.open().catch(async (error) => {

@@ -215,7 +215,7 @@ export class Connection implements Conversation {
 
   #release(): void {
     this.#line.run(() => {
-      void this.#session?.requests.close()
+      this.#session?.requests.close().catch(() => undefined)
       this.#session = undefined
     })
   }

@@ -95,7 +95,7 @@ export class Requests {
   /** Never rejects. */
   close(lastSeen: number = lastSeenUnknown): Promise<void> {
     this.#advisories?.close()
-    for (const consumer of this.#consumers.values()) void consumer.close(lastSeen)
+    for (const consumer of this.#consumers.values()) consumer.close(lastSeen)?.catch(() => undefined)
     this.#consumers.clear()
     return this.#wire.client.close()
   }
