@@ -182,7 +182,7 @@ export class Connection implements Conversation {
           symbolMap({ 'invalid-field': symbol('container-id') }),
         )
       : errorValueOf(error)
-    void this.#container?.close('failed')
+    this.#container?.close('failed').catch(() => undefined)
     if (state === 'open' || state === 'opened') this.#writer.frame(0, 'close', { error: value })
     this.#parts.client.end()
   }

@@ -55,7 +55,7 @@ export class IncomingLink extends Link {
     this.#deliveryCount = (this.#deliveryCount + 1) >>> 0
     // The credit only keeps the client going. The connection's budget is what slows a client down.
     if (--this.#credit <= limits.amqp10Credit / 2) this.#grant()
-    if (!aborted) void this.#answer(arrival, bytes)
+    if (!aborted) this.#answer(arrival, bytes).catch((error) => this.parts.connection.fail(error))
   }
 
   protected async open({ target, initialDeliveryCount = 0 }: Fields<'attach'>): Promise<Fields<'attach'>> {

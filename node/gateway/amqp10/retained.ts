@@ -20,7 +20,10 @@ export class RetainedMessage implements Held {
     this.original = held
     this.number = number
     this.#owner = owner
-    this.bytes = Object.values(message.native ?? {}).reduce((sum, text) => sum + text.length, limits.clientEntryBytes)
+    this.bytes = Object.values(message.native ?? {}).reduce<number>(
+      (sum, text) => sum + text.length,
+      limits.clientEntryBytes,
+    )
     this.bytes += message.body?.length ?? 0
     // Copy the body, because it is a view that would keep a whole batch alive.
     this.delivery = {

@@ -26,7 +26,7 @@ export class Steps {
       return
     }
     const unfinished = this.#attempt(step)
-    if (unfinished !== undefined) void this.#continueAfter(unfinished)
+    if (unfinished !== undefined) this.#continueAfter(unfinished).catch(this.#onError)
   }
 
   async #continueAfter(first: Promise<void>): Promise<void> {

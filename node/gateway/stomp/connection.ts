@@ -79,7 +79,7 @@ export class Connection implements Conversation, Output {
   onForced(reason: string): void {
     this.isOpen = this.#isExecuting = false
     this.#replies.writeError(reason)
-    void this.#jms?.close()
+    this.#jms?.close().catch(() => undefined)
   }
 
   /** Scripts often close the socket right after their last frame, so the frames that have arrived still run. */
@@ -172,7 +172,7 @@ export class Connection implements Conversation, Output {
       const more = this.#session === undefined ? { version: '1.0,1.1,1.2' } : undefined
       this.#replies.writeError(jmsErrorOf(error).message, frame?.headers.get('receipt'), more)
       client.end()
-      void this.#jms?.close()
+      this.#jms?.close().catch(() => undefined)
     })
   }
 }
