@@ -126,7 +126,7 @@ test(
     const greeting = frameOf(ownFormat)
     let endless: Draft = { kind: 'Message' }
     for (let depth = 0; depth < 20; depth++) endless = { kind: 'Message', dataStructure: endless }
-    const impatient = encodeMap(new Map([['MaxInactivityDuration', { type: 'long', value: 100n }]]))
+    const impatient = encodeMap(new Map([['MaxInactivityDuration', { type: 'long', value: 2_000n }]]))
     const inputs: [Buffer[], string | undefined][] = [
       [[Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'is larger than'],
       [[frameOf({ kind: 'ShutdownInfo' })], 'must begin with WireFormatInfo'],
