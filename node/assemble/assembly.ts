@@ -2,7 +2,7 @@
 import type { PinningDisk } from '../backup/pins.ts'
 import type { Application } from '../broker/application.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { Scheduler } from '../broker/scheduler.ts'
+import type { Scheduler } from '../broker/schedules.ts'
 import type { Claims } from '../claim/claims.ts'
 import type { Commits } from '../commit/commits.ts'
 import type { HybridClock } from '../feed/hlc.ts'

@@ -1,7 +1,7 @@
 import { endpointKind } from '../broker/endpoints.ts'
 import { namespaceKind } from '../broker/namespaces.ts'
 import { quotaKind } from '../broker/quotas.ts'
-import { cancelledScheduleKind } from '../broker/scheduler.ts'
+import { cancelledScheduleKind } from '../broker/schedules.ts'
 import { userKinds } from '../broker/user-entries.ts'
 import { Claims } from '../claim/claims.ts'
 import { GrapevineError } from '../errors.ts'

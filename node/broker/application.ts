@@ -13,7 +13,7 @@ import { BrokerError } from './errors.ts'
 import { type BrokerParts, Guard } from './parts.ts'
 import { anybody } from './permissions.ts'
 import type { Scheduled } from './scheduled.ts'
-import type { Scheduler } from './scheduler.ts'
+import type { Scheduler } from './schedules.ts'
 import { commit, type TransactionSend, type TransactionWork } from './transaction.ts'
 
 export class Application {

@@ -1,4 +1,4 @@
-/** Turns an envelope into the records to store. Checks the sender's permissions, and applies the rules of each queue. */
+/** Turns an envelope into the records to store, after checking permissions and applying the rules of each queue. */
 import { sendHeaders } from '../message/headers.ts'
 import { routingHeadersOf } from '../routing/dead-letters.ts'
 import type { Route } from '../routing/routing.ts'
@@ -106,7 +106,8 @@ export class Destinations {
       return { envelope, headers: route.headers, targets, sendToOthers: undefined, isFound: !subjects.whenReady() }
     }
     const { queues, sendToOthers } = routing.route({ exchange, namespace, routes }, headers)
-    const targets = queues.size === 0 ? [] : this.#targetsOf(queues, isPlain ? envelope : { ...envelope, headers }, delayMs)
+    const targets =
+      queues.size === 0 ? [] : this.#targetsOf(queues, isPlain ? envelope : { ...envelope, headers }, delayMs)
     const isFound =
       exchange === undefined
         ? targets.length > 0 || sendToOthers !== undefined

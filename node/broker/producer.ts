@@ -127,7 +127,8 @@ export class Producer {
 
   #destinationOf(envelope: Envelope): Destination {
     // Each scheduled message needs an id of its own.
-    if (this.#last?.envelope !== envelope || envelope.schedule !== undefined) this.#last = this.#destinations.of(envelope)
+    if (this.#last?.envelope !== envelope || envelope.schedule !== undefined)
+      this.#last = this.#destinations.of(envelope)
     return this.#last
   }
 

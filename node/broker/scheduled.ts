@@ -47,7 +47,8 @@ export function nextOccurrence({ schedule, occurrence }: Scheduled, now: number)
   const { delayMs = 0, periodMs = 0, repeat = 0, cron } = schedule
   const { at, left } = occurrence
   const number = occurrence.number + 1
-  if (left !== 0) return { at: Math.ceil((at + periodMs > now ? at : now) + periodMs), number, left: Math.max(-1, left - 1) }
+  if (left !== 0)
+    return { at: Math.ceil((at + periodMs > now ? at : now) + periodMs), number, left: Math.max(-1, left - 1) }
   const start = cron === undefined ? undefined : matchAfter(cron, Math.max(at, now) - delayMs)
   return start === undefined ? undefined : { at: Math.ceil(start + delayMs), number, left: repeat }
 }

@@ -49,7 +49,8 @@ async function route(destinations: Destinations, sends: readonly TransactionSend
     const last = routed.at(-1)?.destination
     let destination = last?.envelope === envelope && envelope.schedule === undefined ? last : destinations.of(envelope)
     if (!destination.isFound) {
-      destination = isFresh && envelope.subject === undefined ? destinations.require(envelope) : await destinations.lookUp(envelope)
+      destination =
+        isFresh && envelope.subject === undefined ? destinations.require(envelope) : await destinations.lookUp(envelope)
       isFresh ||= envelope.subject === undefined
     }
     routed.push({ ...send, destination })

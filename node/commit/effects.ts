@@ -65,8 +65,8 @@ export class Effects {
   }
 
   /**
-   * Returns the writes that are not in their topics yet. Deduplication ids expire after minutes, so they alone would not
-   * prevent duplicates after a long outage. `since` is the time of the earliest commit that the writes belong to.
+   * Returns the writes that are not in their topics yet. Deduplication ids expire after minutes, so they alone would
+   * not prevent duplicates after a long outage. `since` is the time of the earliest commit that the writes belong to.
    */
   async missing(writes: readonly Write[], since: number): Promise<Write[]> {
     const missing: Write[] = []

@@ -5,7 +5,16 @@ import type { StoredBatch, TopicLog } from '../store/topic-log.ts'
 import { type DoneRanges, isDone, markAll, markDone } from '../topic/done-ranges.ts'
 import { recordsOf } from '../topic/message.ts'
 import type { PeerId } from '../types.ts'
-import { type Commit, type CommitId, commitOf, type Finished, finishedIn, finishedKey, labelOf, textOf } from './format.ts'
+import {
+  type Commit,
+  type CommitId,
+  commitOf,
+  type Finished,
+  finishedIn,
+  finishedKey,
+  labelOf,
+  textOf,
+} from './format.ts'
 
 export interface OpenCommit {
   readonly id: CommitId
@@ -47,7 +56,8 @@ export class Journal {
     for (let part = 0; part < parts; part++) {
       const offset = offsets.get(part) as number
       const at = await this.log.at(offset)
-      if (at === undefined || 'damaged' in at || at.offset > offset) throw new Error(`commit ${textOf(id)} is unreadable`)
+      if (at === undefined || 'damaged' in at || at.offset > offset)
+        throw new Error(`commit ${textOf(id)} is unreadable`)
       values.push(new Uint8Array(recordsOf(at.batch)?.value(offset - at.offset) ?? []))
     }
     return commitOf(values)
@@ -59,8 +69,8 @@ export class Journal {
   }
 
   /**
-   * Removes the segments that have only finished commits. `summarise` must first write the list of all finished commits,
-   * because a peer that returns with an old commit would otherwise take that commit for unfinished.
+   * Removes the segments that have only finished commits. `summarise` must first write the list of all finished
+   * commits, because a peer that returns with an old commit would otherwise take that commit for unfinished.
    */
   async trim(summarise: () => Promise<unknown>, wallTime: number): Promise<void> {
     await this.log.endSegment()

@@ -48,7 +48,9 @@ export const queueLimits = {
   queueLengthMs: 50,
   /** A queue with at most this many records is cheap to count, so it is counted again before it refuses a message. */
   queueShortLength: 1_000,
-  /** The message groups whose consumer a peer remembers. Above the limit, the longest idle group may change consumer. */
+  /**
+   * The message groups whose consumer a peer remembers. Above the limit, the longest idle group may change consumer.
+   */
   queueGroupOwnersMax: 100_000,
   /** How long the first message of a group waits for the group's usual consumer, before any consumer may take it. */
   queueGroupClaimMs: 1 * second,

@@ -98,12 +98,18 @@ export class Intake {
    *
    * `ahead` describes the admitted messages of the same transaction, which are not stored yet.
    */
-  async admit(queue: TopicName, letter: Letter, expiresMs: number | undefined, ahead = { count: 0, bytes: 0 }): Promise<Admission> {
+  async admit(
+    queue: TopicName,
+    letter: Letter,
+    expiresMs: number | undefined,
+    ahead = { count: 0, bytes: 0 },
+  ): Promise<Admission> {
     const { catalog, hasRoom, hasConsumers, onDead } = this.#options
     const rules = catalog.rulesOf(queue) ?? noRules
     const wouldWait = isImmediate(rules, expiresMs) && !(await hasConsumers(queue))
     const isFull =
-      (hasNoRoom(rules) && (wouldWait || isRefusing(rules))) || !(await hasRoom(queue, ahead.bytes + letter.value.length, ahead.count + 1))
+      (hasNoRoom(rules) && (wouldWait || isRefusing(rules))) ||
+      !(await hasRoom(queue, ahead.bytes + letter.value.length, ahead.count + 1))
     if (!isFull && !wouldWait) return 'admitted'
     const isRefused = isFull && (isRefusing(rules) || !wouldWait)
     await (isRefused ? this.#onRefused(queue, letter) : onDead(queue, rules, letter, isFull ? 'maxlen' : 'expired'))

@@ -151,7 +151,8 @@ export class Publisher {
     const bytes = sizes.reduce((sum, each) => sum + each, 0)
     const isDelayed = records.some(({ headers }) => headers?.[sendHeaders.notBefore] !== undefined)
     const bytesMax = isDelayed ? limits.queueDelayedBatchBytes : limits.batchBytesMax
-    if (!this.hasRoom || records.length > limits.batchRecordsMax || (records.length > 1 && bytes > bytesMax)) return false
+    if (!this.hasRoom || records.length > limits.batchRecordsMax || (records.length > 1 && bytes > bytesMax))
+      return false
     const batch = this.#batchFor(bytes, bytesMax, records.length)
     for (const [i, record] of records.entries()) batch.add(record, sizes[i] as number, sink)
     this.#onQueued(bytes)

@@ -7,7 +7,7 @@ import type { Clock, StateDb } from '../ports.ts'
 import type { StoredSettings } from '../registry/topics.ts'
 import type { RetentionRule, TopicLog } from '../store/topic-log.ts'
 import type { TopicName } from '../types.ts'
-import { commitsTopic, schedulesTopic, isLogTopic, isOwn, isSummed, passingKindOf } from '../wire/topic.ts'
+import { commitsTopic, isLogTopic, isOwn, isSummed, passingKindOf, schedulesTopic } from '../wire/topic.ts'
 import { AgeClock } from './age-clock.ts'
 import type { OnLimit } from './stall-alerts.ts'
 

@@ -255,7 +255,11 @@ export class SimulatedPeer implements Peer {
 
   readonly subjects: Peer['subjects'] = <T>(options?: SubjectsOptions<CodecName>): Subjects<T> =>
     this.#following(() =>
-      subjectsProxy(this.#asking(), (act) => this.#within(act), this.#within(() => this.#host.peer.subjects<T>(options))),
+      subjectsProxy(
+        this.#asking(),
+        (act) => this.#within(act),
+        this.#within(() => this.#host.peer.subjects<T>(options)),
+      ),
     )
 
   exchanges(): Promise<ExchangeSummary[]> {

@@ -2,7 +2,17 @@
  * Proxies for objects that live in a simulated process. Each call runs inside that process, and rejects if the process
  * dies before the call completes.
  */
-import type { Exchange, Group, Log, LogGroup, Producer, Queue, Subjects, Subscription, Table } from '../../node/index.ts'
+import type {
+  Exchange,
+  Group,
+  Log,
+  LogGroup,
+  Producer,
+  Queue,
+  Subjects,
+  Subscription,
+  Table,
+} from '../../node/index.ts'
 
 export type CallInside = <R>(act: () => Promise<R>) => Promise<R>
 

@@ -32,11 +32,20 @@ for (const kind of ['embedded', 'connected'])
       await Promise.all([live.ready, durable.ready])
       assert.is(await codeOf(c.subscribe('orders/#', { name: 'audit' }).ready), 'SubscriptionInUse')
       await Promise.all([1, 2, 3].map((n) => a.publish(`orders/eu/${n}`, n, { headers: { amount: `${n * 60}` } })))
-      assert.equal((await take(live, 3)).map(({ subject, isRetained }) => [subject, isRetained]), [['orders/eu/0', true], ['orders/eu/2', false], ['orders/eu/3', false]])
+      assert.equal(
+        (await take(live, 3)).map(({ subject, isRetained }) => [subject, isRetained]),
+        [
+          ['orders/eu/0', true],
+          ['orders/eu/2', false],
+          ['orders/eu/3', false],
+        ],
+      )
       await (await take(durable, 3))[1].ack()
       await durable.close()
       await a.publish('orders/us', 4)
-      assert.equal(await a.subscribers(), [{ name: 'audit', filters: ['orders/#'], peer: undefined, inFlight: 2, expiresAt: undefined }])
+      assert.equal(await a.subscribers(), [
+        { name: 'audit', filters: ['orders/#'], peer: undefined, inFlight: 2, expiresAt: undefined },
+      ])
       const resumed = use(c.subscribe('orders/#', { name: 'audit' }))
       assert.equal(await valuesOf(resumed, 3), [1, 3, 4])
       assert.equal([await a.deleteSubscriber('audit'), await a.deleteSubscriber('audit')], [true, false])
@@ -48,10 +57,20 @@ for (const kind of ['embedded', 'connected'])
       assert.equal(await a.bindings(), [{ queue: 'large', filter: 'orders/#', where: 'amount > 100' }])
       await b.unbind('large', 'orders/#', { where: 'amount > 100' })
       assert.equal(await a.bindings(), [])
-      assert.equal([(await c.retained('#')).map(({ value }) => value), await peers[2].subjects().retained('#')], [[0], []])
+      assert.equal(
+        [(await c.retained('#')).map(({ value }) => value), await peers[2].subjects().retained('#')],
+        [[0], []],
+      )
       await b.clearRetained('orders/eu/0')
       assert.equal(await c.retained('#'), [])
-      assert.equal([await codeOf(a.publish('a/+', 1)), await codeOf(a.retained('#/a')), await codeOf(a.bind('q', 'a', { where: '>' }))], ['InvalidTopic', 'InvalidTopic', 'InvalidSelector'])
+      assert.equal(
+        [
+          await codeOf(a.publish('a/+', 1)),
+          await codeOf(a.retained('#/a')),
+          await codeOf(a.bind('q', 'a', { where: '>' })),
+        ],
+        ['InvalidTopic', 'InvalidTopic', 'InvalidSelector'],
+      )
     },
     slow,
   )
@@ -60,7 +79,9 @@ test(
   'subscribers that fall behind by different amounts each get every message once and in order',
   async ({ use }) => {
     const subjects = (await meshOf(use, 1))[0].subjects()
-    const subscriptions = Array.from({ length: 7 }, (_, at) => use(subjects.subscribe('n/#', at % 2 ? { name: `s${at}` } : {})))
+    const subscriptions = Array.from({ length: 7 }, (_, at) =>
+      use(subjects.subscribe('n/#', at % 2 ? { name: `s${at}` } : {})),
+    )
     await Promise.all(subscriptions.map(({ ready }) => ready))
     const numbers = Array.from({ length: 4_000 }, (_, at) => at)
     const early = subscriptions.map((subscription, at) => valuesOf(subscription, 500 * at))
@@ -78,7 +99,9 @@ test(
     await acquainted(peers)
     const scopes = peers.map(({ broker }) => use(broker.enter(anybody, '/')))
     const lost = []
-    const claims = await Promise.all(scopes.map(({ clientIds }, at) => clientIds.claim('id', { onLost: () => lost.push(at) })))
+    const claims = await Promise.all(
+      scopes.map(({ clientIds }, at) => clientIds.claim('id', { onLost: () => lost.push(at) })),
+    )
     assert.is(claims.filter(Boolean).length, 1)
     const winner = claims.findIndex(Boolean)
     const taken = await scopes[(winner + 1) % 3].clientIds.claim('id', { takesOver: true, onLost() {} })
@@ -92,7 +115,11 @@ test(
 test('both directions of the tree agree with a plain comparison of the levels', () => {
   const pathOf = (...levels) => fc.array(fc.constantFrom(...levels), { minLength: 1, maxLength: 3 })
   const names = fc.uniqueArray(pathOf('a', 'b', '', '$s').map((levels) => levels.join('/')))
-  const filters = fc.uniqueArray(fc.tuple(pathOf('a', '+', '', '$s'), fc.nat(4)).map(([levels, cut]) => (cut < 3 ? [...levels.slice(0, cut), '#'] : levels).join('/')))
+  const filters = fc.uniqueArray(
+    fc
+      .tuple(pathOf('a', '+', '', '$s'), fc.nat(4))
+      .map(([levels, cut]) => (cut < 3 ? [...levels.slice(0, cut), '#'] : levels).join('/')),
+  )
   const matches = (filter: string, name: string) => {
     const [wanted, levels] = [filter.split('/'), name.split('/')]
     if (/^[+#]/.test(filter) && name.startsWith('$')) return false
@@ -104,8 +131,10 @@ test('both directions of the tree agree with a plain comparison of the levels', 
     const [tree, index] = [new SubjectTree(), new FilterIndex()]
     for (const name of names) tree.set(name, name)
     for (const filter of filters) index.add(filter, filter)
-    for (const name of names) assert.equal(index.match(name).sort(), filters.filter((filter) => matches(filter, name)).sort())
-    for (const filter of filters) assert.equal([...tree.matchedBy(filter)].sort(), names.filter((name) => matches(filter, name)).sort())
+    for (const name of names)
+      assert.equal(index.match(name).sort(), filters.filter((filter) => matches(filter, name)).sort())
+    for (const filter of filters)
+      assert.equal([...tree.matchedBy(filter)].sort(), names.filter((name) => matches(filter, name)).sort())
     for (const filter of filters) index.delete(filter, filter)
     assert.ok(index.isEmpty)
   })

@@ -44,8 +44,7 @@ export const basicRequests: Requests<'basic'> = {
     channel.deliveries.answer(record, { source: sourceOf(queue), noAck, messageCount })
   },
 
-  'basic.ack': (channel, { deliveryTag, multiple }) =>
-    settle(channel, { deliveryTag, multiple }, ackPatiently),
+  'basic.ack': (channel, { deliveryTag, multiple }) => settle(channel, { deliveryTag, multiple }, ackPatiently),
 
   'basic.nack': (channel, { deliveryTag, multiple, requeue }) =>
     settle(channel, { deliveryTag, multiple }, requeue ? putBack : reject),

@@ -56,7 +56,9 @@ export class Transaction {
   async commit(): Promise<void> {
     const { deliveries, publisher, session } = this.#channel
     const [messages, settlements] = [this.#messages.splice(0), this.#settlements.splice(0)]
-    const acks = settlements.flatMap(({ taken, act }) => (act === ackPatiently ? taken.map(({ record }) => record) : []))
+    const acks = settlements.flatMap(({ taken, act }) =>
+      act === ackPatiently ? taken.map(({ record }) => record) : [],
+    )
     let isCommitted = false
     try {
       const sends = messages.map(({ publish, content }) => publisher.sendOf(publish, content))

@@ -182,8 +182,8 @@ export class Picker {
   }
 
   /**
-   * If no other consumer has the refused record, its holder is slow or has died. Later records then wait for a while, so
-   * that they do not overtake the record.
+   * If no other consumer has the refused record, its holder is slow or has died. Later records then wait for a while,
+   * so that they do not overtake the record.
    */
   #onRefused(candidate: Candidate): 'blocking' | 'skipped' {
     const { clock, wallTime, standingOf, byKey } = this.#parts

@@ -104,7 +104,8 @@ export class Coordination {
     const { calls, steady } = this.#logs
     const topic = await this.open()
     const endsAt = steady.now() + timeoutMs
-    // A call can reach the coordinator twice. Starting a producer is the only operation that needs an id to notice that.
+    // A call can reach the coordinator twice. Starting a producer is the only operation that needs an id to notice
+    // that.
     const sent = operation === 'startProducer' ? { requestId: this.#newRequestId(), ...request } : request
     const outcome = await calls.ask(topic, operationCall, { operation, request: sent }, timeoutMs).catch((error) => {
       // A coordinator's log is deleted only after another coordinator has taken over.

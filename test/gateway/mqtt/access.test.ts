@@ -25,12 +25,23 @@ test(
     await users.add('ann', { password: 'secret' })
     await users.setRights('ann', 'shop', { write: '^out/', read: '^in/[^/]+$' })
     const login = { username: 'shop:ann', password: Buffer.from('secret') }
-    for (const wrong of [{}, { ...login, password: Buffer.from('no') }, { ...login, username: 'ann' }, { ...login, will: { topic: 'in/x', payload: '' } }])
+    for (const wrong of [
+      {},
+      { ...login, password: Buffer.from('no') },
+      { ...login, username: 'ann' },
+      { ...login, will: { topic: 'in/x', payload: '' } },
+    ])
       assert.is((await connect(0, wrong)).connack.reasonCode, 0x87)
     assert.is((await connect(0, { protocolVersion: 4 })).connack.returnCode, 5)
     const ann = await connect(0, login)
-    assert.equal([await ann.publish('in/x', ''), await ann.publish('in/x', '', { qos: 2 }), await ann.publish('out/x', '')], [0x87, 0x87, 0])
-    assert.equal([await ann.subscribe('#'), await ann.subscribe('$share/g/in/x'), await ann.subscribe('in/#')], [0x87, 0x87, 1])
+    assert.equal(
+      [await ann.publish('in/x', ''), await ann.publish('in/x', '', { qos: 2 }), await ann.publish('out/x', '')],
+      [0x87, 0x87, 0],
+    )
+    assert.equal(
+      [await ann.subscribe('#'), await ann.subscribe('$share/g/in/x'), await ann.subscribe('in/#')],
+      [0x87, 0x87, 1],
+    )
     await peers[0].subjects().publish('in/x', 'another namespace')
     const shop = peers[0].namespace('shop').subjects({ codec: 'text' })
     await shop.publish('in/too/deep', 'forbidden')
@@ -50,13 +61,21 @@ test(
     const { servers, peers } = await clusterOf(use, 1, { tls: certificates.old, users: { ann: 'secret' } })
     assert.match(servers[0].endpoint, /^mqtts:/)
     for (const scheme of ['mqtts', 'wss']) {
-      const options = { ca: readFileSync(certificates.old.cert), username: 'ann', password: 'secret', reconnectPeriod: 0 }
+      const options = {
+        ca: readFileSync(certificates.old.cert),
+        username: 'ann',
+        password: 'secret',
+        reconnectPeriod: 0,
+      }
       const client = await connectAsync(`${scheme}://${servers[0].address}`, options)
       await client.publishAsync(scheme, 'x', { qos: 1, retain: true })
       await client.endAsync()
     }
     assert.is((await peers[0].subjects().retained('#')).length, 2)
-    assert.is(await codeOf(serveMqtt({ peer: peers[0], listen: '0.0.0.0:0', users: { ann: 'secret' } })), 'InvalidOption')
+    assert.is(
+      await codeOf(serveMqtt({ peer: peers[0], listen: '0.0.0.0:0', users: { ann: 'secret' } })),
+      'InvalidOption',
+    )
   },
   slow,
 )
@@ -109,10 +128,17 @@ test('the reader finds the same packets however the bytes are split, and throws 
   const read = (input: Buffer, size: number) => {
     const [reader, found] = [new PacketReader(budget), []]
     for (let at = 0; at < input.length; at += size)
-      reader.read(input.subarray(at, at + size), (packet) => found.push(packet.cmd) && headersOf(packet.will?.properties))
+      reader.read(
+        input.subarray(at, at + size),
+        (packet) => found.push(packet.cmd) && headersOf(packet.will?.properties),
+      )
     return found
   }
-  for (const size of [1, 2, 3, 50, 1_000]) assert.equal(read(bytes, size), packets.map(({ cmd }) => cmd))
+  for (const size of [1, 2, 3, 50, 1_000])
+    assert.equal(
+      read(bytes, size),
+      packets.map(({ cmd }) => cmd),
+    )
   const damage = fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 })
   const survives = fc.property(damage, fc.integer({ min: 1, max: 400 }), (changes, size) => {
     const damaged = Buffer.from(bytes)

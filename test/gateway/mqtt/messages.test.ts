@@ -13,14 +13,30 @@ test(
   async ({ use }) => {
     const { connect, peers } = await clusterOf(use)
     for (const protocolVersion of [3, 4, 5]) {
-      const [sender, receiver] = [await connect(0, { protocolVersion, clientId: 's' }), await connect(1, { protocolVersion, clientId: 'r' })]
+      const [sender, receiver] = [
+        await connect(0, { protocolVersion, clientId: 's' }),
+        await connect(1, { protocolVersion, clientId: 'r' }),
+      ]
       await sender.publish('küche/früh', 'before')
       assert.is(await receiver.subscribe('küche/#', { qos: 2 }), 2)
       assert.is(await receiver.subscribe('+/+/x y', { qos: 1 }), 1)
-      const sent = [['küche', 0], ['other', 1], ['a//x y', 2], ['$own/b/x y', 1], ['küche/a/b', 2]]
+      const sent = [
+        ['küche', 0],
+        ['other', 1],
+        ['a//x y', 2],
+        ['$own/b/x y', 1],
+        ['küche/a/b', 2],
+      ]
       for (const [topic, qos] of sent) await sender.publish(topic, 'm', { qos })
       const got = [await receiver.next('publish'), await receiver.next('publish'), await receiver.next('publish')]
-      assert.equal(got.map(({ topic, qos }) => [topic, qos]), [['küche', 0], ['a//x y', 1], ['küche/a/b', 2]])
+      assert.equal(
+        got.map(({ topic, qos }) => [topic, qos]),
+        [
+          ['küche', 0],
+          ['a//x y', 1],
+          ['küche/a/b', 2],
+        ],
+      )
     }
     const [served] = (await peers[1].status()).serves
     assert.equal([served.protocol, served.clients.at(-1).name, served.clients.at(-1).inFlight], ['mqtt', 'mqtt/5', 2])
@@ -48,7 +64,10 @@ test(
     await receiver.publish('p', 'own')
     await sender.publish('p', 'x'.repeat(600), { properties: { topicAlias: 7 } })
     await sender.publish('', 'rich', { properties: { ...properties, topicAlias: 7, messageExpiryInterval: 600 } })
-    const { payload, properties: { messageExpiryInterval, ...got } } = await receiver.next('publish')
+    const {
+      payload,
+      properties: { messageExpiryInterval, ...got },
+    } = await receiver.next('publish')
     assert.equal([`${payload}`, plain(got)], ['rich', plain({ ...properties, subscriptionIdentifier: 300 })])
     assert.ok(messageExpiryInterval > 500 && messageExpiryInterval <= 600)
     const { value: selected } = await subscription[Symbol.asyncIterator]().next()
@@ -73,7 +92,13 @@ test(
     await late.subscribe('+/a', { rh: 2 })
     await one.publish('r/d', 'live', { retain: true })
     const got = [await late.next('publish'), await late.next('publish')]
-    assert.equal(got.map(({ payload, retain }) => [`${payload}`, retain]), [['new', true], ['live', true]])
+    assert.equal(
+      got.map(({ payload, retain }) => [`${payload}`, retain]),
+      [
+        ['new', true],
+        ['live', true],
+      ],
+    )
   },
   slow,
 )
@@ -93,8 +118,14 @@ test(
     assert.equal([second.connack.sessionPresent, (await first.next('disconnect')).reasonCode], [true, 0x8e])
     await until(() => second.inbox.length === 4, 20_000)
     const again = second.inbox.splice(0)
-    assert.equal(again.slice(0, 3).map(({ messageId }) => messageId), sent.map(({ messageId }) => messageId))
-    assert.equal(again.map(({ cmd, payload, dup }) => `${cmd} ${payload} ${dup}`), ['publish 0 true', 'pubrel null false', 'publish 2 true', 'publish 3 false'])
+    assert.equal(
+      again.slice(0, 3).map(({ messageId }) => messageId),
+      sent.map(({ messageId }) => messageId),
+    )
+    assert.equal(
+      again.map(({ cmd, payload, dup }) => `${cmd} ${payload} ${dup}`),
+      ['publish 0 true', 'pubrel null false', 'publish 2 true', 'publish 3 false'],
+    )
     second.send({ cmd: 'pubcomp', messageId: again[1].messageId })
     for (const at of [0, 2, 3]) await second.acknowledge(again[at])
     await second.disconnect()
@@ -132,7 +163,9 @@ test(
     const { connect, peers } = await clusterOf(use, 2)
     const watcher = await connect(1)
     await watcher.subscribe('will')
-    const will = (payload, willDelayInterval = 0) => ({ will: { topic: 'will', payload, qos: 1, properties: { willDelayInterval } } })
+    const will = (payload, willDelayInterval = 0) => ({
+      will: { topic: 'will', payload, qos: 1, properties: { willDelayInterval } },
+    })
     await (await connect(0, will('polite'))).disconnect()
     ;(await connect(0, { ...durable('back'), ...will('returns', 600) })).close()
     await (await connect(1, durable('back'))).disconnect({ properties: { sessionExpiryInterval: 0 } })
