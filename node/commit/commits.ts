@@ -67,7 +67,7 @@ export class Commits {
     if (recovered === undefined) return
     this.#recovery = new Promise<void>((resolve) => {
       const timer = this.#options.clock.after(limits.commitRecoveryMs, resolve)
-      void recovered.then(() => timer.cancel()).then(resolve)
+      recovered.then(() => timer.cancel()).then(resolve, resolve)
     })
   }
 
@@ -115,7 +115,7 @@ export class Commits {
   async close(): Promise<void> {
     this.#isRunning = false
     this.onStored()
-    await this.#record()
+    await this.#record().catch(() => undefined)
   }
 
   /** Returns undefined unless the commit is atomic by itself, because it needs only one batch or control message. */
@@ -172,7 +172,10 @@ export class Commits {
   #onFinished(id: CommitId): void {
     this.#finisher?.journal.onFinished(id)
     addFinished(this.#unrecorded, id)
-    if (this.#isRunning) this.#recording ??= this.#options.clock.after(limits.commitRecordMs, () => void this.#record())
+    if (this.#isRunning)
+      this.#recording ??= this.#options.clock.after(limits.commitRecordMs, () => {
+        this.#record().catch(() => undefined)
+      })
   }
 
   /** If this write fails, another peer checks the commits again, and finds nothing left to do. */
@@ -182,9 +185,6 @@ export class Commits {
     this.#recording?.cancel()
     this.#recording = undefined
     if (finished.size === 0) return
-    await this.#effects
-      .topic(commitsTopic)
-      .publishMany([finishedRecordOf(finished)], { confirm: 0 })
-      .catch(() => undefined)
+    await this.#effects.topic(commitsTopic).publishMany([finishedRecordOf(finished)], { confirm: 0 })
   }
 }

@@ -58,10 +58,12 @@ export class Finisher {
 
   #checkSoon(): void {
     if (this.#isClosed) return
-    this.#timer ??= this.#options.clock.after(limits.commitCheckMs, async () => {
-      await this.journal.read().catch(() => undefined)
+    const check = () => {
       this.#timer = undefined
       if (!this.#isClosed) this.#check()
+    }
+    this.#timer ??= this.#options.clock.after(limits.commitCheckMs, () => {
+      this.journal.read().then(check, check)
     })
   }
 

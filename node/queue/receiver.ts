@@ -202,10 +202,10 @@ export class Receiver implements LocalConsumer {
       signal?.addEventListener('abort', onAbort)
       this.#calls.add(call)
       const isOver = () => !this.#calls.has(call)
-      timer = this.#clock.after(waitMs, async () => {
-        await this.#confirmEmpty(dispatcher, leftMs, isOver)
-        await call.picking?.settled()
-        call.end()
+      timer = this.#clock.after(waitMs, () => {
+        this.#confirmEmpty(dispatcher, leftMs, isOver)
+          .then(() => call.picking?.settled())
+          .then(() => call.end(), call.end)
       })
       dispatcher.serve()
       // Borrow from other members in a microtask, so that this member's own slots are tried first.

@@ -331,7 +331,7 @@ export class Consumer<T>
     for (let picked = records.next(); picked !== undefined; picked = records.next()) {
       const { loaded, handler } = picked
       const value = decode(this.#codec, loaded)
-      if (value === undefined) void handler.onUndecodable(loaded)
+      if (value === undefined) handler.onUndecodable(loaded).catch((error) => this.fail(error))
       else if (handler.deliver(loaded.delivery)) return new DeliveredRecord<T>(handler, loaded, value.value as T)
       // The later records may belong to the same message group, and must not overtake this record.
       else records.returnUnread()

@@ -127,7 +127,8 @@ export class WorkSharing {
         this.#lent?.onAsk(by, message)
         break
       case 'pick':
-        if (message.to === me && by !== me && !isOld) void this.#lent?.onPick(by, message)
+        // If answering fails, the borrower asks again.
+        if (message.to === me && by !== me && !isOld) this.#lent?.onPick(by, message).catch(() => undefined)
         break
       case 'lend':
         if (isOld) this.loans.onMissed()
