@@ -135,7 +135,10 @@ export class Queues {
     checkAttributes(name, asked)
     const known = await this.get(name).catch(() => undefined)
     if (known !== undefined) {
-      const other = firstDifference(name, withRules(known.settings.attributes, known.rules), asked)
+      if (this.#difference(name, asked) === undefined) return
+      // Another peer may be creating the queue at this moment, and its attributes may still be on their way.
+      await this.#catalog.refresh()
+      const other = this.#difference(name, asked)
       if (other === undefined) return
       const sentence = `A queue already exists with the same name and a different value for attribute ${other}`
       throw new SqsError('QueueNameExists', sentence)
@@ -150,6 +153,12 @@ export class Queues {
     await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked)
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
     await this.#open(name, coreOptionsOf(name, attributes))
+  }
+
+  /** Returns the first requested attribute that has another value in the existing queue. */
+  #difference(name: string, asked: Attributes): string | undefined {
+    const { attributes } = this.#settingsOf(name) ?? unset
+    return firstDifference(name, withRules(attributes, this.#rulesOf(name)), asked)
   }
 
   async change(queue: SqsQueue, changes: Attributes): Promise<void> {
