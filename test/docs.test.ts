@@ -46,7 +46,9 @@ async function programFile(folder: string, code: string): Promise<string> {
   const file = join(folder, 'program.ts')
   await writeFile(
     file,
-    code.replace(/(?<=from )'([^'.]+)'/g, (_, name: string) => JSON.stringify(modules[name])),
+    code.replace(/(?<=from )'([^'.]+)'/g, (_, name: string) =>
+      JSON.stringify(name.startsWith('node:') ? name : modules[name]),
+    ),
   )
   return file
 }

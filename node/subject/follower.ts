@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { TopicLog } from '../store/topic-log.ts'
-import { type Opened, recordsOf } from '../topic/message.ts'
+import { type Opened, openBatch, recordsOf } from '../topic/message.ts'
 
 /** The records of a batch from index `from` up to `to`, which is exclusive. */
 export interface Slice extends Opened {
@@ -113,7 +113,8 @@ export async function readSlice(
   const found = await log.at(Math.max(offset, log.startOffset)).catch(() => 'failed' as const)
   if (found === undefined) return 'end'
   if (found === 'failed' || 'damaged' in found) return 'failed'
-  const records = recordsOf(found.batch)
+  // Sessions have one reader, so their batches would only crowd other batches out of the shared cache.
+  const records = log.topic.startsWith('$sessions.') ? openBatch(found.batch) : recordsOf(found.batch)
   if (records === undefined) return { slice: undefined, next: found.nextOffset }
   const from = Math.max(0, offset - found.offset)
   const to = Math.min(records.count, from + limits.deliveredMax)
