@@ -9,11 +9,13 @@ import { Rng } from './world/random.ts'
 const KiB = 1024
 const secondsUsual = 60
 /** Workloads that use consumer groups, whose members coordinate through a control log. */
-const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request', 'gateways']
+const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request', 'gateways', 'selectors', 'commits']
 /** The minimum and maximum number of peers, for workloads that do not use the default range. */
 const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   names: [2, 9],
   gateways: [3, 5],
+  selectors: [3, 4],
+  commits: [3, 4],
   kafka: [3, 5],
   mqtt: [3, 5],
 }

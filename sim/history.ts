@@ -14,6 +14,7 @@ import { LogHistory } from './log-history.ts'
 import { MqttHistory } from './mqtt/history.ts'
 import { NameHistory } from './name-history.ts'
 import { RequestHistory } from './request-history.ts'
+import { WorkHistory } from './work/history.ts'
 
 export type Outcome =
   /** `publish` resolved. */
@@ -131,6 +132,7 @@ export class History {
   readonly logs: LogHistory
   readonly logNames: NameHistory
   readonly gateways: GatewayHistory
+  readonly work = new WorkHistory()
   readonly kafka: KafkaHistory
   readonly mqtt = new MqttHistory()
   readonly names = new Map<PeerId, string>()

@@ -39,6 +39,8 @@ export const workloadKinds = [
   'log',
   'names',
   'gateways',
+  'selectors',
+  'commits',
   'kafka',
   'mqtt',
 ] as const

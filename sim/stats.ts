@@ -50,7 +50,8 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
         delays.push(at - publication.at)
     }
   }
-  const { messages } = history.gateways
+  const { orders } = history.work
+  const messages = [...history.gateways.messages, ...orders.map((order) => ({ ...order, deaths: [] }))]
   const { records, scans } = history.kafka
   const { mqtt } = history
   const first = copies.histogram.reduce((sum, count) => sum + count, 0)

@@ -163,7 +163,9 @@ async function wishOf({ peers, seconds, faults, workload, real }: SimOptions): P
     named === undefined ? (real ? kinds : undefined) : named === 'none' ? 'none' : listOf('faults', named, kinds)
   // These workloads need a simulated run, because only there can the checker see what each peer knows of deletions.
   const possible = real
-    ? workloadKinds.filter((kind) => !['deletion', 'log', 'names', 'gateways', 'kafka', 'mqtt'].includes(kind))
+    ? workloadKinds.filter(
+        (kind) => !['deletion', 'log', 'names', 'gateways', 'selectors', 'commits', 'kafka', 'mqtt'].includes(kind),
+      )
     : workloadKinds
   const usual = real ? { peers: realPeers, workload: realWorkload } : {}
   return {

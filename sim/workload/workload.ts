@@ -2,11 +2,15 @@
  * The applications of a run. Each application starts and stops with its peer's process, and has its own random stream.
  */
 
+import { isServed } from '../check/work.ts'
 import { runClients } from '../gateway/clients.ts'
 import { KafkaClients } from '../kafka/clients.ts'
 import { MqttClients } from '../mqtt/clients.ts'
 import { PayloadCheck } from '../payload.ts'
 import type { Plan } from '../plan.ts'
+import { Application } from '../work/application.ts'
+import { runCommits } from '../work/commits.ts'
+import { runSelectors } from '../work/selectors.ts'
 import { SimPeer } from '../world/peer.ts'
 import { Asker } from './asker.ts'
 import { Consumer } from './consumer.ts'
@@ -86,7 +90,11 @@ export class Workload {
     if (peer instanceof SimPeer)
       for (const name of this.#plan.workload.names?.logs ?? [])
         void new Namer(this.#stage, this.#plan, peer, name).run()
-    const { gateways } = this.#plan.workload
+    const { gateways, kinds } = this.#plan.workload
+    const application = () => new Application(this.#stage, this.#plan, peer as SimPeer)
+    if (kinds.includes('selectors'))
+      runSelectors(application(), this.#plan, () => isServed(this.#plan, this.#stage.history))
+    if (kinds.includes('commits')) runCommits(application())
     if (peer instanceof SimPeer && gateways !== undefined) void runClients(this.#stage, this.#plan, gateways, peer)
     if (peer instanceof SimPeer) void this.#kafka?.onUp(peer)
     if (peer instanceof SimPeer) void this.#mqtt?.onUp(peer)

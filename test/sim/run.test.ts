@@ -15,7 +15,16 @@ const regressions: { story: string; plan: Plan }[] = JSON.parse(
   readFileSync(new URL('../../sim/regression.json', import.meta.url), 'utf8'),
 )
 
-testSeeds(test, { allFaults: [0, 18], focus: [1, 2], deletions: [0, 4], gateways: [1, 3], kafka: [1, 3], mqtt: [1, 2] })
+testSeeds(test, {
+  allFaults: [0, 18],
+  focus: [1, 2],
+  deletions: [0, 4],
+  gateways: [1, 3],
+  kafka: [1, 3],
+  mqtt: [1, 2],
+  selectors: [1, 2],
+  commits: [1, 2],
+})
 testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
 
 for (const [at, { story, plan }] of regressions.entries())

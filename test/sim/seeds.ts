@@ -7,7 +7,10 @@ import type { Suite } from '../helper/suite.ts'
 export const patient = { deadlineMs: 120_000 }
 
 /** For each kind of plan: the first seed, and the seed after the last. */
-type Seeds = Record<'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka' | 'mqtt', [from: number, to: number]>
+type Seeds = Record<
+  'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka' | 'mqtt' | 'selectors' | 'commits',
+  [from: number, to: number]
+>
 
 export async function passing(plan: Plan): Promise<RunResult> {
   const result = await runPlan(plan)
@@ -34,6 +37,9 @@ export function testSeeds(test: Suite, seeds: Seeds): void {
     testPlan(test, `gateways, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['gateways'] }))
   for (const seed of each(seeds.mqtt))
     testPlan(test, `MQTT, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['mqtt'] }))
+  for (const kind of ['selectors', 'commits'] as const)
+    for (const seed of each(seeds[kind]))
+      testPlan(test, `${kind}, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: [kind] }))
   for (const seed of each(seeds.kafka))
     testPlan(test, `Kafka, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['kafka'] }))
 }

@@ -11,6 +11,8 @@ testSeeds(test, {
   gateways: [3, 9],
   kafka: [3, 9],
   mqtt: [2, 9],
+  selectors: [2, 4],
+  commits: [2, 4],
 })
 
 test.run()

@@ -1,0 +1,39 @@
+/** The history of the `selectors` and `commits` workloads. */
+
+export interface Order {
+  readonly id: number
+  readonly peer: string
+  readonly at: number
+  readonly region: string
+  readonly amount: number
+  /** The sticky group, for a message in the queue `moves`. */
+  readonly group: string | undefined
+  /** True if the message was sent after the cluster had recovered from the faults. */
+  readonly isLate: boolean
+  isConfirmed: boolean
+  isDone: boolean
+}
+
+export interface CommitAttempt {
+  readonly id: number
+  readonly peer: string
+  readonly at: number
+  /** The id of the order that the commit acknowledges. */
+  readonly input: number | undefined
+  /** The queues that the commit sends to. */
+  readonly queues: readonly string[]
+  outcome: 'unknown' | 'confirmed' | 'refused'
+  /** For each of the commit's messages that was received, the ids of its records. */
+  readonly received: Map<string, Set<string>>
+}
+
+export class WorkHistory {
+  readonly orders: Order[] = []
+  readonly commits: CommitAttempt[] = []
+  /** The safety violations that the applications have noticed themselves. */
+  readonly wrongs: string[] = []
+  /** The peers that have sent their messages after the faults. */
+  readonly finished = new Set<string>()
+  /** For each sticky group, its consumer and the last message that the consumer received after the faults. */
+  readonly groups = new Map<string, { consumer: object; last: number }>()
+}
