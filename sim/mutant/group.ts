@@ -183,8 +183,8 @@ export const groupMutants: Mutant[] = [
   {
     name: 'acknowledge-without-a-lease',
     file: 'node/group/delivery/dispatcher.ts',
-    find: 'if (!delivery.isSettled && isOurs && backlog.isInTime(delivery, now)) return',
-    replace: 'if (!delivery.isSettled) return',
+    find: '(ackTermOf(delivery.slot, now) === delivery.term && backlog.isInTime(delivery, now))',
+    replace: 'true',
     breaks: 'G7',
     why: 'a consumer that comes too late still has its say',
   },

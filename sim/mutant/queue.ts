@@ -95,8 +95,8 @@ export const queueMutants: Mutant[] = [
   {
     name: 'borrow-for-ever',
     file: 'node/group/lending/borrowed-records.ts',
-    find: 'if (!delivery.isSettled && isLeaseValid() && loan !== undefined && loan.until > clock.now()) return\n',
-    replace: 'if (!delivery.isSettled && loan !== undefined) return\n',
+    find: 'return !delivery.isSettled && this.#options.isLeaseValid() && this.isHeld(delivery)',
+    replace: 'return !delivery.isSettled && this.#borrowed.has(delivery)',
     breaks: 'G7',
     workload: 'queue',
     why: 'a borrower settles what is not its any more',

@@ -30,6 +30,7 @@ function readerOf(
     slots: new Slots('shared'),
     byKey: false,
     attributesOf: undefined,
+    where: () => undefined,
     duplicates: new Duplicates(),
     wallTime: () => options.clock.now(),
     heldUntil: () => undefined,
