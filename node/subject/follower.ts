@@ -4,6 +4,7 @@ import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { TopicLog } from '../store/topic-log.ts'
 import { type Opened, openBatch, recordsOf } from '../topic/message.ts'
+import { topicPrefixes } from './parts.ts'
 
 /** The records of a batch from index `from` up to `to`, which is exclusive. */
 export interface Slice extends Opened {
@@ -114,7 +115,7 @@ export async function readSlice(
   if (found === undefined) return 'end'
   if (found === 'failed' || 'damaged' in found) return 'failed'
   // Sessions have one reader, so their batches would only crowd other batches out of the shared cache.
-  const records = log.topic.startsWith('$sessions.') ? openBatch(found.batch) : recordsOf(found.batch)
+  const records = log.topic.startsWith(topicPrefixes.sessions) ? openBatch(found.batch) : recordsOf(found.batch)
   if (records === undefined) return { slice: undefined, next: found.nextOffset }
   const from = Math.max(0, offset - found.offset)
   const to = Math.min(records.count, from + limits.deliveredMax)

@@ -211,11 +211,14 @@ export class Publisher implements SendOutcomes {
     }
   }
 
-  /** Forgets an outdated id, because taking a new message for a repeat would lose the message. */
+  /**
+   * Forgets an outdated id, because taking a new message for a repeat would lose the message. The `DUP` flag cannot
+   * decide this, because MQTT.js repeats packets without it.
+   */
   #isKnown(packet: IPublishPacket): boolean {
     const id = packet.messageId as number
     const known = this.#received.get(id)
-    if (known?.isRestored && !(packet.dup && known.checksum === checksumOf(packet))) this.#forget(id)
+    if (known?.isRestored && known.checksum !== checksumOf(packet)) this.#forget(id)
     return this.#received.has(id)
   }
 
