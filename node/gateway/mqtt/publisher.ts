@@ -8,6 +8,7 @@ import type { Envelope, Producer, SendOutcomes } from '../../broker/producer.ts'
 import type { SubjectAddress } from '../../broker/subjects.ts'
 import { limits } from '../../limits.ts'
 import { packContent } from '../../message/overflow.ts'
+import { TopicAliases } from './aliases.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
 import { headersOf, noHeaders } from './properties.ts'
 import type { Link, StoredState } from './state.ts'
@@ -33,15 +34,6 @@ interface Owed {
 }
 
 const noRoutes: readonly string[] = []
-const publishProperties = new Set([
-  'payloadFormatIndicator',
-  'messageExpiryInterval',
-  'topicAlias',
-  'responseTopic',
-  'correlationData',
-  'userProperties',
-  'contentType',
-])
 
 export class Publisher implements SendOutcomes {
   /** Whether the client has a subscription that must not receive the client's own messages. */
@@ -51,7 +43,9 @@ export class Publisher implements SendOutcomes {
   /** The acknowledgements that are owed, by their tags and in the order of the messages. */
   readonly #owed = new Map<number, Owed>()
   readonly #received: Map<number, Received>
-  #aliases: Map<number, string> | undefined
+  /** The ids that count towards the receive maximum. Ids of earlier connections would lock the client out. */
+  #unreleased: Set<number> | undefined
+  readonly #aliases = new TopicAliases()
   #lastTag = 0
   /** The tag of the message that is being sent, or 0 if it needs no acknowledgement. */
   #sendingTag = 0
@@ -84,16 +78,18 @@ export class Publisher implements SendOutcomes {
 
   /** Whether the packet's id must be saved with the session before its message is published. */
   needsSaving(packet: IPublishPacket): boolean {
-    return packet.qos === 2 && this.#link.session.expiresMs > 0 && !this.#isKnown(packet)
+    return packet.qos === 2 && this.#link.session.expiresMs > 0 && !this.#isKnown(packet, this.#aliases.peek(packet))
   }
 
   /** Saves the ids of QoS 2 packets that are about to be published. One write covers all packets that have arrived. */
   async saveIds(packets: readonly IPublishPacket[]): Promise<void> {
     const { session, reading } = this.#link
-    for (const packet of packets) {
-      if (!this.needsSaving(packet)) continue
+    const names = this.#aliases.peekAll(packets)
+    for (const [at, packet] of packets.entries()) {
+      const name = names[at] as string
+      if (packet.qos !== 2 || this.#isKnown(packet, name)) continue
       const dedupId = `${session.claim.slice(-12)}-${(++this.#dedupIds).toString(36)}`
-      this.#received.set(packet.messageId as number, { dedupId, checksum: checksumOf(packet), state: 'new' })
+      this.#received.set(packet.messageId as number, { dedupId, checksum: checksumOf(packet, name), state: 'new' })
       reading.beginPublish(dedupId)
     }
     await session.save()
@@ -103,8 +99,8 @@ export class Publisher implements SendOutcomes {
   onPublish(packet: IPublishPacket, bytes: Buffer): void | Promise<void> {
     const { qos, messageId: id = 0 } = packet
     if (qos > 0 && id === 0) throw new MqttError('protocolError', 'a packet id cannot be 0')
-    const name = this.#topicOf(packet)
-    const received = qos === 2 ? this.#receive(packet) : undefined
+    const name = this.#aliases.take(packet)
+    const received = qos === 2 ? this.#receive(packet, name) : undefined
     const owed = qos === 0 ? undefined : { id, received, left: 1, reason: 0 }
     if (owed !== undefined) this.#owed.set(++this.#lastTag, owed)
     this.#sendingTag = owed === undefined ? 0 : this.#lastTag
@@ -215,21 +211,22 @@ export class Publisher implements SendOutcomes {
    * Forgets an outdated id, because taking a new message for a repeat would lose the message. The `DUP` flag cannot
    * decide this, because MQTT.js repeats packets without it.
    */
-  #isKnown(packet: IPublishPacket): boolean {
+  #isKnown(packet: IPublishPacket, name: string): boolean {
     const id = packet.messageId as number
     const known = this.#received.get(id)
-    if (known?.isRestored && known.checksum !== checksumOf(packet)) this.#forget(id)
+    if (known?.isRestored && known.checksum !== checksumOf(packet, name)) this.#forget(id)
     return this.#received.has(id)
   }
 
-  #receive(packet: IPublishPacket): Received {
+  #receive(packet: IPublishPacket, name: string): Received {
     const id = packet.messageId as number
-    const known = this.#isKnown(packet) ? this.#received.get(id) : undefined
+    const known = this.#isKnown(packet, name) ? this.#received.get(id) : undefined
+    this.#unreleased ??= new Set()
+    if (this.#unreleased.add(id).size > limits.mqttReceiveMax && this.#link.writer.version === 5)
+      throw new MqttError('receiveMaximum', `more than ${limits.mqttReceiveMax} messages wait for their release`)
     const received = known ?? { dedupId: undefined, checksum: 0, state: 'new' }
     received.isRestored = false
     this.#received.set(id, received)
-    if (this.#link.writer.version === 5 && this.#received.size > limits.mqttReceiveMax)
-      throw new MqttError('receiveMaximum', `more than ${limits.mqttReceiveMax} messages wait for their release`)
     return received
   }
 
@@ -237,27 +234,13 @@ export class Publisher implements SendOutcomes {
     const dedupId = this.#received.get(id)?.dedupId
     if (dedupId !== undefined) this.#link.reading.endPublish(dedupId)
     this.#received.delete(id)
-  }
-
-  #topicOf({ topic, properties }: IPublishPacket): string {
-    if (/[+#]/.test(topic) || Buffer.byteLength(topic) > limits.subjectBytesMax)
-      throw new MqttError('invalidTopic', 'a topic has wildcards, or is too long')
-    for (const name in properties)
-      if (!publishProperties.has(name)) throw new MqttError('protocolError', `PUBLISH cannot have the property ${name}`)
-    const alias = properties?.topicAlias
-    if (alias !== undefined && !(alias >= 1 && alias <= limits.mqttAliasMax))
-      throw new MqttError('invalidAlias', `a topic alias must be from 1 to ${limits.mqttAliasMax}`)
-    if (alias !== undefined && topic !== '') {
-      this.#aliases ??= new Map()
-      this.#aliases.set(alias, topic)
-    }
-    const name = topic === '' ? this.#aliases?.get(alias ?? 0) : topic
-    if (name === undefined) throw new MqttError('protocolError', 'a message has neither a topic nor a known alias')
-    return name
+    this.#unreleased?.delete(id)
   }
 }
 
-/** Leaves out the topic, which a repeated packet can have in place of an alias. */
-function checksumOf({ payload }: IPublishPacket): number {
-  return crc32(payload)
+/** Leaves out the alias and the expiry interval, which a client may change when it repeats a packet. */
+function checksumOf({ payload, retain, properties = {} }: IPublishPacket, topic: string): number {
+  const { responseTopic, correlationData, userProperties } = properties
+  const fields = [topic, retain, responseTopic, correlationData?.toString('base64'), userProperties]
+  return crc32(JSON.stringify(fields), crc32(payload))
 }
