@@ -404,13 +404,13 @@ class RunningPeer implements Peer {
     checkNames('drain', options)
     const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
     this.#draining = true
-    const { groups, logs, patternGroups, topics, presence, claims } = this.#running
+    const { groups, logs, patternGroups, topics, presence, claims, subjects } = this.#running
     const late = Promise.withResolvers<void>()
     const timer = this.#assembly.ports.clock.after(timeoutMs, late.resolve)
     patternGroups.end()
     presence.announceLeaving({ isForGood: false })
     const handingOver = Promise.allSettled([logs.handOver(timeoutMs), claims.handOver(timeoutMs)])
-    await Promise.race([Promise.all([groups.drain(), logs.drain(), topics.finish()]), late.promise])
+    await Promise.race([Promise.all([groups.drain(), logs.drain(), topics.finish(), subjects.drain()]), late.promise])
     await topics.drain(late.promise)
     await Promise.race([handingOver, late.promise])
     timer.cancel()

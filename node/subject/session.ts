@@ -21,6 +21,8 @@ export interface SessionOptions {
   readonly will?: Will | undefined
   /** Called when another claim has taken the id. The session has then ended. */
   onLost(): void
+  /** Called when the peer drains. Resolves when the session is released. Without this, the session is only saved. */
+  readonly onDrain?: (() => Promise<void>) | undefined
 }
 
 /** The owner's versions are this far apart, so that its next version also wins against the duties of other peers. */
@@ -39,6 +41,7 @@ export class Session {
   readonly #namespace: string
   readonly #sessions: Sessions
   readonly #onLost: () => void
+  readonly #onDrain: SessionOptions['onDrain']
   #queues: readonly string[]
   #count = 0
   #writing: Promise<unknown> | undefined
@@ -57,6 +60,7 @@ export class Session {
     this.#namespace = id.namespace
     this.key = id.key
     this.#onLost = options.onLost
+    this.#onDrain = options.onDrain
     this.claim = sessions.table.nextClaim(id.key)
     this.resumed = resumed
     this.expiresMs = options.expiresMs ?? 0
@@ -117,6 +121,10 @@ export class Session {
       const offline = { ...rest, endedAt: this.#sessions.parts.clock.now() }
       await this.#sessions.settle(this.key, { claim: this.claim, count: this.#count + countStep }, offline)
     })
+  }
+
+  drain(): Promise<void> | undefined {
+    return this.#ending ?? this.#onDrain?.() ?? this.saveIfDurable()
   }
 
   /** Ends the ownership for a new claim, and saves the state for it. The new owner decides what happens to the will. */

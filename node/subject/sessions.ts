@@ -3,7 +3,7 @@
  * next. In a network partition, each side can give an id an owner. The later claim wins when the sides meet.
  */
 import { z } from 'zod'
-import { GrapevineError } from '../errors.ts'
+import { closedError, GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type { Subject } from '../members/calls.ts'
 import type { TopicLog } from '../store/topic-log.ts'
@@ -31,6 +31,7 @@ export class Sessions {
   readonly #duties: SessionDuties
   /** For each key, the most recent claim that is in progress. The next claim waits for it. */
   readonly #claiming = new Map<string, Promise<unknown>>()
+  #isDraining = false
 
   constructor(parts: SubjectParts, spaceId: string, log: TopicLog) {
     this.parts = parts
@@ -41,6 +42,7 @@ export class Sessions {
 
   /** Resolves with undefined if the id has an owner that keeps it. Rejects like a publish, or with `QueueFull`. */
   async claim(namespace: string, key: string, options: SessionOptions): Promise<Session | undefined> {
+    if (this.#isDraining) throw closedError()
     const claim = () => this.#claimAlone(namespace, key, options)
     const claimed = this.#claiming.get(key)?.then(claim, claim) ?? claim()
     this.#claiming.set(key, claimed)
@@ -91,6 +93,12 @@ export class Sessions {
 
   onEnded(session: Session): void {
     if (this.owned.get(session.key) === session) this.owned.delete(session.key)
+  }
+
+  /** Refuses further claims, and resolves when the sessions of this peer are saved. */
+  async drain(): Promise<void> {
+    this.#isDraining = true
+    await Promise.allSettled([...this.owned.values()].map((session) => session.drain()))
   }
 
   close(): void {

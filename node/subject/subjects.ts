@@ -130,6 +130,11 @@ export class Subjects {
     return () => void this.#closeListeners.delete(act)
   }
 
+  /** Lets the sessions write their wills and their progress while the peer can still publish. */
+  async drain(): Promise<void> {
+    await Promise.all([...this.#byId.values()].map((space) => space.openSessions?.drain()))
+  }
+
   /** Releases the sessions first, so that their progress is saved. */
   async close(): Promise<void> {
     const owned = [...this.#byId.values()].flatMap((space) => [...(space.openSessions?.owned.values() ?? [])])

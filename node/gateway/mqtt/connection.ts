@@ -50,13 +50,18 @@ export class Connection implements Conversation {
   #isReading = true
   /** True once further packets are ignored. A client that only closes its socket still has its packets executed. */
   #isFailed = false
-  #isEnding = false
+  /** Defined once the connection has begun to end. */
+  #released: Promise<void> | undefined
 
   constructor(client: ClientConnection, parts: ServerParts) {
     this.#client = client
     this.#parts = parts
     this.#reader = new PacketReader(client.budget)
     this.#writer = new PacketWriter(client.outbox)
+  }
+
+  get #isEnding(): boolean {
+    return this.#released !== undefined
   }
 
   describe(): ConversationStatus {
@@ -149,9 +154,9 @@ export class Connection implements Conversation {
     await broker.checkConnectionQuota(namespace)
     // A client that has given up waiting may be connected to another peer by now, and must not lose its session there.
     if (this.#isEnding && this.#inputs.length === 0) return
-    const { sink, onLost } = this.#callbacks()
+    const { sink, ...callbacks } = this.#callbacks()
     const claimed = await scope.subjects
-      .session(`mqtt/${clientId}`, sink, { ...options, takesOver: true, onLost })
+      .session(`mqtt/${clientId}`, sink, { ...options, ...callbacks, takesOver: true })
       .catch(unavailable)
     if (claimed === undefined) throw new MqttError('unavailable', 'the client id is in use')
     const mqtt = new MqttClient(
@@ -167,13 +172,17 @@ export class Connection implements Conversation {
     if (!this.#isEnding) await mqtt.start()
   }
 
-  #callbacks(): { sink: SubjectSink; onLost(): void } {
+  #callbacks(): { sink: SubjectSink; onLost(): void; onDrain(): Promise<void> } {
     return {
       sink: {
         hasRoom: () => this.#mqtt?.deliveries.hasRoom() ?? false,
         onMessage: (message, matched) => this.#mqtt?.deliveries.onMessage(message, matched),
       },
       onLost: () => this.#fail(new MqttError('takenOver', 'another connection has taken over the client id')),
+      onDrain: async () => {
+        this.#fail(new MqttError(this.#mqtt === undefined ? 'unavailable' : 'shuttingDown', 'the peer is closing'))
+        await this.#released
+      },
     }
   }
 
@@ -211,11 +220,11 @@ export class Connection implements Conversation {
 
   #end(): void {
     if (this.#isEnding) return
-    this.#isEnding = true
-    this.#mqtt?.stop()
     const { releasing } = this.#parts
     const released = this.#release().finally(() => releasing.delete(released))
     releasing.add(released)
+    this.#released = released
+    this.#mqtt?.stop()
   }
 
   /** Releases the session after the client's last packets, so that its will follows its messages. */

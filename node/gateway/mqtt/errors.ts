@@ -13,6 +13,7 @@ export const reasons = {
   invalidClientId: 0x85,
   notAuthorized: 0x87,
   unavailable: 0x88,
+  shuttingDown: 0x8b,
   badAuthenticationMethod: 0x8c,
   takenOver: 0x8e,
   invalidFilter: 0x8f,
