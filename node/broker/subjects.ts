@@ -128,7 +128,15 @@ export class ScopeSubjects {
     const { resumed } = session
     // The messages that were published while the session was offline must be here before it resumes.
     if (resumed !== undefined) await space.readers()
-    const reading = new SessionReading({ space, readers, sink, mayRead: this.#mayRead, resumed })
+    const isOwing = resumed?.filters?.some(({ owesRetained }) => owesRetained)
+    const retained = !isOwing
+      ? undefined
+      : await space.retained().catch(async (error) => {
+          session.will = undefined
+          await session.release()
+          throw error
+        })
+    const reading = new SessionReading({ space, readers, sink, mayRead: this.#mayRead, resumed, retained })
     session.reading = reading
     if (session.ending !== undefined) reading.subscription.close()
     return { session, reading }

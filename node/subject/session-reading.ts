@@ -21,6 +21,8 @@ export interface ReadingParts {
   sink: SubjectSink
   mayRead(name: string): boolean
   resumed: StoredSession | undefined
+  /** Needed if a filter of the resumed session owes retained values. */
+  retained: RetainedValues | undefined
 }
 
 /** The stored size of a filter without its texts, rounded up. */
@@ -38,7 +40,7 @@ export class SessionReading {
   #logged: Promise<Set<string>> | undefined
   #filtersBytes = 0
 
-  constructor({ space, readers, sink, mayRead, resumed }: ReadingParts) {
+  constructor({ space, readers, sink, mayRead, resumed, retained }: ReadingParts) {
     const { log, follower } = readers
     const sent = resumed?.sent ?? readers.position
     const offset = resumed?.filters?.length ? Math.min(offsetOf(log, sent), follower.offset) : follower.offset
@@ -51,10 +53,11 @@ export class SessionReading {
     const { subscriber } = this.subscription
     subscriber.progress = this.#progress
     subscriber.seen = structuredClone(resumed?.seen)
-    for (const stored of resumed?.filters ?? []) {
+    for (const { owesRetained, ...stored } of resumed?.filters ?? []) {
       const interest = { ...filterOf(stored), subscriber, from: stored.from }
       subscriber.interests.set(stored.filter, interest)
       this.#filtersBytes += bytesOf(interest)
+      if (owesRetained) this.subscription.set(stored.filter, interest, retained)
     }
     const { pending } = resumed ?? {}
     if (pending !== undefined) this.#pending = new Map(pending.ids.map((id) => [id, pending.from]))
@@ -122,7 +125,8 @@ export class SessionReading {
       for (const interest of subscriber.interests.values()) interest.from = undefined
     }
     const filters = Array.from(subscriber.interests.values(), ({ filter, selector, notFrom, qos, tag, from }) => {
-      return { filter, selector: selector?.text, notFrom, qos, tag, from }
+      const owesRetained = (qos !== 0 && this.subscription.owesRetained(filter)) || undefined
+      return { filter, selector: selector?.text, notFrom, qos, tag, from, owesRetained }
     })
     const [from] = this.#pending?.values() ?? []
     const pending = from && { ids: [...(this.#pending?.keys() ?? [])], from }

@@ -44,6 +44,8 @@ const storedSession = z.object({
         qos,
         tag: z.number().optional(),
         from: position.optional(),
+        /** Set until all retained values of the filter have been delivered. */
+        owesRetained: z.boolean().optional(),
       }),
     )
     .optional(),

@@ -43,7 +43,7 @@ export class SubjectSubscription {
   /** Adds or replaces the filter with this key. With `values`, the matching retained values are delivered too. */
   set(key: string, filter: SubjectFilter, values?: RetainedValues): void {
     this.#parts.readers.setFilter(this.subscriber, key, filter)
-    if (values === undefined) return
+    if (values === undefined || values.names(filter.filter).next().done) return
     this.#runs ??= new Map()
     this.#runs.set(key, { filter, values, names: values.names(filter.filter) })
   }
@@ -53,9 +53,9 @@ export class SubjectSubscription {
     return this.#parts.readers.deleteFilter(this.subscriber, key)
   }
 
-  /** Whether retained values are still waiting to be delivered. */
-  get hasRetained(): boolean {
-    return this.#runs !== undefined
+  /** Whether retained values of the filter with this key are still waiting to be delivered. */
+  owesRetained(key: string): boolean {
+    return this.#runs?.has(key) ?? false
   }
 
   /** Starts or continues the deliveries. Call it after `set`, and whenever the sink has room again. */

@@ -102,6 +102,8 @@ export class Deliveries {
       return
     }
     const fields = fieldsOf(message, matched, message.isRetained)
+    // The stored session says that it owes retained values, whatever their QoS is.
+    if (message.isRetained) this.#link.session.saveSoon()
     const id = fields.qos > 0 ? message.id : undefined
     if (!this.#send(message.name, message, { ...fields, message: id, shared: undefined }) || id === undefined) return
     this.#link.reading.held.add(id)
