@@ -96,19 +96,17 @@ export class MqttClient {
       subscriptions.some(({ rh }) => rh !== 2),
     )
     this.deliveries.isPaused = true
-    const granted: number[] = []
-    for (const subscription of subscriptions) {
+    const grant = async (subscription: ISubscription) => {
       try {
-        const adding = this.#add(subscription, properties?.subscriptionIdentifier ?? 0, add)
-        if (adding !== undefined) await adding
-        granted.push(subscription.qos)
+        await this.#add(subscription, properties?.subscriptionIdentifier ?? 0, add)
+        return subscription.qos
       } catch (error) {
-        const reason = reasonOf(error)
-        granted.push(
-          writer.version < 5 ? reasons.unspecified : reason === reasons.invalidTopic ? reasons.invalidFilter : reason,
-        )
+        const reason = writer.version < 5 ? reasons.unspecified : reasonOf(error)
+        return reason === reasons.invalidTopic ? reasons.invalidFilter : reason
       }
     }
+    // Shared subscriptions wait for other peers, so they are added concurrently.
+    const granted = await Promise.all(subscriptions.map(grant))
     await session.saveIfDurable()
     writer.packet({ cmd: 'suback', messageId, granted })
     this.deliveries.isPaused = false

@@ -8,13 +8,15 @@ import type { Qos } from '../../broker/subjects.ts'
 import { limits } from '../../limits.ts'
 import { subjectHeaders } from '../../wire/subject.ts'
 import type { Deliveries } from './deliveries.ts'
-import { MqttError } from './errors.ts'
+import { MqttError, reasonOf, reasons } from './errors.ts'
 import type { Link, StoredState } from './state.ts'
 
 interface Share {
   qos: Qos
   tag: number
   consumer: Consumer | undefined
+  /** Undefined while the user lacks the permissions for a subscription of a resumed session. */
+  starting?: Promise<void> | undefined
 }
 
 const prefix = '$share/'
@@ -39,23 +41,27 @@ export class Shares {
     return Array.from(this.#shares, ([topic, { qos, tag }]) => ({ topic, qos, tag }))
   }
 
-  /** Starts the consumers of a resumed session. */
+  /** Starts the consumers of a resumed session. A forbidden subscription must not lock the client out. */
   async start(): Promise<void> {
-    for (const [topic, share] of this.#shares) await this.#consume(topic, share)
+    const unlessForbidden = (error: unknown) => {
+      if (reasonOf(error) !== reasons.notAuthorized) throw error
+    }
+    await Promise.all(Array.from(this.#shares, ([topic, share]) => this.#start(topic, share).catch(unlessForbidden)))
   }
 
   async add(topic: string, qos: Qos, tag: number): Promise<void> {
     const { scope, session } = this.#link
     const known = this.#shares.get(topic)
     scope.subjects.requireReadable(filterIn(topic))
-    if (known !== undefined) return void Object.assign(known, { qos, tag })
+    if (known !== undefined) return this.#start(topic, Object.assign(known, { qos, tag }))
     if (this.#shares.size >= limits.mqttSharesMax)
       throw new MqttError('quota', 'the client has too many shared subscriptions')
-    const share = { qos, tag, consumer: undefined }
+    const share: Share = { qos, tag, consumer: undefined }
     this.#shares.set(topic, share)
     try {
-      await session.joinQueue(scope.subjects.storedNameOf(queueNameOf(topic)))
-      await this.#consume(topic, share)
+      const joining = session.joinQueue(scope.subjects.storedNameOf(queueNameOf(topic)))
+      share.starting = joining.then(() => this.#consume(topic, share))
+      await share.starting
     } catch (error) {
       await this.delete(topic)
       throw error
@@ -78,6 +84,14 @@ export class Shares {
   close(): void {
     this.#isClosed = true
     for (const { consumer } of this.#shares.values()) consumer?.close().catch(() => undefined)
+  }
+
+  #start(topic: string, share: Share): Promise<void> {
+    share.starting ??= this.#consume(topic, share).catch((error) => {
+      share.starting = undefined
+      throw error
+    })
+    return share.starting
   }
 
   async #consume(topic: string, share: Share): Promise<void> {
