@@ -1,6 +1,7 @@
 /** Implements the public API for subjects on an embedded peer. It uses a scope, as a gateway does. */
 import { closedError } from '../errors.ts'
 import { checkWhere } from '../message/where.ts'
+import { withoutDeliveryHeaders } from '../subject/message.ts'
 import type { SubjectBackend, SubscribeRequest } from '../subject/public-subjects.ts'
 import type { OpenSubscription, SubscriptionEvents } from '../subject/public-subscription.ts'
 import { expiryOf } from '../subject/session-table.ts'
@@ -39,7 +40,7 @@ export class LocalSubjects implements SubjectBackend {
   ): Promise<void> {
     return this.#broker.publishToSubject(
       this.#scope.namespace,
-      { subject: { name, retain }, headers, expiresMs },
+      { subject: { name, retain }, headers: withoutDeliveryHeaders(headers), expiresMs },
       value,
     )
   }

@@ -3,6 +3,7 @@ import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { unpackContent } from '../message/overflow.ts'
 import { checkWhere } from '../message/where.ts'
+import { withoutDeliveryHeaders } from '../subject/message.ts'
 import type { SubscribeRequest } from '../subject/public-subjects.ts'
 import type { OpenSubscription, SubscriptionEvents } from '../subject/public-subscription.ts'
 import type { SubjectValue } from '../types.ts'
@@ -109,5 +110,10 @@ export class NamedSubscriber implements OpenSubscription {
 /** Copies the value, because a view would keep its whole batch in memory, and other subscribers share it. */
 export function copyOf(message: SubjectMessage): SubjectValue<Uint8Array> {
   const { value, headers } = unpackContent(message)
-  return { subject: message.name, value: new Uint8Array(value), headers: { ...headers }, time: message.time }
+  return {
+    subject: message.name,
+    value: new Uint8Array(value),
+    headers: withoutDeliveryHeaders(headers),
+    time: message.time,
+  }
 }

@@ -63,6 +63,22 @@ export function qosOf(headers: Headers): Qos {
   return text === undefined ? 1 : text === '0' ? 0 : 2
 }
 
+const deliveryHeaders = new Set<string>([
+  subjectHeaders.qos,
+  subjectHeaders.retain,
+  subjectHeaders.origin,
+  subjectHeaders.retry,
+  sendHeaders.dedup,
+])
+
+/**
+ * Removes the headers that control the delivery of one message. If an application copied them to another message,
+ * subscribers would take that message for a retained value, or drop it as a duplicate.
+ */
+export function withoutDeliveryHeaders(headers: Headers): Headers {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !deliveryHeaders.has(name)))
+}
+
 export function isExpired(headers: Headers, now: number): boolean {
   const expires = headers[sendHeaders.expires]
   return expires !== undefined && Number(expires) <= now
