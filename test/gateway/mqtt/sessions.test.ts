@@ -1,0 +1,154 @@
+/** What a session keeps when its connection ends at an awkward moment. */
+import * as assert from 'uvu/assert'
+import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
+import { clusterOf, durable } from './client.ts'
+
+const test = suite('gateway/mqtt')
+const slow = { deadlineMs: 90_000 }
+
+test(
+  'a stored QoS 2 id marks a repeat only for the same message, whether or not its topic is an alias',
+  async ({ use }) => {
+    const { connect } = await clusterOf(use, 1)
+    const [first, receiver] = [await connect(0, durable('p')), await connect(0)]
+    await receiver.subscribe('#')
+    const packet = { cmd: 'publish', topic: 'a', payload: 'on', qos: 2 }
+    const sendTogether = async (client, packets) => {
+      client.socket.cork()
+      for (const [at, fields] of packets.entries()) client.send({ ...packet, messageId: at + 1, ...fields })
+      client.socket.uncork()
+      for (const _ of packets) await client.next('pubrec')
+    }
+    const [define, aliased] = [{ properties: { topicAlias: 1 } }, { topic: '', properties: { topicAlias: 1 } }]
+    const request = (id: string) => ({ topic: 'r', properties: { correlationData: Buffer.from(id) } })
+    await sendTogether(first, [define, aliased, { ...define, topic: 'b' }, aliased, request('1'), request('2')])
+    assert.equal(await receiver.take(6), ['a on', 'a on', 'b on', 'b on', 'r on', 'r on'])
+    // The client reuses ids that it never released, which is how an outdated session looks to a peer.
+    const second = await connect(0, durable('p'))
+    await sendTogether(second, [{}, define, aliased, { topic: 'b' }, request('1'), request('3')])
+    await second.publish('end', 'mark')
+    assert.equal(await receiver.take(1), ['a on'])
+    assert.equal(await receiver.take(2), ['r on', 'end mark'])
+  },
+  slow,
+)
+
+test(
+  'a client that exceeds the receive maximum is disconnected, and can then complete its messages one at a time',
+  async ({ use }) => {
+    const { connect } = await clusterOf(use, 1)
+    const [first, receiver] = [await connect(0, durable('p')), await connect(0)]
+    await receiver.subscribe('t')
+    const last = first.connack.properties.receiveMaximum + 1
+    const packetOf = (messageId: number) => ({ cmd: 'publish', topic: 't', payload: `${messageId}`, qos: 2, messageId })
+    first.socket.cork()
+    for (let id = 1; id <= last; id++) first.send(packetOf(id))
+    first.socket.uncork()
+    assert.is((await first.next('disconnect')).reasonCode, 0x93)
+    const second = await connect(0, durable('p'))
+    for (const messageId of [1, last]) {
+      second.send(packetOf(messageId))
+      await second.next('pubrec')
+      second.send({ cmd: 'pubrel', messageId })
+      await second.next('pubcomp')
+    }
+    assert.equal(
+      await receiver.take(last),
+      Array.from({ length: last }, (_, at) => `t ${at + 1}`),
+    )
+  },
+  slow,
+)
+
+test(
+  'a peer that drains publishes the wills of its clients, and saves their progress',
+  async ({ use }) => {
+    const { connect, peers } = await clusterOf(use, 2)
+    const device = await connect(0, { ...durable('d'), will: { topic: 'will', payload: 'gone', qos: 1, retain: true } })
+    const other = await connect(1)
+    await device.subscribe('t')
+    await other.publish('t', 'one')
+    assert.equal(await device.take(1), ['t one'])
+    await device.ping()
+    await peers[0].drain()
+    const wills = await peers[1].subjects({ codec: 'text' }).retained('will')
+    assert.equal(
+      wills.map(({ value }) => value),
+      ['gone'],
+    )
+    assert.is((await device.next('disconnect')).reasonCode, 0x8b)
+    assert.is((await connect(0)).connack.reasonCode, 0x88)
+    await other.publish('t', 'two')
+    assert.equal(await (await connect(1, durable('d'))).take(1), ['t two'])
+  },
+  slow,
+)
+
+test(
+  'a client that leaves while it receives retained values gets the rest when it returns',
+  async ({ use }) => {
+    const { connect } = await clusterOf(use, 2)
+    const [sender, first] = [await connect(0), await connect(0, durable('d', { receiveMaximum: 1 }))]
+    for (const name of ['a', 'b', 'c']) await sender.publish(`config/${name}`, name, { retain: true })
+    await first.subscribe('config/#')
+    await first.next('publish')
+    await first.disconnect()
+    await sender.publish('config/end', 'mark')
+    const [second, got] = [await connect(1, durable('d')), new Set()]
+    while (!got.has('config/end mark')) got.add((await second.take(1))[0])
+    assert.equal([...got].sort(), ['config/a a', 'config/b b', 'config/c c', 'config/end mark'])
+    await second.disconnect()
+    await sender.publish('config/end', 'next')
+    assert.equal(await (await connect(0, durable('d'))).take(1), ['config/end next'])
+  },
+  slow,
+)
+
+test(
+  'a session resumes without a shared subscription that its user may no longer use, and keeps its messages',
+  async ({ use }) => {
+    const { connect, peers } = await clusterOf(use, 1)
+    const { users } = peers[0]
+    const all = { configure: '.*', write: '.*', read: '.*' }
+    await users.add('ann', { password: 'secret' })
+    await users.setRights('ann', '/', all)
+    const login = { ...durable('d'), username: 'ann', password: Buffer.from('secret') }
+    const first = await connect(0, login)
+    await first.subscribe('$share/g/jobs')
+    await first.disconnect()
+    await until(async () => (await peers[0].subjects().subscribers())[0].peer === undefined)
+    await users.setRights('ann', '/', { ...all, read: '^news$' })
+    await peers[0].subjects().publish('jobs', 1)
+    const second = await connect(0, login)
+    assert.equal([await second.subscribe('news'), await second.subscribe('$share/g/jobs')], [1, 0x87])
+    assert.equal(second.inbox, [])
+    await users.setRights('ann', '/', all)
+    await second.subscribe('$share/g/jobs')
+    assert.equal(await second.take(1), ['jobs 1'])
+  },
+  slow,
+)
+
+test(
+  'an application can publish the headers of a message again, and the copy is neither retained nor a duplicate',
+  async ({ use }) => {
+    const { connect, peers } = await clusterOf(use, 1)
+    const subjects = peers[0].subjects({ codec: 'text' })
+    const [sender, receiver] = [await connect(0, durable('p')), await connect(0)]
+    await receiver.subscribe('#')
+    await subjects.bind('work', 'in')
+    await sender.publish('in', 'x', { qos: 2, retain: true })
+    const [record] = await peers[0].queue('work', { codec: 'text' }).receive({ waitMs: 30_000 })
+    await subjects.publish('out', record.value, { headers: record.headers })
+    await subjects.publish('end', 'mark')
+    assert.equal(await receiver.take(2), ['in x', 'out x'])
+    assert.equal(
+      (await subjects.retained('#')).map(({ subject, headers }) => [subject, headers]),
+      [['in', {}]],
+    )
+  },
+  slow,
+)
+
+test.run()
