@@ -135,8 +135,7 @@ export class Connection implements Conversation {
     writer.frameBytesMax = Math.max(512, Math.min(maxFrameSize || Number.POSITIVE_INFINITY, limits.amqp10FrameBytesMax))
     const namespace = namespaceOfHost(hostname)
     this.#about = { namespace, client: textsIn(fields) }
-    const { product = 'amqp', version: release = '1.0' } = this.#about.client
-    client.served.identify(`${product.replaceAll(' ', '_')}/${release}`, logins.isOpen ? undefined : login.user.name)
+    client.served.identify(nameOf(this.#about.client), logins.isOpen ? undefined : login.user.name)
     const jms = openJmsClient({ broker, connection: client, login, namespace })
     const container = new Container({ client, jms, writer, containerId, fail: (error) => this.#fail(error) })
     this.#container = container
@@ -164,7 +163,7 @@ export class Connection implements Conversation {
 
   async #close(): Promise<void> {
     this.#state = 'closed'
-    await this.#container?.close('detached')
+    await this.#container?.close('abandoned')
     this.#writer.frame(0, 'close', {})
     this.#parts.client.end()
   }
@@ -186,6 +185,12 @@ export class Connection implements Conversation {
     if (state === 'open' || state === 'opened') this.#writer.frame(0, 'close', { error: value })
     this.#parts.client.end()
   }
+}
+
+/** Most libraries generate a container id by default. Such an id would list each connection as a client of its own. */
+function nameOf({ connection_name: id, product = 'amqp', version = '1.0' }: ConversationStatus['client']): string {
+  const isChosen = id && !/[\da-f]{8}|[\w-]{40}/i.test(id)
+  return (isChosen ? id : `${product}/${version}`).replaceAll(' ', '_')
 }
 
 /** Returns the properties that identify the application, truncated for display. */

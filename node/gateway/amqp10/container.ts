@@ -61,9 +61,9 @@ export class Container implements ConnectionState {
   }
 
   /** Never rejects. */
-  async close(ending: 'detached' | 'failed'): Promise<void> {
+  async close(ending: 'abandoned' | 'failed'): Promise<void> {
     this.isOpen = false
-    if (ending === 'detached') await confirmed(this)
+    if (ending === 'abandoned') await confirmed(this)
     const ended = Array.from(this.sessions.values(), (session) => session.end(ending))
     this.sessions.clear()
     await atMost(this.client.clock, limits.amqpCloseMs, Promise.all([...ended, this.jms.close()]))

@@ -15,6 +15,8 @@ interface Sent {
   readonly link: OutgoingLink
   readonly held: Held
   isInTransaction: boolean
+  /** True if the client has settled the message without any outcome. The message then waits for the end of its link. */
+  isForgotten: boolean
 }
 
 /** Returns undefined for a state that is not an outcome. */
@@ -39,7 +41,7 @@ export class Deliveries {
   }
 
   add(id: number, link: OutgoingLink, held: Held): void {
-    this.#sent.set(id, { id, link, held, isInTransaction: false })
+    this.#sent.set(id, { id, link, held, isInTransaction: false, isForgotten: false })
   }
 
   /** Throws `AmqpError`. */
@@ -54,8 +56,11 @@ export class Deliveries {
     const covered = this.#between(first, last)
     for (const sent of covered) {
       const chosen = outcome ?? sent.link.defaultOutcome
+      // Returning such a message at once would deliver it to the same client again and again.
+      sent.isForgotten ||= chosen === undefined && !sent.isInTransaction
+      if (sent.isForgotten) continue
       if (settled || transaction === undefined) this.#sent.delete(sent.id)
-      if (sent.isInTransaction) continue
+      if (sent.isInTransaction || chosen === undefined) continue
       links.add(sent.link)
       if (transaction !== undefined) this.#enlist(sent, transaction, chosen, named)
       // An unknown transaction has been rolled back, so its messages must come again.
@@ -75,7 +80,7 @@ export class Deliveries {
     for (const sent of this.#sent.values()) {
       if (sent.link !== link) continue
       this.#sent.delete(sent.id)
-      if (!sent.isInTransaction) sent.held[outcome]()
+      if (!sent.isInTransaction) sent.held[sent.isForgotten ? 'release' : outcome]()
     }
   }
 

@@ -27,8 +27,11 @@ export interface LinkParts {
   readonly handle: number
 }
 
-/** Why a link ends. With `closed`, the client has also asked to delete the link's durable subscription. */
-export type Ending = 'closed' | 'detached' | 'failed'
+/**
+ * Why a link ends. With `closed`, the client has also asked to delete the link's durable subscription. With
+ * `abandoned`, the client has closed the connection without detaching the link.
+ */
+export type Ending = 'closed' | 'detached' | 'abandoned' | 'failed'
 
 const capabilityKinds: Readonly<Record<string, DestinationKind>> = {
   queue: 'queue',

@@ -13,7 +13,7 @@ const settledMode = 1
 
 export class OutgoingLink extends Link implements JmsSink {
   /** Applies when the client settles a message without naming an outcome. */
-  defaultOutcome: Outcome = 'release'
+  defaultOutcome: Outcome | undefined
   #subscription: JmsSubscription | undefined
   #durable: NamedSubscription | undefined
   #retained: Retained | undefined
@@ -117,12 +117,11 @@ export class OutgoingLink extends Link implements JmsSink {
     if (wanted.named !== undefined && !wanted.named.isGlobal) await connection.claim()
     this.#isPresettled = asked.senderSettleMode === settledMode
     this.#messageBytesMax = asked.maxMessageSize || Number.POSITIVE_INFINITY
-    this.defaultOutcome = outcomeOf(compositeIn(source.defaultOutcome)) ?? this.defaultOutcome
+    this.defaultOutcome = outcomeOf(compositeIn(source.defaultOutcome))
     this.#subscription = await connection.jms.subscribe({ ...wanted, credit: 0 }, this)
     if (!this.#isPresettled && wanted.named === undefined && partsOf(wanted.destination).some(isTopic))
       this.#retained = new Retained(connection.client.budget, () => this.resume())
     this.#durable = wanted.named?.isDurable ? wanted.named : undefined
-    connection.client.served.wait(1)
     return {
       source: composite('source', source),
       senderSettleMode: this.#isPresettled ? settledMode : 0,
@@ -138,11 +137,12 @@ export class OutgoingLink extends Link implements JmsSink {
   protected async release(ending: Ending): Promise<void> {
     const { connection, output, deliveries, handle } = this.parts
     if (this.#subscription === undefined) return
-    connection.client.served.wait(-1)
     output.dropTransfersOf(handle)
     const closed = this.#subscription.close()
-    // A client that ends a link in an orderly way has settled the messages that its application has seen.
-    deliveries.returnAllOf(this, ending === 'failed' ? 'release' : 'returnUnused')
+    // A client that detaches a link has settled the messages that its application has seen. JMS clients, which name a
+    // default outcome, also do so before they close a connection.
+    const maybeSeen = ending === 'failed' || (ending === 'abandoned' && this.defaultOutcome === undefined)
+    deliveries.returnAllOf(this, maybeSeen ? 'release' : 'returnUnused')
     this.#retained?.close()
     await closed
     if (ending === 'closed' && this.#durable !== undefined) await connection.jms.unsubscribe(this.#durable)

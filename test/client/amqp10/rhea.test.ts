@@ -78,6 +78,47 @@ test('each outcome has its effect, and credit limits the deliveries', async ({ u
   )
 })
 
+test('a message that is settled without an outcome comes again only after its link has ended', async ({ use }) => {
+  const connection = await connectTo(use, (await endpointOf(use)).server)
+  const send = await senderOf(connection, 'jobs')
+  const inbox = await inboxOf(connection, { source: 'jobs', autoaccept: false })
+  await send({ body: 'one' })
+  ;(await inbox.next()).delivery.update(true)
+  for (const body of ['two', 'three']) {
+    await send({ body })
+    const { message, delivery } = await inbox.next()
+    assert.is(message.body, body)
+    delivery.accept()
+  }
+  inbox.link.close()
+  const { message } = await (await inboxOf(connection, 'jobs')).next()
+  assert.equal([message.body, message.delivery_count], ['one', 1])
+})
+
+test('closing a connection counts its unsettled deliveries, and closing a link does not', async ({ use }) => {
+  const { server } = await endpointOf(use)
+  const connection = await connectTo(use, server)
+  await (await senderOf(connection, 'jobs'))({ body: 'one' })
+  const open = () => inboxOf(connection, { source: 'jobs', autoaccept: false })
+  const first = await open()
+  await first.next()
+  first.link.close()
+  assert.is((await (await open()).next()).message.delivery_count, 0)
+  await closeConnection(connection)
+  assert.is((await (await inboxOf(await connectTo(use, server), 'jobs')).next()).message.delivery_count, 1)
+})
+
+test('the status names a client by its container id, unless the id is generated', async ({ use }) => {
+  const { server, peer } = await endpointOf(use)
+  await inboxOf(await connectTo(use, server, { container_id: 'billing east' }), 'jobs')
+  await connectTo(use, server)
+  const [served] = (await peer.status()).serves ?? []
+  assert.equal(
+    served?.clients.map(({ name, waiting }) => `${name} ${waiting}`),
+    ['billing_east 1', 'amqp/1.0 0'],
+  )
+})
+
 test('a subscriber to a topic gets released and failed messages again, in order', async ({ use }) => {
   const connection = await connectTo(use, (await endpointOf(use)).server)
   const inbox = await inboxOf(connection, { source: 'topic://news', credit_window: 0, autoaccept: false })
