@@ -7,7 +7,7 @@ import type { Frame } from './frames.ts'
 import { messageOf } from './message.ts'
 import { Names } from './names.ts'
 import type { Replies } from './replies.ts'
-import { type Output, type Pending, Subscription } from './subscription.ts'
+import { type Output, type Pending, Subscription, subscriptionNumberIn } from './subscription.ts'
 import { Transaction } from './transaction.ts'
 
 export interface SessionParts {
@@ -71,7 +71,7 @@ export class Session {
   }
 
   async #subscribe(frame: Frame): Promise<void> {
-    const { client, jms, output, replies } = this.#parts
+    const { jms, output, replies } = this.#parts
     const text = required(frame, 'destination')
     const key = idIn(frame, output.version === '1.0' && !frame.headers.has('id') ? 'destination' : 'id')
     if (this.#subscriptions.has(key)) throw new JmsError('illegal-state', `the subscription ${key} already exists`)
@@ -80,13 +80,12 @@ export class Session {
     await this.#names.prepare(text)
     await subscription.open(jms, this.#names.destinationOf(text), frame)
     this.#subscriptions.set(key, subscription)
-    client.served.wait(1)
     replies.answer(frame, undefined, () => subscription.start())
   }
 
   /** With the header `activemq.subscriptionName`, this also deletes a durable subscription. */
   async #unsubscribe(frame: Frame): Promise<void> {
-    const { client, jms, replies } = this.#parts
+    const { jms, replies } = this.#parts
     const { headers } = frame
     const name = headers.get('activemq.subscriptionName')
     const id = headers.get('id')
@@ -97,7 +96,6 @@ export class Session {
     if (subscription === undefined && name === undefined) throw new JmsError('not-found', 'no subscription matched')
     if (subscription !== undefined) {
       this.#subscriptions.delete(key)
-      client.served.wait(-1)
       await subscription.close()
     }
     if (name !== undefined) await jms.unsubscribe({ name })
@@ -110,12 +108,32 @@ export class Session {
     const transaction = this.#transactionOf(frame)
     const key = output.version === '1.2' ? required(frame, 'id') : required(frame, 'message-id')
     const entry = this.#pending.get(key)
-    if (entry === undefined) throw new JmsError('illegal-state', `unexpected ${command} for the message ${key}`)
+    if (entry === undefined) {
+      this.#settleUnknown(frame, key, transaction)
+      return
+    }
     const entries = entry.subscription.take(entry, command)
     if (transaction !== undefined) transaction.settle(entries, command)
     else if (command === 'NACK') entry.held.reject()
     else for (const { held } of entries) held.ack(headers.has('receipt') ? 'now' : 'patiently')
     replies.answer(frame, this.#settledFor(frame))
+  }
+
+  /**
+   * An application often acknowledges a message just after it has unsubscribed, which ActiveMQ accepts in STOMP 1.2.
+   * The message is back in its queue by then, so a transaction must not commit the results of processing it.
+   */
+  #settleUnknown(frame: Frame, key: string, transaction: Transaction | undefined): void {
+    const number = this.#parts.output.version === '1.2' ? subscriptionNumberIn(key) : undefined
+    const isOpen = [...this.#subscriptions.values()].some((each) => each.number === number)
+    if (number === undefined || number > this.#subscribed || isOpen)
+      throw new JmsError('illegal-state', `unexpected ${frame.command} for the message ${key}`)
+    if (transaction !== undefined) {
+      const error = new JmsError('illegal-state', `the subscription of the message ${key} has ended`)
+      transaction.fail(error)
+      throw error
+    }
+    this.#parts.replies.answer(frame)
   }
 
   #begin(frame: Frame): void {

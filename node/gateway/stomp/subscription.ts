@@ -30,8 +30,14 @@ export interface SubscriptionParts {
   readonly pending: Map<string, Pending>
 }
 
+/** Returns the number of the subscription that has made the `ack` header of STOMP 1.2. */
+export function subscriptionNumberIn(key: string): number | undefined {
+  return /^[1-9]\d*\.\d+$/.test(key) ? Number.parseInt(key, 10) : undefined
+}
+
 export class Subscription implements JmsSink {
   readonly id: string | undefined
+  readonly number: number
   readonly destinationText: string
   readonly durableName: string | undefined
   readonly #parts: SubscriptionParts
@@ -45,6 +51,7 @@ export class Subscription implements JmsSink {
   constructor(parts: SubscriptionParts, { headers }: Frame) {
     this.#parts = parts
     this.id = headers.get('id')
+    this.number = parts.number
     this.destinationText = headers.get('destination') ?? ''
     // ActiveMQ accepted the second spelling before it corrected the name.
     this.durableName = headers.get('activemq.subscriptionName') ?? headers.get('activemq.subcriptionName')

@@ -105,6 +105,28 @@ test('a transaction is whole or absent, and its acknowledgements free the prefet
   }
 })
 
+test('an ACK after UNSUBSCRIBE has no effect, and makes its transaction fail', async ({ use }) => {
+  const server = await serverOf(use)
+  const client = await StompClient.to(use, server)
+  const waiting = async () => (await server.peer.status()).serves?.[0]?.clients[0]?.waiting
+  await client.ask('SEND', jobs, 'job')
+  await client.ask('SUBSCRIBE', { ...jobs, id: 's', ack: 'client' })
+  const late = idOf(await client.next())
+  assert.is(await waiting(), 1)
+  await client.ask('UNSUBSCRIBE', { id: 's' })
+  assert.is(await waiting(), 0)
+  await client.ask('ACK', late)
+
+  const transaction = 't'
+  await client.ask('BEGIN', { transaction })
+  await client.ask('SEND', { destination: '/queue/results', transaction }, 'result')
+  assert.match(await client.refusalOf('ACK', { ...late, transaction }), 'has ended')
+  assert.match(await client.refusalOf('COMMIT', { transaction }), 'aborted')
+  assert.equal(await server.peer.queue('results').browse(), [])
+  await client.ask('SUBSCRIBE', { ...jobs, id: 's' })
+  assert.equal(await client.texts(1), ['job'])
+})
+
 test('a browser lists the messages without taking them, and a delayed message waits', async ({ use }) => {
   const client = await StompClient.to(use, await serverOf(use))
   await sendAll(client, jobs, ['a', 'b'])
