@@ -1,11 +1,11 @@
 /** Implements `peer.commit` and `peer.schedules` for applications, which act in the default namespace. */
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
-import { checkMessage, checkWork } from '../message/addressed.ts'
+import { checkMessage, checkSchedule, checkWork } from '../message/addressed.ts'
 import { headersOf, headersToResend } from '../queue/headers.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { AddressedMessage, CommitWork, ScheduleSummary, Schedules } from '../types.ts'
-import { checkObject, invalidOption } from '../validate.ts'
+import { invalidOption } from '../validate.ts'
 import { shown } from '../wire/given.ts'
 import { defaultNamespace } from '../wire/namespace.ts'
 import { parseTopic } from '../wire/topic.ts'
@@ -24,7 +24,7 @@ export class Application {
     this.#parts = parts
     this.schedules = {
       add: async (message, schedule) => {
-        checkObject('schedule', schedule)
+        checkSchedule(schedule)
         const id = Buffer.from(parts.random.bytes(16)).toString('hex')
         const { envelope, body } = sendOf(checkMessage(message))
         await this.#createQueues([message])

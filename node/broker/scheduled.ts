@@ -1,7 +1,7 @@
 /** The stored form of a scheduled message, and the times at which it is due. The file is pure. */
 import { Cron } from 'croner'
-import { z } from 'zod'
 import { limits } from '../limits.ts'
+import { scheduleShape } from '../message/addressed.ts'
 import type { Schedule } from '../types.ts'
 import { checkOptions, invalidOption } from '../validate.ts'
 import { shown } from '../wire/given.ts'
@@ -24,17 +24,9 @@ export interface Scheduled {
   readonly occurrence: Occurrence
 }
 
-const ms = z.number().min(0).max(limits.scheduleMsMax).optional().describe('takes milliseconds from 0 to ten years')
-const shape = z.object({
-  delayMs: ms,
-  periodMs: ms,
-  repeat: z.int().min(-1).optional().describe('takes a whole number from 0, or -1 for no end'),
-  cron: z.string().max(limits.scheduleCronCharsMax).optional().describe('takes a cron expression, such as "0 * * * *"'),
-})
-
 /** Throws `InvalidOption`. */
 export function firstOccurrence(schedule: Schedule, now: number): Occurrence {
-  const { delayMs = 0, periodMs = 0, repeat = 0, cron } = checkOptions(shape, schedule)
+  const { delayMs = 0, periodMs = 0, repeat = 0, cron } = checkOptions(scheduleShape, schedule)
   if (periodMs === 0 && (repeat === -1 || repeat > limits.scheduleBurstMax))
     throw invalidOption('periodMs', `is needed for more than ${limits.scheduleBurstMax} repetitions`)
   const start = cron === undefined ? now : matchAfter(cron, now)

@@ -1,16 +1,17 @@
 /** Implements `peer.commit` and `peer.schedules` over the local API. */
 import { GrapevineError, isError } from '../errors.ts'
-import { checkMessage, checkWork } from '../message/addressed.ts'
+import { limits } from '../limits.ts'
+import { checkMessage, checkSchedule, checkWork } from '../message/addressed.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { AddressedMessage, CommitWork, Schedules } from '../types.ts'
-import { checkObject } from '../validate.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export async function remoteCommit(owner: RemoteOwner, work: CommitWork): Promise<void> {
   owner.assertConnected()
   const { send, ack } = checkWork(work)
+  const body = checkSize({ send: send.map(jsonOf), ack })
   try {
-    await owner.track(owner.link.ask('/v1/commit', { send: send.map(jsonOf), ack }))
+    await owner.track(owner.link.ask('/v1/commit', body))
   } catch (error) {
     if (!isError(error, 'ApiFailed') || error.data.status !== 0) throw error
     const sentence = 'the peer did not answer the commit: either all or none of the transaction takes effect'
@@ -22,8 +23,8 @@ export function remoteSchedules(owner: RemoteOwner): Schedules {
   return {
     async add(message, schedule) {
       owner.assertOpen()
-      checkObject('schedule', schedule)
-      const body = { message: jsonOf(checkMessage(message)), schedule }
+      checkSchedule(schedule)
+      const body = checkSize({ message: jsonOf(checkMessage(message)), schedule })
       return (await owner.track(owner.link.ask<{ id: string }>('/v1/schedule/add', body))).id
     },
     async list() {
@@ -35,6 +36,14 @@ export function remoteSchedules(owner: RemoteOwner): Schedules {
       return (await owner.link.ask<{ isCancelled: boolean }>('/v1/schedule/cancel', { id })).isCancelled
     },
   }
+}
+
+/** The peer may close the connection in the middle of a larger request, which would look like an unknown outcome. */
+function checkSize(body: object): object {
+  const [bytes, limitBytes] = [Buffer.byteLength(JSON.stringify(body)), limits.apiBodyBytesMax]
+  if (bytes <= limitBytes) return body
+  const sentence = `the request has ${bytes} bytes in base64, the limit is ${limitBytes}: send fewer or smaller messages`
+  throw new GrapevineError('RecordTooLarge', sentence, { bytes, limitBytes })
 }
 
 function jsonOf({ codec, value, ...rest }: AddressedMessage): object {

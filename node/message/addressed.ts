@@ -1,7 +1,7 @@
 /** Validates the arguments of `peer.commit` and `peer.schedules.add`. A peer and its clients share these checks. */
 import { z } from 'zod'
 import { limits } from '../limits.ts'
-import type { AddressedMessage, CommitWork, Headers } from '../types.ts'
+import type { AddressedMessage, CommitWork, Headers, Schedule } from '../types.ts'
 import { checkObject, checkOptions, checkTexts, invalidOption } from '../validate.ts'
 
 const text = z.string().optional().describe('takes a text')
@@ -27,6 +27,16 @@ export const messageShape = z.strictObject({
   dedupId: id,
 })
 
+const ms = z.number().min(0).max(limits.scheduleMsMax).optional().describe('takes milliseconds from 0 to ten years')
+export const scheduleShape = z.object({
+  delayMs: ms,
+  periodMs: ms,
+  repeat: z.int().min(-1).optional().describe('takes a whole number from 0, or -1 for no end'),
+  cron: z.string().max(limits.scheduleCronCharsMax).optional().describe('takes a cron expression, such as "0 * * * *"'),
+})
+
+const strictScheduleShape = scheduleShape.strict()
+
 const workShape = z.strictObject({
   send: z.array(z.custom<AddressedMessage>()).default([]).describe('takes an array of messages'),
   ack: z
@@ -51,4 +61,12 @@ export function checkWork(work: CommitWork): z.output<typeof workShape> {
   checkObject('work', work)
   const { send, ack } = checkOptions(workShape, work)
   return { send: send.map(checkMessage), ack }
+}
+
+/** Throws `InvalidOption`. */
+export function checkSchedule(schedule: Schedule): void {
+  checkObject('schedule', schedule)
+  const { periodMs, repeat } = checkOptions(strictScheduleShape, schedule)
+  if (periodMs !== undefined && repeat === undefined)
+    throw invalidOption('periodMs', 'needs the option `repeat`: give the number of further messages, or -1 for no end')
 }

@@ -192,6 +192,8 @@ test('an invalid schedule is refused', () =>
       { repeat: -1 },
       { delayMs: -1 },
       { repeat: 1.5 },
+      { periodMs: 1_000 },
+      { delay: 1_000 } as object,
     ])
       assert.is(await codeOf(a.schedules.add({ queue: 'ticks', value: 1 }, schedule)), 'InvalidOption')
     assert.equal(await a.schedules.list(), [])
