@@ -142,9 +142,9 @@ export class Connection implements Conversation {
     const { broker, logins } = this.#parts
     const client = this.#client
     checkConnect(packet)
-    const options = sessionOptionsOf(packet)
-    const { login, namespace } = await logIn(packet, client, logins)
     const clientId = clientIdOf(packet, broker)
+    const options = sessionOptionsOf(packet, clientId)
+    const { login, namespace } = await logIn(packet, client, logins)
     this.#namespace = namespace
     this.#clientId = clientId
     const scope = broker.enter(login.user, namespace)

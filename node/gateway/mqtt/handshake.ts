@@ -50,21 +50,26 @@ export async function logIn(
   return { login, namespace }
 }
 
-export function sessionOptionsOf(packet: IConnectPacket): {
+export function sessionOptionsOf(
+  packet: IConnectPacket,
+  clientId: string,
+): {
   resumes: boolean
   expiresMs: number
   will: Will | undefined
 } {
-  const { protocolVersion, clean, properties } = packet
+  const { protocolVersion, clean, properties, will } = packet
   const seconds = protocolVersion === 5 ? (properties?.sessionExpiryInterval ?? 0) : clean ? 0 : neverExpires
-  return { resumes: !clean, expiresMs: expiresMsOf(seconds), will: packet.will && willOf(packet.will) }
+  return { resumes: !clean, expiresMs: expiresMsOf(seconds), will: will && willOf(will, clientId) }
 }
 
-function willOf({ topic, payload, qos = 0, retain, properties }: NonNullable<IConnectPacket['will']>): Will {
+/** The origin keeps the will from the client's own subscriptions with No Local. */
+function willOf(will: NonNullable<IConnectPacket['will']>, origin: string): Will {
+  const { topic, payload, qos = 0, retain, properties } = will
   if (/[+#]/.test(topic)) throw new MqttError('invalidTopic', 'the topic of the will has wildcards')
   const { value, headers } = packContent({ value: Buffer.from(payload), headers: headersOf(properties) })
   return {
-    subject: { name: topic, qos, retain },
+    subject: { name: topic, qos, retain, origin },
     headers: { ...headers },
     expiresMs: properties?.messageExpiryInterval ? properties.messageExpiryInterval * 1_000 : undefined,
     body: Buffer.from(value).toString('base64'),

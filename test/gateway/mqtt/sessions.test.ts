@@ -62,6 +62,21 @@ test(
 )
 
 test(
+  'a subscription with No Local does not get the will of its own client',
+  async ({ use }) => {
+    const { connect } = await clusterOf(use, 1)
+    const first = await connect(0, { ...durable('d'), will: { topic: 't', payload: 'gone', qos: 1 } })
+    const other = await connect(0)
+    for (const client of [first, other]) await client.subscribe('t', { nl: true })
+    first.close()
+    assert.equal(await other.take(1), ['t gone'])
+    await other.publish('t', 'mark')
+    assert.equal(await (await connect(0, durable('d'))).take(1), ['t mark'])
+  },
+  slow,
+)
+
+test(
   'a peer that drains publishes the wills of its clients, and saves their progress',
   async ({ use }) => {
     const { connect, peers } = await clusterOf(use, 2)
