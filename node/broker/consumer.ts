@@ -70,8 +70,11 @@ export interface ConsumeOptions {
 }
 
 export interface Consumer {
-  /** Changes the credit. The queue reserves at most this many messages for the consumer. */
-  grant(credit: number): void
+  /**
+   * Changes the credit. The queue reserves at most this many messages for the consumer. With `isFirm`, a lower credit
+   * frees the reserved messages at once.
+   */
+  grant(credit: number, isFirm?: boolean): void
   resume(): void
   /**
    * Ends the consumer. The client can still acknowledge the messages that it holds. Resolves when the queue's rules,
@@ -98,10 +101,10 @@ export class Credit {
     this.#onChange = onChange
   }
 
-  grant(credit: number): void {
+  grant(credit: number, isFirm = false): void {
     this.#wanted = credit
-    if (credit < this.value) this.#lowering ??= this.#clock.after(limits.queueCreditGraceMs, () => this.#apply())
-    else this.#apply()
+    if (isFirm || credit >= this.value) this.#apply()
+    else this.#lowering ??= this.#clock.after(limits.queueCreditGraceMs, () => this.#apply())
   }
 
   close(): void {

@@ -53,8 +53,8 @@ export class DurableConsumer implements Consumer {
       .finally(() => this.#onEnded())
   }
 
-  grant(credit: number): void {
-    this.#credit.grant(credit)
+  grant(credit: number, isFirm?: boolean): void {
+    this.#credit.grant(credit, isFirm)
   }
 
   resume(): void {

@@ -77,7 +77,7 @@ export class TemporaryQueueEngine implements QueueEngine {
       admission.reject(new GrapevineError('RequestTimeout', message, { topic, timeoutMs }))
     })
     if (!(await admission.promise.finally(() => timer.cancel()))) return undefined
-    return { grant: (value) => credit.grant(value), resume: () => queue.deliver(), close }
+    return { grant: (value, isFirm) => credit.grant(value, isFirm), resume: () => queue.deliver(), close }
   }
 
   async *browse(selector: Selector | undefined): AsyncGenerator<BrowsedMessage> {

@@ -1,7 +1,7 @@
 /** Converts between JMS messages and the records of the core. `message/jms.ts` has the headers of the JMS fields. */
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../../limits.ts'
-import { deadLetterHeaders, scheduleHeaders } from '../../message/headers.ts'
+import { deadLetterHeaders, jmsHeaders, scheduleHeaders } from '../../message/headers.ts'
 import { jmsHeadersOf, jmsPartsIn, untypedJmsHeadersOf } from '../../message/jms.ts'
 import { type Content, packContent, unpackContent } from '../../message/overflow.ts'
 import type { Headers, Schedule } from '../../types.ts'
@@ -74,7 +74,11 @@ export function messageOf(record: Received, newId: () => string): JmsMessage {
   const [given = '', isNull] = headers[bodyHeader]?.split('-') ?? []
   const kind = kinds.includes(given) ? (given as BodyKind) : guessKind(record, value, fields.contentType)
   const reason = headers[deadLetterHeaders.reason]
-  if (reason !== undefined) properties.push(['dlqDeliveryFailureCause', { text: reason, type: 'string' }])
+  if (reason !== undefined) {
+    const expiration = /^\d{1,15}$/.exec(headers[jmsHeaders.expiration] ?? '')?.[0] ?? '0'
+    properties.push(['dlqDeliveryFailureCause', { text: reason, type: 'string' }])
+    properties.push(['originalExpiration', { text: expiration, type: 'number', width: 'long' }])
+  }
   return {
     kind,
     body: (isNull !== undefined || kind === 'none') && value.length === 0 ? undefined : value,

@@ -53,7 +53,9 @@ export class QueueSource implements Source {
   }
 
   resume(): void {
-    this.#consumer?.grant(this.#parts.subscription.credit)
+    const { credit } = this.#parts.subscription
+    // A consumer without prefetch has no credit between its pulls, and must leave the next message to other consumers.
+    this.#consumer?.grant(credit, credit === 0)
     this.#consumer?.resume()
   }
 

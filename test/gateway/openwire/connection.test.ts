@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
 import * as assert from 'uvu/assert'
-import { encodeMap } from '../../../node/gateway/jms/primitives.ts'
+import { decodeMap, encodeMap } from '../../../node/gateway/jms/primitives.ts'
 import type { StreamEvents } from '../../../node/gateway/kit/stream.ts'
 import { decode } from '../../../node/gateway/openwire/codec.ts'
 import { FrameReader } from '../../../node/gateway/openwire/frames.ts'
@@ -88,6 +88,32 @@ test(
   },
   slow,
 )
+
+test('a consumer without prefetch keeps no message from other consumers between its pulls', async ({ use }) => {
+  const client = await (await endpointOf(use, { peer: await peerOf(use) })).connect()
+  const texts = Array.from({ length: 12 }, (_, n) => `${n}`)
+  await Promise.all(texts.map((text) => client.send('q', text)))
+  const consumers = await Promise.all([1, 2, 3].map(() => client.consume('q', { prefetchSize: 0 })))
+  const received: string[] = []
+  while (received.length < texts.length)
+    for (const consumer of consumers) {
+      client.write({ kind: 'MessagePull', consumerId: consumer.id, timeout: 0 })
+      received.push(...(await consumer.take(1)))
+    }
+  assert.equal(received, texts)
+})
+
+test('a dead letter does not expire, and tells its original expiration', async ({ use }) => {
+  const client = await (await endpointOf(use, { peer: await peerOf(use) })).connect()
+  const expiration = Date.now() + 3_600_000
+  await client.send('q', 'poison', { expiration })
+  const consumer = await client.consume('q')
+  await consumer.ack(await consumer.next(), { ackType: ackTypes.poison })
+  const dead = await (await client.consume('ActiveMQ.DLQ')).next()
+  assert.is(dead.expiration, 0)
+  const original = decodeMap(dead.properties as Buffer).get('originalExpiration')
+  assert.equal(original, { type: 'long', value: BigInt(expiration) })
+})
 
 test(
   'a refused command gets an exception, and the connection goes on',
