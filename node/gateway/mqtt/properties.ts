@@ -9,6 +9,7 @@ import { propertiesIn, untypedHeadersOf } from '../../message/properties.ts'
 import type { Headers } from '../../types.ts'
 import { fromDotted, toDotted } from '../../wire/subject.ts'
 import { MqttError } from './errors.ts'
+import { isSafeText, safeTextOf, safeTopicOf } from './text.ts'
 
 export type MessageProperties = NonNullable<IPublishPacket['properties']>
 type Pair = readonly [name: string, value: string]
@@ -46,6 +47,8 @@ export function headersOf(properties: MessageProperties | undefined, packet?: Bu
   const grouped = Object.entries(userProperties ?? {}).flatMap(([name, values]) =>
     [values].flat().map((value): Pair => [name, value]),
   )
+  if (![contentType ?? '', responseTopic ?? '', ...grouped.flat()].every(isSafeText))
+    throw new MqttError('malformed', 'a property has control characters')
   const pairs = packet === undefined || grouped.length < 2 ? grouped : userPropertiesIn(packet)
   const encoded = encode(properties, pairs)
   if (encoded.length === 0) return noHeaders
@@ -62,20 +65,19 @@ export function encodedPropertiesOf(headers: Headers): Buffer {
   if (opaque !== undefined) return Buffer.from(opaque, 'base64')
   const { standard, application } = propertiesIn(headers)
   const { contentType, correlationId, replyTo } = standard
-  const responseTopic = replyTo?.startsWith(replyPrefix) ? fromDotted(replyTo.slice(replyPrefix.length)) : undefined
+  const isTopic = replyTo?.startsWith(replyPrefix)
+  const responseTopic = replyTo && isTopic ? safeTopicOf(fromDotted(replyTo.slice(replyPrefix.length))) : undefined
   const correlationData = correlationId === undefined ? undefined : Buffer.from(correlationId)
-  const pairs = application.map(([name, { text }]): Pair => [name, text])
-  return encode({ contentType, responseTopic, correlationData }, pairs)
+  const pairs = application.map(([name, { text }]): Pair => [safeTextOf(name), safeTextOf(text)])
+  return encode({ contentType: contentType && safeTextOf(contentType), responseTopic, correlationData }, pairs)
 }
 
 function encode(properties: MessageProperties, pairs: readonly Pair[]): Buffer {
   const { payloadFormatIndicator, contentType, responseTopic, correlationData } = properties
   const parts: Buffer[] = []
   const add = (id: number, ...fields: (string | Buffer | undefined)[]) => {
-    // Leave out a property of another protocol that MQTT cannot express, because the client would disconnect.
-    const fits = (field: string | Buffer) =>
-      Buffer.byteLength(field) <= fieldBytesMax && (typeof field !== 'string' || !field.includes('\0'))
-    if (!fields.every((field) => field !== undefined && fits(field))) return
+    // Leave out a property of another protocol that is too long for MQTT.
+    if (!fields.every((field) => field !== undefined && Buffer.byteLength(field) <= fieldBytesMax)) return
     parts.push(Buffer.of(id))
     for (const bytes of fields.map((field) => Buffer.from(field as string)))
       parts.push(Buffer.of(bytes.length >> 8, bytes.length & 255), bytes)

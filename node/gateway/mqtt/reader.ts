@@ -6,6 +6,7 @@ import { parser as newParser, type Packet } from 'mqtt-packet'
 import { limits } from '../../limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import { MqttError } from './errors.ts'
+import { isSafeText } from './text.ts'
 
 const parser = newParser() as ReturnType<typeof newParser> & { settings: object }
 let parsed: Packet | (Error & { code?: unknown }) | undefined
@@ -112,6 +113,6 @@ function namesIn(packet: Packet): readonly string[] {
 
 /** The parser replaces invalid UTF-8, so a text with a replacement character must occur as such in the packet. */
 function checkText(text: string, bytes: Buffer): void {
-  if (/\p{Cc}/u.test(text) || (text.includes(replacement) && !bytes.includes(text)))
+  if (!isSafeText(text) || (text.includes(replacement) && !bytes.includes(text)))
     throw new MqttError('malformed', 'a name has control characters, or is not UTF-8')
 }

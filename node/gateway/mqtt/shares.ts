@@ -105,7 +105,7 @@ export class Shares {
       hasRoom: () => this.#deliveries.hasRoom(),
       onDelivery: (delivery) => {
         // A message that was sent directly to the queue has no subject.
-        const subject = delivery.headers[subjectHeaders.name] ?? filter.replace(/[+#]/g, '_')
+        const subject = delivery.headers[subjectHeaders.name] ?? filter
         this.#deliveries.onShared(subject, delivery, delivery.settlement, { filter, qos: share.qos, tag: share.tag })
       },
       // The queue can be deleted by an operator, or by a peer that had not yet heard of this subscription.

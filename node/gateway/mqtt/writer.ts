@@ -8,6 +8,7 @@ import { sendHeaders } from '../../message/headers.ts'
 import { type Content, unpackContent } from '../../message/overflow.ts'
 import type { Outbox } from '../kit/outbox.ts'
 import { encodedPropertiesOf, noBytes, propertyIds } from './properties.ts'
+import { safeTopicOf } from './text.ts'
 
 export interface PublishFields {
   readonly qos: Qos
@@ -48,7 +49,7 @@ export class PacketWriter {
   }
 
   publishOf(
-    topic: string,
+    subject: string,
     content: Content,
     fields: PublishFields,
     send: { id: number; isDuplicate: boolean; now: number },
@@ -56,6 +57,7 @@ export class PacketWriter {
     const { value, headers } = unpackContent(content)
     const { qos, retain, subscriptionIds } = fields
     const properties = this.version === 5 ? propertiesOf(headers, subscriptionIds, send.now) : noBytes
+    const topic = safeTopicOf(subject)
     const topicBytes = Buffer.byteLength(topic)
     const variable = 2 + topicBytes + (qos > 0 ? 2 : 0) + properties.length
     const length = numberBytes(variable + value.length)
