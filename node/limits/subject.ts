@@ -19,6 +19,8 @@ export const subjectLimits = {
   subjectLagBytesMax: 1_024 * MiB,
   /** The deduplication ids that a subscriber remembers. It drops a message that repeats one of them. */
   subjectDedupIdsMax: 100,
+  /** The retried messages that a peer remembers for all subscribers of a namespace, at about 100 B of memory each. */
+  subjectRetriesMax: 100_000,
   /** The unacknowledged messages of an application's durable subscriber. At the limit, delivery pauses. */
   subjectHeldMax: 5_000,
   /** How often a peer removes the messages that no subscriber needs. */

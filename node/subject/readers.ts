@@ -12,6 +12,7 @@ import type { SubjectFilter } from './address.ts'
 import { LogFollower, Pace, readSlice, type Slice } from './follower.ts'
 import { SubjectMessage } from './message.ts'
 import { endOf, merged, type Position, placeOf } from './position.ts'
+import { Retries } from './retries.ts'
 import type { Interest, Subscriber } from './subscriber.ts'
 import { FilterIndex } from './tree.ts'
 
@@ -62,6 +63,7 @@ export class Reader {
 export class Readers {
   readonly log: TopicLog
   readonly follower: LogFollower
+  readonly retries = new Retries()
   readonly #clock: Clock
   readonly #live = new Reader()
   readonly #all = new Set<Subscriber>()

@@ -6,6 +6,7 @@ import type { SubjectFilter } from './address.ts'
 import { accepts, isExpired, qosOf, type SubjectMessage } from './message.ts'
 import { hasPassed, type Position } from './position.ts'
 import type { Reader } from './readers.ts'
+import type { Retries } from './retries.ts'
 
 export interface SubjectSink {
   /** Whether the client can accept a message now. After false, call `resume` when the client has room again. */
@@ -50,11 +51,13 @@ export class Subscriber {
   isClosed = false
   readonly #sink: SubjectSink
   readonly #mayRead: (name: string) => boolean
+  readonly #retries: Retries
 
-  constructor(offset: number, sink: SubjectSink, mayRead: (name: string) => boolean) {
+  constructor(offset: number, sink: SubjectSink, mayRead: (name: string) => boolean, retries: Retries) {
     this.offset = offset
     this.#sink = sink
     this.#mayRead = mayRead
+    this.#retries = retries
   }
 
   /** Delivers the message if the subscriber wants it. Returns false if the subscriber wants it but has no room. */
@@ -77,9 +80,11 @@ export class Subscriber {
     return true
   }
 
-  #isNew({ headers }: SubjectMessage): boolean {
+  #isNew({ headers, offset }: SubjectMessage): boolean {
     const id = headers[sendHeaders.dedup]
     if (id === undefined) return true
+    if (this.#retries.hasBefore(id, offset)) return false
+    if (subjectHeaders.retry in headers) this.#retries.add(id, offset)
     this.seen ??= { ids: [], retries: [] }
     const { ids, retries } = this.seen
     if (ids.includes(id) || retries.includes(id)) return false

@@ -36,6 +36,7 @@ export class SubjectSubscription {
       offset,
       { hasRoom, onMessage: (...delivery) => sink.onMessage(...delivery) },
       mayRead,
+      readers.retries,
     )
     readers.open(this.subscriber)
   }

@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { anybody } from '../../node/broker/permissions.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
+import { limits } from '../../node/limits.ts'
 import { FilterIndex, SubjectTree } from '../../node/subject/tree.ts'
 import { fromDotted, toDotted } from '../../node/wire/subject.ts'
 import { acquainted, codeOf, meshOf, take, valuesOf } from '../helper/mesh.ts'
@@ -141,5 +142,22 @@ test('both directions of the tree agree with a plain comparison of the levels', 
   fc.assert(agrees, { numRuns: 500 })
   assert.equal([fromDotted('a/b.*.>.c'), toDotted('a.b/+/#')], ['a.b/+/#', 'a/b.*.>'])
 })
+
+test(
+  'a subscriber drops the late originals of more retries than it remembers itself',
+  async ({ use }) => {
+    const [peer] = await meshOf(use, 1)
+    const subscription = use(peer.subjects().subscribe('t'))
+    await subscription.ready
+    const numbers = Array.from({ length: 3 * limits.subjectDedupIdsMax }, (_, at) => at)
+    for (const retry of ['unknown', undefined]) {
+      const publicationOf = (n: number) => ({ subject: { name: 't', retry }, headers: {}, dedupId: `id-${n}` })
+      await Promise.all(numbers.map((n) => peer.broker.publishToSubject('/', publicationOf(n), Buffer.from(`${n}`))))
+    }
+    await peer.subjects().publish('t', 'end')
+    assert.equal(await valuesOf(subscription, numbers.length + 1), [...numbers, 'end'])
+  },
+  slow,
+)
 
 test.run()
