@@ -29,7 +29,7 @@ export const subjectLimits = {
    * The retained values of a namespace, at about 300 B of memory each. At the limit, retaining a value under a new name
    * fails with `QueueFull`.
    */
-  retainedMax: 900_000,
+  retainedMax: 2_000_000,
   /** The sessions of a namespace, at about 1 KB of memory each. At the limit, a new session fails with `QueueFull`. */
   sessionsMax: 500_000,
   /** How long a session collects progress before it saves it. After a crash, that much is delivered again. */

@@ -106,7 +106,7 @@ export const topicLimits = {
    * The keys of a compacted topic, plus its records without a key. Each takes 200 B during compaction. A topic above
    * the limit is not compacted.
    */
-  compactKeysMax: 1_000_000,
+  compactKeysMax: 2_500_000,
   /** How often a subscription's acknowledgements are shared with the other peers that store the topic. */
   cursorShareMs: 1 * second,
   /** The target size of a topic's cursor log. Above this size, the older half of the log is compacted. */

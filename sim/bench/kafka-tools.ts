@@ -10,8 +10,8 @@ import { promisify } from 'node:util'
 import { Partitioners } from 'kafkajs'
 import { processUse } from './process-use.ts'
 import { Daemon } from './systems/daemon.ts'
-import { type BrokerCommand, classPath, formatKafka, java } from './systems/kafka.ts'
-import { grapevinePeers, kafkaAt } from './systems/kafka-peers.ts'
+import { classPath, formatKafka, java, kafkaAt } from './systems/kafka.ts'
+import { type BrokerCommand, servingPeers } from './systems/serving-peers.ts'
 
 const [text = '1', ...only] = process.argv.slice(2)
 const count = Number(text)
@@ -29,7 +29,7 @@ const kafkaSettings = [
   'group.initial.rebalance.delay.ms=0',
 ]
 const systems: Record<string, (folder: string) => Promise<BrokerCommand[]>> = {
-  grapevine: (folder) => grapevinePeers(folder, count),
+  grapevine: (folder) => servingPeers('kafka', folder, count),
   kafka: (folder) => formatKafka(folder, count, kafkaSettings),
   'kafka-synced': (folder) => formatKafka(folder, count, [...kafkaSettings, 'log.flush.interval.messages=1']),
 }

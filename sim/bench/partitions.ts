@@ -9,7 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Partitioners } from 'kafkajs'
 import { processUse } from './process-use.ts'
 import { Daemon } from './systems/daemon.ts'
-import { grapevinePeers, kafkaAt } from './systems/kafka-peers.ts'
+import { kafkaAt } from './systems/kafka.ts'
+import { servingPeers } from './systems/serving-peers.ts'
 
 const [text = '1000'] = process.argv.slice(2)
 const count = Number(text)
@@ -47,7 +48,7 @@ async function measure(address: string, daemons: readonly Daemon[]): Promise<voi
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-partitions-'))
-const commands = await grapevinePeers(folder, 3)
+const commands = await servingPeers('kafka', folder, 3)
 const daemons = commands.map(({ program, args }) => new Daemon(program, args, {}))
 try {
   await measure(`127.0.0.1:${commands[0]?.port}`, daemons)

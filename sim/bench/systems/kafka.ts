@@ -7,8 +7,10 @@ import { connect } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
+import { Kafka, logLevel } from 'kafkajs'
 import type { Published } from '../client.ts'
 import { clusterOf, Daemon, freePort, programOf } from './daemon.ts'
+import type { BrokerCommand } from './serving-peers.ts'
 import type { Client, Server, System } from './system.ts'
 
 /** The class path of Kafka and its libraries. docs/performance.md has the command that downloads them. */
@@ -47,12 +49,6 @@ function system(durability: string, settings: readonly string[]): System {
 }
 
 /** A broker that has not been started yet. */
-export interface BrokerCommand {
-  readonly port: number
-  readonly program: string
-  readonly args: readonly string[]
-}
-
 /** Formats the directories of a cluster in which every broker is also a controller. */
 export async function formatKafka(
   folder: string,
@@ -130,4 +126,8 @@ class KafkaUser implements Client {
   async close(): Promise<void> {
     this.#program.stdin?.end()
   }
+}
+
+export function kafkaAt(address: string): Kafka {
+  return new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, retry: { retries: 0 } })
 }

@@ -1,17 +1,24 @@
-/** Grapevine peers that serve Kafka's protocol, and a small client for them. */
+/** The commands that start a cluster of peers that serve one protocol. */
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
-import { Kafka, logLevel } from 'kafkajs'
 import { freePort } from './daemon.ts'
-import type { BrokerCommand } from './kafka.ts'
+
+export interface BrokerCommand {
+  /** The port for clients. */
+  port: number
+  program: string
+  args: string[]
+}
 
 const root = join(import.meta.dirname, '../../..')
 const command = join(root, 'dist/cli/main.js')
+let isBuilt = false
 
 /** Builds the package, because the bundle that users install starts faster and needs less memory than the source. */
-export async function grapevinePeers(folder: string, count: number): Promise<BrokerCommand[]> {
-  execFileSync('npm', ['run', '--silent', 'build'], { cwd: root })
+export async function servingPeers(protocol: string, folder: string, count: number): Promise<BrokerCommand[]> {
+  if (!isBuilt) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root })
+  isBuilt = true
   const ports = await Promise.all(
     Array.from({ length: count }, async () => ({ port: await freePort(), mesh: await freePort() })),
   )
@@ -23,12 +30,9 @@ export async function grapevinePeers(folder: string, count: number): Promise<Bro
       ...['--mesh', mesh, '--no-discovery', '--listen', addresses[i] as string],
       ...addresses.slice(0, i).flatMap((address) => ['--join', address]),
       ...(count > 1 ? ['--expect-peers', String(count)] : []),
-      ...['--serve', `kafka=127.0.0.1:${port}`, '--kafka-advertise', '127.0.0.1'],
+      ...['--serve', `${protocol}=127.0.0.1:${port}`],
+      ...(protocol === 'kafka' ? ['--kafka-advertise', '127.0.0.1'] : []),
     ]
     return { port, program: process.execPath, args }
   })
-}
-
-export function kafkaAt(address: string): Kafka {
-  return new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, retry: { retries: 0 } })
 }
