@@ -6,7 +6,7 @@ import { limits } from '../../limits.ts'
 import type { StoredBatch } from '../../store/topic-log.ts'
 import { awaitBatch } from '../../topic/find.ts'
 import { recordsOf } from '../../topic/message.ts'
-import type { FeedId } from '../../types.ts'
+import type { FeedId, PeerId } from '../../types.ts'
 import type { Batch } from '../../wire/head.ts'
 import type { RecordBatch } from '../../wire/record.ts'
 import type { NamedRecord } from '../picking/candidate.ts'
@@ -35,6 +35,8 @@ export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions, 
   onCaughtUp?(): void
   /** Called for each record that belongs to a message group, in any slot. */
   onGrouped?(): void
+  /** Called for each record that has an expiry, in any slot. */
+  onExpiring?(author: PeerId): void
 }
 
 /**
@@ -359,6 +361,7 @@ export class Reader {
     const key = byKey ? records.key(i) : undefined
     const attributes = correctedAttributes(this.#options, records, i, batch.head)
     if (attributes?.group !== undefined) this.#options.onGrouped?.()
+    if (attributes?.expires !== undefined) this.#options.onExpiring?.(batch.head.author)
     const inKey = byKey && key !== undefined && attributes?.dedupId !== undefined
     const dedupId = inKey ? scopedId(key, attributes) : attributes?.dedupId
     const slot = slots.of(feed, index, key, dedupId)

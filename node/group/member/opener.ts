@@ -207,6 +207,7 @@ export class Opener {
       onCaughtUp: () => {
         if (settings.strictPriority) this.#core.opened?.dispatcher.serve()
       },
+      onExpiring: (author) => this.#core.member.queue.onExpiring(author),
       onGrouped: () => {
         if (this.#core.hasGroups) return
         this.#core.hasGroups = true

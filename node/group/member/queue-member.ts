@@ -1,4 +1,5 @@
 import { limits } from '../../limits.ts'
+import type { PeerId } from '../../types.ts'
 import type { LoadedRecord } from '../delivery/delivery.ts'
 import { emptyTally } from '../delivery/lag.ts'
 import type { SlotRecord } from '../delivery/reader.ts'
@@ -14,6 +15,7 @@ const handOverMs = 4 * limits.groupStockMs
 
 export class QueueMember {
   readonly #core: MemberCore
+  #hasExpiring = false
 
   constructor(core: MemberCore) {
     this.#core = core
@@ -175,10 +177,19 @@ export class QueueMember {
   /**
    * Makes sure that the queue's group has a member, because only members remove expired records and enforce the length
    * limit. If there is no other member, this peer joins with a placeholder consumer. Does nothing unless the queue has
-   * a length limit or keeps dropped records as dead letters.
+   * a length limit, or keeps dropped records as dead letters and has records that can be dropped.
    */
   attend(): void {
-    if (this.#isAttended) this.#core.attendant.attend()
+    const { maxReceives, maxLength, maxBytes } = this.#core.options.settings
+    const canDrop = this.#hasExpiring || Boolean(maxReceives || maxLength || maxBytes)
+    if (this.#isAttended && canDrop) this.#core.attendant.attend()
+  }
+
+  /** The sender's peer attends at once. Other peers wait for their next sweep, so that they do not all join together. */
+  onExpiring(sender: PeerId): void {
+    if (this.#hasExpiring) return
+    this.#hasExpiring = true
+    if (sender === this.#core.parts.me) queueMicrotask(() => this.attend())
   }
 
   get #isAttended(): boolean {
