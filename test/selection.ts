@@ -29,7 +29,7 @@ const clients = [
 ]
 
 /** Long runs, which only run when they or their room are named. */
-const long = ['test/sim/soak.test.ts']
+const long = ['test/process/activemq-hosts.test.ts', 'test/sim/soak.test.ts']
 
 /** Started first, so that the end of the run does not wait for them alone. */
 const longest = [

@@ -22,7 +22,7 @@ export class Host {
   readonly #env: NodeJS.ProcessEnv
   readonly #children = new Set<ChildProcess>()
   #peer: ChildProcess | undefined
-  #program: ChildProcess | undefined
+  readonly #programs: ChildProcess[] = []
   /** How many times the peer has started and reported that it is ready. */
   #ready = 0
   #closed = false
@@ -64,16 +64,16 @@ export class Host {
     return this.#network.comeBack('lan')
   }
 
-  /** Starts the application, which must print one JSON value per line. */
+  /** Starts an application, which must print one JSON value per line. */
   run<Line>(command: string[], onLine: (line: Line) => void): void {
     const child = this.#start(command)
     if (child.stdout !== null) createInterface(child.stdout).on('line', (line) => onLine(JSON.parse(line)))
-    this.#program = child
+    this.#programs.push(child)
   }
 
-  /** Throws if the application has exited. The error includes the stderr output of this host's processes. */
+  /** Throws if an application has exited. The error includes the stderr output of this host's processes. */
   requireProgram(): void {
-    if (typeof this.#program?.exitCode !== 'number') return
+    if (this.#programs.every(({ exitCode }) => exitCode === null)) return
     throw new Error(`the program of ${this.name} has ended: ${readFileSync(join(this.#root, 'errors'), 'utf8')}`)
   }
 

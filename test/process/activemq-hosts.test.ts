@@ -1,0 +1,130 @@
+/**
+ * Three hosts in network namespaces each run a peer, and clients for MQTT, STOMP and AMQP 1.0 that fail over between
+ * all three peers. Every ten seconds, one peer is killed. GRAPEVINE_JAVA=1 adds JMS clients, and GRAPEVINE_SOAK=1 goes
+ * on for five minutes.
+ */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import * as assert from 'uvu/assert'
+import { Host } from '../../sim/hosts/host.ts'
+import { Networks, whyNoNetworks } from '../../sim/hosts/network.ts'
+import { compiled } from '../client/jms/java.ts'
+import { overTls } from '../client/kafka/cluster.ts'
+import { run } from '../client/kafka/program.ts'
+import { certificates } from '../gateway/certificates.ts'
+import { suite, type TestTools } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
+
+const test = suite('process')
+const name = 'clients of the four ActiveMQ protocols on three hosts lose no accepted message, while peers are killed'
+const reason = whyNoNetworks()
+
+const kills = process.env.GRAPEVINE_SOAK ? 30 : 3
+const hasJava = process.env.GRAPEVINE_JAVA === '1'
+const everyMs = 10_000
+const patienceMs = 120_000
+const addresses = ['10.77.0.1', '10.77.0.2', '10.77.0.3']
+const ports = { openwire: 61616, stomp: 61613, mqtt: 1883, amqp: 5672 }
+const lanes = ['mqtt-qos-1', 'mqtt-qos-2', 'stomp-to-amqp10', 'amqp10-to-stomp', ...(hasJava ? ['jms'] : [])]
+
+/** The messages that go one way, such as from STOMP to AMQP 1.0. */
+class Lane {
+  readonly name: string
+  readonly ready = new Set<string>()
+  readonly accepted = new Set<string>()
+  /** With MQTT, every host must receive each message. A message in a queue goes to any one host. */
+  readonly #received = new Map<string, Set<string>>()
+  repeats = 0
+
+  constructor(name: string) {
+    this.name = name
+  }
+
+  add(host: string, { type, id }): void {
+    const receiver = this.name.startsWith('mqtt') ? host : 'any host'
+    const received = this.#received.get(receiver) ?? new Set()
+    this.#received.set(receiver, received)
+    if (type === 'ready') this.ready.add(host)
+    else if (type === 'accepted') this.accepted.add(id)
+    else if (received.has(id)) this.repeats++
+    else received.add(id)
+  }
+
+  missing(): string[] {
+    return [...this.#received].flatMap(([receiver, ids]) =>
+      [...this.accepted.difference(ids)].map((id) => `${this.name}: ${id} has not reached ${receiver}`),
+    )
+  }
+}
+
+async function startHosts(tools: TestTools): Promise<Host[]> {
+  const networks = await Networks.on(tools, ['lan'])
+  const users = join(tools.dir(), 'users')
+  writeFileSync(users, 'shop:password of shop\n', { mode: 0o600 })
+  return Promise.all(
+    addresses.map(async (address, at) => {
+      const network = await networks.host()
+      await network.join('lan', `${address}/24`)
+      const host = new Host(`host${at + 1}`, network, tools)
+      const serve = Object.entries(ports).map(([protocol, port]) => `${protocol}=${address}:${port}`)
+      await host.up(['--serve', serve.join(), ...overTls, '--users', users, '--expect-peers', String(addresses.length)])
+      return host
+    }),
+  )
+}
+
+async function programsOf(tools: TestTools): Promise<string[][]> {
+  const node = [process.execPath, join(import.meta.dirname, 'activemq-hosts-program.ts')]
+  if (!hasJava) return [node]
+  const store = join(tools.dir(), 'trusted')
+  const file = ['-file', certificates.old.cert]
+  await run(tools, ['keytool', '-importcert', '-noprompt', ...file, '-keystore', store, '-storepass', 'trusted'])
+  const pom = join(import.meta.dirname, '../client/jms/java/pom.xml')
+  const java = await compiled(tools, pom, [join(import.meta.dirname, 'JmsHost.java')])
+  return [node, java(`-Djavax.net.ssl.trustStore=${store}`, '-Djavax.net.ssl.trustStorePassword=trusted', 'JmsHost')]
+}
+
+async function story(tools: TestTools): Promise<void> {
+  const programs = await programsOf(tools)
+  const hosts = await startHosts(tools)
+  const all = lanes.map((lane) => new Lane(lane))
+  const phases = tools.dir()
+  const reach = (condition: (lane: Lane) => boolean, what: string) => {
+    const isReached = () => {
+      for (const host of hosts) host.requireProgram()
+      return all.every(condition)
+    }
+    return until(isReached, patienceMs, what)
+  }
+  const summary = () => all.map((lane) => `${lane.name} ${lane.accepted.size} (${lane.repeats} repeated)`).join(', ')
+  for (const [at, host] of hosts.entries())
+    for (const program of programs)
+      host.run([...program, host.name, phases, ...addresses.slice(at), ...addresses.slice(0, at)], (line) =>
+        all[lanes.indexOf(line.lane)].add(host.name, line),
+      )
+  await reach(({ ready }) => ready.size === hosts.length, 'all clients have subscribed')
+  writeFileSync(join(phases, 'send'), '')
+
+  const begun = Date.now()
+  for (let turn = 0; turn < kills; turn++) {
+    await sleep(Math.max(0, begun + (turn + 1) * everyMs - Date.now()))
+    await hosts[turn % hosts.length].kill()
+    const before = new Map(all.map((lane) => [lane, lane.accepted.size]))
+    await reach((lane) => lane.accepted.size > before.get(lane), `messages are accepted after kill ${turn + 1}`)
+    process.stdout.write(`${Math.round((Date.now() - begun) / 1_000)} s: ${summary()}\n`)
+  }
+
+  writeFileSync(join(phases, 'drain'), '')
+  // The missing messages explain a timeout better than the timeout's own message.
+  await reach((lane) => lane.missing().length === 0, 'all accepted messages are received').finally(() =>
+    assert.equal(all.flatMap((lane) => lane.missing().slice(0, 10)).join('\n'), ''),
+  )
+  process.stdout.write(`${summary()}\n`)
+  assert.is(all[lanes.indexOf('mqtt-qos-2')].repeats, 0)
+}
+
+if (reason !== undefined) test.skip(name, reason)
+else test(name, story, { deadlineMs: 600_000 + 2 * kills * everyMs })
+
+test.run()
