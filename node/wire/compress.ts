@@ -31,7 +31,7 @@ export function compressBody(raw: Uint8Array): PackedBody {
 
 /**
  * Compresses bodies, with exponential back-off for incompressible data such as images or ciphertext: each consecutive
- * failure doubles the number of bodies that are sent without an attempt. Saving less than a quarter counts as a failure.
+ * failure doubles the number of bodies that are sent without an attempt. Saving less than a quarter is a failure too.
  * That happens when only the headers shrink, and deflate is at its slowest on the incompressible values between them.
  */
 export class Compressor {

@@ -185,7 +185,7 @@ export class QueueMember {
     if (this.#isAttended && canDrop) this.#core.attendant.attend()
   }
 
-  /** The sender's peer attends at once. Other peers wait for their next sweep, so that they do not all join together. */
+  /** The sender's peer attends at once. Other peers wait for their next sweep, so that not all join together. */
   onExpiring(sender: PeerId): void {
     if (this.#hasExpiring) return
     this.#hasExpiring = true
