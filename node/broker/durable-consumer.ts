@@ -65,7 +65,7 @@ export class DurableConsumer implements Consumer {
     this.#isClosed = true
     this.#credit.close()
     this.#wake?.()
-    this.#records.end()
+    this.#records.endForNow()
     return this.#leave()
   }
 

@@ -182,6 +182,8 @@ export const groupLimits = {
   groupsBeatingMax: 8,
   /** On an overloaded peer, an idle group must take turns (see above) if it has not come to rest within this time. */
   groupRestlessMs: 10 * second,
+  /** How long a member keeps its slots between the short-lived consumers of a client. */
+  groupLingerMs: 1 * second,
   groupSweepMs: 2 * second,
   /**
    * The hard limit on a control log that no snapshot has shortened. Above the limit, the oldest segments are removed,

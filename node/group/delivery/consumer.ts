@@ -249,6 +249,12 @@ export class Consumer<T>
     this.#serve()
   }
 
+  /** Like `end`, for a client that may open another consumer at once. */
+  endForNow(): void {
+    if (!this.#ended) this.#member.queue.beforeClientLeaves()
+    this.end()
+  }
+
   readonly #onAbort = () => this.end()
 
   async #join(): Promise<void> {

@@ -2,6 +2,7 @@ import { limits } from '../../limits.ts'
 import type { PeerId } from '../../types.ts'
 import type { LoadedRecord } from '../delivery/delivery.ts'
 import { emptyTally } from '../delivery/lag.ts'
+import { Lingering } from '../delivery/lingering.ts'
 import type { SlotRecord } from '../delivery/reader.ts'
 import type { SendAttributes } from '../delivery/send-attributes.ts'
 import type { BorrowedRecords } from '../lending/borrowed-records.ts'
@@ -16,6 +17,7 @@ const handOverMs = 4 * limits.groupStockMs
 export class QueueMember {
   readonly #core: MemberCore
   #hasExpiring = false
+  #lingering: Lingering | undefined
 
   constructor(core: MemberCore) {
     this.#core = core
@@ -190,6 +192,12 @@ export class QueueMember {
     if (this.#hasExpiring) return
     this.#hasExpiring = true
     if (sender === this.#core.parts.me) queueMicrotask(() => this.attend())
+  }
+
+  /** Call this just before the consumer of a gateway's client leaves. */
+  beforeClientLeaves(): void {
+    this.#lingering ??= new Lingering(this.#core)
+    this.#lingering.beforeLeave()
   }
 
   get #isAttended(): boolean {
