@@ -41,6 +41,11 @@ export const groupLimits = {
   /** How long the handover of a slot waits for records in flight, and the pause before the handover is tried again. */
   groupHandOverBeats: 2,
   groupHandOverPauseBeats: 10,
+  /**
+   * In a queue with strict priorities, the only member waits this long after getting a slot for the remaining slots.
+   * The time covers a claim on a free slot.
+   */
+  groupGatherBeats: 3,
   /** A member that takes over a dead member's slot keeps the slot for at least this long. */
   groupTakenBeats: 3,
   /** A member that has been silent for this long is assigned no free slots, because it may be dead. */

@@ -137,6 +137,7 @@ export class Beating {
     for (const effect of effects) {
       if (effect.type === 'granted') {
         granted = true
+        roster.onGranted(clock.now())
         events.emit({ type: 'slot-taken', slot: effect.slot, term: effect.term, time })
       } else if (effect.type === 'lost') {
         const { inFlight = [], unused = [] } = this.#core.opened?.dispatcher.dropSlot(effect.slot) ?? {}

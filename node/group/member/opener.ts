@@ -162,7 +162,9 @@ export class Opener {
         return replicated
       },
       isCutOff: () => settings.keepInFlight === true && !settings.quorum && controlLog.isCutOff,
-      awaitsUrgent: () => settings.strictPriority === true && this.#core.opened?.reader.isCatchingUp === true,
+      awaitsUrgent: () =>
+        settings.strictPriority === true &&
+        (this.#core.opened?.reader.isCatchingUp === true || roster.isGathering(clock.now())),
       onRoom: () => this.#core.opened?.reader.onRoom(),
       onIdle: () => beating.onIdle(),
       onFreed: () => heartbeat.beatBy(roster.handOverBeatAt(clock.now(), isBusy)),

@@ -74,6 +74,7 @@ export class Roster {
    */
   readonly #slotCount: number
   #consumers = 1
+  #grantedAt = Number.NEGATIVE_INFINITY
   #active: readonly PeerId[] = []
   #isLeaving = true
   #firstLeavingBeat = Number.POSITIVE_INFINITY
@@ -202,6 +203,17 @@ export class Roster {
       const holder = this.holderOf(slot)
       return holder !== undefined && isThere(holder)
     })
+  }
+
+  /** Call this when we have got a slot. */
+  onGranted(now: number): void {
+    this.#grantedAt = now
+  }
+
+  /** Whether we are the only active member, have just got some of the slots, and can expect the other slots soon. */
+  isGathering(now: number): boolean {
+    if (this.#isLeaving || now - this.#grantedAt >= limits.groupGatherBeats * this.#beatMs) return false
+    return this.#liveness.active(now).length === 0 && this.terms().some((_, slot) => !this.isHeld(slot))
   }
 
   claimantOf(slot: number): PeerId | undefined {
