@@ -61,4 +61,6 @@ export class Lingering implements LocalConsumer {
   push(): void {}
 
   onBeat(): void {}
+
+  onRevoked(): void {}
 }

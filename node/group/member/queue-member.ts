@@ -183,8 +183,11 @@ export class QueueMember {
    */
   attend(): void {
     const { maxReceives, maxLength, maxBytes } = this.#core.options.settings
+    if (!this.#isAttended) return
     const canDrop = this.#hasExpiring || Boolean(maxReceives || maxLength || maxBytes)
-    if (this.#isAttended && canDrop) this.#core.attendant.attend()
+    // Reading finds the records with an expiry. After a restart, nothing else would read the stored records.
+    if (!canDrop) this.#core.opened?.reader.read()
+    else this.#core.attendant.attend()
   }
 
   /** The sender's peer attends at once. Other peers wait for their next sweep, so that not all join together. */
