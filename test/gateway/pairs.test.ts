@@ -1,193 +1,171 @@
-/** A queue's rules hold whichever protocol has set them, and whichever protocol sends and receives. */
+/**
+ * The table of protocol pairs. A message and the rules of a queue are the same whichever protocol declares, sends and
+ * receives. The two sides of each pair use different peers. All cells share one cluster, because starting peers and
+ * creating queues takes most of the time. `pair-rows.ts` has the protocols.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  ChangeMessageVisibilityCommand,
-  DeleteMessageCommand,
-  GetQueueAttributesCommand,
-  SendMessageCommand,
-} from '@aws-sdk/client-sqs'
 import * as assert from 'uvu/assert'
-import { meshOf } from '../helper/mesh.ts'
-import { suite } from '../helper/suite.ts'
+import type { Peer } from '../../node/index.ts'
+import { acquainted, meshOf } from '../helper/mesh.ts'
+import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import * as amqp from './amqp091/endpoint.ts'
-import { endpointOf as openWireOf } from './openwire/endpoint.ts'
-import * as sqs from './sqs/endpoint.ts'
+import { type Row, rowMakers, stored, type Taken } from './pair-rows.ts'
+import { queueIn } from './sqs/endpoint.ts'
 
 const test = suite('gateway')
-const slow = { deadlineMs: 120_000 }
 
-/** Each protocol has a peer of its own, except that OpenWire shares the peer of the API. */
-async function protocolsOf(use) {
+type Protocol = keyof typeof rowMakers
+type Rows = { [P in Protocol]: Awaited<ReturnType<(typeof rowMakers)[P]>> }
+const protocols = Object.keys(rowMakers) as Protocol[]
+
+interface Table {
+  peers: Peer[]
+  /** The clients that declare the queues, and the clients of other peers. */
+  here: Rows
+  there: Rows
+}
+
+async function tableOf(use: TestTools['use']): Promise<Table> {
   const peers = await meshOf(use, 3)
-  const [api, amqpPeer, sqsPeer] = peers
-  const channel = await amqp.channelTo(use, await amqp.endpointOf(use, amqpPeer))
-  const endpoint = await sqs.endpointOf(use, sqsPeer)
-  const jms = await (await openWireOf(use, { peer: api })).connect()
-  const queueOf = (name) => api.queue(name, { codec: 'text' })
-  const senders = {
-    api: (name, text) => queueOf(name).send(text),
-    amqp: (name, text) => channel.sendToQueue(name, Buffer.from(text)) && channel.waitForConfirms(),
-    sqs: (QueueUrl, MessageBody) => endpoint.client.send(new SendMessageCommand({ QueueUrl, MessageBody })),
-  }
-  const receivers = {
-    api: async (name) => (await queueOf(name).receive({ waitMs: 500 })).map(({ value }) => value),
-    amqp: async (name) => [await channel.get(name)].flatMap((got) => (got ? got.content.toString() : [])),
-    sqs: async (name) => (await sqs.receiveFrom(endpoint, name, { WaitTimeSeconds: 1 })).map(({ Body }) => Body),
-  }
-  const sendThroughAll = async (name) => {
-    const isKnown = ({ broker }) => broker.catalog.rulesOf(name) !== undefined
-    await until(() => peers.every(isKnown), 10_000, 'the rules')
-    for (const [protocol, send] of Object.entries(senders)) await send(name, protocol)
-  }
-  const allSenders = { ...senders, openwire: (name, text) => jms.send(name, text) }
-  return { api, channel, endpoint, jms, queueOf, senders: allSenders, receivers, sendThroughAll }
+  await acquainted(peers)
+  const rowsOn = async (peerOf: (at: number) => Peer) =>
+    Object.fromEntries(
+      await Promise.all(protocols.map(async (name, at) => [name, await rowMakers[name](use, peerOf(at))])),
+    ) as Rows
+  return { peers, here: await rowsOn(() => peers[0]), there: await rowsOn((at) => peers[1 + (at % 2)]) }
 }
 
-async function threeFrom(receive, name) {
+/** Receives one message with a consumer of its own, and settles it. */
+async function take(row: Row, queue: string, how: 'ack' | 'giveBack' | 'reject', selector?: string): Promise<Taken> {
+  const reader = await row.read(queue, selector)
+  const message = await until(() => reader.poll(), 30_000, `a message of ${queue}`)
+  await message[how]?.()
+  await reader.close?.()
+  return message
+}
+
+async function assertEmpty(row: Row, queue: string, cell: string): Promise<void> {
+  const reader = await row.read(queue)
+  assert.is((await reader.poll())?.text, undefined, cell)
+  await reader.close?.()
+}
+
+/** Waits until the rules of the queue have reached all peers. */
+function spread({ peers }: Table, queue: string, rule: string): Promise<unknown> {
+  const isKnown = ({ broker }) => broker.catalog.rulesOf(stored(queue))?.[rule] !== undefined
+  return until(() => peers.every(isKnown), 10_000, `the rule ${rule} of ${queue}`)
+}
+
+function holds({ peers }: Table, queue: string, count: number, kind = 'records'): Promise<unknown> {
+  const isSo = async () => (await peers[0].queue(stored(queue)).stats())[kind] === count
+  return until(isSo, 30_000, `${count} ${kind} in ${queue}`)
+}
+
+/** Each protocol sends to the receiver, which gets the text and the property, and selects by the property. */
+async function receiveFromAll(table: Table, receiver: Protocol): Promise<void> {
+  const row: Row = table.here[receiver]
+  const queue = await row.declare(`to-${receiver}`)
+  for (const name of protocols) {
+    const sender: Row = table.there[name]
+    if (row.selects) await sender.send(queue, 'small', 5)
+    await sender.send(queue, `ünï ${name}`, 500)
+    const { text, amount } = await take(row, queue, 'ack', row.selects ? 'amount > 100' : undefined)
+    assert.equal([text, amount], [`ünï ${name}`, sender.isTyped && row.isTyped ? 500 : '500'], `${name} to ${receiver}`)
+  }
+  await holds(table, queue, row.selects ? protocols.length : 0)
+}
+
+/** Each protocol sends to the declarer's queue, acknowledges one message, and turns others into dead letters. */
+async function deadLetterByAll(table: Table, declarer: Protocol): Promise<void> {
+  const row: Row = table.here[declarer]
+  const dead = await row.declare(`dead-${declarer}`)
+  const queue = await row.declare(`work-${declarer}`, { deadLetter: dead })
+  for (const name of protocols) {
+    const user: Row = table.there[name]
+    const reader = user.readsOnlyItsOwn && name !== declarer ? row : user
+    const cell = `${name} uses a queue of ${declarer}`
+    for (const how of ['ack', 'giveBack', 'reject'] as const) {
+      await user.send(queue, `${how} ${name}`, 1)
+      const message = await take(reader, queue, how)
+      assert.is(message.text, `${how} ${name}`, cell)
+      // A protocol that cannot reject has simply left the message behind.
+      if (message[how] === undefined) await message.giveBack()
+      if (how !== 'ack') assert.is((await take(reader, dead, 'ack')).text, message.text, cell)
+    }
+  }
+  for (const each of [queue, dead]) await holds(table, each, 0)
+}
+
+/** The messages of each protocol expire in the declarer's queue, and no protocol receives them afterwards. */
+async function expireForAll(table: Table, declarer: Protocol): Promise<void> {
+  const row: Row = table.here[declarer]
+  const { expiresMsMin: expiresMs = 300 } = row
+  const queue = await row.declare(`expiring-${declarer}`, { expiresMs })
+  await spread(table, queue, 'expiresMs')
+  await Promise.all(protocols.map((name) => table.there[name].send(queue, name, 1)))
+  // Only the long retention leaves time to see that all messages have arrived. `receiveExpired` covers short times.
+  const expiredAt = Date.now() + expiresMs
+  if (row.expiresMsMin !== undefined) await holds(table, queue, protocols.length)
+  await sleep(expiredAt + 100 - Date.now())
+  const readers = protocols.filter((name) => name === declarer || !(table.there[name] as Row).readsOnlyItsOwn)
+  await Promise.all(readers.map((name) => assertEmpty(table.there[name], queue, `${name} reads ${queue}`)))
+}
+
+/** The messages of each protocol expire into a dead-letter queue, where the receiver gets them. */
+async function receiveExpired(table: Table, receiver: Protocol): Promise<void> {
+  const row: Row = table.there[receiver]
+  const dead = await row.declare(`expired-${receiver}`)
+  const queue = await table.here.amqp091.declare(`short-${receiver}`, { deadLetter: dead, expiresMs: 200 })
+  await spread(table, queue, 'expiresMs')
+  await Promise.all(protocols.map((name) => table.there[name].send(queue, name, 1)))
   const texts = []
-  await until(async () => texts.push(...(await receive(name))) >= 3, 30_000, `three messages from ${name}`)
-  return texts.sort()
+  for (const _ of protocols) texts.push((await take(row, dead, 'ack')).text)
+  assert.equal(texts.sort(), protocols.toSorted(), `the expired messages for ${receiver}`)
+}
+
+/** The delay of an SQS queue holds for each sender, and SQS reports the rules that the API has set. */
+async function delayForAll(table: Table): Promise<void> {
+  const { peers, here, there } = table
+  await queueIn(here.sqs.endpoint, 'later', { DelaySeconds: '600' })
+  await spread(table, 'later', 'delayMs')
+  await Promise.all(protocols.map((name) => there[name].send('later', name, 1)))
+  await holds(table, 'later', protocols.length, 'delayed')
+  const readers = protocols.filter((name) => !(there[name] as Row).readsOnlyItsOwn)
+  await Promise.all(readers.map((name) => assertEmpty(there[name], 'later', `${name} reads later`)))
+  await peers[1].queue('later').configure({ delayMs: 1_000, expiresMs: 3_600_000 })
+  await until(async () => (await here.sqs.attributesOf('later')).DelaySeconds === '1', 10_000, 'the new delay')
+  assert.is((await here.sqs.attributesOf('later')).MessageRetentionPeriod, '3600')
+}
+
+/** The fields of MQTT reach AMQP 0-9-1, and a shared subscription gets its filter as the topic of any message. */
+async function translateMqtt({ peers, here, there }: Table): Promise<void> {
+  const { channel } = there.amqp091
+  await channel.assertQueue('fields')
+  await here.mqtt.publish('fields', 'reading', { contentType: 'text/plain', correlationData: Buffer.from('c1') })
+  const { properties } = await until(() => channel.get('fields', { noAck: true }), 30_000)
+  assert.equal([properties.contentType, properties.correlationId], ['text/plain', 'c1'])
+
+  const device = await here.mqtt.join('$share/g/down')
+  await peers[1].subjects({ codec: 'text' }).publish('down', 'api')
+  await there.amqp091.send('$share/g/down', 'amqp091', 1)
+  assert.equal((await device.take(2)).sort(), ['down amqp091', 'down api'])
 }
 
 test(
-  'the messages of every sender expire into the dead-letter queue, where every protocol receives them',
+  'each ordered pair of protocols shares messages, properties, dead letters, expiry and delays',
   async ({ use }) => {
-    const { channel, receivers, sendThroughAll } = await protocolsOf(use)
-    for (const [protocol, receive] of Object.entries(receivers)) {
-      const [name, dead] = [`short-${protocol}`, `dead-${protocol}`]
-      await channel.assertQueue(dead)
-      await channel.assertQueue(name, { messageTtl: 200, deadLetterExchange: '', deadLetterRoutingKey: dead })
-      await sendThroughAll(name)
-      assert.equal(await threeFrom(receive, dead), ['amqp', 'api', 'sqs'], protocol)
-    }
-  },
-  slow,
-)
-
-test(
-  'the delay of an SQS queue holds for every sender, and SQS reports a delay that the API has set',
-  async ({ use }) => {
-    const { endpoint, queueOf, receivers, sendThroughAll } = await protocolsOf(use)
-    const QueueUrl = await sqs.queueIn(endpoint, 'later', { DelaySeconds: '600' })
-    await sendThroughAll('later')
-    await until(async () => (await queueOf('later').stats()).delayed === 3, 10_000, 'three delayed messages')
-    for (const receive of Object.values(receivers)) assert.equal(await receive('later'), [])
-    await queueOf('later').configure({ delayMs: 1_000, expiresMs: 3_600_000 })
-    const asked = new GetQueueAttributesCommand({
-      QueueUrl,
-      AttributeNames: ['DelaySeconds', 'MessageRetentionPeriod'],
-    })
-    const attributes = async () => (await endpoint.client.send(asked)).Attributes
-    await until(async () => (await attributes()).DelaySeconds === '1', 10_000, 'the new delay')
-    assert.is((await attributes()).MessageRetentionPeriod, '3600')
-  },
-  slow,
-)
-
-/** What each protocol does with a queue. A new protocol adds a row. */
-function rowsOf({ channel, endpoint, jms, queueOf, api }) {
-  const arnOf = (name) => `arn:aws:sqs:eu-west-1:000000000000:${name}`
-  return {
-    api: {
-      expiresMs: 300,
-      declare: (name) => queueOf(name).browse({ max: 0 }),
-      declareWithDeadLetters: (name, deadLetter) => api.queue(name, { maxReceives: 1, deadLetter }).browse({ max: 0 }),
-      declareExpiring: (name, expiresMs) => queueOf(name).configure({ expiresMs }),
-      async take(name) {
-        const [record] = await queueOf(name).receive({ waitMs: 500 })
-        return record && { text: record.value, ack: () => record.ack(), giveBack: () => record.nack() }
-      },
-    },
-    amqp: {
-      expiresMs: 300,
-      declare: (name) => channel.assertQueue(name),
-      declareWithDeadLetters: (name, dead) =>
-        channel.assertQueue(name, {
-          deadLetterExchange: '',
-          deadLetterRoutingKey: dead,
-          arguments: { 'x-delivery-limit': 0 },
-        }),
-      declareExpiring: (name, messageTtl) => channel.assertQueue(name, { messageTtl }),
-      async take(name) {
-        const got = await channel.get(name)
-        return got && { text: got.content.toString(), ack: () => channel.ack(got), giveBack: () => channel.nack(got) }
-      },
-    },
-    // OpenWire creates a queue by using it, and cannot give it rules. The API adds them.
-    openwire: {
-      expiresMs: 300,
-      declare: (name) => jms.request({ kind: 'DestinationInfo', destination: { kind: 'Queue', name } }),
-      async declareWithDeadLetters(name, deadLetter) {
-        await this.declare(name)
-        await api.queue(name, { maxReceives: 1, deadLetter }).browse({ max: 0 })
-      },
-      async declareExpiring(name, expiresMs) {
-        await this.declare(name)
-        await queueOf(name).configure({ expiresMs })
-      },
-      async take(name) {
-        const consumer = await jms.consume(name, { prefetchSize: 1 })
-        const got = await consumer.poll(500)
-        const close = () => consumer.close(got)
-        return got ? { text: got.text, ack: () => consumer.ack(got).then(close), giveBack: close } : close()
-      },
-    },
-    sqs: {
-      // The shortest retention that SQS has.
-      expiresMs: 60_000,
-      declare: (name) => sqs.queueIn(endpoint, name),
-      declareWithDeadLetters: (name, dead) =>
-        sqs.queueIn(endpoint, name, {
-          RedrivePolicy: JSON.stringify({ deadLetterTargetArn: arnOf(dead), maxReceiveCount: 1 }),
-        }),
-      declareExpiring: (name, ms) => sqs.queueIn(endpoint, name, { MessageRetentionPeriod: String(ms / 1_000) }),
-      async take(QueueUrl) {
-        const [got] = await sqs.receiveFrom(endpoint, QueueUrl, { MaxNumberOfMessages: 1, WaitTimeSeconds: 1 })
-        const handle = { QueueUrl, ReceiptHandle: got?.ReceiptHandle }
-        const ack = () => endpoint.client.send(new DeleteMessageCommand(handle))
-        const giveBack = () =>
-          endpoint.client.send(new ChangeMessageVisibilityCommand({ ...handle, VisibilityTimeout: 0 }))
-        return got && { text: got.Body, ack, giveBack }
-      },
-    },
-  }
-}
-
-test(
-  'for each pair of protocols, one declares and the other sends, receives, dead-letters and expires on another peer',
-  async ({ use }) => {
-    const protocols = await protocolsOf(use)
-    const rows = rowsOf(protocols)
-    const names = Object.keys(rows)
-    const pairs = names.flatMap((declarer) => names.filter((user) => user !== declarer).map((user) => [declarer, user]))
-    let expiredAt = 0
-    for (const [declarer, user] of pairs) {
-      const name = `expiring-${declarer}-${user}`
-      await rows[declarer].declareExpiring(name, rows[declarer].expiresMs)
-      await protocols.senders[user](name, 'expired')
-      expiredAt = Math.max(expiredAt, Date.now() + rows[declarer].expiresMs)
-    }
-    for (const [declarer, user] of pairs) {
-      const [name, dead] = [`work-${declarer}-${user}`, `dead-${declarer}-${user}`]
-      const next = (queue) => until(() => rows[user].take(queue), 20_000, `a message of ${queue}`)
-      await rows[declarer].declare(dead)
-      await rows[declarer].declareWithDeadLetters(name, dead)
-      for (const [text, settle] of [
-        ['good', 'ack'],
-        ['poison', 'giveBack'],
-      ]) {
-        await protocols.senders[user](name, text)
-        const message = await next(name)
-        assert.is(message.text, text, name)
-        await message[settle]()
-      }
-      assert.is((await next(dead)).text, 'poison', dead)
-      assert.not.ok(await rows[user].take(name), name)
-    }
-    await sleep(expiredAt + 100 - Date.now())
-    for (const [declarer, user] of pairs)
-      assert.not.ok(await rows[user].take(`expiring-${declarer}-${user}`), `${declarer} ${user}`)
+    const table = await tableOf(use)
+    const failures: string[] = []
+    const note = (what: string, checking: Promise<void>) =>
+      checking.catch((error) => void failures.push(`${what}: ${error.message}\n${error.details ?? ''}`))
+    const forAll = (check: typeof expireForAll) =>
+      Promise.all(protocols.map((name) => note(`${check.name}(${name})`, check(table, name))))
+    // The shortest retention of SQS is a minute, during which the other cells run.
+    const expiring = forAll(expireForAll)
+    for (const check of [receiveFromAll, deadLetterByAll, receiveExpired]) await forAll(check)
+    for (const check of [delayForAll, translateMqtt]) await note(check.name, check(table))
+    await expiring
+    assert.is(failures.length, 0, failures.join('\n'))
   },
   { deadlineMs: 240_000 },
 )
