@@ -76,6 +76,8 @@ export interface Consumer {
    */
   grant(credit: number, isFirm?: boolean): void
   resume(): void
+  /** Resolves when all peers have offered their waiting messages, or soon after `isOver` returns true. */
+  offered?(isOver: () => boolean): Promise<void>
   /**
    * Ends the consumer. The client can still acknowledge the messages that it holds. Resolves when the queue's rules,
    * such as `autoDelete`, have been applied.

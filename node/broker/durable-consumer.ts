@@ -61,6 +61,10 @@ export class DurableConsumer implements Consumer {
     this.#wake?.()
   }
 
+  offered(isOver: () => boolean): Promise<void> {
+    return this.#records.offered(isOver)
+  }
+
   close(): Promise<void> {
     this.#isClosed = true
     this.#credit.close()

@@ -62,9 +62,10 @@ export class QueueSource implements Source {
   async drained(): Promise<void> {
     const { subscription, queue, selector } = this.#parts
     const { clock } = subscription
+    await pause(clock, 0)
+    await this.#consumer?.offered?.(() => !subscription.hasRoom())
     // The count includes the messages that a selector leaves out, so such a consumer could wait in vain every time.
     const end = clock.now() + (selector === undefined ? limits.jmsDrainMs : limits.jmsLookMs)
-    await pause(clock, 0)
     while (this.#consumer !== undefined && subscription.hasRoom() && clock.now() < end) {
       const ready = await queue.ready().catch(() => 0)
       // Wait after the last count as well, because a message that has left the queue may still be on its way here.

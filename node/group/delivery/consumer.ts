@@ -58,6 +58,7 @@ export class Consumer<T>
   readonly #borrower: Borrower
   readonly #seat: Seat | undefined
   readonly #selector: Selector | undefined
+  #joining: Promise<void> | undefined
   #picked: PickedRecords | undefined
   #prefetch: Prefetch
   /**
@@ -94,7 +95,7 @@ export class Consumer<T>
     this.#seat?.onEvicted((error) => this.fail(error))
     signal?.addEventListener('abort', this.#onAbort)
     if (signal?.aborted) this.end()
-    else void this.#join()
+    else this.#joining = this.#join()
   }
 
   [Symbol.asyncIterator](): this {
@@ -139,6 +140,18 @@ export class Consumer<T>
   /** Whether the application has more records in flight than the current concurrency allows. */
   get isOverLimit(): boolean {
     return this.#room < 0
+  }
+
+  /**
+   * Resolves when the consumer has joined, and all members have had time to offer the records that they have now. The
+   * wait ends early if `isOver` returns true.
+   */
+  async offered(isOver: () => boolean): Promise<void> {
+    const isDone = () => this.#ended || isOver()
+    await this.#joining
+    if (!isDone()) await this.#member.settled('there')
+    if (!isDone()) await this.#member.queue.othersOffered(isDone).catch(() => undefined)
+    if (!isDone()) await this.#picked?.settled()
   }
 
   releasePrefetched(): void {

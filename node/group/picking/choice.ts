@@ -42,6 +42,8 @@ export class Choice {
   nextAt = Number.POSITIVE_INFINITY
   /** True if the takers have room for more records than the candidates can supply. */
   isShort = false
+  /** True if the choice stopped at a record whose holder is changing or slow. */
+  isHeldUp = false
   readonly #input: ChoiceInput
   readonly #rooms: Map<Taker, number>
   /**
@@ -68,10 +70,12 @@ export class Choice {
       // Later records must not overtake a record whose slot is moving to another member.
       if (standing === 'unheld') {
         this.#waitUntil(input.now + limits.groupPickRetryMs)
+        this.isHeldUp = true
         return
       }
       if (standing !== 'gone' && candidate.retryAt > input.now && (candidate.blocksUntil ?? 0) > input.now) {
         this.#waitUntil(candidate.retryAt)
+        this.isHeldUp = true
         return
       }
       if (standing === 'gone') this.goneEnd = this.examined

@@ -34,6 +34,10 @@ export class PickedRecords implements Taker {
     return this.#unread.length > 0
   }
 
+  settled(): Promise<void> {
+    return this.#picking.settled()
+  }
+
   wake(): void {
     this.#picking.wake()
   }

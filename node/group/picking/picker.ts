@@ -35,6 +35,8 @@ export class Picker {
   /** The takers, in the order of their next turn. */
   readonly takers = new Set<Taker>()
   source: Source
+  /** True if the last round stopped at a record whose holder is changing or slow. */
+  isHeldUp = false
   readonly #parts: PickerParts
   readonly #onFull: () => void
   readonly #owners = new GroupOwners()
@@ -89,8 +91,10 @@ export class Picker {
     while (this.#again) {
       this.#again = false
       const rooms = this.#rooms()
+      this.isHeldUp = false
       if (rooms.size === 0) continue
-      const { chosen, examined } = this.#choose(rooms)
+      const { chosen, examined, isHeldUp } = this.#choose(rooms)
+      this.isHeldUp = isHeldUp
       // A long list of records that belong to other consumers must not be searched again for every new record.
       const pauseMs = chosen.length === 0 ? Math.floor(examined / limits.groupPickSearchedPerMs) : 0
       if (pauseMs > 0) await new Promise<void>((resolve) => void this.#parts.clock.after(pauseMs, resolve))

@@ -48,7 +48,11 @@ export class Pickers {
       wake: picker.wake,
       isHeld: this.#parts.isHeld,
       settled: async () => {
-        while (picker.busy !== undefined && picker.takers.has(taker)) await picker.busy
+        const { clock } = this.#parts
+        const end = clock.now() + limits.queueTakeMs
+        const pause = () => new Promise<void>((resolve) => void clock.after(limits.groupPickRetryMsMin, resolve))
+        while (picker.takers.has(taker) && (picker.busy !== undefined || (picker.isHeldUp && clock.now() < end)))
+          await (picker.busy ?? pause())
       },
       leave: () => {
         picker.remove(taker)
