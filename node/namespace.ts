@@ -30,6 +30,8 @@ import { checkNamespace, invalidArgument } from './validate.ts'
 import { nameOf, namespaceOf, storedNameOf, storedPatternOf } from './wire/namespace.ts'
 import { hasWildcard } from './wire/topic.ts'
 
+export { storedNameOf }
+
 export class NamespaceView implements Namespace {
   readonly name: string
   readonly #peer: Peer

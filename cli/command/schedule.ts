@@ -75,8 +75,8 @@ async function list(options: PlaceOptions): Promise<void> {
   await write(table(['SCHEDULE', 'DESTINATION', 'NEXT', 'REPEATS', 'SENT'], rows))
 }
 
-function destinationOf({ queue, exchange, subject }: ScheduleSummary): string {
-  if (subject !== undefined) return `subject ${subject}`
+function destinationOf({ queue, exchange, subject, namespace }: ScheduleSummary): string {
+  if (subject !== undefined) return `subject ${subject}${namespace === undefined ? '' : ` in ${namespace}`}`
   return exchange === undefined ? `queue ${queue}` : `exchange ${exchange}`
 }
 

@@ -1,5 +1,6 @@
 /** `grapevine queue commit`. */
 import { type Command, InvalidArgumentError } from 'commander'
+import { storedNameOf } from '../../node/namespace.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { note, writeJson } from '../output.ts'
 import { argumentOf } from '../text.ts'
@@ -21,8 +22,11 @@ function pair(given: string, before: Pair[] = []): Pair[] {
 }
 
 async function commit(options: PlaceOptions & { send?: Pair[]; ack?: Pair[] }): Promise<void> {
-  const send = (options.send ?? []).map(([queue, value]) => ({ queue, value, codec: 'text' as const }))
-  const ack = (options.ack ?? []).map(([topic, receipt]) => ({ topic, receipt }))
+  const { namespace } = options
+  // A commit takes stored names. The peer refuses the empty name that stands for an invalid one.
+  const stored = (name: string) => (namespace === undefined ? name : (storedNameOf(namespace, name) ?? ''))
+  const send = (options.send ?? []).map(([queue, value]) => ({ queue: stored(queue), value, codec: 'text' as const }))
+  const ack = (options.ack ?? []).map(([topic, receipt]) => ({ topic: stored(topic), receipt }))
   await withPeer(options, ({ peer }) => peer.commit({ send, ack }))
   if (options.json) await writeJson({ sent: send.length, acknowledged: ack.length })
   else note(`committed: sent ${send.length}, acknowledged ${ack.length}`)

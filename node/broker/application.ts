@@ -1,4 +1,4 @@
-/** Implements `peer.commit` and `peer.schedules` for applications, which act in the default namespace. */
+/** Implements `peer.commit` and `peer.schedules` for applications, which use the stored names of all namespaces. */
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { checkMessage, checkSchedule, checkWork } from '../message/addressed.ts'
@@ -7,7 +7,7 @@ import { codecOf } from '../topic/codec.ts'
 import type { AddressedMessage, CommitWork, ScheduleSummary, Schedules } from '../types.ts'
 import { invalidOption } from '../validate.ts'
 import { shown } from '../wire/given.ts'
-import { defaultNamespace } from '../wire/namespace.ts'
+import { defaultNamespace, nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
 import { parseTopic } from '../wire/topic.ts'
 import { BrokerError } from './errors.ts'
 import { type BrokerParts, Guard } from './parts.ts'
@@ -28,16 +28,16 @@ export class Application {
         const id = Buffer.from(parts.random.bytes(16)).toString('hex')
         const { envelope, body } = sendOf(checkMessage(message))
         await this.#createQueues([message])
-        await this.#commit({ sends: [{ envelope: { ...envelope, schedule: { ...schedule, id } }, body }], acks: [] })
+        const send = this.#inNamespace({ envelope: { ...envelope, schedule: { ...schedule, id } }, body })
+        await this.#commit({ sends: [send], acks: [] })
         return id
       },
       list: async () => {
         const found: ScheduleSummary[] = []
-        for await (const each of scheduler.list(defaultNamespace))
-          if (found.push(summaryOf(each)) === limits.schedulesListedMax) break
+        for await (const each of scheduler.list()) if (found.push(summaryOf(each)) === limits.schedulesListedMax) break
         return found.sort((a, b) => a.nextAt - b.nextAt)
       },
-      cancel: (id) => scheduler.cancel(defaultNamespace, id),
+      cancel: (id) => scheduler.cancel(id),
     }
   }
 
@@ -45,7 +45,23 @@ export class Application {
     const { send, ack } = checkWork(work)
     const sends = send.map(sendOf)
     await this.#createQueues(send)
-    await this.#commit({ sends, acks: await Promise.all(ack.map((each) => this.#ackOf(each))) })
+    const acks = await Promise.all(ack.map((each) => this.#ackOf(each)))
+    await this.#commit({ sends: sends.map((each) => this.#inNamespace(each)), acks })
+  }
+
+  /** Splits the stored name of the queue or exchange, because routing takes a namespace and a name within it. */
+  #inNamespace({ envelope, body }: TransactionSend): TransactionSend {
+    const { exchange, subject, routes } = envelope
+    if (subject !== undefined) return { envelope, body }
+    const stored = exchange ?? (routes[0] as string)
+    const guard = new Guard(anybody, namespaceOf(stored))
+    if (exchange !== undefined) return { envelope: { ...envelope, exchange: nameOf(exchange) }, body, guard }
+    const name = this.#parts.queues.rules.catalog.nameOf(parseTopic(stored))
+    const refuse = () => {
+      throw invalidOption('queue', `is ${shown(stored)}, to which no message can be sent`)
+    }
+    if (storedNameOf(guard.namespace, name) !== stored) refuse()
+    return { envelope: { ...envelope, routes: [name] }, body, guard, onUnroutable: refuse }
   }
 
   async #commit(work: TransactionWork): Promise<void> {
@@ -96,8 +112,16 @@ function sendOf(message: AddressedMessage): TransactionSend {
   return { envelope, body: new Uint8Array(codecOf(message.codec).encode(message.value)) }
 }
 
-function summaryOf({ id, envelope, schedule, occurrence }: Scheduled): ScheduleSummary {
+function summaryOf({ id, namespace, envelope, schedule, occurrence }: Scheduled): ScheduleSummary {
   const { exchange, subject, routes } = envelope
-  const to = subject ? { subject: subject.name } : exchange ? { exchange, route: routes[0] } : { queue: routes[0] }
-  return { id, ...to, ...schedule, nextAt: occurrence.at, sent: occurrence.number }
+  const stored = storedNameOf(namespace, exchange ?? routes[0] ?? '')
+  const to = subject ? { subject: subject.name } : exchange ? { exchange: stored, route: routes[0] } : { queue: stored }
+  return {
+    id,
+    ...(namespace !== defaultNamespace && { namespace }),
+    ...to,
+    ...schedule,
+    nextAt: occurrence.at,
+    sent: occurrence.number,
+  }
 }

@@ -79,8 +79,8 @@ export class Scheduler {
     return this.#options.parts.groups.member(schedulesTopic, '_schedule', checked, attributesOf)
   }
 
-  /** Yields the schedules of a namespace that have not ended. */
-  async *list(namespace: string): AsyncGenerator<Scheduled & { body: Uint8Array }> {
+  /** Yields the schedules of all namespaces that have not ended. */
+  async *list(): AsyncGenerator<Scheduled & { body: Uint8Array }> {
     const { parts, isUsed } = this.#options
     await parts.topics.joined()
     if (!isUsed()) return
@@ -91,16 +91,16 @@ export class Scheduler {
     for await (const { at, open } of member.openRecords()) {
       const records = recordsOf(at.batch)
       for (const each of records === undefined ? [] : open.map((i) => scheduledIn(records.value(i)))) {
-        if (each.namespace !== namespace || seen.has(each.id) || this.#isCancelled(each.id)) continue
+        if (seen.has(each.id) || this.#isCancelled(each.id)) continue
         seen.add(each.id)
         yield each
       }
     }
   }
 
-  /** Resolves with false if the namespace has no such schedule. Rejects with `RegistryFull`. */
-  async cancel(namespace: string, id: string): Promise<boolean> {
-    for await (const each of this.list(namespace)) {
+  /** Resolves with false if there is no such schedule. Rejects with `RegistryFull`. */
+  async cancel(id: string): Promise<boolean> {
+    for await (const each of this.list()) {
       if (each.id !== id) continue
       await this.#mark(id, 'cancelled')
       return true

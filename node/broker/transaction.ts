@@ -10,7 +10,9 @@ import type { BrokerParts, Guard } from './parts.ts'
 export interface TransactionSend {
   readonly envelope: Envelope
   readonly body: Uint8Array
-  /** Called before the commit if no queue receives the message. */
+  /** Replaces the guard of the commit, so that an application can send to several namespaces at once. */
+  readonly guard?: Guard | undefined
+  /** Called before the commit if no queue receives the message. If it throws, the commit has no effect. */
   readonly onUnroutable?: (() => void) | undefined
 }
 
@@ -26,7 +28,7 @@ export async function commit(
   { sends, acks }: TransactionWork,
   more: readonly Write[] = [],
 ): Promise<void> {
-  const routed = await route(new Destinations(parts, guard), sends)
+  const routed = await route(parts, guard, sends)
   const writes = await admit(parts, routed)
   for (const { destination, onUnroutable } of routed)
     if (destination.targets.length === 0 && destination.sendToOthers === undefined) onUnroutable?.()
@@ -41,11 +43,13 @@ export async function commit(
 
 type Routed = TransactionSend & { destination: Destination }
 
-async function route(destinations: Destinations, sends: readonly TransactionSend[]): Promise<Routed[]> {
+async function route(parts: BrokerParts, guard: Guard, sends: readonly TransactionSend[]): Promise<Routed[]> {
+  const usual = new Destinations(parts, guard)
   const routed: Routed[] = []
   let isFresh = false
   for (const send of sends) {
     const { envelope } = send
+    const destinations = send.guard === undefined ? usual : new Destinations(parts, send.guard)
     const last = routed.at(-1)?.destination
     let destination = last?.envelope === envelope && envelope.schedule === undefined ? last : destinations.of(envelope)
     if (!destination.isFound) {

@@ -39,6 +39,8 @@ export interface CommitWork {
 
 export interface ScheduleSummary extends Schedule, Pick<AddressedMessage, 'queue' | 'exchange' | 'route' | 'subject'> {
   id: string
+  /** Missing for the default namespace. `queue` and `exchange` are stored names, which include the namespace. */
+  namespace?: string
   /** When the next message is due, in ms since 1970. */
   nextAt: number
   /** How many messages the schedule has sent. */

@@ -30,6 +30,9 @@ test(
       (await peer.client.queue(name, { codec: 'text' }).browse()).map(({ value }) => value)
     assert.equal(await Promise.all(['orders', 'invoices', 'shipments'].map(valuesIn)), [['order-20'], ['700'], ['a=b']])
 
+    await lines('queue commit --namespace shop --send invoices=9')
+    assert.equal(await Promise.all(['invoices', 'vhost-shop.invoices'].map(valuesIn)), [['700'], ['9']])
+
     const [id = ''] = await lines('schedule add tick --queue ticks --every 1h')
     assert.equal(await lines('queue consume ticks --count 1'), ['tick'])
     assert.match((await lines('schedule list'))[1] ?? '', new RegExp(`^${id} +queue ticks `))

@@ -38,6 +38,25 @@ test('a commit sends to queues and exchanges, and acknowledges a message that an
     assert.equal(await drain(c, 'orders', 40_000), [])
   }))
 
+test('commits and schedules reach the queues and exchanges of all namespaces by their stored names', () =>
+  simulate({ peers: 1 }, async (world) => {
+    const [a] = world.peers
+    const [shop, spaced, exchange] = ['vhost-shop.orders', 'vhost-_2f.a_20b', 'vhost-shop.events']
+    await a.exchange(exchange, { type: 'fanout' })
+    await a.queue(shop).bind(exchange)
+    const queues = [shop, spaced, 'plain']
+    await a.commit({ send: [...queues.map((queue) => ({ queue, value: 'now' })), { exchange, value: 'routed' }] })
+    for (const queue of queues) await a.schedules.add({ queue, value: 'later' }, { delayMs: 10_000 })
+    const id = await a.schedules.add({ queue: shop, value: 'cancelled' }, { delayMs: 11_000 })
+    assert.equal((await a.schedules.list()).map(({ queue }) => queue).sort(), [...queues, shop].sort())
+    assert.is(await a.schedules.cancel(id), true)
+    await world.sleep(20_000)
+    assert.equal(await drain(a, shop), ['now', 'routed', 'later'])
+    for (const queue of [spaced, 'plain']) assert.equal(await drain(a, queue), ['now', 'later'])
+    // No name in any namespace is stored like this, so no route leads to the queue.
+    assert.is(await codeOf(a.commit({ send: [{ queue: 'vhost-shop._61', value: 1 }] })), 'InvalidOption')
+  }))
+
 test('a commit that is refused has no effect', () =>
   simulate({ peers: 1 }, async (world) => {
     const [a] = world.peers
