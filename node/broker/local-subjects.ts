@@ -13,6 +13,8 @@ import type {
   SubjectValue,
   TopicName,
 } from '../types.ts'
+import { invalidArgument } from '../validate.ts'
+import { nameOf } from '../wire/namespace.ts'
 import type { Broker } from './broker.ts'
 import { copyOf, NamedSubscriber, ownPrefix } from './named-subscriber.ts'
 import type { BrokerParts } from './parts.ts'
@@ -95,7 +97,12 @@ export class LocalSubjects implements SubjectBackend {
     const { subjects, queues } = this.#parts
     const stored = this.#scope.subjects.storedNameOf(queue)
     await queues.rules.catalog.refresh()
-    if (change === 'bind' && !queues.rules.catalog.has(stored)) await queues.openWithCurrentSettings(stored)
+    if (change === 'bind' && !queues.rules.catalog.has(stored)) {
+      // `peer.queues()` lists stored names. Binding such a name would create a second queue that nobody reads.
+      if (nameOf(queue as TopicName) !== queue && queues.rules.catalog.has(queue as TopicName))
+        throw invalidArgument('queue', queue, "the queue's name within the namespace of these subjects")
+      await queues.openWithCurrentSettings(stored)
+    }
     await subjects.bindings.change(change, this.#scope.namespace, stored, { filter, selector: checkWhere(where) })
   }
 

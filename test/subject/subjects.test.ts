@@ -160,4 +160,16 @@ test(
   slow,
 )
 
+test(
+  'a binding refuses the stored name of a queue, instead of creating a second queue',
+  async ({ use }) => {
+    const [peer] = await meshOf(use, 1)
+    await peer.subjects().bind('orders', 'a')
+    await peer.namespace('shop').subjects().bind('orders', 'a')
+    assert.is(await codeOf(peer.subjects().bind('vhost-shop.orders', 'b')), 'InvalidOption')
+    assert.equal((await peer.queues()).map(({ name }) => name).sort(), ['orders', 'vhost-shop.orders'])
+  },
+  slow,
+)
+
 test.run()
