@@ -3,6 +3,7 @@ import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { checkMessage, checkSchedule, checkWork } from '../message/addressed.ts'
 import { headersOf, headersToResend } from '../queue/headers.ts'
+import { checkSendOptions } from '../queue/settings.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { AddressedMessage, CommitWork, ScheduleSummary, Schedules } from '../types.ts'
 import { invalidOption } from '../validate.ts'
@@ -27,7 +28,7 @@ export class Application {
         checkSchedule(schedule)
         const id = Buffer.from(parts.random.bytes(16)).toString('hex')
         const { envelope, body } = sendOf(checkMessage(message))
-        await this.#createQueues([message])
+        await this.#prepareQueues([message])
         const send = this.#inNamespace({ envelope: { ...envelope, schedule: { ...schedule, id } }, body })
         await this.#commit({ sends: [send], acks: [] })
         return id
@@ -44,7 +45,7 @@ export class Application {
   async commit(work: CommitWork): Promise<void> {
     const { send, ack } = checkWork(work)
     const sends = send.map(sendOf)
-    await this.#createQueues(send)
+    await this.#prepareQueues(send)
     const acks = await Promise.all(ack.map((each) => this.#ackOf(each)))
     await this.#commit({ sends: sends.map((each) => this.#inNamespace(each)), acks })
   }
@@ -75,10 +76,16 @@ export class Application {
     }
   }
 
-  async #createQueues(messages: readonly AddressedMessage[]): Promise<void> {
+  async #prepareQueues(messages: readonly AddressedMessage[]): Promise<void> {
     const { queues, temporary } = this.#parts
     for (const name of new Set(messages.flatMap(({ queue }) => (queue === undefined ? [] : parseTopic(queue)))))
       if (!queues.rules.catalog.has(name) && !temporary.has(name)) await queues.openWithCurrentSettings(name)
+    // A group of the wrong kind would have no effect, so refuse it as `send` does.
+    for (const { queue, groupId, stickyGroup } of messages) {
+      if (queue === undefined || (groupId ?? stickyGroup) === undefined || temporary.has(parseTopic(queue))) continue
+      const { member } = await queues.openWithCurrentSettings(parseTopic(queue))
+      checkSendOptions({ groupId, stickyGroup }, member.options.settings.type === 'key-shared')
+    }
   }
 
   async #ackOf({ topic, receipt }: { topic: string; receipt: string }): Promise<TransactionWork['acks'][number]> {

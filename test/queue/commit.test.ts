@@ -73,6 +73,10 @@ test('a commit that is refused has no effect', () =>
     }
     for (const [code, bad] of Object.entries(refused))
       assert.is(await codeOf(a.commit({ send: [good, ...bad], ack })), code)
+    await a.queue('steps', { fifo: true }).stats()
+    for (const bad of [{ groupId: 'g' }, { queue: 'steps', groupId: 'g', stickyGroup: 's' }])
+      assert.is(await codeOf(a.commit({ send: [good, { ...good, ...bad }], ack })), 'InvalidOption')
+    await a.commit({ send: [{ queue: 'steps', groupId: 'g', value: 1 }] })
     await world.sleep(6_000)
     assert.is(await codeOf(a.commit({ send: [good], ack })), 'TransactionAborted')
     for (const name of ['invoices', 'short']) assert.equal(await drain(a, name), [])
