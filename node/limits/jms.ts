@@ -16,7 +16,7 @@ export const jmsLimits = {
   jmsTransactionsMax: 10_000,
   jmsTemporariesMax: 10_000,
   /** The queues that one wildcard consumer reads. Further queues are left out. */
-  jmsWildcardQueuesMax: 1_000,
+  jmsWildcardQueuesMax: 10_000,
   /** How often a wildcard consumer looks for new queues, and a consumer that stands by tries to take over. */
   jmsLookMs: second / 4,
   /** How long a receive without a timeout waits for a message that is in the queue, but not on this peer yet. */
