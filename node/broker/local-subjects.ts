@@ -71,6 +71,7 @@ export class LocalSubjects implements SubjectBackend {
   async subscribers(): Promise<SubjectSubscriber[]> {
     const { table } = await this.#parts.subjects.space(this.#scope.namespace).sessions()
     await table.barrier.pass()
+    table.barrier.requireReadable()
     const subscribers = [...table.rows.values()].flatMap(({ key, session }): SubjectSubscriber[] => {
       if (session === undefined || session.expiresMs === 0) return []
       const { filters = [], queues = [], held = [], owner } = session

@@ -2,7 +2,9 @@
  * Lets a peer read what was confirmed on any other peer. It asks its friends what they have of a topic, fetches that,
  * and waits for the topic's follower. Concurrent callers share the next round, so a storm of connections is cheap.
  */
+import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
+import type { TopicLog } from '../store/topic-log.ts'
 import type { Sync } from '../sync/sync.ts'
 import type { LogFollower } from './follower.ts'
 
@@ -18,7 +20,7 @@ export class ReadBarrier {
     this.#follower = follower
   }
 
-  /** Resolves with false if a friend did not answer or deliver in time. */
+  /** Resolves with false if a friend did not answer or deliver in time, or if the log is damaged. */
   pass(): Promise<boolean> {
     this.#next ??= this.#last.then(() => {
       this.#next = undefined
@@ -26,6 +28,11 @@ export class ReadBarrier {
     })
     this.#last = this.#next
     return this.#next
+  }
+
+  /** Throws `ReadTimeout` while damage hides the newer records. The store repairs the damage, or soon skips it. */
+  requireReadable(): void {
+    if (this.#follower.isBlocked) throw damagedError(this.#follower.log)
   }
 
   async #round(): Promise<boolean> {
@@ -37,6 +44,15 @@ export class ReadBarrier {
     const isOver = () => isFetched() || !targets.some(([feed]) => this.#sync.targets(log.topic).has(feed))
     await this.#sync.until(isOver, limits.subjectAskMs)
     await this.#follower.caughtUp()
-    return isHeard && isOver() && log.isWhole
+    if (this.#follower.isBlocked) {
+      await this.#sync.until(() => !this.#follower.isBlocked, limits.subjectAskMs)
+      await this.#follower.caughtUp()
+    }
+    return isHeard && isOver() && log.isWhole && !this.#follower.isBlocked
   }
+}
+
+export function damagedError({ topic }: TopicLog): GrapevineError {
+  const sentence = `this peer is repairing damaged records of ${topic}: try again, or use another peer`
+  return new GrapevineError('ReadTimeout', sentence, { topic, waitingFor: [] })
 }

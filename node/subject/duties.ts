@@ -38,7 +38,8 @@ export class SessionDuties {
     const due: Row[] = []
     let rank: number | undefined
     this.#ticks++
-    if (this.#isWorking) return
+    // Behind a damaged record, the table is outdated, and would send the wills of clients that are connected.
+    if (this.#isWorking || table.follower.isBlocked) return
     for (const row of table.watched.values()) {
       if (!this.#needsWork(row, now)) {
         this.#dueSince.delete(row)
@@ -82,7 +83,8 @@ export class SessionDuties {
     this.#isWorking = true
     await table.barrier.pass()
     // A row that fails, as on a full disk, is tried again at the next tick.
-    await Promise.allSettled(rows.filter((row) => table.get(row.key) === row).map((row) => this.#workOn(row)))
+    const current = table.follower.isBlocked ? [] : rows.filter((row) => table.get(row.key) === row)
+    await Promise.allSettled(current.map((row) => this.#workOn(row)))
     await table.follower.caughtUp()
     this.#isWorking = false
   }

@@ -40,6 +40,8 @@ export class Pace {
 export class LogFollower {
   /** The offset of the next record to read. */
   offset: number
+  /** True while the next record is damaged or unreadable, so that all later records are unknown. */
+  isBlocked = false
   readonly log: TopicLog
   readonly #clock: Clock
   readonly #onSlice: (slice: Slice) => void
@@ -83,7 +85,8 @@ export class LogFollower {
       this.#isChanged = false
       const step = await readSlice(this.log, this.offset)
       if (this.#isClosed) break
-      if (step === 'failed') this.#clock.after(retryMs, () => this.#wake())
+      this.isBlocked = step === 'failed'
+      if (this.isBlocked) this.#clock.after(retryMs, () => this.#wake())
       if (typeof step === 'string') {
         if (this.#isChanged) continue
         break

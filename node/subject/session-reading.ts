@@ -4,6 +4,7 @@ import { limits } from '../limits.ts'
 import { sendHeaders } from '../message/headers.ts'
 import type { FeedId } from '../types.ts'
 import type { SubjectFilter } from './address.ts'
+import { damagedError } from './barrier.ts'
 import { filterOf } from './bindings.ts'
 import { Pace, readSlice } from './follower.ts'
 import { messageAt, retainedIdPrefix, type SubjectMessage } from './message.ts'
@@ -43,12 +44,15 @@ export class SessionReading {
   constructor({ space, readers, sink, mayRead, resumed, retained }: ReadingParts) {
     const { log, follower } = readers
     const sent = resumed?.sent ?? readers.position
-    const offset = resumed?.filters?.length ? Math.min(offsetOf(log, sent), follower.offset) : follower.offset
     this.#space = space
     this.#readers = readers
     this.held = new Set(resumed?.held)
+    const damaged = log.isWhole ? [] : [...this.held].filter((id) => this.#isDamaged(id))
+    // A damaged batch has no offset, so the whole log must be read.
+    const first = () => (damaged.length > 0 ? log.startOffset : offsetOf(log, sent))
+    const offset = resumed?.filters?.length ? Math.min(first(), follower.offset) : follower.offset
     this.subscription = new SubjectSubscription({ readers, sink, mayRead, offset })
-    const awaited = new Set([...this.held].filter((id) => this.#isToCome(id)))
+    const awaited = new Set([...damaged, ...[...this.held].filter((id) => this.#isToCome(id))])
     this.#progress = { sent: { ...sent }, awaited, resumedAt: follower.offset }
     const { subscriber } = this.subscription
     subscriber.progress = this.#progress
@@ -92,14 +96,17 @@ export class SessionReading {
 
   /**
    * Reads a message that the client held when the session was resumed. The result is `later` if this peer has not
-   * received the message yet, in which case the sink gets it when it arrives.
+   * received the message yet, in which case the sink gets it when it arrives. Rejects with `ReadTimeout` if the
+   * message turns out to be damaged. The next connection then waits for the repair.
    */
   async heldMessage(id: string): Promise<SubjectMessage | 'gone' | 'later'> {
     if (this.#progress.awaited.has(id)) return 'later'
     if (id.startsWith(retainedIdPrefix))
       return (await (await this.#space.retained()).get(id.slice(retainedIdPrefix.length))) ?? 'gone'
     const offset = offsetOfPlace(this.#readers.log, ...placeIn(id))
-    return (offset === undefined ? undefined : await messageAt(this.#readers.log, offset, false)) ?? 'gone'
+    const message = offset === undefined ? undefined : await messageAt(this.#readers.log, offset, false)
+    if (message === undefined && this.#isDamaged(id)) throw damagedError(this.#readers.log)
+    return message ?? 'gone'
   }
 
   /** Notes that the client will publish a message with this deduplication id. Save the session before that. */
@@ -131,6 +138,12 @@ export class SessionReading {
     const [from] = this.#pending?.values() ?? []
     const pending = from && { ids: [...(this.#pending?.keys() ?? [])], from }
     return { filters, sent: this.#progress.sent, held: [...this.held], seen: subscriber.seen, pending }
+  }
+
+  #isDamaged(id: string): boolean {
+    const [feed, place] = placeIn(id)
+    const seq = seqOf(place)
+    return this.#readers.log.holes().some((hole) => hole.feed === feed && hole.first <= seq && seq <= hole.last)
   }
 
   #isToCome(id: string): boolean {

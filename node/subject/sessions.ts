@@ -40,7 +40,7 @@ export class Sessions {
     this.#duties = new SessionDuties(this)
   }
 
-  /** Resolves with undefined if the id has an owner that keeps it. Rejects like a publish, or with `QueueFull`. */
+  /** Resolves with undefined if the id has an owner that keeps it. Rejects like a publish or a read. */
   async claim(namespace: string, key: string, options: SessionOptions): Promise<Session | undefined> {
     if (this.#isDraining) throw closedError()
     const claim = () => this.#claimAlone(namespace, key, options)
@@ -56,6 +56,7 @@ export class Sessions {
   /** Ends a session and its connection. Resolves with false if there is no session with this key. */
   async delete(namespace: string, key: string): Promise<boolean> {
     await this.table.barrier.pass()
+    this.table.barrier.requireReadable()
     if (!this.table.rows.has(key)) return false
     const session = await this.claim(namespace, key, { takesOver: true, onLost() {} })
     await session?.release()
@@ -118,7 +119,9 @@ export class Sessions {
       : await this.parts.race.enter(`session/${this.#spaceId}/${key}`, () => false)
     try {
       await this.table.barrier.pass()
+      this.table.barrier.requireReadable()
       if (await this.#isKept(key, options.takesOver === true)) return undefined
+      this.table.barrier.requireReadable()
       return await this.#begin(namespace, key, options)
     } finally {
       leave?.()

@@ -78,6 +78,7 @@ export class Space {
   async retained(): Promise<RetainedValues> {
     const { values, barrier } = await this.#retained.get()
     await barrier.pass()
+    barrier.requireReadable()
     return values
   }
 
