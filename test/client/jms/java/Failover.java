@@ -1,5 +1,6 @@
 import jakarta.jms.*;
 import java.util.*;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.*;
 import org.apache.activemq.ActiveMQConnectionFactory;
 
@@ -32,6 +33,11 @@ public class Failover {
   }
 
   public static void main(String[] args) throws Exception {
+    // The repeating threads would keep the program alive after a failure.
+    Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
+      error.printStackTrace();
+      System.exit(1);
+    });
     var url = "failover:(" + String.join(",", args) + ")?randomize=false&maxReconnectDelay=500";
     var sending = session(url, Session.AUTO_ACKNOWLEDGE);
     var moving = session(url, Session.SESSION_TRANSACTED);
@@ -43,7 +49,7 @@ public class Failover {
     var replies = sending.createTemporaryQueue();
     var replied = sending.createConsumer(replies);
     var accepted = Collections.synchronizedSet(new HashSet<String>());
-    var received = Collections.synchronizedList(new ArrayList<String>());
+    var received = new CopyOnWriteArrayList<String>();
     var isSending = new AtomicBoolean(true);
     var next = new AtomicInteger();
     repeat(() -> {
