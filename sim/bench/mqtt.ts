@@ -28,6 +28,10 @@ const systems: Record<string, CommandsIn> = {
     writeFileSync(config, [`listener ${port} 127.0.0.1`, ...settings, ''].join('\n'))
     return [{ port, program: programOf('mosquitto') ?? 'mosquitto', args: ['-c', config] }]
   },
+  async 'grapevine-unsynced'(folder) {
+    const peers = await servingPeers('mqtt', folder, 1)
+    return peers.map((peer) => ({ ...peer, args: [...peer.args, '--sync-every', '1s'] }))
+  },
   'grapevine-3': (folder) => servingPeers('mqtt', folder, 3),
 }
 
@@ -50,7 +54,7 @@ async function measure(system: string, brokers: Brokers): Promise<void> {
     for (const workload of workloads) {
       const name = `${workload.publishers} × ${workload.inFlight} in flight`
       const rate = await rateOf(brokers, workload.messages, () => run(workload))
-      console.log(`${system.padEnd(13)}${name.padEnd(21)}${rate}`)
+      console.log(`${system.padEnd(20)}${name.padEnd(21)}${rate}`)
     }
   } finally {
     for (const child of [publisher, receiver]) child.kill()

@@ -17,7 +17,7 @@ let isBuilt = false
 
 /** Builds the package, because the bundle that users install starts faster and needs less memory than the source. */
 export async function servingPeers(protocol: string, folder: string, count: number): Promise<BrokerCommand[]> {
-  if (!isBuilt) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root })
+  if (!isBuilt) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'pipe' })
   isBuilt = true
   const ports = await Promise.all(
     Array.from({ length: count }, async () => ({ port: await freePort(), mesh: await freePort() })),
