@@ -2,7 +2,6 @@
 import { GrapevineError } from '../errors.ts'
 import type { FeedId } from '../types.ts'
 import { type Batch, headSigned, type SignedHead } from '../wire/head.ts'
-import { isLogTopic } from '../wire/topic.ts'
 import { frameHeaderBytes, isIntact, parseHead, readFrameHeader } from './frame.ts'
 import type { LogIndex } from './log-index.ts'
 import type { LogParts } from './log-parts.ts'
@@ -40,7 +39,7 @@ export class BatchReader {
     const firstOffset = this.#logIndex.rows.firstOffset(row)
     const cached = cache.get(this.#cacheKey(firstOffset))
     if (cached !== undefined) return cached
-    const isInOrder = row === this.#nextRow && isLogTopic(this.#parts.topic)
+    const isInOrder = row === this.#nextRow
     if (isInOrder) {
       const first = await this.#readAhead(row)
       if (first !== undefined || !this.#logIndex.hasBatchAt(firstOffset)) return first
@@ -64,7 +63,7 @@ export class BatchReader {
 
   /**
    * Reads a batch and the batches after it into the cache, with one system call. Returns the first batch, unless it is
-   * damaged. Kafka's producers write small batches, and reading them one at a time takes twice as long.
+   * damaged. Most clients of gateways write small batches, and reading them one at a time takes twice as long.
    */
   async #readAhead(row: number): Promise<Batch | undefined> {
     const { rows } = this.#logIndex
