@@ -53,15 +53,15 @@ function withFields(headers: Record<string, string>, fields: JmsFields): Record<
 /** Reads a message from any protocol as a JMS message. */
 export function jmsPartsIn(headers: Headers): { fields: JmsFields; properties: [string, Property][] } {
   const { standard, application } = propertiesIn(headers)
-  const fields: JmsFields = {
-    ...standard,
+  // `Object.assign` is much faster than a spread that is followed by more fields.
+  const fields: JmsFields = Object.assign(standard, {
     priority: priorityIn(headers),
     isPersistent: isPersistent(headers),
     timestamp: timestampIn(headers),
     expiration: expirationIn(headers),
     groupId: headers[sendHeaders.group],
     groupSequence: groupSequenceIn(headers),
-  }
+  })
   return { fields, properties: application }
 }
 

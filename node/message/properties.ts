@@ -109,10 +109,11 @@ export function propertiesIn(headers: Headers): { standard: StandardProperties; 
   const types = typesIn(headers[typesHeader])
   const standard: StandardProperties = {}
   const application: [string, Property][] = []
-  for (const [header, text] of Object.entries(headers)) {
+  for (const header of Object.keys(headers)) {
     if (header.startsWith(ownPrefix)) continue
     const property = standardByHeader.get(header)
-    if (property !== undefined && (types === undefined || types[header] === 'standard')) standard[property] = text
+    if (property !== undefined && (types === undefined || types[header] === 'standard'))
+      standard[property] = headers[header]
     else application.push([nameOf(header, types ?? noTypes), propertyAt(headers, header, types)])
   }
   return { standard, application }

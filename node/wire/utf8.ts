@@ -19,11 +19,33 @@ export function writeUtf8(into: Buffer, text: string, at: number, length: number
   return at + length
 }
 
+/**
+ * Recently read short texts, by their hashes. Header names and many values repeat. Finding such a text is faster than
+ * creating it, and V8 need not hash it again to use it as a key.
+ */
+const recent = new Array<string>(1_024).fill('')
+
+/** Returns undefined unless the bytes are ASCII. */
+export function readAscii(from: Buffer, start: number, end: number): string | undefined {
+  let hash = 0
+  for (let at = start; at < end; at++) {
+    const byte = from[at] as number
+    if (byte >= 0x80) return undefined
+    hash = (Math.imul(hash, 31) + byte) | 0
+  }
+  if (end - start > shortLength) return from.toString('latin1', start, end)
+  const place = hash & (recent.length - 1)
+  const known = recent[place] as string
+  let isSame = known.length === end - start
+  for (let i = 0; isSame && i < known.length; i++) isSame = known.charCodeAt(i) === from[start + i]
+  if (!isSame) recent[place] = from.toString('latin1', start, end)
+  return recent[place]
+}
+
 /** Throws `WireError` for invalid UTF-8, so that two different keys never decode to the same string. */
 export function readUtf8(from: Buffer, start: number, end: number): string {
-  let at = start
-  while (at < end && (from[at] as number) < 0x80) at++
-  if (at === end) return from.toString('latin1', start, end)
+  const ascii = readAscii(from, start, end)
+  if (ascii !== undefined) return ascii
   try {
     return decoder.decode(from.subarray(start, end))
   } catch (cause) {

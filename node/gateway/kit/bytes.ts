@@ -1,4 +1,5 @@
 /** Reads and writes the basic types of binary protocols. Numbers are big endian. */
+import { readAscii } from '../../wire/utf8.ts'
 
 const wordSize = 2 ** 32
 
@@ -33,7 +34,13 @@ export abstract class ByteReader {
   shortstr(): string {
     const length = this.octet()
     const start = this.#skip(length)
-    return textIn(this.bytes, start, this.at)
+    return readAscii(this.bytes, start, this.at) ?? this.bytes.toString('utf8', start, this.at)
+  }
+
+  /** Reads `length` bytes of text. `decode` is called only if the text is not ASCII. */
+  text(length: number, decode: (bytes: Buffer) => string): string {
+    const start = this.#skip(length)
+    return readAscii(this.bytes, start, this.at) ?? decode(this.bytes.subarray(start, this.at))
   }
 
   /** Reads bytes with a 32-bit length prefix. The result is a view, not a copy. */
@@ -56,13 +63,6 @@ export abstract class ByteReader {
     this.at = start + length
     return start
   }
-}
-
-/** Decodes text, with a fast path for ASCII, the usual case. Invalid UTF-8 becomes replacement characters. */
-function textIn(bytes: Buffer, start: number, end: number): string {
-  let at = start
-  while (at < end && (bytes[at] as number) < 0x80) at++
-  return bytes.toString(at === end ? 'latin1' : 'utf8', start, end)
 }
 
 const sizeMin = 256
@@ -114,6 +114,12 @@ export class ByteWriter {
     const length = this.#bytes.write(text, start + 1, 255)
     this.#bytes[start] = length
     this.#at = start + 1 + length
+  }
+
+  /** Writes text that is known to be ASCII. A loop is faster than a native call for short text. */
+  ascii(text: string): void {
+    const at = this.#reserve(text.length)
+    for (let i = 0; i < text.length; i++) this.#bytes[at + i] = text.charCodeAt(i)
   }
 
   longstr(value: Uint8Array): void {

@@ -40,6 +40,8 @@ const byKind = new Map(layouts.map((layout) => [layout.kind, layout]))
 const magicBytes = 8
 const textBytesMax = 0xffff
 const wordSize = 2 ** 32
+/** Names and ids, which are the same bytes in Java's encoding. */
+const shortAscii = /^[ -~]{0,100}$/
 
 class Reader extends ByteReader {
   readonly #version: number
@@ -91,7 +93,7 @@ class Reader extends ByteReader {
   }
 
   #text(): string | undefined {
-    return this.octet() === 0 ? undefined : javaTextIn(this.raw(this.short()))
+    return this.octet() === 0 ? undefined : this.text(this.short(), javaTextIn)
   }
 
   #nested(allowed: 'any' | readonly Kind[], depth: number): Structure | undefined {
@@ -151,6 +153,11 @@ function writeLong(to: ByteWriter, value: number): void {
 }
 
 function writeText(to: ByteWriter, text: string): void {
+  if (shortAscii.test(text)) {
+    to.short(text.length)
+    to.ascii(text)
+    return
+  }
   const bytes = javaBytesOf(text)
   let length = Math.min(bytes.length, textBytesMax)
   // Java refuses a text that ends in the middle of a character.
