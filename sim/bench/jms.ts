@@ -19,7 +19,13 @@ const workloads = [
   { name: '10 connections', connections: 10, messages: 40_000, perTransaction: 0 },
   { name: 'transactions of 100', connections: 1, messages: 60_000, perTransaction: 100 },
 ]
-const javaArgs = (name: string) => ['-Xmx1G', '-Dslf4j.internal.verbosity=ERROR', '-cp', classPath, join(import.meta.dirname, `systems/${name}.java`)]
+const javaArgs = (name: string) => [
+  '-Xmx1G',
+  '-Dslf4j.internal.verbosity=ERROR',
+  '-cp',
+  classPath,
+  join(import.meta.dirname, `systems/${name}.java`),
+]
 const systems: Record<string, CommandsIn> = {
   grapevine: (folder) => servingPeers('openwire', folder, 1),
   async activemq(folder) {

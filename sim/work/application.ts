@@ -7,7 +7,7 @@ import type { SimPeer } from '../world/peer.ts'
 import { Rng } from '../world/random.ts'
 import type { Order, WorkHistory } from './history.ts'
 
-export const regions = ['eu', 'us', 'asia', 'none']
+const regions = ['eu', 'us', 'asia', 'none']
 const lateOrders = 12
 
 export class Application {
