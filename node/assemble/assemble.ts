@@ -69,7 +69,8 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   const quota = (namespace: string) => quotaOf(entries, namespace)
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
-  const parts = { ...rooms, clock, random, endpoints, events, users, connections, quota }
+  const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
+  const parts = { ...rooms, clock, random, endpoints, events, users, connections, quota, latestStartAt }
   const scheduler = new Scheduler({
     parts,
     registry: entries,

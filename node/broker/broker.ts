@@ -61,6 +61,11 @@ export class Broker {
     this.#parts = parts
   }
 
+  /** Returns when the most recently started peer of the cluster started, in ms since the epoch. */
+  latestStartAt(): number {
+    return this.#parts.latestStartAt()
+  }
+
   /** Returns 32 random hex digits. */
   randomId(): string {
     return Buffer.from(this.#parts.random.bytes(16)).toString('hex')

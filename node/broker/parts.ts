@@ -37,6 +37,7 @@ export interface BrokerParts {
   readonly queueRegistry: QueueRegistry
   readonly events: Pick<PeerEvents, 'watch' | 'report'>
   quota(namespace: string): Quota
+  latestStartAt(): number
 }
 
 /** Validates names and checks permissions for one user in one namespace. A failed check throws `BrokerError`. */

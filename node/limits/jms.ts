@@ -15,6 +15,8 @@ export const jmsLimits = {
   jmsSubscriptionsMax: 20_000,
   jmsTransactionsMax: 10_000,
   jmsTemporariesMax: 10_000,
+  /** The returned messages whose returns a peer counts, at 150 B each. At the limit, the oldest count is forgotten. */
+  jmsReturnsMax: 20_000,
   /** The queues that one wildcard consumer reads. Further queues are left out. */
   jmsWildcardQueuesMax: 10_000,
   /** How often a wildcard consumer looks for new queues, and a consumer that stands by tries to take over. */

@@ -51,6 +51,10 @@ class Lane {
     else received.add(id)
   }
 
+  toString(): string {
+    return `${this.name} ${this.accepted.size} (${this.missing().length} on the way, ${this.repeats} repeated)`
+  }
+
   missing(): string[] {
     return [...this.#received].flatMap(([receiver, ids]) =>
       [...this.accepted.difference(ids)].map((id) => `${this.name}: ${id} has not reached ${receiver}`),
@@ -97,7 +101,7 @@ async function story(tools: TestTools): Promise<void> {
     }
     return until(isReached, patienceMs, what)
   }
-  const summary = () => all.map((lane) => `${lane.name} ${lane.accepted.size} (${lane.repeats} repeated)`).join(', ')
+  const summary = () => all.join(', ')
   for (const [at, host] of hosts.entries())
     for (const program of programs)
       host.run([...program, host.name, phases, ...addresses.slice(at), ...addresses.slice(0, at)], (line) =>

@@ -17,6 +17,7 @@ import { Holdings } from './holdings.ts'
 import { NamedSubscriptions } from './named.ts'
 import { withOwnRights } from './names.ts'
 import { Pending } from './pending.ts'
+import { Redeliveries } from './redeliveries.ts'
 import { Sender } from './sender.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { Transaction } from './transaction.ts'
@@ -80,6 +81,7 @@ class Client implements JmsClient {
       clock,
       budget,
       pending: this.#pending,
+      redeliveries: Redeliveries.of(broker),
       provideDeadLetters: () => destinations.provideDeadLetters(),
     })
     const id = broker.randomId()

@@ -3,15 +3,24 @@ import type { Settleable } from '../../broker/consumer.ts'
 import type { Clock } from '../contract.ts'
 import type { Budget } from '../kit/budget.ts'
 import { type Renewal, type Tagged, Unsettled } from '../kit/unsettled.ts'
+import type { Received } from './message.ts'
 import type { Pending } from './pending.ts'
+import type { Redeliveries } from './redeliveries.ts'
 import type { Held } from './types.ts'
 
 export interface HoldingsParts {
   clock: Clock
   budget: Budget
   pending: Pending
+  redeliveries: Redeliveries
   /** Returns a promise if the queue for dead letters must first be created. */
   provideDeadLetters(): Promise<unknown> | undefined
+}
+
+/** A record of a queue. It has a `settlement` unless it comes from a browser. */
+export interface Offered extends Received {
+  readonly attempt?: number
+  readonly settlement?: Settleable
 }
 
 const renewal: Renewal<HeldMessage> = {
@@ -24,16 +33,18 @@ export class HeldMessage implements Held, Tagged {
   since: number
   /** Undefined for a message of a browser or a non-durable subscription, which no queue keeps. */
   readonly record: Settleable | undefined
+  readonly #id: string | undefined
   readonly #holdings: Holdings
   readonly #onSettled: () => void
   isSettled = false
   /** True while a commit decides about the message. Nothing else may settle the message then. */
   isCommitting = false
 
-  constructor(holdings: Holdings, record: Settleable | undefined, onSettled: () => void) {
+  constructor(holdings: Holdings, { settlement, id }: Offered, onSettled: () => void) {
     this.tag = holdings.unsettled.nextTag()
     this.since = holdings.parts.clock.now()
-    this.record = record
+    this.record = settlement
+    this.#id = id
     this.#holdings = holdings
     this.#onSettled = onSettled
   }
@@ -43,7 +54,10 @@ export class HeldMessage implements Held, Tagged {
   }
 
   release(): void {
-    this.settle((record) => record.nack())
+    this.settle((record) => {
+      if (this.#id !== undefined) this.#holdings.parts.redeliveries.onReturned(this.#id)
+      return record.nack()
+    })
   }
 
   returnUnused(): void {
@@ -80,7 +94,7 @@ export class Holdings {
     this.parts = parts
   }
 
-  hold(record: Settleable | undefined, onSettled: () => void): Held {
+  hold(record: Offered, onSettled: () => void): Held {
     const held = new HeldMessage(this, record, onSettled)
     this.unsettled.add(held)
     this.parts.budget.addUnsettled(1)

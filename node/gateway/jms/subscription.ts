@@ -2,12 +2,11 @@
  * A subscription passes the messages of its sources to a gateway's sink, within the client's credit. A source is one
  * queue, one set of topics or one browser. A composite or wildcard destination has several sources.
  */
-import type { Settleable } from '../../broker/consumer.ts'
 import type { Clock } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Destination } from './destination.ts'
-import type { Holdings } from './holdings.ts'
-import { messageOf, originIn, type Received } from './message.ts'
+import type { Holdings, Offered } from './holdings.ts'
+import { messageOf, originIn } from './message.ts'
 import type { JmsSink, JmsSubscription } from './types.ts'
 
 export interface Source {
@@ -25,12 +24,6 @@ export interface SubscriptionParts {
   credit: number
   newId(): string
   onClosed(): void
-}
-
-/** A record of a queue. It has a `settlement` unless it comes from a browser. */
-export interface Offered extends Received {
-  readonly attempt?: number
-  readonly settlement?: Settleable
 }
 
 export class Subscription implements JmsSubscription {
@@ -81,7 +74,7 @@ export class Subscription implements JmsSubscription {
 
   deliver(record: Offered, destination: Destination): void {
     const { holdings, sink, newId } = this.#parts
-    const { attempt = 1, settlement, headers } = record
+    const { attempt = 1, headers } = record
     const message = messageOf(record, newId)
     const originalDestination = destination.kind === 'queue' ? originIn(headers) : undefined
     this.unsettled++
@@ -89,8 +82,8 @@ export class Subscription implements JmsSubscription {
       message,
       destination,
       originalDestination,
-      attempt,
-      held: holdings.hold(settlement, this.#onSettled),
+      attempt: holdings.parts.redeliveries.attemptOf(record, attempt),
+      held: holdings.hold(record, this.#onSettled),
     })
   }
 

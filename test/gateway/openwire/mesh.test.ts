@@ -1,5 +1,6 @@
 /** ActiveMQ's destinations through three peers. The tests in test/client/jms do the same with the real client. */
 import * as assert from 'uvu/assert'
+import { acquainted, addressesOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { ackTypes, at, type Client, type Consumer, propertiesOf } from './client.ts'
@@ -143,6 +144,30 @@ test(
     const replies = await returned.consume(name)
     await other.send(name, 'moved')
     assert.equal(await replies.take(1), ['moved'])
+  },
+  slow,
+)
+
+test(
+  'after the start of a peer, only the returns through the same peer count as redeliveries',
+  async ({ use }) => {
+    const endpoints = await threeEndpoints(use)
+    const [a, b, c] = await Promise.all(endpoints.map(({ connect }) => connect()))
+    const countsThrough = async (clients: Client[]) => {
+      const counts = []
+      for (const client of clients) {
+        const consumer = await client.consume('jobs')
+        const message = await consumer.next()
+        await consumer.close(message)
+        counts.push(message.redeliveryCounter)
+      }
+      return counts
+    }
+    await a.send('jobs', 'job')
+    assert.equal(await countsThrough([a, b, a, b]), [0, 1, 2, 3])
+    const peers = endpoints.map(({ peer }) => peer)
+    await acquainted([...peers, await peerOf(use, { join: await addressesOf(peers[0]) })])
+    assert.equal(await countsThrough([c, c, c, c]), [1, 1, 2, 3])
   },
   slow,
 )

@@ -1,0 +1,40 @@
+/**
+ * Decides which delivery count a client sees. ActiveMQ's client moves a message to the dead letters unread if the count
+ * exceeds its limit. The core also counts the deliveries that were only prefetched when a peer crashed, so seven
+ * crashes would be enough. ActiveMQ forgets its counts at a restart. Likewise, if any peer has started since a message
+ * was sent, the message is marked as redelivered, but only the returns through this peer count.
+ */
+import type { Broker } from '../../broker/broker.ts'
+import { limits } from '../../limits.ts'
+import type { Received } from './message.ts'
+
+const byBroker = new WeakMap<Broker, Redeliveries>()
+
+export class Redeliveries {
+  readonly #broker: Broker
+  /** How often the clients of this peer have returned each message. The most recently returned message comes last. */
+  readonly #returns = new Map<string, number>()
+
+  static of(broker: Broker): Redeliveries {
+    const known = byBroker.get(broker) ?? new Redeliveries(broker)
+    byBroker.set(broker, known)
+    return known
+  }
+
+  private constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /** `attempt` is the core's count, which is 1 for the first delivery. */
+  attemptOf({ id = '', time = 0 }: Received, attempt: number): number {
+    if (attempt <= 2 || time > this.#broker.latestStartAt()) return attempt
+    return Math.min(attempt, 1 + (this.#returns.get(id) ?? 1))
+  }
+
+  onReturned(id: string): void {
+    const count = (this.#returns.get(id) ?? 0) + 1
+    this.#returns.delete(id)
+    this.#returns.set(id, count)
+    if (this.#returns.size > limits.jmsReturnsMax) this.#returns.delete(this.#returns.keys().next().value as string)
+  }
+}
