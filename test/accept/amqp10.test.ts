@@ -38,9 +38,10 @@ function clientOf(address: string, peer: PeerProcess, credit: number): Client {
       const settle = async (act: () => void) => {
         if (!link.is_open()) throw new Error('the connection was lost')
         act()
+        // The credit travels with the outcome, as in the protocols where an acknowledgement is also the credit.
+        link.add_credit(1)
         while (!got.delivery.remote_settled) await eventOf(link, 'settled')
         got.delivery.update(true)
-        link.add_credit(1)
       }
       return {
         body: got.message.body,
