@@ -88,9 +88,11 @@ export class ControlMessages {
       case 'wait':
         if (state.isSuperseded(message.era)) break
         if (message.receipts === undefined) {
-          sharing.loans.onWait(message.records, now - ageMs, by)
+          // A message's time is rounded down to a millisecond, and a delay must not end early.
+          const since = now - Math.max(0, ageMs - 1)
+          sharing.loans.onWait(message.records, since, by)
           for (const [, feed, index, ms] of message.records)
-            this.#core.opened?.dispatcher.holdBackUntil(feed, index, now - ageMs + ms, by)
+            this.#core.opened?.dispatcher.holdBackUntil(feed, index, since + ms, by)
         } else sharing.onReceipts(message, now - ageMs)
         break
       case 'stock':
