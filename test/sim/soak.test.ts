@@ -1,6 +1,7 @@
 /** More seeds of the plans in `run.test.ts`. `npm run soak` and `.ci/run` run them; `npm test` does not. */
+import { drawPlan } from '../../sim/index.ts'
 import { suite } from '../helper/suite.ts'
-import { testSeeds } from './seeds.ts'
+import { testPlan, testSeeds } from './seeds.ts'
 
 const test = suite('sim')
 
@@ -14,5 +15,7 @@ testSeeds(test, {
   selectors: [2, 4],
   commits: [2, 4],
 })
+
+testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { seconds: 20, workload: ['selectors'] }))
 
 test.run()

@@ -137,9 +137,11 @@ export class Finder {
       const end = log.endOffset
       const at = await log.at(offset)
       if (open.rewinds !== rewinds) continue
+      // Wait at a damaged batch, because its repair puts it back at the same offset.
+      if (at !== undefined && 'damaged' in at) return false
       this.#offset = at?.nextOffset ?? offset
       if (at === undefined) return log.endOffset > end
-      if (!('damaged' in at)) this.#file(at.batch, at.offset)
+      this.#file(at.batch, at.offset)
     }
     return true
   }
