@@ -21,7 +21,7 @@ export class Lingering implements LocalConsumer {
     this.#core = core
   }
 
-  /** Call this just before a client's consumer leaves. The member lingers only if it was left shortly before, too. */
+  /** Call this just before a client's consumer leaves. The member stays if the previous consumer left recently. */
   beforeLeave(): void {
     const { clock, consumers, roster, heartbeat, options } = this.#core
     if (consumers.size > (consumers.has(this) ? 2 : 1)) return

@@ -190,7 +190,7 @@ export class QueueMember {
     else this.#core.attendant.attend()
   }
 
-  /** The sender's peer attends at once. Other peers wait for their next sweep, so that not all join together. */
+  /** Called for a record with an expiry. Only the sender's peer attends at once, so that attendants do not clash. */
   onExpiring(sender: PeerId): void {
     if (this.#hasExpiring) return
     this.#hasExpiring = true

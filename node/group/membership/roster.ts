@@ -205,12 +205,12 @@ export class Roster {
     })
   }
 
-  /** Call this when we have got a slot. */
+  /** Call this when this member is granted a slot. */
   onGranted(now: number): void {
     this.#grantedAt = now
   }
 
-  /** Whether we are the only active member, have just got some of the slots, and can expect the other slots soon. */
+  /** Whether this member is the only active member, was just granted some slots, and expects the others soon. */
   isGathering(now: number): boolean {
     if (this.#isLeaving || now - this.#grantedAt >= limits.groupGatherBeats * this.#beatMs) return false
     return this.#liveness.active(now).length === 0 && this.terms().some((_, slot) => !this.isHeld(slot))

@@ -42,7 +42,7 @@ export class Choice {
   nextAt = Number.POSITIVE_INFINITY
   /** True if the takers have room for more records than the candidates can supply. */
   isShort = false
-  /** True if the choice stopped at a record whose holder is changing or slow. */
+  /** True if the choice stopped at a record whose slot is moving, or whose holder is slow to answer. */
   isHeldUp = false
   readonly #input: ChoiceInput
   readonly #rooms: Map<Taker, number>

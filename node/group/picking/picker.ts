@@ -35,7 +35,7 @@ export class Picker {
   /** The takers, in the order of their next turn. */
   readonly takers = new Set<Taker>()
   source: Source
-  /** True if the last round stopped at a record whose holder is changing or slow. */
+  /** True if the last round stopped at a record whose slot is moving, or whose holder is slow to answer. */
   isHeldUp = false
   readonly #parts: PickerParts
   readonly #onFull: () => void
