@@ -84,7 +84,9 @@ export class Exposition {
       setTotal(received, {}, status.bytes.received)
       for (const each of [roundTrip, ...Object.values(ofTopic), appended, lag, logLag, members, slots, queue])
         each.reset()
-      for (const { id, rttMs } of snapshot.friends) if (rttMs !== undefined) roundTrip.set({ friend: id }, rttMs / 1000)
+      // The clock counts whole milliseconds, so a shorter round trip is rounded up instead of being reported as 0.
+      for (const { id, rttMs } of snapshot.friends)
+        if (rttMs !== undefined) roundTrip.set({ friend: id }, Math.max(1, rttMs) / 1000)
       for (const each of largest(snapshot.topics)) {
         const of = { topic: each.name }
         for (const [name, metric] of Object.entries(ofTopic)) metric.set(of, each[name as keyof typeof ofTopic])

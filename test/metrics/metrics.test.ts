@@ -10,7 +10,7 @@ test('a peer tells Prometheus what it does, as that likes to be told', async ({ 
   const mesh = `metrics ${process.pid}`
   const ann = use(await createPeer({ mesh, data: dir() }))
   const ben = use(await createPeer({ mesh }))
-  await until(async () => (await ann.friends()).length === 1, 10_000)
+  await until(async () => (await ann.friends())[0]?.rttMs !== undefined, 10_000)
   const orders = ann.topic<number>('orders')
   await orders.publish(1, { confirm: 1 })
   await ben.topic<number>('orders').publish(2, { confirm: 1 })
