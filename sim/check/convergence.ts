@@ -3,6 +3,7 @@
  * hold the same records.
  */
 import type { TopicStatus } from '../../node/index.ts'
+import { queueOf } from '../work/history.ts'
 import {
   type Evidence,
   forkable,
@@ -51,7 +52,9 @@ export class Convergence implements Judge {
         const variants = held.get(name) ?? new Map<string, string[]>()
         held.set(name, variants.set(what, [...(variants.get(what) ?? []), peer]))
       }
-    const apart = [...held].filter(([topic, variants]) => variants.size > 1 && !this.#differsByCleanup(topic))
+    const apart = [...held].filter(
+      ([topic, variants]) => variants.size > 1 && !this.#differsByCleanup(topic) && !this.#differsByGap(topic),
+    )
     return some(apart, ([topic, variants]) => {
       const sides = [...variants].map(
         ([what, peers]) => `${peers.slice(0, 6).join(' ')}${peers.length > 6 ? ' …' : ''}: ${what}`,
@@ -76,6 +79,26 @@ export class Convergence implements Judge {
       ({ status, open }) =>
         open !== undefined && open === carriers[0]?.open && (status.records === most || hasRemovedRecords(status)),
     )
+  }
+
+  /**
+   * The counterpart of `unverifiable` for the queues of orders. A carrier may have additional records only if a lost
+   * batch has left a gap in its log, and at most one for each unconfirmed order that it sent before the damage.
+   */
+  #differsByGap(topic: string): boolean {
+    const { work, peerNotes } = this.#evidence.history
+    const carriers = [...this.#honest().values()].flatMap(({ peer, topics }) =>
+      topics.filter(({ name, held }) => name === topic && held === 'carry').map((status) => ({ peer, status })),
+    )
+    const fewest = Math.min(...carriers.map(({ status }) => status.records))
+    return carriers.every(({ peer, status }) => {
+      const damagedAt = peerNotes.findLast((note) => note.peer === peer && note.what === 'lost')?.at ?? -1
+      const unconfirmed = work.orders.filter(
+        (order) => order.peer === peer && queueOf(order) === topic && !order.isConfirmed && order.at <= damagedAt,
+      )
+      const hasGap = status.records < status.endOffset - status.startOffset
+      return status.records - fewest <= (hasGap ? unconfirmed.length : 0)
+    })
   }
 
   #unverifiableAt(peer: string, topic: string, left: ReadonlySet<number>): number {

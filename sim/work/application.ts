@@ -5,7 +5,7 @@ import type { Plan } from '../plan.ts'
 import type { Stage } from '../workload/stage.ts'
 import type { SimPeer } from '../world/peer.ts'
 import { Rng } from '../world/random.ts'
-import type { Order, WorkHistory } from './history.ts'
+import { type Order, queueOf, type WorkHistory } from './history.ts'
 
 const regions = ['eu', 'us', 'asia', 'none']
 const lateOrders = 12
@@ -79,9 +79,7 @@ export class Application {
     const order: Order = { ...sent, isConfirmed: false, isDone: false }
     orders.push(order)
     const options = { headers: { region, amount: String(amount) }, stickyGroup: group }
-    const receipt = await this.attempt(() =>
-      this.queue(group === undefined ? 'orders' : 'moves').send(order.id, options),
-    )
+    const receipt = await this.attempt(() => this.queue(queueOf(order)).send(order.id, options))
     order.isConfirmed = receipt !== undefined
     this.#stage.world.trace.text(`${order.id} ${order.isConfirmed}`)
   }

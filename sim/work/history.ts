@@ -14,6 +14,10 @@ export interface Order {
   isDone: boolean
 }
 
+export function queueOf({ group }: Order): string {
+  return group === undefined ? 'orders' : 'moves'
+}
+
 export interface CommitAttempt {
   readonly id: number
   readonly peer: string

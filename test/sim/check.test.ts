@@ -266,6 +266,25 @@ test('G4 lets the carriers of a queue differ only by acknowledged messages that 
   assert.equal([isApart(2, 1), isApart(2, 0), isApart(1, 1)], [false, true, true])
 })
 
+test('G4 lets a carrier keep unconfirmed orders only behind a batch that it has lost', () => {
+  const isApart = ({ endOffset = 4, isConfirmed = false, isDamaged = true, records = 3 }) => {
+    const made = new Made()
+    const viewWith = (peer: string, status: object) => {
+      const view = viewOf(peer, 2)
+      const topics = view.topics.map((topic) => ({ ...topic, name: 'moves', startOffset: 0, ...status }))
+      made.evidence.views.set(peer, { ...view, topics })
+    }
+    viewWith('a', { records, endOffset })
+    viewWith('b', { records: 2, endOffset: 2 })
+    made.history.work.orders.push({ peer: 'a', at: 0, group: 'g', isConfirmed } as never)
+    if (isDamaged) made.history.note('a', 'lost')
+    return new Convergence(made.evidence).pending().length > 0
+  }
+  assert.not.ok(isApart({}))
+  for (const other of [{ endOffset: 3 }, { isConfirmed: true }, { isDamaged: false }, { records: 4, endOffset: 5 }])
+    assert.ok(isApart(other), JSON.stringify(other))
+})
+
 test('G5: timers and waiting bytes have bounds', () => {
   const made = new Made()
   made.evidence.views.set('a', { ...viewOf('a'), timers: 100_000 })
