@@ -22,6 +22,7 @@ import { addSim } from './command/sim.ts'
 import { addStatus } from './command/status.ts'
 import { addSub } from './command/sub.ts'
 import { subject } from './command/subject.ts'
+import { tenant } from './command/tenant.ts'
 import { addTop } from './command/top.ts'
 import { topic } from './command/topic.ts'
 import { transaction } from './command/transaction.ts'
@@ -52,7 +53,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Subjects: [subject],
   Logs: [log, transaction],
   Users: [user],
-  Namespaces: [namespace],
+  Namespaces: [namespace, tenant],
   Tools: [addDemo, addBench, addSim, addCompletion],
 }
 

@@ -10,7 +10,7 @@ interface Served extends AsyncDisposable {
 }
 
 /** The users and the certificate, which are the same for all protocols. */
-export type ServingOptions = Pick<SqsOptions, 'users' | 'tls'>
+export type ServingOptions = Pick<SqsOptions, 'users' | 'tls' | 'tokenKey'>
 
 export type KafkaServing = Pick<KafkaOptions, 'advertise' | 'partitions' | 'autoCreate'>
 

@@ -23,6 +23,7 @@ import { stompLimits } from './limits/stomp.ts'
 import { storeLimits } from './limits/store.ts'
 import { subjectLimits } from './limits/subject.ts'
 import { syncLimits } from './limits/sync.ts'
+import { tenantLimits } from './limits/tenant.ts'
 import { topicLimits } from './limits/topic.ts'
 
 export const limits = {
@@ -46,4 +47,5 @@ export const limits = {
   ...selectorLimits,
   ...stompLimits,
   ...subjectLimits,
+  ...tenantLimits,
 } as const

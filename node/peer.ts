@@ -56,6 +56,7 @@ import type {
   Shortfall,
   Subjects,
   SubjectsOptions,
+  Tenants,
   Topic,
   TopicName,
   TopicOptions,
@@ -164,6 +165,10 @@ class RunningPeer implements Peer {
 
   get schedules(): Schedules {
     return this.#running.application.schedules
+  }
+
+  get tenants(): Tenants {
+    return this.#running.tenants
   }
 
   get namespaces(): Namespaces {

@@ -1,17 +1,11 @@
-import type { Command } from 'commander'
 import type { NamespaceSummary } from '../../node/index.ts'
-import { count } from '../argument.ts'
 import { mayDelete } from '../confirm.ts'
 import { noteCreated, reportDeleted, requireSameSettings } from '../existing.ts'
-import { type Limit, limitsOf, orNone } from '../keeping.ts'
+import { type Limit, limitsOf } from '../keeping.ts'
 import type { Noun } from '../noun.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { table, write, writeJson } from '../output.ts'
-
-interface QuotaOptions<T> extends PlaceOptions {
-  maxQueues?: T
-  maxConnections?: T
-}
+import { addQuotaOptions, type QuotaOptions, quotaIn, quotaRows } from '../quota.ts'
 
 const contents = ['topics', 'queues', 'exchanges', 'logs', 'policies', 'users'] as const
 
@@ -32,13 +26,12 @@ export const namespace: Noun = {
     create: {
       description:
         'Create a namespace, which then exists even while it is empty. Fails if the namespace exists with other limits than the given ones.',
-      define: (command) =>
-        addQuotaOptions(command.argument('<name>', 'the name of the new namespace'), count).action(create),
+      define: (command) => addQuotaOptions(command.argument('<name>', 'the name of the new namespace')).action(create),
     },
     set: {
       description:
         'Change the quota of a namespace. The value `none` removes a limit, and limits that are left out stay as they are.',
-      define: (command) => addQuotaOptions(command.argument('<namespace>'), orNone(count)).action(set),
+      define: (command) => addQuotaOptions(command.argument('<namespace>'), { takesNone: true }).action(set),
     },
     delete: {
       description:
@@ -50,12 +43,6 @@ export const namespace: Noun = {
           .action(remove),
     },
   },
-}
-
-export function addQuotaOptions(command: Command, parse: (text: string) => Limit): Command {
-  return command
-    .option('--max-queues <n>', 'the maximum number of queues. Only AMQP and SQS clients are held to this limit', parse)
-    .option('--max-connections <n>', 'the maximum number of client connections, on all peers together', parse)
 }
 
 async function list(options: PlaceOptions): Promise<void> {
@@ -73,8 +60,8 @@ async function show(name: string, options: PlaceOptions): Promise<void> {
   await print(await withPeer(options, ({ peer }) => peer.namespaces.get(name)), options)
 }
 
-async function create(name: string, options: QuotaOptions<number>): Promise<void> {
-  const quota = { maxQueues: options.maxQueues, maxConnections: options.maxConnections }
+async function create(name: string, options: PlaceOptions & QuotaOptions<number>): Promise<void> {
+  const quota = quotaIn(options)
   await withPeer(options, async ({ peer }) => {
     const existing = (await peer.namespaces.list()).find((each) => each.name === name)
     if (existing !== undefined) requireSameSettings('namespace', name, quota, existing.quota)
@@ -84,8 +71,8 @@ async function create(name: string, options: QuotaOptions<number>): Promise<void
   })
 }
 
-async function set(name: string, options: QuotaOptions<Limit>): Promise<void> {
-  const change = limitsOf({ maxQueues: options.maxQueues, maxConnections: options.maxConnections })
+async function set(name: string, options: PlaceOptions & QuotaOptions<Limit>): Promise<void> {
+  const change = limitsOf(quotaIn(options))
   await print(await withPeer(options, ({ peer }) => peer.namespaces.configure(name, change)), options)
 }
 
@@ -103,10 +90,6 @@ async function remove(name: string, options: PlaceOptions & { yes?: boolean }): 
 
 function print(summary: NamespaceSummary, { json }: PlaceOptions): Promise<void> {
   if (json) return writeJson(summary)
-  const rows = [
-    ['max queues', String(summary.quota.maxQueues ?? '-')],
-    ['max connections', String(summary.quota.maxConnections ?? '-')],
-    ...contents.map((kind) => [kind, summary[kind].join(', ') || '-']),
-  ]
+  const rows = [...quotaRows(summary.quota), ...contents.map((kind) => [kind, summary[kind].join(', ') || '-'])]
   return write(table(['NAMESPACE', summary.name], rows))
 }

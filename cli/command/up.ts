@@ -44,6 +44,7 @@ interface UpOptions extends PlaceOptions {
   serve?: Serving
   user?: Record<string, string>
   users?: string
+  tokenKey?: string
   kafkaAdvertise?: string
   kafkaPartitions?: number
   kafkaAutoCreate: boolean
@@ -151,6 +152,10 @@ export function addUp(program: Command): void {
         .argParser(user)
         .conflicts('users'),
     )
+    .option(
+      '--token-key <file>',
+      "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",
+    )
     .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve opens (PEM)')
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
     .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')
@@ -216,8 +221,9 @@ async function up(options: UpOptions): Promise<void> {
 }
 
 /** Throws `InvalidOption`. */
-function servingOptionsOf({ user, users, tlsCert: cert, tlsKey: key, tlsCa: ca }: UpOptions): ServingOptions {
-  const options = { users: users ?? user }
+function servingOptionsOf(given: UpOptions): ServingOptions {
+  const { user, users, tokenKey, tlsCert: cert, tlsKey: key, tlsCa: ca } = given
+  const options = { users: users ?? user, tokenKey }
   if (cert === undefined && key === undefined && ca === undefined) return options
   if (cert !== undefined && key !== undefined) return { ...options, tls: { cert, key, ca } }
   const sentence = '--tls-cert and --tls-key need each other, and --tls-ca needs both'

@@ -1,7 +1,6 @@
 /** The old spellings whose arguments or output differ from those of the new command. Their stdout must not change. */
 import type { Quota } from '../../node/index.ts'
 import { count } from '../argument.ts'
-import { addQuotaOptions } from '../command/namespace.ts'
 import { deletePeer } from '../command/peer.ts'
 import { onQueue } from '../command/queue.ts'
 import { deleteUser } from '../command/user.ts'
@@ -14,6 +13,7 @@ import { byteText, note, peerText, table, write, writeJson } from '../output.ts'
 import { confirmAndDelete } from '../queue/change.ts'
 import { type QueueCommandOptions, withQueue } from '../queue/open.ts'
 import { queueTable } from '../queue/show.ts'
+import { addCountOptions } from '../quota.ts'
 import type { OldSpelling } from './spellings.ts'
 
 export const oldDefinitions: { readonly [path in OldSpelling]?: Verb['define'] } = {
@@ -27,7 +27,7 @@ export const oldDefinitions: { readonly [path in OldSpelling]?: Verb['define'] }
   'users remove': deleteUser('removed').define,
   'users quotas': (command) => command.action(listQuotas),
   'users set-quota': (command) =>
-    addQuotaOptions(command, count)
+    addCountOptions(command, count)
       .option('--namespace <name>', 'the namespace whose whole quota is replaced', '/')
       .action(replaceQuota),
 }

@@ -2,9 +2,11 @@ import { Application } from '../broker/application.ts'
 import { Broker } from '../broker/broker.ts'
 import { Connections } from '../broker/connections.ts'
 import { Endpoints } from '../broker/endpoints.ts'
+import { storedSizes } from '../broker/namespace-contents.ts'
 import { MeshNamespaces } from '../broker/namespaces.ts'
-import { quotaOf } from '../broker/quotas.ts'
 import { Scheduler } from '../broker/schedules.ts'
+import { MeshTenants } from '../broker/tenants.ts'
+import { Usage } from '../broker/usage.ts'
 import { MeshUsers } from '../broker/users.ts'
 import { isError } from '../errors.ts'
 import type { Friends } from '../friends/friends.ts'
@@ -66,11 +68,13 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })
-  const quota = (namespace: string) => quotaOf(entries, namespace)
+  const { tenancy } = users.accounts
+  const usage = new Usage({ tenancy, connections, clock: host.clock, stored: () => storedSizes(rooms) })
+  onClose(() => usage.close())
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
   const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
-  const parts = { ...rooms, clock, random, endpoints, events, users, connections, quota, latestStartAt }
+  const parts = { ...rooms, clock, random, endpoints, events, users, connections, tenancy, usage, latestStartAt }
   const scheduler = new Scheduler({
     parts,
     registry: entries,
@@ -80,7 +84,16 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   onClose(() => scheduler.close())
   const [broker, application] = [new Broker(parts), new Application(parts, scheduler)]
   const namespaces = new MeshNamespaces({ ...rooms, users, tell })
-  return { ...rooms, mesh, membership, broker, scheduler, application, namespaces }
+  return {
+    ...rooms,
+    mesh,
+    membership,
+    broker,
+    scheduler,
+    application,
+    namespaces,
+    tenants: new MeshTenants(users, namespaces),
+  }
 }
 
 /** Resumes the work that the peer was doing before it last stopped, and starts to look for other peers. */

@@ -37,7 +37,7 @@ import type { Subjects } from '../subject/subjects.ts'
 import type { Sync } from '../sync/sync.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { MeshPeer, Namespaces, Peer } from '../types.ts'
+import type { MeshPeer, Namespaces, Peer, Tenants } from '../types.ts'
 import type { SigningKey } from '../wire/key.ts'
 
 export interface PeerParts {
@@ -104,6 +104,7 @@ export interface Rooms extends NetworkRooms, MessagingRooms {
   scheduler: Scheduler
   application: Application
   namespaces: Namespaces
+  tenants: Tenants
 }
 
 export function roomsOf({ rooms }: Assembly): Rooms {

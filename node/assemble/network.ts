@@ -2,6 +2,7 @@ import { endpointKind } from '../broker/endpoints.ts'
 import { namespaceKind } from '../broker/namespaces.ts'
 import { quotaKind } from '../broker/quotas.ts'
 import { cancelledScheduleKind } from '../broker/schedules.ts'
+import { tenantKind } from '../broker/tenancy.ts'
 import { userKinds } from '../broker/user-entries.ts'
 import { Claims } from '../claim/claims.ts'
 import { GrapevineError } from '../errors.ts'
@@ -112,6 +113,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       policyKind,
       quotaKind,
       namespaceKind,
+      tenantKind,
       ...routingKinds,
       logKind,
       growthKind,

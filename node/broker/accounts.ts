@@ -6,6 +6,7 @@ import type { UserSummary } from '../types.ts'
 import type { NamePattern } from '../wire/name-pattern.ts'
 import type { PasswordHasher } from './passwords.ts'
 import type { Right, User } from './permissions.ts'
+import { Tenancy } from './tenancy.ts'
 import {
   administratorEntries,
   namesIn,
@@ -36,10 +37,12 @@ export class Account implements User {
   /** When the user was created. Passwords and permissions apply only if they were written after this time. */
   readonly since: number
   readonly #known: Known
+  readonly #tenancy: Tenancy
   readonly #wasAddedAsAdministrator: boolean
 
-  constructor(name: string, { time, value }: Entry, known: Known) {
+  constructor(name: string, { time, value }: Entry, known: Known, tenancy: Tenancy) {
     this.name = name
+    this.#tenancy = tenancy
     this.#wasAddedAsAdministrator = parseValue(userRecord, value)?.isAdministrator === true
     this.since = time
     this.#known = known
@@ -61,15 +64,20 @@ export class Account implements User {
   }
 
   get namespaces(): string[] {
-    return [...this.#known.rights.keys()].filter((namespace) => this.mayEnter(namespace)).sort()
+    return [...this.#known.rights.keys()].filter((namespace) => this.#patternsIn(namespace)).sort()
   }
 
   mayEnter(namespace: string): boolean {
-    return this.#patternsIn(namespace) !== undefined
+    return this.#patternsIn(namespace) !== undefined || this.administers(namespace)
+  }
+
+  /** Whether the user is an administrator of the namespace's tenant, and therefore has all permissions there. */
+  administers(namespace: string): boolean {
+    return !this.isRemoved && this.#tenancy.administers(this.name, namespace)
   }
 
   may(right: Right, namespace: string, name: string): boolean {
-    return this.#patternsIn(namespace)?.[right].matches(name) === true
+    return this.#patternsIn(namespace)?.[right].matches(name) === true || this.administers(namespace)
   }
 
   summary(): UserSummary {
@@ -105,9 +113,11 @@ export class Accounts {
   readonly #options: AccountsOptions
   readonly #known = new Map<string, Known>()
   readonly #listeners = new Set<() => void>()
+  readonly tenancy: Tenancy
 
   constructor(options: AccountsOptions) {
     this.#options = options
+    this.tenancy = new Tenancy(options.registry)
     for (const prefix of prefixes) for (const name of options.registry.names(prefix)) this.onEntry(name)
   }
 
@@ -152,6 +162,7 @@ export class Accounts {
 
   /** Call this with the name of each registry entry that was written or dropped. */
   onEntry(entryName: string): void {
+    if (this.tenancy.onEntry(entryName)) for (const listener of this.#listeners) listener()
     const prefix = prefixes.find((each) => entryName.startsWith(each))
     if (prefix === undefined) return
     const [name, namespace = ''] = namesIn(entryName.slice(prefix.length))
@@ -161,7 +172,8 @@ export class Accounts {
     const known: Known = this.#known.get(name) ?? { rights: new Map(), latest: 0 }
     this.#known.set(name, known)
     known.latest = Math.max(known.latest, time)
-    if (prefix === userEntries) known.account = entry && value !== '' ? new Account(name, entry, known) : undefined
+    if (prefix === userEntries)
+      known.account = entry && value !== '' ? new Account(name, entry, known, this.tenancy) : undefined
     else if (prefix === passwordEntries) known.password = { time, record: parseValue(passwordRecord, value) }
     else if (prefix === administratorEntries)
       known.administrator = { time, isSet: parseValue(userRecord, value)?.isAdministrator === true }

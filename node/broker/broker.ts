@@ -29,6 +29,8 @@ import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
 import { Scope } from './scope.ts'
+import type { Tenancy } from './tenancy.ts'
+import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
 export type { Policy }
@@ -42,6 +44,9 @@ export class Broker {
   /** Stores the protocol-specific settings of queues, and shares them with all peers. */
   readonly queueRegistry: QueueRegistry
   readonly users: MeshUsers
+  readonly tenancy: Tenancy
+  /** Applies the quotas on rate and storage. */
+  readonly usage: Usage
   /** The client connections on all peers. */
   readonly connections: Connections
   readonly endpoints: Endpoints
@@ -56,6 +61,8 @@ export class Broker {
     this.catalog = parts.queues.rules.catalog
     this.queueRegistry = parts.queueRegistry
     this.users = parts.users
+    this.tenancy = parts.tenancy
+    this.usage = parts.usage
     this.connections = parts.connections
     this.endpoints = parts.endpoints
     this.#parts = parts
@@ -86,20 +93,22 @@ export class Broker {
 
   /** Opens a scope for the user. Throws `BrokerError` if the user has no permissions in the namespace. */
   enter(user: User, namespace: string): Scope {
-    const guard = new Guard(user, namespace)
+    // Quotas limit only clients. The peer itself must still deliver what it has accepted, such as a will.
+    const guard = new Guard(user, namespace, user === anybody ? undefined : this.usage)
     if (!user.mayEnter(namespace)) throw guard.refusal('forbidden', 'namespace', namespace)
     return new Scope(this.#parts, guard, this.#shared)
   }
 
   /**
-   * Call this after adding a new connection to `connections`. Rejects with `BrokerError` if the namespace now exceeds
-   * its quota of connections. Returns undefined instead of a promise if the namespace has no such quota.
+   * Call this after adding a new connection to `connections`. Rejects with `BrokerError` if the namespace or its
+   * tenant now exceeds its quota of connections. Returns undefined instead of a promise if there is no such quota.
    */
   checkConnectionQuota(namespace: string): Promise<void> | undefined {
-    const { maxConnections } = this.#parts.quota(namespace)
-    if (maxConnections === undefined) return undefined
-    return this.#parts.connections.count(namespace).then((count) => {
-      if (count > maxConnections) throw new Guard(anybody, namespace).refusal('quota', 'namespace', namespace)
+    const allowances = this.tenancy.allowances(namespace, 'maxConnections')
+    if (allowances.length === 0) return undefined
+    const excesses = allowances.map(async (each) => (await this.connections.count(each)) - each.max)
+    return Promise.all(excesses).then((all) => {
+      if (Math.max(...all) > 0) throw new Guard(anybody, namespace).refusal('quota', 'namespace', namespace)
     })
   }
 

@@ -7,6 +7,7 @@ import { limits } from '../limits.ts'
 import type { Calls, Subject } from '../members/calls.ts'
 import type { Clock } from '../ports.ts'
 import type { PeerId } from '../types.ts'
+import { type Holder, includes } from './tenancy.ts'
 
 const connectionInfo = z.object({
   peer: z.string(),
@@ -35,6 +36,8 @@ export type ConnectionInfo = z.infer<typeof connectionInfo>
 export interface OpenConnection {
   readonly name: string
   describe(): Omit<ConnectionInfo, 'peer'>
+  /** All namespaces that the connection uses. The default is the namespace in its description. */
+  readonly namespaces?: ReadonlySet<string>
   /** Sends the reason to the client, and closes the connection. */
   force(reason: string): void
 }
@@ -53,6 +56,7 @@ const closeCalls: Subject<{ name: string; reason: string }, boolean> = {
 }
 
 const countCalls: Subject<string, number> = { name: 'count-connections', request: z.string(), answer: z.int().min(0) }
+const tenantCountCalls: Subject<string, number> = { ...countCalls, name: 'count-tenant-connections' }
 
 export interface ConnectionsOptions {
   me: PeerId
@@ -76,7 +80,8 @@ export class Connections {
         .slice(0, limits.connectionsPageMax)
         .map((connection) => this.#infoOf(connection)),
     )
-    options.calls.serve(countCalls, (namespace) => this.#countHere(namespace))
+    options.calls.serve(countCalls, (name) => this.#countHere({ kind: 'namespace', name }))
+    options.calls.serve(tenantCountCalls, (name) => this.#countHere({ kind: 'tenant', name }))
     options.calls.serve(closeCalls, ({ name, reason }) => {
       for (const connection of this.open) if (connection.name === name) connection.force(reason)
       return true
@@ -91,16 +96,29 @@ export class Connections {
     return [...own, ...others.flat()]
   }
 
-  /** Counts the connections to a namespace on this peer and on all peers that respond in time. */
-  async count(namespace: string): Promise<number> {
-    const here = this.#countHere(namespace)
-    const asked = this.#options.others().slice(0, limits.connectionsPeersMax)
-    const counts = await Promise.all(asked.map((peer) => this.#call(peer, countCalls, namespace)))
-    return counts.reduce((sum: number, count = 0) => sum + count, here)
+  /** Counts the connections to a namespace or tenant on this peer and on all peers that respond in time. */
+  async count(holder: Holder): Promise<number> {
+    const here = this.#countHere(holder)
+    const counts = await this.askOthers(holder.kind === 'tenant' ? tenantCountCalls : countCalls, holder.name)
+    return counts.reduce((sum, count) => sum + count, here)
   }
 
-  #countHere(namespace: string): number {
-    return [...this.open].filter((connection) => connection.describe().namespace === namespace).length
+  /** Answers the requests that other peers send with `askOthers`. */
+  serve<R, A>(subject: Subject<R, A>, answer: (request: R) => A): void {
+    this.#options.calls.serve(subject, answer)
+  }
+
+  /** Asks the other peers that may have clients, and resolves with the answers that arrive in time. */
+  async askOthers<R, A>(subject: Subject<R, A>, request: R): Promise<A[]> {
+    const asked = this.#options.others().slice(0, limits.connectionsPeersMax)
+    const answers = await Promise.all(asked.map((peer) => this.#call(peer, subject, request)))
+    return answers.filter((answer) => answer !== undefined)
+  }
+
+  #countHere(holder: Holder): number {
+    const uses = (connection: OpenConnection) =>
+      [...(connection.namespaces ?? [connection.describe().namespace])].some((each) => includes(holder, each))
+    return [...this.open].filter(uses).length
   }
 
   /** Closes a connection on any peer. Resolves with false if that peer did not respond. */

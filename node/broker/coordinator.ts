@@ -31,7 +31,7 @@ export class ScopeCoordinator {
   /** The pattern for the names that the user may read, or undefined if the user may read everything. */
   get readable(): string | undefined {
     const { user, namespace } = this.#guard
-    if (!(user instanceof Account)) return undefined
+    if (!(user instanceof Account) || user.administers(namespace)) return undefined
     return user.summary().rights.find((rights) => rights.namespace === namespace)?.read ?? ''
   }
 

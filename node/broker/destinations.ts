@@ -47,6 +47,7 @@ export class Destinations {
 
   /** Throws `BrokerError`, or `InvalidOption` for an invalid schedule. */
   of(envelope: Envelope): Destination {
+    this.#guard.requireStorage()
     const { schedule, subject, expiresMs } = envelope
     if (schedule === undefined) return this.#now(envelope, undefined)
     const { delayMs, repeat = 0, cron, id } = schedule

@@ -13,11 +13,11 @@ export type Refusal =
   | 'not-empty'
   | 'exclusive-consumer'
   | 'internal-exchange'
-  /** The namespace has reached its quota of queues or connections. */
+  /** The namespace or its tenant has reached its quota of queues, connections or storage. */
   | 'quota'
 
 export interface Subject {
-  readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction' | 'subject'
+  readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction' | 'subject' | 'storage'
   readonly namespace: string
   readonly name: string
 }
@@ -27,7 +27,12 @@ export class BrokerError extends Error {
   readonly subject: Subject
 
   constructor(refusal: Refusal, subject: Subject) {
-    super(`${subject.kind} ${JSON.stringify(subject.name)} in namespace ${subject.namespace}: ${refusal}`)
+    const { kind, name, namespace } = subject
+    super(
+      kind === 'storage'
+        ? `the storage quota of ${name} is reached: consume or delete messages, or raise the quota`
+        : `${kind} ${JSON.stringify(name)} in namespace ${namespace}: ${refusal}`,
+    )
     this.refusal = refusal
     this.subject = subject
   }

@@ -133,7 +133,10 @@ export class BrokerLog {
   }
 
   partition(number: number): BrokerPartition | undefined {
-    const require = (right: Right) => this.#guard.require(right, 'log', this.name)
+    const require = (right: Right) => {
+      this.#guard.require(right, 'log', this.name)
+      if (right === 'write') this.#guard.requireStorage()
+    }
     return number >= 0 && number < this.partitions
       ? new BrokerPartition(this.#logs, this.id, number, require)
       : undefined

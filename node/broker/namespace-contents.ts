@@ -3,7 +3,7 @@ import type { Logs } from '../log/logs.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import { nameOf, namespaceOf } from '../wire/namespace.ts'
-import { isOwn } from '../wire/topic.ts'
+import { isLogTopic, isOwn } from '../wire/topic.ts'
 import type { BrokerParts } from './parts.ts'
 
 export interface ContentParts
@@ -18,6 +18,19 @@ export interface Content {
   /** The object's name without the namespace's prefix. */
   readonly name: string
   delete(): Promise<unknown>
+}
+
+/** Yields the size of each topic, queue and partition that this peer stores. */
+export function* storedSizes(
+  parts: Pick<ContentParts, 'placement' | 'logs'>,
+): Generator<{ namespace: string; bytes: number }> {
+  const { placement, logs } = parts
+  for (const [topic] of placement.held()) {
+    const name = isLogTopic(topic) ? logs.entries.ofTopic(topic)?.name : topic
+    // A partition's removed records do not count, although they stay on disk until their whole segment is removed.
+    const bytes = logs.partition(topic)?.bytes ?? placement.openedLog(topic)?.bytes ?? 0
+    if (name !== undefined && !isOwn(name)) yield { namespace: namespaceOf(name), bytes }
+  }
 }
 
 /**

@@ -13,7 +13,7 @@ import type { NamespaceSummary, Namespaces, Quota } from '../types.ts'
 import { checkNamespace, checkObject, checkOptions } from '../validate.ts'
 import { defaultNamespace } from '../wire/namespace.ts'
 import { type Content, type ContentParts, contentsOf } from './namespace-contents.ts'
-import { quotaOf, quotaOptions } from './quotas.ts'
+import { changedQuota, quotaChange, quotaOf, quotaOptions } from './quotas.ts'
 import { entryNameOf, namesIn } from './user-entries.ts'
 
 const namespaceEntries = 'namespace/'
@@ -24,8 +24,6 @@ export const namespaceKind: EntryKind = {
   problemOf: (path) => (namesIn(path).length === 1 ? undefined : invalidName),
 }
 
-const limit = z.int().min(0).nullish().describe('takes a whole number from 0, or null for no limit')
-const quotaChange = z.strictObject({ maxQueues: limit, maxConnections: limit })
 const deleteOptions = z.strictObject({ force: z.boolean().default(false).describe('takes true or false') })
 
 export interface NamespaceParts extends ContentParts {
@@ -116,10 +114,8 @@ export class MeshNamespaces implements Namespaces {
   }
 
   async #changeQuota(name: string, change: z.output<typeof quotaChange>): Promise<void> {
-    const changed = Object.entries(change).filter(([, value]) => value !== undefined)
-    if (changed.length === 0) return
-    const limits = Object.fromEntries(changed.map(([key, value]) => [key, value ?? undefined]))
-    await this.#parts.users.setQuota(name, { ...quotaOf(this.#parts.entries, name), ...limits })
+    if (Object.values(change).every((limit) => limit === undefined)) return
+    await this.#parts.users.setQuota(name, changedQuota(quotaOf(this.#parts.entries, name), change))
   }
 
   async #put(name: string, value: string): Promise<void> {

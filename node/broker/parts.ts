@@ -11,12 +11,14 @@ import type { QueueRegistry } from '../registry/queues.ts'
 import type { Routing } from '../routing/routing.ts'
 import type { Subjects } from '../subject/subjects.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { Quota, TopicName } from '../types.ts'
+import type { TopicName } from '../types.ts'
 import { namespaceOf, storedNameOf } from '../wire/namespace.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoints } from './endpoints.ts'
 import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Right, User } from './permissions.ts'
+import { includes, type Tenancy } from './tenancy.ts'
+import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
 export interface BrokerParts {
@@ -36,7 +38,8 @@ export interface BrokerParts {
   readonly users: MeshUsers
   readonly queueRegistry: QueueRegistry
   readonly events: Pick<PeerEvents, 'watch' | 'report'>
-  quota(namespace: string): Quota
+  readonly tenancy: Tenancy
+  readonly usage: Usage
   latestStartAt(): number
 }
 
@@ -44,8 +47,11 @@ export interface BrokerParts {
 export class Guard {
   readonly user: User
   readonly namespace: string
+  readonly #usage: Usage | undefined
 
-  constructor(user: User, namespace: string) {
+  /** Without `usage`, the quota of storage does not apply. */
+  constructor(user: User, namespace: string, usage?: Usage) {
+    this.#usage = usage
     this.user = user
     this.namespace = namespace
   }
@@ -64,19 +70,24 @@ export class Guard {
     if (!this.may(right, name)) throw this.refusal('forbidden', kind, name)
   }
 
+  /** Call this before storing a client's message. */
+  requireStorage(): void {
+    this.#usage?.requireStorage(this.namespace)
+  }
+
   refusal(refusal: Refusal, kind: Subject['kind'], name: string): BrokerError {
     return new BrokerError(refusal, { kind, namespace: this.namespace, name })
   }
 }
 
 /**
- * Throws `BrokerError` if the namespace has reached its quota of queues. `making` lists the queues that are being
- * created and are not in the catalog yet. They count towards the quota too.
+ * Throws `BrokerError` if the namespace or its tenant has reached its quota of queues. `making` lists the queues that
+ * are being created and are not in the catalog yet. They count towards the quota too.
  */
 export function requireQueueQuota(parts: BrokerParts, guard: Guard, name: string, making: Iterable<string> = []): void {
-  const { maxQueues } = parts.quota(guard.namespace)
-  if (maxQueues === undefined) return
-  const names = new Set([...parts.queues.rules.catalog.declared(), ...parts.temporary.names(), ...making])
-  const count = [...names].filter((stored) => namespaceOf(stored) === guard.namespace).length
-  if (count >= maxQueues) throw guard.refusal('quota', 'queue', name)
+  for (const allowance of parts.tenancy.allowances(guard.namespace, 'maxQueues')) {
+    const names = new Set([...parts.queues.rules.catalog.declared(), ...parts.temporary.names(), ...making])
+    const count = [...names].filter((stored) => includes(allowance, namespaceOf(stored))).length
+    if (count >= allowance.max) throw guard.refusal('quota', 'queue', name)
+  }
 }

@@ -8,9 +8,22 @@ import { entryNameOf, namesIn } from './user-entries.ts'
 export const quotaEntries = 'quota/'
 
 const most = z.int().min(0).optional().describe('takes a whole number from 0')
-export const quotaOptions = z.strictObject({ maxQueues: most, maxConnections: most })
+export const quotaOptions = z.strictObject({
+  maxQueues: most,
+  maxConnections: most,
+  maxStorageBytes: most,
+  maxBytesPerSecond: z.int().min(1).optional().describe('takes a whole number from 1'),
+})
+const changed = (min: number) =>
+  z.int().min(min).nullish().describe(`takes a whole number from ${min}, or null for no limit`)
+export const quotaChange = z.strictObject({
+  maxQueues: changed(0),
+  maxConnections: changed(0),
+  maxStorageBytes: changed(0),
+  maxBytesPerSecond: changed(1),
+})
 /** Unlike `quotaOptions`, this schema tolerates unknown fields, because later versions may add limits. */
-const storedQuota = z.object(quotaOptions.shape)
+export const storedQuota = z.object(quotaOptions.shape)
 
 export const quotaKind: EntryKind = {
   prefix: quotaEntries,
@@ -25,6 +38,13 @@ export const quotaKind: EntryKind = {
 export function quotaOf(registry: Registry, namespace: string): Quota {
   const value = registry.get(entryNameOf(quotaEntries, namespace))?.value
   return (value && parseValue(storedQuota, value)) || {}
+}
+
+/** Applies a change, in which `null` removes a limit. */
+export function changedQuota(quota: Quota, change: z.output<typeof quotaChange>): Quota {
+  const given = Object.entries(change).filter(([, limit]) => limit !== undefined)
+  const all = Object.entries({ ...quota, ...Object.fromEntries(given) })
+  return Object.fromEntries(all.filter(([, limit]) => limit !== null))
 }
 
 export function quotasIn(registry: Registry): Record<string, Quota> {

@@ -11,6 +11,7 @@ import { NamePattern } from '../wire/name-pattern.ts'
 import { type Account, Accounts } from './accounts.ts'
 import { type PasswordHash, PasswordHasher, type ScramHash, type ScramKeys } from './passwords.ts'
 import { quotaEntries, quotaOptions, quotasIn } from './quotas.ts'
+import { type TenantRecord, tenantEntries } from './tenancy.ts'
 import {
   administratorEntries,
   entryNameOf,
@@ -78,6 +79,10 @@ export class MeshUsers implements Users {
     const entries = [this.#put(entryNameOf(userEntries, name), undefined, account.since)]
     // Also clear the password entry, so that no peer keeps the hash or the plain password.
     if (account.password !== undefined) entries.push(this.#put(entryNameOf(passwordEntries, name), undefined, 0))
+    // A later user with the same name must not inherit the tenants.
+    for (const [tenant, { administrators, quota }] of [...this.accounts.tenancy.records])
+      if (administrators.includes(name))
+        entries.push(this.putTenant(tenant, { administrators: administrators.filter((each) => each !== name), quota }))
     await Promise.all(entries)
   }
 
@@ -120,6 +125,11 @@ export class MeshUsers implements Users {
     await this.#ready()
     const hasLimits = Object.values(checked).some((limit) => limit !== undefined)
     await this.#put(entryNameOf(quotaEntries, namespace), hasLimits ? checked : undefined, 0)
+  }
+
+  /** Replaces the record of a tenant, or deletes it. `MeshTenants` validates the record. */
+  putTenant(name: string, record: TenantRecord | undefined): Promise<void> {
+    return this.#put(entryNameOf(tenantEntries, name), record, 0)
   }
 
   /** Derives the SCRAM keys for a password that is not stored in the registry. */

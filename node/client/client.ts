@@ -48,6 +48,7 @@ import type {
   Shortfall,
   Subjects,
   SubjectsOptions,
+  Tenants,
   Topic,
   TopicOptions,
   TopicStatus,
@@ -70,6 +71,7 @@ import { RemoteQueue } from './queue.ts'
 import { RemoteSender } from './sender.ts'
 import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
+import { remoteTenants } from './tenants.ts'
 import { publishing, RemoteTopic } from './topic.ts'
 import { remoteUsers } from './users.ts'
 
@@ -116,6 +118,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   readonly users: Users = remoteUsers(this)
   readonly schedules: Schedules = remoteSchedules(this)
   readonly namespaces: Namespaces = remoteNamespaces(this)
+  readonly tenants: Tenants = remoteTenants(this)
   readonly producerParts = remoteProducerParts(this)
   readonly #work = new Map<Promise<unknown>, (() => void) | undefined>()
   readonly #open = new Set<OpenResource>()

@@ -4,7 +4,7 @@
  * address, every client must log in as a user.
  */
 
-import { X509Certificate } from 'node:crypto'
+import { type KeyObject, X509Certificate } from 'node:crypto'
 import type { AddressInfo, Server } from 'node:net'
 import { createSecureContext, type Server as SecureServer } from 'node:tls'
 import type { User } from '../broker/permissions.ts'
@@ -12,6 +12,7 @@ import { GrapevineError } from '../errors.ts'
 import type { Broker } from './contract.ts'
 import { isLoopback, type ListenAddress, parseHostPort } from './http/guard.ts'
 import { Logins } from './kit/login.ts'
+import { tokenKeyOf } from './kit/token.ts'
 import { passwordsOf, type Users } from './users.ts'
 import { WatchedFiles } from './watched-files.ts'
 
@@ -34,6 +35,11 @@ export interface AccessOptions {
   listen: string
   users?: Users | undefined
   tls?: TlsFiles | undefined
+  /**
+   * For protocols with a login by token: the key that verifies JSON Web Tokens, as the path of a file or as bytes. The
+   * key is a public key (PEM or DER) or a shared secret.
+   */
+  tokenKey?: string | Uint8Array | undefined
 }
 
 interface Parts {
@@ -41,6 +47,7 @@ interface Parts {
   where: ListenAddress
   passwords: Awaited<ReturnType<typeof passwordsOf>> | undefined
   certificate: WatchedFiles<Certificate> | undefined
+  tokenKey: KeyObject | undefined
   broker: Broker
 }
 
@@ -57,7 +64,8 @@ export class Access {
    * Loads the users and the certificate. `protocol` is the protocol's name for error messages. Throws `InvalidOption`
    * if an option or a file is invalid.
    */
-  static async open(protocol: string, { listen, users, tls }: AccessOptions, broker: Broker): Promise<Access> {
+  static async open(protocol: string, options: AccessOptions, broker: Broker): Promise<Access> {
+    const { listen, users, tls, tokenKey } = options
     const where = parseHostPort(listen, 'listen')
     if (users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
       const sentence = `${protocol} cannot listen on ${listen} without users, because anybody on the network could use it: add users (--users FILE, or \`grapevine user create\`), or listen on 127.0.0.1`
@@ -66,6 +74,7 @@ export class Access {
     return new Access({
       protocol,
       where,
+      tokenKey: tokenKey === undefined ? undefined : await tokenKeyOf(tokenKey),
       passwords: users === undefined ? undefined : await passwordsOf(users),
       certificate: tls && (await certificateOf(tls)),
       broker,

@@ -24,7 +24,7 @@ import type { LogMessage, RegisterRequest } from './message.ts'
 import type { Opening } from './opening.ts'
 import { isLater, type Position } from './position.ts'
 import type { Register } from './registers.ts'
-import { type LogRule, removalBy } from './removal.ts'
+import { bytesFrom, type LogRule, removalBy } from './removal.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
 import { RecordSources } from './sources.ts'
 import type { BaseFiles } from './stored-base.ts'
@@ -213,6 +213,11 @@ export class Partition {
   /** The first offset that can be read. */
   get start(): number {
     return this.#stored.contents.start
+  }
+
+  /** The size on disk of the records that can be read. */
+  get bytes(): number {
+    return this.#bases.bytes + bytesFrom(this.#stored, this.#options.log, this.start)
   }
 
   get isLeading(): boolean {

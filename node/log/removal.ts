@@ -49,6 +49,17 @@ export function removalBy(
   return { start, keylessStart, compacted, isJson: rule.compact === 'json' }
 }
 
+/** Returns the size on disk of the committed batch that contains the log offset `from`, and of all later batches. */
+export function bytesFrom(
+  { chain }: StoredChain,
+  log: Pick<PartitionLog, 'offsetOf' | 'bytesFrom'>,
+  from: number,
+): number {
+  const place = chain.find(Math.max(from, chain.endOf(chain.base)))
+  const at = place && log.offsetOf(place.feed, place.position.seq)
+  return at === undefined ? 0 : log.bytesFrom(at)
+}
+
 /** Returns the first offset that the retention limits keep. */
 function startBy(
   stored: StoredChain,

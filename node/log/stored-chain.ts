@@ -31,6 +31,7 @@ export type PartitionLog = Pick<
   | 'append'
   | 'onChange'
   | 'bytes'
+  | 'bytesFrom'
   | 'startOffset'
   | 'endOffset'
   | 'offsetOf'

@@ -299,6 +299,14 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return regions.find(({ nextOffset }) => nextOffset === offset)?.offset ?? offset
   }
 
+  bytesFrom(offset: number): number {
+    const { rows, segments } = this.#logIndex
+    const row = rows.find(offset)
+    if (row >= rows.end) return 0
+    const { segment: first, position } = rows.get(row)
+    return segments.reduce((sum, { id, bytes }) => (id >= first ? sum + bytes : sum), -position)
+  }
+
   get isWhole(): boolean {
     return this.#repairs.isWhole
   }

@@ -133,6 +133,8 @@ export interface TopicLog {
   at(offset: number): Promise<StoredBatch | Damage | undefined>
   /** Returns the first offset that may hold records with a timestamp of `time` (ms) or later. */
   offsetAt(time: number): number
+  /** Returns the size on disk of the batch at `offset` and of all later batches. */
+  bytesFrom(offset: number): number
   /** Whether no batch is known to be missing or damaged. */
   readonly isWhole: boolean
   /** Returns up to `limits.holesMax` runs of missing batches, in ascending order within each feed. */

@@ -9,6 +9,7 @@ import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
 import type { FriendStatus, MeshPeer, PeerEvent, PeerStatus, RecordSight, TopicStatus } from './status.ts'
 import type { Subjects, SubjectsOptions } from './subject.ts'
+import type { Tenants } from './tenant.ts'
 import type { RequestOptions, Topic, TopicOptions } from './topic.ts'
 import type { Producer, ProducerOptions, TransactionSummary } from './transaction.ts'
 import type { Users } from './users.ts'
@@ -211,6 +212,8 @@ export interface Peer extends AsyncDisposable {
   readonly schedules: Schedules
   /** Lists, creates, configures and deletes namespaces. */
   readonly namespaces: Namespaces
+  /** Lists, creates, configures and deletes tenants, which are groups of namespaces. */
+  readonly tenants: Tenants
   /** Manages the users that AMQP and SQS clients log in as, and the permissions of those users. */
   readonly users: Users
   /** Lists everything that is under-replicated, which means that it has too few running replicas or voters. */

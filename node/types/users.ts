@@ -66,9 +66,13 @@ export interface Users {
   setQuota(namespace: string, quota: Quota): Promise<void>
 }
 
-/** Limits on the queues and connections that AMQP and SQS clients can have in one namespace. */
+/** Limits on the clients of a namespace or a tenant. They do not apply to a peer's own API. */
 export interface Quota {
   maxQueues?: number | undefined
-  /** The maximum number of AMQP connections, counted across all peers. */
+  /** The maximum number of connections, counted across all peers. */
   maxConnections?: number | undefined
+  /** New messages are refused while any one peer stores this many bytes for the namespace or tenant. */
+  maxStorageBytes?: number | undefined
+  /** How many bytes the clients may send to each peer per second. The peer slows down clients that send more. */
+  maxBytesPerSecond?: number | undefined
 }

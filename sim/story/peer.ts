@@ -342,6 +342,14 @@ export class SimulatedPeer implements Peer {
     delete: (...given) => this.#ask((peer) => peer.namespaces.delete(...given)),
   }
 
+  readonly tenants: Peer['tenants'] = {
+    list: () => this.#ask((peer) => peer.tenants.list()),
+    get: (name) => this.#ask((peer) => peer.tenants.get(name)),
+    create: (...given) => this.#ask((peer) => peer.tenants.create(...given)),
+    configure: (...given) => this.#ask((peer) => peer.tenants.configure(...given)),
+    delete: (...given) => this.#ask((peer) => peer.tenants.delete(...given)),
+  }
+
   namespace(name: string): ReturnType<Peer['namespace']> {
     return new NamespaceView(this, name)
   }

@@ -71,6 +71,7 @@ function refusalOf({ refusal, subject: { kind, name, namespace } }: BrokerError)
     case 'internal-exchange':
       return new AmqpError('ACCESS_REFUSED', `cannot publish to internal ${what}`)
     case 'quota':
+      if (kind === 'storage') return new AmqpError('PRECONDITION_FAILED', `the storage quota of '${name}' is reached`)
       return kind === 'namespace'
         ? new AmqpError('NOT_ALLOWED', `access to vhost '${namespace}' refused: connection limit is reached`)
         : new AmqpError('PRECONDITION_FAILED', `cannot declare ${what}: queue limit is reached`)

@@ -4,7 +4,14 @@ import type { Peer } from '../../types.ts'
 import { type Route, route } from './route.ts'
 
 const named = z.strictObject({ name: z.string() })
-const limit = z.number().optional()
+const limitsOf = <T>(limit: T) => ({
+  maxQueues: limit,
+  maxConnections: limit,
+  maxStorageBytes: limit,
+  maxBytesPerSecond: limit,
+})
+export const quotaLimits = limitsOf(z.number().optional())
+export const changedLimits = limitsOf(z.number().nullish())
 
 export function namespaceRoutes(peer: Peer): Route[] {
   return [
@@ -28,7 +35,7 @@ export function namespaceRoutes(peer: Peer): Route[] {
       path: '/v1/namespace/create',
       summary: 'Creates a namespace unless it exists, and sets the given limits.',
       answers: 'NamespaceSummary',
-      body: named.extend({ maxQueues: limit, maxConnections: limit }),
+      body: named.extend(quotaLimits),
       handle: ({ body: { name, ...quota } }) => peer.namespaces.create(name, quota),
     }),
     route({
@@ -36,7 +43,7 @@ export function namespaceRoutes(peer: Peer): Route[] {
       path: '/v1/namespace/configure',
       summary: 'Changes the given limits of a namespace. `null` removes a limit.',
       answers: 'NamespaceSummary',
-      body: named.extend({ maxQueues: limit.nullable(), maxConnections: limit.nullable() }),
+      body: named.extend(changedLimits),
       handle: ({ body: { name, ...change } }) => peer.namespaces.configure(name, change),
     }),
     route({

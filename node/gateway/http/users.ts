@@ -1,8 +1,9 @@
 /** The routes that manage users, permissions and quotas. */
 import { z } from 'zod'
 import type { Peer } from '../../types.ts'
-import { namespaceRoutes } from './namespaces.ts'
+import { namespaceRoutes, quotaLimits } from './namespaces.ts'
 import { type Route, route } from './route.ts'
+import { tenantRoutes } from './tenants.ts'
 
 const named = z.strictObject({ name: z.string() })
 const flag = z.boolean().optional()
@@ -69,13 +70,10 @@ export function userRoutes(peer: Peer): Route[] {
     change(
       'set-quota',
       'Replaces the limits of a namespace.',
-      z.strictObject({
-        namespace: z.string(),
-        maxQueues: z.number().optional(),
-        maxConnections: z.number().optional(),
-      }),
+      z.strictObject({ namespace: z.string(), ...quotaLimits }),
       ({ namespace, ...quota }) => peer.users.setQuota(namespace, quota),
     ),
     ...namespaceRoutes(peer),
+    ...tenantRoutes(peer),
   ]
 }

@@ -182,6 +182,7 @@ function ofBroker({ refusal, subject: { kind } }: BrokerError): CodeName {
   const isForbidden = refusal === 'forbidden'
   if (kind === 'group') return isForbidden ? 'GROUP_AUTHORIZATION_FAILED' : 'INVALID_GROUP_ID'
   if (kind === 'transaction') return isForbidden ? 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED' : 'INVALID_REQUEST'
+  if (kind === 'storage') return 'POLICY_VIOLATION'
   if (kind === 'namespace') return 'CLUSTER_AUTHORIZATION_FAILED'
   if (isForbidden) return 'TOPIC_AUTHORIZATION_FAILED'
   return refusal === 'not-found' ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'INVALID_TOPIC_EXCEPTION'

@@ -3,6 +3,7 @@
  * is short, and closing. Each protocol supplies a `Conversation`, which reads and writes its frames.
  */
 import type { ConnectionInfo, OpenConnection } from '../../broker/connections.ts'
+import { BrokerError } from '../../broker/errors.ts'
 import { limits } from '../../limits.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
@@ -10,6 +11,7 @@ import { Budget, type PeerBudget } from './budget.ts'
 import type { Login } from './login.ts'
 import { Outbox } from './outbox.ts'
 import type { ByteStream, StreamEnds } from './stream.ts'
+import { Throttle } from './throttle.ts'
 
 export interface Conversation {
   onData(chunk: Buffer): void
@@ -25,6 +27,7 @@ export interface Conversation {
   onClosed(): void
   /** Called every few seconds, to renew the visibility timeouts of unsettled messages. */
   renew(now: number): void
+  /** If the client can use several namespaces, `namespace` is empty, and the conversation calls `enter` and `charge`. */
   describe(): ConversationStatus
 }
 
@@ -43,7 +46,7 @@ export interface ConnectionParts {
   memory: PeerBudget
   served: ServedConnection
   disk: { readonly isFull: boolean }
-  broker: Pick<Broker, 'report' | 'connections'>
+  broker: Pick<Broker, 'report' | 'connections' | 'usage' | 'checkConnectionQuota'>
   onClosed(): void
 }
 
@@ -57,6 +60,12 @@ export class ClientConnection implements OpenConnection {
   readonly budget: Budget
   readonly outbox: Outbox
   readonly conversation: Conversation
+  readonly namespaces = new Set<string>()
+  /** The checks of the connection quota that `enter` has begun and that have not failed. */
+  readonly #entering = new Map<string, Promise<void> | undefined>()
+  readonly #throttle: Throttle
+  /** Empty before the login, and if the client can use several namespaces. */
+  #soleNamespace = ''
   #login: Login | undefined
   #timer: Timer
   #lastActivityAt: number
@@ -80,11 +89,13 @@ export class ClientConnection implements OpenConnection {
       onEvicted: () => this.#onEvicted(),
     })
     this.outbox = new Outbox({ stream, clock, budget: this.budget, onRoom: () => this.conversation.onRoom() })
+    this.#throttle = new Throttle(parts.broker.usage, clock, () => this.#updatePaused())
     this.#timer = clock.after(limits.clientLoginMs, () => stream.destroy())
     this.conversation = converse(this)
     stream.start({
       onData: (chunk) => {
         this.#lastActivityAt = clock.now()
+        if (this.#soleNamespace !== '') this.#throttle.collect(this.#soleNamespace, chunk.length)
         this.conversation.onData(chunk)
       },
       onSent: () => {
@@ -100,7 +111,9 @@ export class ClientConnection implements OpenConnection {
     const { certifiedName: _, ...ends } = this.ends
     const state = this.#isBlocked ? 'blocked' : this.#isPaused ? 'flow' : 'running'
     const user = this.#login?.user.name.slice(0, limits.userNameCharsMax) ?? ''
-    return { ...this.conversation.describe(), ...ends, name: this.name, user, state, since: this.#since }
+    const status = this.conversation.describe()
+    const namespace = status.namespace || (this.namespaces.values().next().value ?? '')
+    return { ...status, namespace, ...ends, name: this.name, user, state, since: this.#since }
   }
 
   /**
@@ -112,10 +125,36 @@ export class ClientConnection implements OpenConnection {
   open(login: Login, heartbeat?: Heartbeat): void {
     if (this.#isEnding) return
     this.#login = login
+    this.#soleNamespace = this.conversation.describe().namespace
+    if (this.#soleNamespace !== '') this.namespaces.add(this.#soleNamespace)
     this.#parts.broker.connections.open.add(this)
     this.#timer.cancel()
     if (heartbeat !== undefined) this.#timer = this.clock.every(heartbeat.ms / 2, () => this.#onHeartbeat(heartbeat))
     this.checkLogin()
+  }
+
+  /**
+   * Adds a namespace to a connection that can use several. Call this after checking the user's permissions. Rejects
+   * with `BrokerError` if the namespace or its tenant has reached its quota of connections.
+   */
+  async enter(namespace: string): Promise<void> {
+    if (!this.#entering.has(namespace)) {
+      if (this.namespaces.size >= limits.connectionNamespacesMax)
+        throw new BrokerError('quota', { kind: 'namespace', namespace, name: namespace })
+      this.namespaces.add(namespace)
+      const checking = this.#parts.broker.checkConnectionQuota(namespace)?.catch((error) => {
+        this.namespaces.delete(namespace)
+        this.#entering.delete(namespace)
+        throw error
+      })
+      this.#entering.set(namespace, checking)
+    }
+    await this.#entering.get(namespace)
+  }
+
+  /** Counts received bytes towards the rate of a namespace. Only a connection with several namespaces needs this. */
+  charge(namespace: string, bytes: number): void {
+    this.#throttle.charge(namespace, bytes)
   }
 
   /** Cancels the login deadline of a client that needs no login. */
@@ -123,13 +162,21 @@ export class ClientConnection implements OpenConnection {
     if (this.#login === undefined && !this.#isEnding) this.#timer.cancel()
   }
 
-  /** Closes the connection if its user was deleted, or no longer has access to the namespace. */
+  /** Closes the connection if its token has expired, or its user was deleted or has lost one of its namespaces. */
   checkLogin(): void {
     if (this.#login === undefined || this.#isEnding) return
     const { user } = this.#login
     if (!this.#login.isValid()) this.force(`user '${user.name}' is deleted`)
-    else if (!user.mayEnter(this.conversation.describe().namespace))
+    else if (this.clock.now() >= (this.#login.expiresAt ?? Number.POSITIVE_INFINITY))
+      this.force('the token has expired')
+    else if (![...this.namespaces].every((namespace) => user.mayEnter(namespace)))
       this.force(`user '${user.name}' has no permissions in this namespace`)
+  }
+
+  /** Call this every `limits.clientRenewMs`. */
+  renew(now: number): void {
+    if (this.#login?.expiresAt !== undefined) this.checkLogin()
+    this.conversation.renew(now)
   }
 
   /**
@@ -181,7 +228,7 @@ export class ClientConnection implements OpenConnection {
   }
 
   #updatePaused(): void {
-    const isPaused = this.#isBlocked || this.budget.mustPause(this.#isPaused)
+    const isPaused = this.#isBlocked || this.#throttle.mustPause || this.budget.mustPause(this.#isPaused)
     if (isPaused === this.#isPaused) return
     this.#isPaused = isPaused
     this.#lastActivityAt = this.clock.now()
@@ -218,6 +265,7 @@ export class ClientConnection implements OpenConnection {
     this.#isEnding = true
     this.#timer.cancel()
     this.#parts.broker.connections.open.delete(this)
+    this.#throttle.release()
     this.outbox.discard()
     this.budget.close()
     this.served.close()

@@ -46,7 +46,7 @@ export class Listener {
     this.#memory = PeerBudget.of(broker)
     this.#served = new Served(broker, protocol)
     this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
-    this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.conversation.renew(clock.now())))
+    this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.renew(clock.now())))
     access.logins.onChange(() => this.#each((each) => each.checkLogin()))
   }
 

@@ -3,6 +3,7 @@
  * precedence over the users that are stored in the cluster. If there are no users at all, a gateway that listens on
  * loopback accepts any client.
  */
+import type { KeyObject } from 'node:crypto'
 import type { Account, Accounts } from '../../broker/accounts.ts'
 import type { ScramHash, ScramKeys } from '../../broker/passwords.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
@@ -10,6 +11,7 @@ import { limits } from '../../limits.ts'
 import type { Broker } from '../contract.ts'
 import { isEqualInConstantTime, isLoopback } from '../http/guard.ts'
 import type { Passwords } from '../users.ts'
+import { verifyToken } from './token.ts'
 
 export interface Login {
   readonly user: User
@@ -17,6 +19,8 @@ export interface Login {
   readonly isAdministrator: boolean
   /** Returns false once the user has been deleted. */
   isValid(): boolean
+  /** When the token of the login expires, in ms since the epoch. */
+  readonly expiresAt?: number
 }
 
 export interface Credentials {
@@ -37,6 +41,8 @@ export interface LoginsParts {
   isOnLoopback: boolean
   /** The users from `--users`, who have all permissions. */
   passwords: { readonly value: Passwords } | undefined
+  /** The key that verifies JSON Web Tokens. */
+  tokenKey?: KeyObject | undefined
   broker: Pick<Broker, 'users' | 'clock' | 'report'>
 }
 
@@ -57,8 +63,8 @@ export class Logins {
 
   /** Whether anybody may log in, with any credentials. */
   get isOpen(): boolean {
-    const { isOnLoopback, passwords } = this.#parts
-    return isOnLoopback && passwords === undefined && !this.#accounts.areUsed
+    const { isOnLoopback, passwords, tokenKey } = this.#parts
+    return isOnLoopback && passwords === undefined && tokenKey === undefined && !this.#accounts.areUsed
   }
 
   /** Authenticates the client at `address`. If the login fails, reports the failure and resolves with undefined. */
@@ -69,6 +75,30 @@ export class Logins {
     if (typeof outcome !== 'string') return outcome
     this.reportRefusal(name, address, outcome)
     return undefined
+  }
+
+  /** Like `logIn`, for a token. That is either a JSON Web Token whose claim `sub` names the user, or `NAME:PASSWORD`. */
+  async logInWithToken(token: string, address: string): Promise<Login | undefined> {
+    const refuse = (reason: string) => void this.reportRefusal('', address, reason)
+    const { tokenKey, broker } = this.#parts
+    // A peer that has just started must first learn whether the cluster has users.
+    await this.#accounts.ready()
+    if (token.length > limits.tokenCharsMax) return refuse('the token is too long')
+    const [, name = '', password] = /^([^:]*):(.*)$/s.exec(token) ?? []
+    if (this.isOpen || password !== undefined) return this.logIn({ name, password }, address)
+    if (token === '') return refuse('the client sent no credentials')
+    if (tokenKey === undefined) return refuse('the token is not NAME:PASSWORD, and the peer has no --token-key')
+    const verified = verifyToken(token, tokenKey, broker.clock.now())
+    if (typeof verified === 'string') return refuse(verified)
+    const login = await this.logIn({ name: verified.subject, password: undefined }, address)
+    return login && { ...login, expiresAt: verified.expiresAt }
+  }
+
+  /** Like `logIn`, for the `Authorization` header of an HTTP request, with the scheme `Basic` or `Bearer`. */
+  logInWithHeader(authorization: string | undefined, address: string): Promise<Login | undefined> {
+    const [, scheme = '', value = ''] = /^(Basic|Bearer) +(.*)$/i.exec(authorization ?? '') ?? []
+    const isBasic = scheme.toLowerCase() === 'basic'
+    return this.logInWithToken(isBasic ? Buffer.from(value, 'base64').toString() : value, address)
   }
 
   /**

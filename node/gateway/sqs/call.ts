@@ -7,6 +7,8 @@ import type { MoveTasks } from './tasks.ts'
 
 export interface Call extends Caller {
   input: Input
+  /** The size of the request. */
+  bytes: number
   place: Place
   /** The value of the `X-Amzn-Trace-Id` header. */
   trace: string | undefined

@@ -83,6 +83,8 @@ export function noQueue(): SqsError {
  */
 export function sqsErrorOf(error: unknown): SqsError {
   if (error instanceof SqsError) return error
+  if (error instanceof BrokerError && error.subject.kind === 'storage')
+    return new SqsError('OverLimit', 'The account has reached its quota of storage.', error)
   if (error instanceof BrokerError && error.refusal === 'quota')
     return new SqsError('OverLimit', 'The account has reached its quota of queues.', error)
   if (!isError(error))

@@ -3,10 +3,12 @@
  * the dead-letter queue. The other attributes and the tags are stored in the registry, where all peers can read them. A
  * queue that was not created through SQS has the default attributes.
  */
+
 import { z } from 'zod'
 import type { Rules } from '../../broker/queue-catalog.ts'
 import { isError } from '../../errors.ts'
 import type { Peer, QueueOptions, TopicName } from '../../types.ts'
+import { namespaceOf } from '../../wire/namespace.ts'
 import { isOwn, isTopicName } from '../../wire/topic.ts'
 import { type Broker, type Clock, type PolledQueue, polledQueueOf, type QueueRegistry } from '../contract.ts'
 import type { Attempt } from './attempt.ts'
@@ -182,6 +184,14 @@ export class Queues {
   async delete(queue: SqsQueue): Promise<void> {
     this.#handles.delete(queue.name)
     await queue.core.delete()
+  }
+
+  /** Applies the quotas to a request that sends messages: waits for the rate, or rejects with `BrokerError`. */
+  async admit({ name }: SqsQueue, bytes: number): Promise<void> {
+    const { usage } = this.#broker
+    usage.requireStorage(namespaceOf(name))
+    const waitMs = usage.charge(namespaceOf(name), bytes)
+    if (waitMs >= 1) await new Promise<void>((resolve) => this.clock.after(Math.min(waitMs, 2 ** 31 - 1), resolve))
   }
 
   /** Drops the cached data of deleted queues, whichever peer or protocol deleted them. Call this every few seconds. */

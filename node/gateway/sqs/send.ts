@@ -32,11 +32,13 @@ interface Outgoing {
 
 export async function sendMessage(call: Call): Promise<object> {
   const queue = await queueOf(call)
+  await call.queues.admit(queue, call.bytes)
   return send(call, queue, outgoingIn(call.input))
 }
 
 export async function sendMessageBatch(call: Call): Promise<object> {
   const queue = await queueOf(call)
+  await call.queues.admit(queue, call.bytes)
   const entries = entriesIn(call.input)
   if (queue.isFifo) checkIds(queue, entries)
   const messages = entries.map((entry) => {

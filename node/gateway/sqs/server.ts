@@ -160,6 +160,7 @@ async function answer(
   try {
     const result = await act({
       input,
+      bytes: body.length + url.length,
       action,
       user,
       get place() {

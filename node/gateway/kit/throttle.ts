@@ -1,0 +1,49 @@
+/** Holds one connection to the rates of its namespaces and tenants, by telling it when to stop reading. */
+import type { Usage } from '../../broker/usage.ts'
+import { limits } from '../../limits.ts'
+import type { Clock, Timer } from '../contract.ts'
+
+export class Throttle {
+  readonly #usage: Pick<Usage, 'charge'>
+  readonly #clock: Clock
+  readonly #onChange: () => void
+  #timer: Timer | undefined
+  #endsAt = 0
+  #uncharged = 0
+
+  constructor(usage: Pick<Usage, 'charge'>, clock: Clock, onChange: () => void) {
+    this.#usage = usage
+    this.#clock = clock
+    this.#onChange = onChange
+  }
+
+  get mustPause(): boolean {
+    return this.#timer !== undefined
+  }
+
+  /** Like `charge`, for a connection with one namespace. Collects small amounts, such as heartbeats. */
+  collect(namespace: string, bytes: number): void {
+    this.#uncharged += bytes
+    if (this.#uncharged < limits.quotaStepBytes) return
+    this.charge(namespace, this.#uncharged)
+    this.#uncharged = 0
+  }
+
+  charge(namespace: string, bytes: number): void {
+    const waitMs = Math.min(this.#usage.charge(namespace, bytes), 2 ** 31 - 1)
+    if (waitMs < 1) return
+    const endsAt = this.#clock.now() + waitMs
+    if (this.#timer !== undefined && endsAt <= this.#endsAt) return
+    this.#endsAt = endsAt
+    this.#timer?.cancel()
+    this.#timer = this.#clock.after(waitMs, () => this.release())
+    this.#onChange()
+  }
+
+  release(): void {
+    if (this.#timer === undefined) return
+    this.#timer.cancel()
+    this.#timer = undefined
+    this.#onChange()
+  }
+}

@@ -1,0 +1,18 @@
+import { KiB, second } from './units.ts'
+
+export const tenantLimits = {
+  /** A tenant's name is part of the stored name of each of its topics, which has at most 249 characters. */
+  tenantNameCharsMax: 100,
+  /** The administrators of one tenant, who are stored in one registry entry. */
+  tenantAdministratorsMax: 200,
+  /** The namespaces that one connection can use. A further namespace is refused. */
+  connectionNamespacesMax: 10_000,
+  /** After a quiet period, clients may send at once as much as their rate allows in this time (guess). */
+  quotaBurstMs: 1 * second,
+  /** A connection is charged in steps of this size, so that a heartbeat alone does not pause the connection. */
+  quotaStepBytes: 1 * KiB,
+  /** How often a peer measures the storage of a namespace or tenant that has a quota and receives messages. */
+  quotaMeasureMs: 1 * second,
+  /** The size of a token in a login. A larger token is refused unread. */
+  tokenCharsMax: 16 * KiB,
+} as const
