@@ -124,6 +124,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   'log bind': ['grapevine log bind accounts --queue audit --from earliest'],
   'log unbind': ['grapevine log unbind accounts --queue audit'],
+  'log terminate': ['grapevine log terminate orders --yes'],
   'log trim': [
     'grapevine log trim accounts --before 1000',
     'grapevine log trim events --partition 3 --before 500 --yes',

@@ -106,6 +106,10 @@ export interface ErrorData {
    * `appendedTo` lists the other partitions in which the call succeeded.
    */
   Conflict: { log: string; partition: number; offset: number | null; appendedTo?: readonly number[] }
+  /** The log was terminated. The record was not appended. */
+  LogTerminated: { log: string }
+  /** The unacknowledged records of the partition exceed the log's `backlog` setting. The record was not appended. */
+  BacklogFull: { log: string; partition: number }
   /**
    * A majority of a partition's voters is unreachable, or a majority of the council, which approves the names of new
    * logs. `missing` lists the unreachable peers.

@@ -5,8 +5,9 @@ import { addConsumerOptions, execVariables, groupOptions } from '../consume/opti
 import { addKeepingOptions } from '../keeping.ts'
 import { type AppendArguments, append } from '../log/append.ts'
 import { appendWhole } from '../log/append-whole.ts'
+import { addBacklogOptions } from '../log/backlog.ts'
 import { bind, unbind } from '../log/bind.ts'
-import { create, remove, set, trim } from '../log/change.ts'
+import { create, remove, set, terminate, trim } from '../log/change.ts'
 import { consume } from '../log/consume.ts'
 import { dead, redrive, seek } from '../log/group.ts'
 import { read } from '../log/read.ts'
@@ -62,7 +63,7 @@ export const log: Noun = {
     set: {
       description: 'Change the retention of a log on all peers, or add partitions. The value `none` removes a limit.',
       define: (command) =>
-        addKeepingOptions(command.argument('<log>'))
+        addBacklogOptions(addKeepingOptions(command.argument('<log>')))
           .option(
             '--partitions <n>',
             'add partitions until the log has this many. Existing records stay where they are, so a key may then map to a partition that lacks its earlier records',
@@ -90,6 +91,10 @@ export const log: Noun = {
           .option('--partition <n>', 'the partition to trim, which is required if the log has several', count)
           .option('--yes', 'do not ask for confirmation')
           .action(trim),
+    },
+    terminate: {
+      description: 'Make a log refuse all further records, for ever. Its records can still be read.',
+      define: (command) => command.argument('<log>').option('--yes', 'do not ask for confirmation').action(terminate),
     },
     bind: {
       description: 'Send each record of a log to a queue or an exchange, at least once.',

@@ -1,10 +1,11 @@
-/** `grapevine log create`, `set`, `trim` and `delete`. */
+/** `grapevine log create`, `set`, `trim`, `terminate` and `delete`. */
 import { GrapevineError, type LogSettings } from '../../node/index.ts'
 import { mayDelete, mayLose } from '../confirm.ts'
 import { noteCreated, reportDeleted } from '../existing.ts'
 import { changeOf, type KeepingOptions, keepingRows } from '../keeping.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
+import { type BacklogOptions, backlogChangeOf, backlogRows } from './backlog.ts'
 import { removeGroup } from './group.ts'
 
 export async function create(name: string, options: PlaceOptions & Partial<LogSettings>): Promise<void> {
@@ -27,19 +28,32 @@ export async function create(name: string, options: PlaceOptions & Partial<LogSe
 
 export async function set(
   name: string,
-  options: PlaceOptions & KeepingOptions & { partitions?: number },
+  options: PlaceOptions & KeepingOptions & BacklogOptions & { partitions?: number },
 ): Promise<void> {
   const { partitions } = options
   const settings = await withPeer(options, async ({ peer }) => {
     const log = peer.log(name)
     // Partitions cannot be removed again, so add them only after the other settings were accepted.
-    const changed = await log.configure(changeOf(options))
+    const changed = await log.configure({ ...changeOf(options), ...backlogChangeOf(options, await log.settings()) })
     if (partitions !== undefined) await log.grow(partitions)
     return changed
   })
   if (options.json) return writeJson({ ...settings, partitions })
   const grown = partitions === undefined ? [] : [['partitions', String(partitions)]]
-  await write(table(['LOG', name], [...grown, ...keepingRows(settings)]))
+  await write(table(['LOG', name], [...grown, ...keepingRows(settings), ...backlogRows(settings)]))
+}
+
+export async function terminate(name: string, options: PlaceOptions & { yes?: boolean }): Promise<void> {
+  await withPeer(options, async ({ peer }, stop) => {
+    const log = peer.log(name)
+    await log.settings()
+    const reasons = [`log ${name} will never accept a record again`]
+    const question = { verb: 'terminate it', object: 'on all peers', declined: 'nothing was changed' }
+    if (!(await mayLose({ reasons, yes: options.yes, stop }, question))) return
+    const { ends } = await log.terminate()
+    if (options.json) await writeJson({ log: name, ends })
+    else note(`terminated log ${name}`)
+  })
 }
 
 interface TrimOptions extends PlaceOptions {

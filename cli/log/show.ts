@@ -5,6 +5,7 @@ import { keepingRows } from '../keeping.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { table, write, writeJson } from '../output.ts'
 import { peerNamer } from '../peer/names.ts'
+import { backlogRows } from './backlog.ts'
 
 export async function list(options: PlaceOptions): Promise<void> {
   const logs = await withPeer(options, ({ peer }) => peer.logs())
@@ -30,6 +31,7 @@ export async function show(name: string, options: PlaceOptions & { group?: strin
       ['key hash', status.keyHash ?? 'crc32'],
       ['key index', status.keyIndex === false ? 'no' : 'yes'],
       ...keepingRows(settings),
+      ...backlogRows(settings),
       ['groups', status.groups.join(', ') || '-'],
       ...(status.bindings ?? []).map(({ to, name, group }) => ['bound to', `${to} ${name}, with group ${group}`]),
     ]

@@ -74,7 +74,10 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
   const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
-  const parts = { ...rooms, clock, random, endpoints, events, users, connections, tenancy, usage, latestStartAt }
+  const namespaces = new MeshNamespaces({ ...rooms, users, tell })
+  const hasNamespace = (name: string) => namespaces.has(name)
+  const administration = { users, connections, tenancy, usage, hasNamespace }
+  const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,
     registry: entries,
@@ -83,7 +86,6 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   })
   onClose(() => scheduler.close())
   const [broker, application] = [new Broker(parts), new Application(parts, scheduler)]
-  const namespaces = new MeshNamespaces({ ...rooms, users, tell })
   return {
     ...rooms,
     mesh,

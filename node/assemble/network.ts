@@ -14,6 +14,7 @@ import { createHost } from '../host/host.ts'
 import { limits } from '../limits.ts'
 import { logBindingKind } from '../log/binding/entries.ts'
 import { growthKind, logKind } from '../log/entries.ts'
+import { logDefaultsKind } from '../log/namespace-defaults.ts'
 import { Calls } from '../members/calls.ts'
 import { MemberEntries, memberKinds } from '../members/entries.ts'
 import { Members } from '../members/members.ts'
@@ -117,6 +118,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       ...routingKinds,
       logKind,
       growthKind,
+      logDefaultsKind,
       logBindingKind,
       endpointKind,
       cancelledScheduleKind,

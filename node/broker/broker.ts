@@ -91,6 +91,11 @@ export class Broker {
     return this.#parts.queues.held()
   }
 
+  /** Whether the namespace was created, or has contents, a quota or a user with permissions. */
+  hasNamespace(name: string): Promise<boolean> {
+    return this.#parts.hasNamespace(name)
+  }
+
   /** Opens a scope for the user. Throws `BrokerError` if the user has no permissions in the namespace. */
   enter(user: User, namespace: string): Scope {
     // Quotas limit only clients. The peer itself must still deliver what it has accepted, such as a will.

@@ -1,5 +1,6 @@
 /** One client's access to the ordered logs of its namespace, for protocols that append and read whole batches. */
 import { limits } from '../limits.ts'
+import type { PartitionSizes } from '../log/backlogs.ts'
 import type { BlockQuery } from '../log/block-reads.ts'
 import type { Blocks } from '../log/blocks.ts'
 import { type PartitionKey, partitionKeyOf } from '../log/coordination/member.ts'
@@ -14,6 +15,7 @@ import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 
 export { BlockRefused } from '../log/appender.ts'
+export type { PartitionSizes } from '../log/backlogs.ts'
 export { partitionKeyOf, placeOf } from '../log/coordination/member.ts'
 export type { CommittedOffset } from '../log/coordination/offsets.ts'
 export { type CoordinatorRefusal, CoordinatorRefused } from '../log/coordination/refusal.ts'
@@ -54,6 +56,16 @@ export class ScopeLogs {
     return entry && new BrokerLog(this.#logs, this.#guard, entry)
   }
 
+  /** The settings for the logs of the namespace that inherit settings. */
+  get defaults(): StoredSettings {
+    return this.#logs.backlogs.defaults.of(this.#guard.namespace)
+  }
+
+  /** Gateways must offer this method only to the administrators of the cluster or the tenant. */
+  setDefaults(settings: StoredSettings): Promise<void> {
+    return this.#logs.backlogs.defaults.set(this.#guard.namespace, settings)
+  }
+
   byId(id: string, right: Wanted): BrokerLog | undefined {
     const name = this.#nameOf(id)
     return name === undefined ? undefined : this.find(name, right)
@@ -79,8 +91,12 @@ export class ScopeLogs {
   /**
    * Creates a log that has no key index and hashes keys as Kafka does. Resolves with undefined if the name is taken.
    */
-  async create(name: string, { settings: stored, ...shape }: NewLog): Promise<BrokerLog | undefined> {
-    this.require(name, 'create')
+  async create(
+    name: string,
+    { settings: stored, ...shape }: NewLog,
+    right: Wanted = 'create',
+  ): Promise<BrokerLog | undefined> {
+    this.require(name, right)
     const settings = { ...shape, keyHash: 'murmur2', keyIndex: false } as const
     const { isNew, ...entry } = await this.#logs.create(this.#storedNameOf(name), {
       settings,
@@ -147,6 +163,12 @@ export class BrokerLog {
     await this.#logs.store(this.#entry, settings)
   }
 
+  /** Resolves with the end offset of each partition. */
+  async terminate(): Promise<number[]> {
+    this.#guard.require('configure', 'log', this.name)
+    return this.#logs.backlogs.terminate(this.#entry)
+  }
+
   async grow(partitions: number): Promise<void> {
     this.#guard.require('configure', 'log', this.name)
     await this.#logs.grow(this.#entry, partitions)
@@ -205,6 +227,10 @@ export class BrokerPartition {
 
   bounds(timeoutMs: number = limits.coordinatorCallMs, isConfirmed = false): ReturnType<Blocks['bounds']> {
     return this.#logs.blocks.bounds(this.#topic, timeoutMs, isConfirmed)
+  }
+
+  sizes(): Promise<PartitionSizes> {
+    return this.#logs.backlogs.sizes(this.#topic)
   }
 
   findByTime(time: number | 'latest'): ReturnType<Blocks['findByTime']> {

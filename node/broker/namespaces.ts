@@ -11,7 +11,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { Subjects } from '../subject/subjects.ts'
 import type { NamespaceSummary, Namespaces, Quota } from '../types.ts'
 import { checkNamespace, checkObject, checkOptions } from '../validate.ts'
-import { defaultNamespace } from '../wire/namespace.ts'
+import { defaultNamespace, namespaceOf } from '../wire/namespace.ts'
 import { type Content, type ContentParts, contentsOf } from './namespace-contents.ts'
 import { changedQuota, quotaChange, quotaOf, quotaOptions } from './quotas.ts'
 import { entryNameOf, namesIn } from './user-entries.ts'
@@ -48,6 +48,13 @@ export class MeshNamespaces implements Namespaces {
     return this.#summaryOf(name, await this.#find(name))
   }
 
+  /** Is cheap for a namespace that was created, or that has a log. */
+  async has(name: string): Promise<boolean> {
+    const { entries, logs } = this.#parts
+    if (name === defaultNamespace || entries.get(entryNameOf(namespaceEntries, name))?.value) return true
+    return logs.entries.all().some((log) => namespaceOf(log.name) === name) || (await this.#all()).has(name)
+  }
+
   async create(name: string, quota: Quota = {}): Promise<NamespaceSummary> {
     checkNamespace(name)
     checkObject('quota', quota)
@@ -78,7 +85,8 @@ export class MeshNamespaces implements Namespaces {
     for (const kind of Map.groupBy(contents, ({ kind }) => kind).values())
       await Promise.all(kind.map((content) => content.delete()))
     await deleteSubjects?.()
-    await Promise.all([this.#parts.users.setQuota(name, {}), this.#put(name, '')])
+    const { users, logs } = this.#parts
+    await Promise.all([users.setQuota(name, {}), logs.backlogs.defaults.set(name, undefined), this.#put(name, '')])
   }
 
   /** Returns the contents of each namespace. The map is sorted by the name of the namespace. */

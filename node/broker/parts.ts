@@ -40,6 +40,7 @@ export interface BrokerParts {
   readonly events: Pick<PeerEvents, 'watch' | 'report'>
   readonly tenancy: Tenancy
   readonly usage: Usage
+  hasNamespace(name: string): Promise<boolean>
   latestStartAt(): number
 }
 

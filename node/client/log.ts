@@ -188,6 +188,10 @@ export class RemoteLog<T> implements Log<T> {
     await this.#ask('grow', { partitions })
   }
 
+  async terminate(): Promise<{ ends: number[] }> {
+    return this.#ask('terminate', {})
+  }
+
   async trim(place: Parameters<Log<T>['trim']>[0]): Promise<void> {
     checkTrimOptions(place)
     await this.#ask('trim', place)

@@ -9,7 +9,7 @@ import type { Clock } from '../ports.ts'
 import type { PeerId } from '../types.ts'
 import { type RecordInput, recordSize } from '../wire/body.ts'
 import type { Append } from './lead.ts'
-import type { AppendOutcome } from './message.ts'
+import type { AppendOutcome, Closure } from './message.ts'
 import type { BlockRefusal } from './producers.ts'
 
 /** The leader has refused a block, and has not appended it. */
@@ -128,7 +128,7 @@ export class Appender {
     this.#answeredAt = this.#options.clock.now()
     let last = -1
     for (const outcome of outcomes) {
-      if (!('refusal' in outcome))
+      if ('offset' in outcome || 'conflict' in outcome)
         last = Math.max(last, 'offset' in outcome ? outcome.offset : (outcome.conflict ?? -1))
       const pending = this.#pending.get(outcome.number)
       if (pending === undefined) continue
@@ -143,6 +143,7 @@ export class Appender {
       // The leader may still accept a later copy of the block, so the outcome is unknown.
       else if (isOutOfOrder && pending.sends > 1) pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
       else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
+      else if ('closure' in outcome) pending.reject(this.#closed(pending, outcome.closure))
       else pending.reject(this.#conflict(pending, outcome.conflict))
     }
     this.#options.onCommitted(last + 1)
@@ -262,6 +263,16 @@ export class Appender {
         ? `${what} was expected to have ${shown(expect)} as its latest, but an earlier record in the same batch changes that. Nothing was appended`
         : `${what} has ${shown(offset)} as its latest, but the append expected ${shown(expect)}. Nothing was appended. Read the latest record and try again`
     return new GrapevineError('Conflict', message, { log, partition, offset })
+  }
+
+  #closed(pending: Pending, closure: Closure): GrapevineError {
+    const { log, partition } = this.#options
+    if (closure === 'terminated')
+      return new GrapevineError('LogTerminated', `log ${log} is terminated, and accepts no more records`, { log })
+    // The backlog may shrink before the leader receives a later copy of the record, so the outcome is unknown.
+    if (pending.sends > 1) return this.#timeout(pending, 'has reached its backlog quota')
+    const message = `partition ${partition} of log ${log} has reached its backlog quota. Let its groups catch up, or raise the quota`
+    return new GrapevineError('BacklogFull', message, { log, partition })
   }
 
   #noMajority(): GrapevineError<'NoMajority'> {

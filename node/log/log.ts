@@ -233,7 +233,11 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async settings(): Promise<LogKeeping> {
-    return keepingOf(this.#logs.settings(await this.#find()))
+    return keepingOf(this.#logs.backlogs.settingsOf(await this.#find()))
+  }
+
+  async terminate(): Promise<{ ends: number[] }> {
+    return { ends: await this.#logs.backlogs.terminate(await this.#find()) }
   }
 
   async status(): Promise<LogStatus> {

@@ -33,6 +33,7 @@ import { WireError } from '../wire/error.ts'
 import type { SigningKey } from '../wire/key.ts'
 import { coordinatorLog, isLogTopic, isOwn } from '../wire/topic.ts'
 import { Appender, noMajority } from './appender.ts'
+import { Backlogs } from './backlogs.ts'
 import { LogBindings, type LogBindingsOptions } from './binding/bindings.ts'
 import { Blocks } from './blocks.ts'
 import { Coordination } from './coordination/coordination.ts'
@@ -47,6 +48,7 @@ import { Leaders } from './leaders.ts'
 import { PublicLog } from './log.ts'
 import { isMajority } from './majority.ts'
 import type { AppendOutcome, LogMessage, RegisterRequest } from './message.ts'
+import { NamespaceDefaults } from './namespace-defaults.ts'
 import { Naming } from './naming.ts'
 import { Pacing } from './pacing.ts'
 import { Partition } from './partition.ts'
@@ -127,6 +129,7 @@ export class Logs {
   readonly recovery: Recovery
   readonly calls: LeaderCalls
   readonly blocks: Blocks
+  readonly backlogs: Backlogs
   readonly coordination: Coordination
   readonly bindings: LogBindings
   readonly #pacing = new Pacing()
@@ -183,6 +186,7 @@ export class Logs {
       onFailed: options.onStorageError,
     })
     this.blocks = new Blocks(this)
+    this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.tell))
     this.coordination = new Coordination(this)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
     this.#registers = new RegisterService(this, {
@@ -285,7 +289,9 @@ export class Logs {
   }
 
   /** Adds partitions to a log. Rejects with `InvalidOption` or `NoMajority`. */
-  grow(entry: LogEntry, partitions: number): Promise<void> {
+  async grow(entry: LogEntry, partitions: number): Promise<void> {
+    if (this.settings(entry).terminatedAt !== undefined)
+      throw new GrapevineError('LogTerminated', `log ${entry.name} is terminated, and cannot grow`, { log: entry.name })
     return this.#creation.grow(entry, partitions)
   }
 
@@ -567,9 +573,14 @@ export class Logs {
       baseFiles: baseFilesOf(store.state, topic),
       retention: () => {
         const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs } =
-          this.settings(entry)
+          this.backlogs.settingsOf(entry)
         const rule = { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs }
         return { rule, now: this.#ageClock.look(clock.now()) }
+      },
+      backlog: {
+        rules: () => this.backlogs.rulesOf(entry),
+        now: () => this.#ageClock.look(clock.now()),
+        neededElsewhere: () => this.backlogs.neededElsewhere(entry, topic),
       },
       others: () => presence.carriersOf(topic).flatMap((peer) => this.#remotes?.replicaOf(peer) ?? []),
       stamp: () => hybrid.stamp(),

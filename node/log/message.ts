@@ -52,6 +52,11 @@ export type AppendOutcome =
   | { readonly number: number; readonly offset: number }
   | { readonly number: number; readonly conflict: number | null }
   | { readonly number: number; readonly refusal: BlockRefusal }
+  | { readonly number: number; readonly closure: Closure }
+
+/** Why a leader accepts no records at all. See `admission.ts`. */
+const closures = ['terminated', 'backlog'] as const
+export type Closure = (typeof closures)[number]
 
 /** Asks the leader to change or to read a register, which is a small named value that the partition replicates. */
 export interface RegisterRequest {
@@ -374,6 +379,12 @@ function decodeRequest(m: MessageReader): AppendRequest {
 function encodeOutcome(outcome: AppendOutcome): Uint8Array {
   const out = new MessageWriter().int(1, outcome.number)
   if ('offset' in outcome) return out.int(2, outcome.offset).finish()
+  // Earlier versions know no closures. They read field 3, and report a conflict.
+  if ('closure' in outcome)
+    return out
+      .int(3, nothing)
+      .int(9, closures.indexOf(outcome.closure) + 1)
+      .finish()
   if ('refusal' in outcome) return out.int(4, blockRefusals.indexOf(outcome.refusal)).finish()
   return out.int(3, outcome.conflict === null ? nothing : outcome.conflict + firstOffset).finish()
 }
@@ -381,6 +392,7 @@ function encodeOutcome(outcome: AppendOutcome): Uint8Array {
 function decodeOutcome(bytes: Uint8Array): AppendOutcome {
   const m = new MessageReader(bytes)
   const number = m.int(1)
+  if (m.has(9)) return { number, closure: closures[m.int(9) - 1] ?? 'backlog' }
   if (m.has(4)) return { number, refusal: blockRefusals[m.int(4)] ?? 'old-voter' }
   if (!m.has(3)) return { number, offset: m.int(2) }
   const code = m.int(3)

@@ -11,6 +11,9 @@ import type { Recipients } from '../sync/broadcast.ts'
 import type { PeerId, TopicName } from '../types.ts'
 import type { Batch } from '../wire/head.ts'
 import type { SigningKey } from '../wire/key.ts'
+import { Admission } from './admission.ts'
+import { Backlog, type BacklogSources } from './backlog.ts'
+import type { PartitionSizes } from './backlogs.ts'
 import type { Base } from './base.ts'
 import { BaseKeeper } from './base-keeper.ts'
 import { nothingRemoved, removesMore } from './batch-notes.ts'
@@ -24,7 +27,7 @@ import type { LogMessage, RegisterRequest } from './message.ts'
 import type { Opening } from './opening.ts'
 import { isLater, type Position } from './position.ts'
 import type { Register } from './registers.ts'
-import { bytesFrom, type LogRule, removalBy } from './removal.ts'
+import { bytesFrom, type LogRule, type Release, removalBy } from './removal.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
 import { RecordSources } from './sources.ts'
 import type { BaseFiles } from './stored-base.ts'
@@ -55,6 +58,7 @@ export interface PartitionOptions {
   readonly baseFiles: BaseFiles
   /** Returns the current retention settings, and the time against which record ages are measured. */
   retention(): { rule: LogRule; now: number }
+  readonly backlog?: BacklogSources
   stamp(): { time: number; tick: number }
   send(to: ReplicaId, message: LogMessage): void
   /** Returns the other reachable replicas, both voters and non-voters. */
@@ -96,6 +100,8 @@ export class Partition {
   readonly #bases: BaseKeeper
   readonly #checkpoints: CheckpointKeeper
   readonly #campaign: Campaign
+  readonly #backlog: Backlog
+  #admission = new Admission()
 
   #off: (() => void) | undefined
 
@@ -122,6 +128,7 @@ export class Partition {
     this.#stored = this.#storedFrom(undefined)
     const onTaken = (base: Base) => this.#beginAt(base)
     this.#bases = new BaseKeeper({ topic, creator, hasKeyIndex, files, log, clock, send, others, onTaken })
+    this.#backlog = new Backlog(() => this.#stored, log, options.backlog)
     this.#checkpoints = new CheckpointKeeper(files)
     this.#campaign = new Campaign(options, {
       stored: () => this.#stored,
@@ -220,6 +227,16 @@ export class Partition {
     return this.#bases.bytes + bytesFrom(this.#stored, this.#options.log, this.start)
   }
 
+  get sizes(): PartitionSizes {
+    const { first, blockage } = this.#backlog
+    return { bytes: this.bytes, backlogBytes: bytesFrom(this.#stored, this.#options.log, first), blockage }
+  }
+
+  /** On the leader, the end of the records that have expired or were evicted. Subscriptions skip those records. */
+  get expiredEnd(): number {
+    return this.#backlog.expiredEnd
+  }
+
   get isLeading(): boolean {
     return this.#lead !== undefined
   }
@@ -290,7 +307,10 @@ export class Partition {
    */
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
     if (this.#lead?.hasRoom !== true) return false
-    this.#lead.append(append, onOutcomes)
+    const verdict = this.#admission.judge(append, this.#stored, this.#backlog.blockage)
+    this.#lead.append(verdict?.admitted ?? append, onOutcomes)
+    // The refusal may be based on uncommitted changes, or on the outdated log of a leader that has been replaced.
+    if (verdict?.refused.length) this.#lead.confirm(() => onOutcomes([...verdict.refused]))
     if (source !== undefined) this.#sources.add(source, append.items.length)
     return true
   }
@@ -437,10 +457,19 @@ export class Partition {
     const { rule: asked, now } = retention()
     const rule = asked.compact ? { ...asked, segmentBytesMax: Math.max(limits.segmentBytesMin, log.bytes / 32) } : asked
     const lead = this.#lead
-    if (lead?.isOpeningCommitted && !lead.isPaused) {
-      const removal = removalBy(this.#stored, log, rule, now, this.#bases.bytes)
+    const remove = (release?: Release) => {
+      if (lead !== this.#lead || !lead?.isOpeningCommitted || lead.isPaused) return
+      const removal = removalBy(this.#stored, log, rule, now, this.#bases.bytes, release)
       if (removesMore(removal, this.#stored.contents.newestRemoval)) lead.remove(removal)
     }
+    const rules = lead && this.#backlog.rules
+    if (this.#backlog.expire(rules)) this.#options.onChange()
+    if (rules === undefined) remove()
+    else
+      this.#backlog
+        .review(rules)
+        .then((release) => release && remove(release))
+        .catch(this.#onBackgroundError)
     const isAsked = Object.values(rule).some((limit) => limit !== undefined)
     if (isAsked || this.#stored.contents.removal !== nothingRemoved) this.#bases.removeFrom(this.#stored, rule, now)
   }
@@ -545,6 +574,7 @@ export class Partition {
     if (this.#lead === undefined) {
       this.#stored.addUncommitted()
       this.#lead = this.#newLead()
+      this.#admission = new Admission()
     }
     const writer = new FeedWriter(key, topic, this.#stamp().time, random.bytes(8))
     this.#lead.open({ ...opening, term, leader: me }, writer)

@@ -42,6 +42,12 @@ export class Registers {
     return this.#committed.keys()
   }
 
+  /** The names of the committed registers and of those with uncommitted changes. A name can occur several times. */
+  *names(): Generator<string> {
+    yield* this.#committed.keys()
+    for (const { name } of this.#changes) yield name
+  }
+
   /** Returns the changes that rebuild the committed registers and the version counter, ordered by version. */
   committedChanges(): RegisterChange[] {
     const changes = [...this.#committed].map(([name, register]) => ({ name, ...register }))

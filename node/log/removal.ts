@@ -21,6 +21,16 @@ export interface LogRule extends RetentionRule {
   readonly compactWithinMs?: number | undefined
 }
 
+/** What the groups of a log have released. See `backlog.ts`. */
+export interface Release {
+  /** The records before this offset are no longer needed. */
+  readonly end: number
+  /** Whether compaction must stop at `end`. */
+  readonly limitsCompaction: boolean
+}
+
+const noRelease: Release = { end: 0, limitsCompaction: false }
+
 /**
  * Applies `rule` to compute how far the log must be trimmed, and how far it must be compacted. Both results are
  * offsets. `keptBytes` is the total size of the records that survived earlier compactions.
@@ -31,10 +41,11 @@ export function removalBy(
   rule: LogRule,
   now: number,
   keptBytes: number,
+  release: Release = noRelease,
 ): Removal {
   const before = stored.contents.newestRemoval
-  if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, before.start) }
-  const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart))
+  if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, Math.max(before.start, release.end)) }
+  const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart, release.end))
   const start = rule.expiresKeys ? keylessStart : before.start
   const from = Math.max(before.start, before.compacted)
   const isOverdue = endOfArrived(stored, log, from, endOfOlder(log, rule.compactWithinMs, now)) > from
@@ -45,7 +56,8 @@ export function removalBy(
   const arrived = due > 0 && rule.compactAfterMs ? Math.min(due, log.offsetAt(now - rule.compactAfterMs)) : due
   const reached = endOfArrived(stored, log, from, arrived)
   // Compaction must know whether each record's transaction was aborted.
-  const compacted = Math.max(before.compacted, Math.min(reached, stored.stableEnd))
+  const end = release.limitsCompaction ? Math.min(release.end, stored.stableEnd) : stored.stableEnd
+  const compacted = Math.max(before.compacted, Math.min(reached, end))
   return { start, keylessStart, compacted, isJson: rule.compact === 'json' }
 }
 
@@ -58,6 +70,32 @@ export function bytesFrom(
   const place = chain.find(Math.max(from, chain.endOf(chain.base)))
   const at = place && log.offsetOf(place.feed, place.position.seq)
   return at === undefined ? 0 : log.bytesFrom(at)
+}
+
+/** Returns the first offset of the newest batches that together have at most `bytes`, or 0 if all batches fit. */
+export function startOfLast(
+  stored: StoredChain,
+  log: Pick<PartitionLog, 'offsetOf' | 'bytesFrom'>,
+  bytes: number,
+): number {
+  let [low, high] = [stored.contents.start, stored.chain.committedEnd]
+  if (bytesFrom(stored, log, low) <= bytes) return 0
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2)
+    if (bytesFrom(stored, log, middle) > bytes) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** Returns the end of the records that are older than `ageMs`. Searches from `known`, if that is below `endMax`. */
+export function endOfAge(
+  stored: StoredChain,
+  log: Pick<PartitionLog, 'offsetAt' | 'offsetOf'>,
+  { ageMs, now, known, endMax }: { ageMs: number; now: number; known: number; endMax: number },
+): number {
+  const from = Math.max(known, stored.contents.start)
+  return from >= endMax ? from : endOfArrived(stored, log, from, endOfOlder(log, ageMs, now))
 }
 
 /** Returns the first offset that the retention limits keep. */

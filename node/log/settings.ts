@@ -9,15 +9,29 @@ import type {
   AppendOptions,
   CodecName,
   LatestOptions,
-  Log,
+  LogChange,
+  LogKeeping,
   LogOptions,
   LogReadOptions,
   LogSettings,
   RecoverOptions,
-  TopicChange,
 } from '../types.ts'
 import { checkObject, checkOptions, checkTexts, invalidOption } from '../validate.ts'
 import { coordinatorLog, parseTopic } from '../wire/topic.ts'
+
+const amount = z.int().min(0).optional()
+const amounts = z.strictObject({ maxAgeMs: amount, maxBytes: amount })
+const backlogChange = z.object({
+  acknowledged: amounts.nullish().describe('takes { maxAgeMs, maxBytes } with whole numbers from 0, or null'),
+  backlog: amounts
+    .extend({ action: z.enum(['refuse', 'hold', 'evict']) })
+    .refine(({ maxAgeMs, maxBytes }) => (maxAgeMs ?? maxBytes) !== undefined && maxAgeMs !== 0)
+    .nullish()
+    .describe(
+      'takes { action, maxBytes, maxAgeMs } with the action refuse, hold or evict and at least one limit, or null',
+    ),
+  ttlMs: z.int().min(1_000).nullish().describe('takes milliseconds from 1,000, or null'),
+})
 
 const logOptions = z.strictObject({
   partitions: z
@@ -36,11 +50,10 @@ const logOptions = z.strictObject({
   // This schema accepts any value for `retention` and `compact`. The function `changedKeeping` validates them later.
   retention: z.custom<LogChange['retention']>().optional(),
   compact: z.custom<LogChange['compact']>().optional(),
+  ...backlogChange.shape,
 })
 
-/** The settings that can be changed after a log is created. */
-export type LogChange = Pick<TopicChange, 'retention' | 'compact'>
-export type LogKeeping = Awaited<ReturnType<Log<unknown>['settings']>>
+export type { LogChange, LogKeeping }
 
 const offset = z.int().min(0)
 const appendOptions = z.strictObject({
@@ -96,8 +109,9 @@ export function checkLogOptions(name: string, options: object): CheckedLogOption
   if (base !== coordinatorLog) parseTopic(base)
   const { partitions, replicas }: LogOptions = options
   const isGiven = partitions !== undefined || replicas !== undefined
-  const { codec, retention, compact, ...settings } = checkOptions(logOptions, options)
-  const change = { ...(retention !== undefined && { retention }), ...(compact !== undefined && { compact }) }
+  const { codec, retention, compact, acknowledged, backlog, ttlMs, ...settings } = checkOptions(logOptions, options)
+  const given = Object.entries({ retention, compact, acknowledged, backlog, ttlMs })
+  const change: LogChange = Object.fromEntries(given.filter(([, value]) => value !== undefined))
   changedKeeping({}, change, codec)
   return { settings, isGiven, codec, change }
 }
@@ -109,14 +123,26 @@ export function changedKeeping(stored: StoredSettings, change: LogChange, codec:
     throw new GrapevineError('InvalidOption', '`keep` does not apply to logs: use `replicas` when you create the log', {
       option: 'keep',
     })
-  const next = changed(stored, change, codec, 0)
+  const { acknowledged, backlog, ttlMs, ...keeping } = change
+  const rules = Object.entries(checkOptions(backlogChange, { acknowledged, backlog, ttlMs }))
+  const next = changed(stored, keeping, codec, 0)
+  for (const [name, value] of rules) if (value !== undefined) next[name] = value ?? undefined
   // Only Kafka's `cleanup.policy` makes keys expire. Compaction that is switched on here keeps every key.
   return stored.expiresKeys && !next.compact ? { ...next, expiresKeys: false } : next
 }
 
 export function keepingOf(stored: StoredSettings): LogKeeping {
   const { retention, compact } = settingsOf(stored)
-  return { retention, ...(compact && { compact }), ...(compact && stored.expiresKeys && { expiresKeys: true }) }
+  const { acknowledged, backlog, ttlMs, terminatedAt } = stored
+  return {
+    retention,
+    ...(compact && { compact }),
+    ...(compact && stored.expiresKeys && { expiresKeys: true }),
+    ...(acknowledged && { acknowledged: { ...acknowledged } }),
+    ...(backlog && { backlog: { ...backlog } }),
+    ...(ttlMs !== undefined && { ttlMs }),
+    ...(terminatedAt && { terminated: true }),
+  }
 }
 
 const noOptions = checkOptions(appendOptions, {})

@@ -18,8 +18,17 @@ export interface Deletion {
 const topicEntries = 'topic/'
 const copyEntries = 'copies/'
 
+const amounts = z.object({ maxAgeMs: z.number().min(0).optional(), maxBytes: z.number().min(0).optional() })
+/** The settings of a log that depend on what its groups have acknowledged. `LogChange` describes them. */
+const backlogRules = z.object({
+  acknowledged: amounts.optional(),
+  backlog: amounts.extend({ action: z.enum(['refuse', 'hold', 'evict']) }).optional(),
+  ttlMs: z.number().positive().optional(),
+})
+export type BacklogRules = z.infer<typeof backlogRules>
+
 /** The schema keeps unknown fields, so that an older peer does not drop a newer version's settings when it writes. */
-const storedSettings = z.looseObject({
+export const storedSettings = z.looseObject({
   maxAgeMs: z.number().positive().optional(),
   maxBytes: z.number().positive().optional(),
   maxRecords: z.number().positive().optional(),
@@ -38,6 +47,13 @@ const storedSettings = z.looseObject({
   compactWithinMs: z.number().min(0).optional(),
   /** For a log: settings that only a gateway interprets, such as the configs of a Kafka topic. */
   properties: z.record(z.string(), z.string()).optional(),
+  ...backlogRules.shape,
+  /** If set, the log takes each setting that it lacks from its namespace, or else from this object. */
+  inherits: backlogRules.optional(),
+  /** For a terminated log: the end offset of each partition. */
+  terminatedAt: z.array(z.number()).optional(),
+  /** What only the gateway for Pulsar interprets. Kafka's clients replace `properties` as a whole. */
+  pulsar: z.record(z.string(), z.unknown()).optional(),
 })
 export type StoredSettings = z.infer<typeof storedSettings>
 

@@ -20,9 +20,44 @@ export interface LogSettings {
   keyIndex?: boolean | undefined
 }
 
-export interface LogOptions<C extends CodecName = 'json'>
-  extends Partial<LogSettings>,
-    Pick<TopicChange, 'retention' | 'compact'> {
+/** Limits on an amount of records in each partition. The size is the size on disk. */
+export interface RecordAmounts {
+  maxAgeMs?: number | undefined
+  maxBytes?: number | undefined
+}
+
+/** A limit on the records that some group has not acknowledged. */
+export interface BacklogQuota extends RecordAmounts {
+  /**
+   * What happens above the limit. With `refuse`, appends reject with `BacklogFull`. With `hold`, appends wait until the
+   * groups have caught up or the append times out. With `evict`, the oldest records count as acknowledged.
+   */
+  action: 'refuse' | 'hold' | 'evict'
+}
+
+/** The settings of a log that can be changed. A setting that you omit stays as it is, and `null` removes a setting. */
+export interface LogChange extends Pick<TopicChange, 'retention' | 'compact'> {
+  /**
+   * Removes the records that all groups have acknowledged, when they are older than `maxAgeMs` or together larger than
+   * `maxBytes`. In a log without groups, all records count as acknowledged.
+   */
+  acknowledged?: RecordAmounts | null | undefined
+  backlog?: BacklogQuota | null | undefined
+  /** A record of this age counts as acknowledged by all groups, and is removed unless `acknowledged` keeps it. */
+  ttlMs?: number | null | undefined
+}
+
+/** How long a log keeps its records. */
+export interface LogKeeping extends Pick<TopicSettings, 'retention' | 'compact'> {
+  /** Set if retention also removes the newest record of a key, as with Kafka's `cleanup.policy=compact,delete`. */
+  expiresKeys?: true
+  acknowledged?: RecordAmounts
+  backlog?: BacklogQuota
+  ttlMs?: number
+  terminated?: true
+}
+
+export interface LogOptions<C extends CodecName = 'json'> extends Partial<LogSettings>, LogChange {
   codec?: C
 }
 
@@ -308,12 +343,14 @@ export interface Log<T> {
   /** Returns the consumer group with this name. Throws `InvalidOption`. */
   group(name: string, options?: LogGroupOptions): LogGroup<T>
   /** Changes the log's retention and compaction settings on all peers. */
-  configure(change?: Pick<TopicChange, 'retention' | 'compact'>): Promise<Pick<TopicSettings, 'retention' | 'compact'>>
+  configure(change?: LogChange): Promise<LogKeeping>
+  /** Returns the log's retention and compaction settings. */
+  settings(): Promise<LogKeeping>
   /**
-   * Returns the log's retention and compaction settings. `expiresKeys` is set if retention also removes the newest
-   * record of a key, as with Kafka's `cleanup.policy=compact,delete`.
+   * Makes the log refuse all further records with `LogTerminated`, for ever. Readers and groups go on. Resolves with
+   * the end offset of each partition. If the call rejects, some partitions may be terminated: call it again.
    */
-  settings(): Promise<Pick<TopicSettings, 'retention' | 'compact'> & { expiresKeys?: true }>
+  terminate(): Promise<{ ends: number[] }>
   /** Returns the state of each partition, as its leader reports it. This peer does not need a replica of the log. */
   status(): Promise<LogStatus>
   /**

@@ -113,6 +113,7 @@ export function logProxy<T>(ask: CallInside, inside: Log<T>): Log<T> {
     readRaw: (options) => iterableProxy(ask, inside.readRaw(options)),
     latest: (key, options) => ask(() => inside.latest(key, options)),
     grow: (partitions) => ask(() => inside.grow(partitions)),
+    terminate: () => ask(() => inside.terminate()),
     trim: (place) => ask(() => inside.trim(place)),
     bind: (options) => ask(() => inside.bind(options)),
     unbind: (target) => ask(() => inside.unbind(target)),

@@ -214,6 +214,14 @@ export function logRoutes(broker: ApiBroker): Route[] {
     }),
     route({
       method: 'POST',
+      path: '/v1/log/terminate',
+      summary: 'Makes a log refuse all further records, and returns the end offset of each partition.',
+      answers: '{ ends }',
+      body: logRef,
+      handle: ({ body }) => broker.log(body.log).terminate(),
+    }),
+    route({
+      method: 'POST',
       path: '/v1/log/trim',
       summary: 'Removes the records before an offset from one partition of a log.',
       answers: '{}',

@@ -141,6 +141,8 @@ const ofCore: Partial<Record<ErrorCode, CodeName>> = {
   ReadTimeout: 'REQUEST_TIMED_OUT',
   PeerClosed: 'REQUEST_TIMED_OUT',
   RecordTooLarge: 'MESSAGE_TOO_LARGE',
+  LogTerminated: 'POLICY_VIOLATION',
+  BacklogFull: 'POLICY_VIOLATION',
   RegistryFull: 'POLICY_VIOLATION',
   InvalidOption: 'INVALID_REQUEST',
   StorageFull: 'KAFKA_STORAGE_ERROR',

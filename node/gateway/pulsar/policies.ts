@@ -1,4 +1,10 @@
-/** The policies that apply to a Pulsar topic. See docs/pulsar-admin.md, "Policies". */
+/**
+ * The policies that apply to a Pulsar topic. A topic's own policy takes precedence over the policy of its namespace.
+ * The core enforces retention, time to live and backlog quotas. See docs/pulsar-admin.md, "Policies".
+ */
+import { z } from 'zod'
+import type { LogStoredSettings } from '../../broker/logs.ts'
+import { fail } from './errors.ts'
 import type { Topic } from './topics.ts'
 
 export interface TopicPolicies {
@@ -14,14 +20,63 @@ export interface TopicPolicies {
   readonly terminatedAt?: number | undefined
 }
 
-const defaults: TopicPolicies = {
-  deduplicates: false,
-  compactedTo: 0,
-  maxUnacked: 50_000,
-  maxConsumers: Number.POSITIVE_INFINITY,
-  maxProducers: Number.POSITIVE_INFINITY,
+const stored = z
+  .object({
+    /** Without this mark, a log with one partition is a topic without partitions. */
+    isPartitioned: z.boolean(),
+    deduplicates: z.boolean(),
+    /** For each partition. */
+    compactedTo: z.array(z.number()),
+    compactionThreshold: z.number(),
+    /** For this limit and the next two, 0 means no limit. */
+    maxUnacked: z.number(),
+    maxConsumers: z.number(),
+    maxProducers: z.number(),
+    /** Only for a namespace. `partitions` is 0 for topics without partitions. */
+    autoCreation: z.object({ isAllowed: z.boolean(), partitions: z.number() }),
+    /** The properties that an administrator gave to the topic. */
+    properties: z.record(z.string(), z.string()),
+  })
+  .partial()
+/** What the gateway stores in the settings of a log or a namespace. */
+export type PulsarSettings = z.infer<typeof stored>
+
+/** Pulsar's default for `maxUnackedMessagesPerConsumer`. */
+export const defaultMaxUnacked = 50_000
+const none: PulsarSettings = {}
+const parsed = new WeakMap<object, PulsarSettings>()
+
+export function pulsarSettingsOf({ pulsar }: LogStoredSettings): PulsarSettings {
+  if (pulsar === undefined) return none
+  if (!parsed.has(pulsar)) parsed.set(pulsar, stored.safeParse(pulsar).data ?? none)
+  return parsed.get(pulsar) ?? none
 }
 
-export function policiesOf(_topic: Topic): TopicPolicies {
-  return defaults
+export function withPulsarSettings(settings: LogStoredSettings, change: PulsarSettings): LogStoredSettings {
+  return { ...settings, pulsar: { ...settings.pulsar, ...change } }
+}
+
+export function policiesOf({ scope, log, index }: Topic): TopicPolicies {
+  const { settings } = log
+  const [own, shared] = [pulsarSettingsOf(settings), pulsarSettingsOf(scope.logs.defaults)]
+  const partition = Math.max(0, index)
+  return {
+    deduplicates: own.deduplicates ?? shared.deduplicates ?? false,
+    compactedTo: own.compactedTo?.[partition] ?? 0,
+    maxUnacked: (own.maxUnacked ?? shared.maxUnacked ?? defaultMaxUnacked) || Number.POSITIVE_INFINITY,
+    maxConsumers: (own.maxConsumers ?? shared.maxConsumers) || Number.POSITIVE_INFINITY,
+    maxProducers: (own.maxProducers ?? shared.maxProducers) || Number.POSITIVE_INFINITY,
+    terminatedAt: settings.terminatedAt?.[partition],
+  }
+}
+
+/** Call this before accepting a producer. Rejects with `PulsarError` if the topic is terminated or over its quota. */
+export async function requireWritable({ name, scope, log, partition }: Topic): Promise<void> {
+  const { terminatedAt, backlog, inherits } = log.settings
+  if (terminatedAt !== undefined) fail('TopicTerminatedError', 'Topic was already terminated')
+  if ((backlog ?? (inherits && scope.logs.defaults.backlog)) === undefined) return
+  const { blockage } = await partition.sizes()
+  if (blockage === undefined) return
+  const code = blockage === 'hold' ? 'ProducerBlockedQuotaExceededError' : 'ProducerBlockedQuotaExceededException'
+  fail(code, `Cannot create producer on topic with backlog quota exceeded: ${name.full}`)
 }

@@ -1,10 +1,18 @@
 /** Finds and creates the logs that store Pulsar's topics, for one user. */
-import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
+import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
 import type { Right, User } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import { fail } from './errors.ts'
-import { parseTopicName, splitPartition, type TopicName, topicNameOf, withPartition } from './names.ts'
+import {
+  parseTopicName,
+  pulsarNamespaceOf,
+  splitPartition,
+  type TopicName,
+  topicNameOf,
+  withPartition,
+} from './names.ts'
+import { pulsarSettingsOf, withPulsarSettings } from './policies.ts'
 
 /** A topic without partitions, or one partition of a partitioned topic. */
 export interface Topic {
@@ -16,11 +24,28 @@ export interface Topic {
   readonly index: number
 }
 
-/** Marks a partitioned topic. Without the mark, a log with one partition is a topic without partitions. */
-const partitionedMark = 'pulsar.partitioned'
+/**
+ * Pulsar removes an acknowledged message only with its whole ledger, which it closes after 4 hours. Programs rely on
+ * that, for example when they start a reader or a subscription at the earliest message.
+ */
+const persistentSettings: LogStoredSettings = { inherits: { acknowledged: { maxAgeMs: 4 * 3_600_000 } } }
+/** These times let connected consumers survive the failure of a peer without missing a message. */
+const nonPersistentSettings: LogStoredSettings = { acknowledged: { maxAgeMs: 30_000 }, ttlMs: 60_000 }
 
 export function isPartitioned(log: BrokerLog): boolean {
-  return log.partitions > 1 || log.settings.properties?.[partitionedMark] !== undefined
+  return log.partitions > 1 || pulsarSettingsOf(log.settings).isPartitioned === true
+}
+
+/** Returns the topic itself if it is not partitioned, and otherwise its partitions. */
+export function topicsIn(scope: Scope, log: BrokerLog): Topic[] {
+  const hasPartitions = isPartitioned(log)
+  return Array.from({ length: log.partitions }, (_, at) => ({
+    name: topicNameOf(scope.namespace, hasPartitions ? withPartition(log.name, at) : log.name),
+    scope,
+    log,
+    partition: log.partition(at) as BrokerPartition,
+    index: hasPartitions ? at : -1,
+  }))
 }
 
 /** The methods throw `PulsarError`, or the errors of the core. */
@@ -36,38 +61,58 @@ export class Topics {
   /** Returns the number of partitions, or 0 for a topic that is not partitioned. Clients ask this before all else. */
   async partitionsOf(topic: string, { mayCreate = true } = {}): Promise<number> {
     const name = parseTopicName(topic)
-    const scope = this.#enter(name.namespace)
+    const scope = await this.#reach(name, 'see')
     if (this.#findPartition(name, scope, 'see') !== undefined) return 0
+    if (scope.logs.find(name.log, 'see') === undefined) {
+      const partitions = (mayCreate ? autoCreatedPartitions(name, scope) : undefined) ?? notFound(name)
+      if (partitions > 0) await this.create(name, partitions, 'see')
+    }
     const log = scope.logs.find(name.log, 'see')
-    if (log === undefined && !mayCreate) fail('TopicNotFound', `topic ${name.full} does not exist`)
     return log !== undefined && isPartitioned(log) ? log.partitions : 0
   }
 
+  /** As in Pulsar, the permission to use a topic is enough to create the topic automatically. */
   async open(topic: string, right: Right | 'see', { mayCreate = true } = {}): Promise<Topic> {
     const name = parseTopicName(topic)
-    const scope = this.#enter(name.namespace)
+    const scope = await this.#reach(name, right)
     const found = this.#findPartition(name, scope, right)
     if (found !== undefined) return found
-    if (mayCreate && scope.logs.find(name.log, right) === undefined) await this.create(name, 0)
-    const log = scope.logs.find(name.log, right) ?? fail('TopicNotFound', `topic ${name.full} does not exist`)
+    if (mayCreate && scope.logs.find(name.log, right) === undefined)
+      await this.create(name, autoCreatedPartitions(name, scope) ?? notFound(name), right)
+    const log = scope.logs.find(name.log, right) ?? notFound(name)
     if (isPartitioned(log)) fail('NotAllowedError', `topic ${name.full} is partitioned: use one of its partitions`)
     return { name, scope, log, partition: log.partition(0) as BrokerPartition, index: -1 }
   }
 
   /** `partitions` is 0 for a topic that is not partitioned. Resolves with undefined if the topic exists. */
-  create(name: TopicName, partitions: number): Promise<BrokerLog | undefined> {
-    const settings = partitions > 0 ? { properties: { [partitionedMark]: '' } } : {}
-    return this.#enter(name.namespace).logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings })
+  create(name: TopicName, partitions: number, right?: Right | 'see'): Promise<BrokerLog | undefined> {
+    const usual = name.isPersistent ? persistentSettings : nonPersistentSettings
+    const settings = partitions > 0 ? withPulsarSettings(usual, { isPartitioned: true }) : usual
+    const { logs } = this.#enter(name.namespace)
+    return logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings }, right)
   }
 
   /** Lists the topics of a namespace of the core. A partitioned topic is listed as its partitions. */
   async list(namespace: string): Promise<string[]> {
-    return this.#enter(namespace)
-      .logs.list()
-      .flatMap((log) => {
-        const { full } = topicNameOf(namespace, log.name)
-        return isPartitioned(log) ? Array.from({ length: log.partitions }, (_, at) => withPartition(full, at)) : full
-      })
+    const scope = this.#enter(namespace)
+    await this.#requireNamespace(namespace)
+    return scope.logs.list().flatMap((log) => topicsIn(scope, log).map(({ name }) => name.full))
+  }
+
+  /** Enters the topic's namespace. If the topic is unknown, first asks whether another peer has just created it. */
+  async #reach(name: TopicName, right: Right | 'see'): Promise<Scope> {
+    const scope = this.#enter(name.namespace)
+    const split = splitPartition(name.log)
+    const whole = split && scope.logs.idOf(split.base) !== undefined && scope.logs.find(split.base, right)
+    if (whole ? split.partition < whole.partitions : scope.logs.find(name.log, right) !== undefined) return scope
+    await this.#broker.catalog.refresh()
+    await this.#requireNamespace(name.namespace)
+    return scope
+  }
+
+  async #requireNamespace(namespace: string): Promise<void> {
+    if (!(await this.#broker.hasNamespace(namespace)))
+      fail('TopicNotFound', `Namespace not found: ${pulsarNamespaceOf(namespace)}`)
   }
 
   #findPartition(name: TopicName, scope: Scope, right: Right | 'see'): Topic | undefined {
@@ -75,11 +120,23 @@ export class Topics {
     if (split === undefined || scope.logs.idOf(split.base) === undefined) return undefined
     const log = scope.logs.find(split.base, right)
     if (log === undefined || !isPartitioned(log)) return undefined
-    const partition = log.partition(split.partition) ?? fail('TopicNotFound', `topic ${name.full} does not exist`)
+    const partition = log.partition(split.partition) ?? notFound(name)
     return { name, scope, log, partition, index: split.partition }
   }
 
   #enter(namespace: string): Scope {
     return this.#broker.enter(this.#user, namespace)
   }
+}
+
+/** Returns the partitions of a topic that is created on first use, or undefined if the namespace does not allow that. */
+function autoCreatedPartitions(name: TopicName, scope: Scope): number | undefined {
+  const { isAllowed = true, partitions = 0 } = pulsarSettingsOf(scope.logs.defaults).autoCreation ?? {}
+  if (!isAllowed) return undefined
+  // As in Pulsar, the name of a partition and the topics of retries and dead letters get no partitions.
+  return splitPartition(name.log) !== undefined || /-(DLQ|RETRY)$/.test(name.log) ? 0 : partitions
+}
+
+function notFound({ full }: TopicName): never {
+  return fail('TopicNotFound', `topic ${full} does not exist`)
 }
