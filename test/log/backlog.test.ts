@@ -61,7 +61,7 @@ withLog(
     assert.is(await c.start(), 5)
     const [{ leader }] = (await a.call((log) => log.status())).state
     const survivor = clientOf(hosts.find(({ peer }) => peer.id !== leader))
-    await hosts.find(({ peer }) => peer.id === leader).crash()
+    await hosts.find(({ peer }) => peer.id === leader).crash('killed')
     await world.sleep(60_000)
     assert.is(await survivor.start(), 5)
     await world.sleep(90_000)
@@ -125,7 +125,7 @@ withLog('a terminated log refuses records on every peer, also after a restart', 
   await a.fill(2)
   assert.equal(await b.call((log) => log.terminate()), { ends: [2] })
   for (const client of [a, b, c]) assert.is(await codeOf(client.fill(1)), 'LogTerminated')
-  for (const host of hosts) await host.crash()
+  for (const host of hosts) await host.crash('killed')
   for (const host of hosts) await host.start()
   assert.is(await codeOf(c.fill(1)), 'LogTerminated')
   assert.is((await a.call((log) => log.settings())).terminated, true)
