@@ -18,7 +18,7 @@ export interface Verdict {
 export class Admission {
   /**
    * The publishers whose records were held back. The leader drops such records without an answer, and the publisher
-   * sends them again. Until it does, its later records are dropped too, because they must not overtake the earlier ones.
+   * sends them again. Until it does, its later records are dropped too, to preserve their order.
    */
   readonly #held = new Set<string>()
 

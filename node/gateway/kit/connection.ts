@@ -27,7 +27,7 @@ export interface Conversation {
   onClosed(): void
   /** Called every few seconds, to renew the visibility timeouts of unsettled messages. */
   renew(now: number): void
-  /** If the client can use several namespaces, `namespace` is empty, and the conversation calls `enter` and `charge`. */
+  /** A conversation with several namespaces leaves `namespace` empty, and calls `enter` and `charge`. */
   describe(): ConversationStatus
 }
 

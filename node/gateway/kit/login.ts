@@ -77,7 +77,7 @@ export class Logins {
     return undefined
   }
 
-  /** Like `logIn`, for a token. That is either a JSON Web Token whose claim `sub` names the user, or `NAME:PASSWORD`. */
+  /** Like `logIn`, for a JSON Web Token whose claim `sub` names the user, or for `NAME:PASSWORD`. */
   async logInWithToken(token: string, address: string): Promise<Login | undefined> {
     const refuse = (reason: string) => void this.reportRefusal('', address, reason)
     const { tokenKey, broker } = this.#parts

@@ -129,7 +129,7 @@ export class Topics {
   }
 }
 
-/** Returns the partitions of a topic that is created on first use, or undefined if the namespace does not allow that. */
+/** Returns the partitions of a topic that is created on first use, or undefined if the namespace forbids that. */
 function autoCreatedPartitions(name: TopicName, scope: Scope): number | undefined {
   const { isAllowed = true, partitions = 0 } = pulsarSettingsOf(scope.logs.defaults).autoCreation ?? {}
   if (!isAllowed) return undefined
