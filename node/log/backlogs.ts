@@ -1,6 +1,6 @@
 /**
- * Connects the backlog of each partition (`backlog.ts`) to the rest of the cluster: to the settings of the log and of
- * its namespace, and to the groups whose progress is stored elsewhere. It also measures and terminates partitions.
+ * Connects the backlog of each partition (`unacknowledged.ts`) to the settings of the log and of its namespace, and to
+ * the groups whose progress is stored elsewhere. It also measures and terminates partitions.
  */
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'

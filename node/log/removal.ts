@@ -21,7 +21,7 @@ export interface LogRule extends RetentionRule {
   readonly compactWithinMs?: number | undefined
 }
 
-/** What the groups of a log have released. See `backlog.ts`. */
+/** What the groups of a log have released. See `unacknowledged.ts`. */
 export interface Release {
   /** The records before this offset are no longer needed. */
   readonly end: number

@@ -1,0 +1,159 @@
+/** The routes that read, set and remove the policies of namespaces and persistent topics. */
+import { z } from 'zod'
+import type { LogStoredSettings as Settings } from '../../broker/logs.ts'
+import { anybody } from '../../broker/permissions.ts'
+import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
+import { administeredNamespace, type Call, type Routes, refuse } from './call.ts'
+import { logIn } from './topics.ts'
+
+interface Policy {
+  /** The policy's name in the path for a namespace, and for a topic if topics have the policy. */
+  readonly paths: readonly [namespace: string, topic?: string]
+  get(settings: Settings): unknown
+  /** Removes the policy if `value` is undefined. */
+  set(settings: Settings, value: unknown): Settings
+}
+
+const [minute, MiB] = [60_000, 2 ** 20]
+const count = z.int().min(0)
+const retention = z.object({ retentionTimeInMinutes: z.int().min(-1), retentionSizeInMB: z.int().min(-1) })
+const autoCreation = z.object({
+  allowAutoTopicCreation: z.boolean(),
+  topicType: z.enum(['partitioned', 'non-partitioned']).nullish(),
+  defaultNumPartitions: count.nullish(),
+})
+const quota = z.object({
+  limitSize: z.int().default(-1),
+  limitTime: z.int().default(-1),
+  policy: z.enum(['producer_exception', 'producer_request_hold', 'consumer_backlog_eviction']),
+})
+const actions = {
+  producer_exception: 'refuse',
+  producer_request_hold: 'hold',
+  consumer_backlog_eviction: 'evict',
+} as const
+/** A topic switches off the time to live of its namespace with a time that never ends. */
+const neverMs = Number.MAX_SAFE_INTEGER
+
+const plain = (
+  name: 'deduplicates' | 'maxUnacked' | 'maxConsumers' | 'maxProducers',
+  ...paths: Policy['paths']
+): Policy => ({
+  paths,
+  get: (settings) => pulsarSettingsOf(settings)[name],
+  set: (settings, value) =>
+    withPulsarSettings(settings, { [name]: (name === 'deduplicates' ? z.boolean() : count).optional().parse(value) }),
+})
+
+const policies: readonly Policy[] = [
+  plain('deduplicates', 'deduplication', 'deduplicationEnabled'),
+  plain('maxUnacked', 'maxUnackedMessagesPerConsumer', 'maxUnackedMessagesOnConsumer'),
+  plain('maxConsumers', 'maxConsumersPerTopic', 'maxConsumers'),
+  plain('maxProducers', 'maxProducersPerTopic', 'maxProducers'),
+  {
+    paths: ['retention', 'retention'],
+    get: ({ acknowledged: kept }) =>
+      kept && {
+        retentionTimeInMinutes: Math.ceil((kept.maxAgeMs ?? -minute) / minute),
+        retentionSizeInMB: Math.ceil((kept.maxBytes ?? -MiB) / MiB),
+      },
+    set(settings, value) {
+      if (value === undefined) return { ...settings, acknowledged: undefined }
+      const { retentionTimeInMinutes: time, retentionSizeInMB: size } = retention.parse(value)
+      if ((time === 0) !== (size === 0)) refuse(412, 'Set both limits to 0, or neither. -1 means no limit')
+      const acknowledged = {
+        maxAgeMs: time < 0 ? undefined : time * minute,
+        maxBytes: size < 0 ? undefined : size * MiB,
+      }
+      return { ...settings, acknowledged }
+    },
+  },
+  {
+    paths: ['messageTTL', 'messageTTL'],
+    get: ({ ttlMs }) => ttlMs && (ttlMs === neverMs ? 0 : Math.ceil(ttlMs / 1_000)),
+    set: (settings, value) => ({
+      ...settings,
+      ttlMs: value === undefined ? value : count.parse(value) * 1_000 || neverMs,
+    }),
+  },
+  {
+    paths: ['autoTopicCreation'],
+    get(settings) {
+      const { isAllowed, partitions } = pulsarSettingsOf(settings).autoCreation ?? {}
+      const type = partitions
+        ? { topicType: 'partitioned', defaultNumPartitions: partitions }
+        : { topicType: 'non-partitioned' }
+      return isAllowed === undefined ? undefined : { allowAutoTopicCreation: isAllowed, ...type }
+    },
+    set(settings, value) {
+      const given = autoCreation.optional().parse(value)
+      const partitions = given?.topicType === 'partitioned' ? count.min(1).parse(given.defaultNumPartitions) : 0
+      return withPulsarSettings(settings, {
+        autoCreation: given && { isAllowed: given.allowAutoTopicCreation, partitions },
+      })
+    },
+  },
+]
+
+/** Pulsar has one quota on size and one on age. The core has one quota with both limits and one action. */
+function withQuota(settings: Settings, { query }: Call, value: unknown): Settings {
+  const given = quota.optional().parse(value)
+  const isAge = query.get('backlogQuotaType') === 'message_age'
+  const limit = isAge ? (given?.limitTime ?? 0) * 1_000 : (given?.limitSize ?? 0)
+  const other = settings.backlog?.[isAge ? 'maxBytes' : 'maxAgeMs']
+  const action = given === undefined ? settings.backlog?.action : actions[given.policy]
+  if (other !== undefined && action !== settings.backlog?.action)
+    refuse(412, 'Both backlog quotas need the same policy')
+  if (action === undefined || (other === undefined && limit <= 0)) return { ...settings, backlog: undefined }
+  return {
+    ...settings,
+    backlog: { ...settings.backlog, action, [isAge ? 'maxAgeMs' : 'maxBytes']: limit > 0 ? limit : undefined },
+  }
+}
+
+function quotasOf({ backlog }: Settings): object {
+  const policy = Object.entries(actions).find(([, action]) => action === backlog?.action)?.[0]
+  return {
+    ...(backlog?.maxBytes && { destination_storage: { limitSize: backlog.maxBytes, limitTime: -1, policy } }),
+    ...(backlog?.maxAgeMs && {
+      message_age: { limitSize: -1, limitTime: Math.ceil(backlog.maxAgeMs / 1_000), policy },
+    }),
+  }
+}
+
+type Target = (call: Call) => Promise<{ settings: Settings; store(settings: Settings): Promise<void> }>
+
+function routesOf(prefix: string, level: 0 | 1, target: Target): Routes {
+  const change = (apply: (settings: Settings, call: Call) => Settings) => async (call: Call) => {
+    const { settings, store } = await target(call)
+    await store(apply(settings, call))
+  }
+  // The time to live of a topic is the only value that clients send in the query.
+  const valueIn = ({ body, query }: Call) => (query.has('messageTTL') ? Number(query.get('messageTTL')) : body)
+  const each = policies.flatMap(({ paths: { [level]: path }, get, set }) =>
+    path === undefined
+      ? []
+      : [
+          [`GET ${prefix}/${path}`, async (call: Call) => get((await target(call)).settings)],
+          [`POST ${prefix}/${path}`, change((settings, call) => set(settings, valueIn(call)))],
+          [`DELETE ${prefix}/${path}`, change((settings) => set(settings, undefined))],
+        ],
+  )
+  return {
+    ...Object.fromEntries(each),
+    [`GET ${prefix}/backlogQuotaMap`]: async (call: Call) => quotasOf((await target(call)).settings),
+    [`POST ${prefix}/backlogQuota`]: change((settings, call) => withQuota(settings, call, call.body)),
+    [`DELETE ${prefix}/backlogQuota`]: change((settings, call) => withQuota(settings, call, undefined)),
+  }
+}
+
+export const policyRoutes: Routes = {
+  ...routesOf('namespaces/*/*', 0, async (call) => {
+    const { logs } = call.broker.enter(anybody, await administeredNamespace(call))
+    return { settings: logs.defaults, store: (settings) => logs.setDefaults(settings) }
+  }),
+  ...routesOf('persistent/*/*/*', 1, async (call) => {
+    const { log } = await logIn(call, 'persistent')
+    return { settings: log.settings, store: (settings) => log.configure(settings) }
+  }),
+}

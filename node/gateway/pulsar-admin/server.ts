@@ -1,0 +1,148 @@
+/**
+ * A server for Pulsar's admin API. If users are configured, each request needs a password or a token. Requests from web
+ * pages of other origins are rejected. `tenants.ts`, `topics.ts` and `policies.ts` have the routes.
+ * See docs/pulsar-admin.md.
+ */
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { createServer as createSecureServer } from 'node:https'
+import { ZodError, z } from 'zod'
+import { GrapevineError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
+import type { Peer } from '../../types.ts'
+import { Access, type AccessOptions } from '../access.ts'
+import { brokerOf } from '../contract.ts'
+import { isLoopback, refusalOf } from '../http/guard.ts'
+import { httpTimeouts } from '../kit/http-timeouts.ts'
+import { trackSockets } from '../kit/listener.ts'
+import type { Login } from '../kit/login.ts'
+import { type ErrorCode, pulsarErrorOf } from '../pulsar/errors.ts'
+import { Served } from '../served.ts'
+import { HttpError, refuse } from './call.ts'
+import { policyRoutes } from './policies.ts'
+import { tenantRoutes } from './tenants.ts'
+import { namespaceTopicRoutes, topicRoutes } from './topics.ts'
+
+export interface PulsarAdminOptions extends Partial<AccessOptions> {
+  /** The peer to serve, which must run in this process. */
+  peer: Peer
+}
+
+export interface PulsarAdminServer extends AsyncDisposable {
+  /** The address that the server listens on, as `HOST:PORT`. */
+  readonly address: string
+  /** The service URL for admin clients: `http://HOST:PORT` or `https://HOST:PORT`. */
+  readonly endpoint: string
+  close(): Promise<void>
+}
+
+const routes = Object.entries({
+  ...tenantRoutes,
+  ...namespaceTopicRoutes,
+  ...topicRoutes('persistent'),
+  ...topicRoutes('non-persistent'),
+  ...policyRoutes,
+}).map(([key, handle]) => ({ key, pattern: key.split(/[ /]/), handle }))
+
+const statuses: Partial<Record<ErrorCode, number>> = {
+  AuthorizationError: 401,
+  TopicNotFound: 404,
+  InvalidTopicName: 412,
+  NotAllowedError: 412,
+  ServiceNotReady: 503,
+}
+
+/** An address other than loopback needs users and a TLS certificate. Throws `InvalidOption` or `ListenFailed`. */
+export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<PulsarAdminServer> {
+  const { peer, listen = '127.0.0.1:8080' } = options
+  const broker = brokerOf(peer, 'pulsar-admin')
+  const access = await Access.open("Pulsar's admin API", { ...options, listen }, broker)
+  const { certificate } = access
+  if (certificate === undefined && !isLoopback(access.where.host)) {
+    access.close()
+    const sentence = `Pulsar's admin API cannot listen on ${listen} without a certificate, because clients would send their tokens unencrypted: set --tls-cert and --tls-key`
+    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+  }
+  const served = new Served(broker, 'pulsar-admin')
+  const answer = async (request: IncomingMessage) => {
+    const login = await loginOf(access, request)
+    const base = `http://${request.headers.host}`
+    const url = URL.parse(request.url ?? '', base) ?? refuse(400, 'The URL is not valid')
+    const [, api, path = ''] = /^\/(admin|lookup)\/v2\/(.*?)\/?$/.exec(url.pathname) ?? []
+    const words = [request.method, ...(api === 'lookup' ? [api] : []), ...path.split('/')]
+    const fits = (pattern: string[]) =>
+      pattern.length === words.length && pattern.every((word, at) => word === '*' || word === words[at])
+    const route = routes.find(({ pattern }) => fits(pattern)) ?? refuse(501, 'Grapevine does not support this request')
+    served.connectionOf(request, access.isOpen ? undefined : login.user.name).did(route.key)
+    const names = words.filter((_, at) => route.pattern[at] === '*').map((word = '') => decodeURIComponent(word))
+    const asked = { names, host: url.hostname, query: url.searchParams, body: await bodyOf(request) }
+    return route.handle({ ...asked, peer, broker, login, isOpen: access.isOpen })
+  }
+  const onRequest = (request: IncomingMessage, response: ServerResponse) => {
+    answer(request)
+      .then((body) => respond(response, body === undefined ? 204 : 200, body))
+      .catch((error) => {
+        const { status, message: reason } = httpErrorOf(error)
+        respond(response, status, { reason })
+      })
+  }
+  const server =
+    certificate === undefined
+      ? createServer(httpTimeouts, onRequest)
+      : createSecureServer({ ...httpTimeouts, ...certificate }, onRequest)
+  server.maxConnections = limits.clientConnectionsMax
+  const destroySockets = trackSockets(server)
+  const close = async () => {
+    served.close()
+    access.close()
+    const closed = new Promise((resolve) => server.close(resolve))
+    destroySockets()
+    await closed
+  }
+  const address = await access.listen(server).catch(async (error) => {
+    await close()
+    throw error
+  })
+  access.watch(server, broker)
+  const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
+  served.open(endpoint)
+  return { address, endpoint, close, [Symbol.asyncDispose]: close }
+}
+
+async function loginOf(access: Access, { headers, socket }: IncomingMessage): Promise<Login> {
+  const { origin, host, authorization } = headers
+  // Check the origin even with a password, because a browser sends a remembered password for other sites too.
+  if (origin !== undefined && URL.parse(origin)?.host !== host) refuse(403, 'Pages of other origins are refused')
+  const refusal = access.isOpen ? refusalOf(headers, undefined) : undefined
+  if (refusal !== undefined) refuse(refusal.status, refusal.message)
+  const login = await access.logins.logInWithHeader(authorization, socket.remoteAddress ?? '')
+  return login ?? refuse(401, 'Authentication required')
+}
+
+async function bodyOf(request: IncomingMessage): Promise<unknown> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+    bytes += chunk.length
+    if (bytes > limits.registryEntryBytesMax) refuse(413, 'The request is too large')
+    chunks.push(chunk)
+  }
+  // Pulsar's Java client sends an empty text where a request has no body.
+  return bytes === 0
+    ? undefined
+    : JSON.parse(Buffer.concat(chunks).toString(), (key, value) =>
+        key === '' && (value === '' || value === null) ? undefined : value,
+      )
+}
+
+function respond(response: ServerResponse, status: number, body: unknown): void {
+  const closing = status === 413 && { connection: 'close' }
+  response.writeHead(status, { 'content-type': 'application/json', ...closing }).end(JSON.stringify(body))
+}
+
+function httpErrorOf(error: unknown): HttpError {
+  if (error instanceof HttpError) return error
+  if (error instanceof ZodError) return new HttpError(412, z.prettifyError(error))
+  if (error instanceof SyntaxError || error instanceof URIError) return new HttpError(400, error.message)
+  const { code, message } = pulsarErrorOf(error)
+  return new HttpError(statuses[code] ?? 500, message)
+}

@@ -1,0 +1,110 @@
+/** The routes for the cluster, tenants, namespaces and permissions. */
+import { z } from 'zod'
+import { tenantOf } from '../../broker/tenancy.ts'
+import type { TenantSummary } from '../../types.ts'
+import { coreNamespaceOf, pulsarNamespaceOf } from '../pulsar/names.ts'
+import {
+  administeredNamespace,
+  type Call,
+  namespaceIn,
+  type Routes,
+  refuse,
+  requireAdministrator,
+  requireTenant,
+} from './call.ts'
+
+const cluster = 'standalone'
+const tenantInfo = z.object({
+  adminRoles: z.array(z.string()).nullish(),
+  allowedClusters: z.array(z.string()).nullish(),
+})
+const actions = z.array(z.enum(['produce', 'consume']))
+/** Bundles and clusters have no meaning here. */
+const ignoredFields = ['bundles', 'numBundles', 'boundaries', 'replication_clusters']
+/** With a new namespace, Pulsar's Java client sends every policy. A policy that is not set has one of these values. */
+const unsetValues: readonly unknown[] = [null, false, 0, -1, '', 'None', 'UNDEFINED']
+
+export const tenantRoutes: Routes = {
+  'GET clusters': () => [cluster],
+  'GET tenants': async (call) => {
+    requireAdministrator(call)
+    return (await call.peer.tenants.list()).map(({ name }) => name)
+  },
+  'GET tenants/*': async (call) => ({ adminRoles: (await tenantIn(call)).administrators, allowedClusters: [cluster] }),
+  'PUT tenants/*': async (call) => {
+    requireAdministrator(call)
+    const [name = ''] = call.names
+    if ((await call.peer.tenants.list()).some((each) => each.name === name)) refuse(409, 'Tenant already exist')
+    await call.peer.tenants.create(name, settingsIn(call))
+  },
+  'POST tenants/*': async (call) => {
+    requireAdministrator(call)
+    await call.peer.tenants.configure((await tenantIn(call)).name, settingsIn(call))
+  },
+  'DELETE tenants/*': async (call) => {
+    requireAdministrator(call)
+    const [{ name, namespaces }, force] = [await tenantIn(call), call.query.get('force') === 'true']
+    if (namespaces.length > 0 && !force) refuse(409, 'The tenant still has active namespaces')
+    await call.peer.tenants.delete(name, { force })
+  },
+  'GET namespaces/*': async (call) => (await tenantIn(call)).namespaces.map(pulsarNamespaceOf).filter(isPulsarName),
+  'PUT namespaces/*/*': async (call) => {
+    const [namespace, { namespaces }] = [namespaceIn(call), await tenantIn(call)]
+    if (hasPolicies(call.body ?? {})) refuse(412, 'Create the namespace first, then set its policies')
+    if (namespaces.includes(namespace)) refuse(409, 'Namespace already exists')
+    await call.peer.namespaces.create(namespace)
+  },
+  'DELETE namespaces/*/*': async (call) => {
+    const { name, topics, queues, exchanges, logs } = await call.peer.namespaces.get(await administeredNamespace(call))
+    if ([topics, queues, exchanges, logs].flat().length > 0 && call.query.get('force') !== 'true')
+      refuse(409, 'Cannot delete non empty namespace')
+    await call.peer.namespaces.delete(name, { force: true })
+  },
+  'GET namespaces/*/*/permissions': async (call) => {
+    const name = await administeredNamespace(call)
+    const granted = (await call.peer.users.list()).flatMap((user) =>
+      user.rights
+        .filter(({ namespace }) => namespace === name)
+        .map(({ write, read }) => [user.name, [write && 'produce', read && 'consume'].filter(Boolean)]),
+    )
+    return Object.fromEntries(granted)
+  },
+  'POST namespaces/*/*/permissions/*': async (call) => {
+    const [namespace, role = ''] = [await administeredNamespace(call), call.names[2]]
+    if (call.isOpen) refuse(501, 'Authorization is not enabled')
+    const account =
+      call.broker.users.accounts.find(role) ?? refuse(404, 'Create the user first: `grapevine user create`')
+    // A Kafka or JMS client works in its user's first namespace, so a grant could divert another tenant's messages.
+    if (account.namespaces.some((each) => tenantOf(each) !== tenantOf(namespace))) requireAdministrator(call)
+    const granted = actions.parse(call.body)
+    const patternFor = (action: 'produce' | 'consume') => (granted.includes(action) ? '.*' : '')
+    await call.peer.users.setRights(role, namespace, { write: patternFor('produce'), read: patternFor('consume') })
+  },
+  'DELETE namespaces/*/*/permissions/*': async (call) =>
+    call.peer.users.clearRights(call.names[2] ?? '', await administeredNamespace(call)),
+}
+
+async function tenantIn(call: Call): Promise<TenantSummary> {
+  const [name = ''] = call.names
+  requireTenant(call, name)
+  return (await call.peer.tenants.list()).find((each) => each.name === name) ?? refuse(404, 'Tenant does not exist')
+}
+
+function settingsIn({ body }: Call): { administrators: string[] } {
+  const { adminRoles, allowedClusters } = tenantInfo.parse(body ?? {})
+  if (allowedClusters?.some((each) => each !== cluster)) refuse(412, 'Clusters do not exist')
+  return { administrators: adminRoles ?? [] }
+}
+
+function isPulsarName(name: string): boolean {
+  try {
+    return coreNamespaceOf(name) !== ''
+  } catch {
+    return false
+  }
+}
+
+function hasPolicies(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return !unsetValues.includes(value)
+  return Object.entries(value).some(([field, its]) => !ignoredFields.includes(field) && hasPolicies(its))
+}

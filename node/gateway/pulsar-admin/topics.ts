@@ -1,0 +1,102 @@
+/** The routes for topics, and for the lookup over HTTP. */
+import { z } from 'zod'
+import type { BrokerLog } from '../../broker/logs.ts'
+import { anybody } from '../../broker/permissions.ts'
+import type { Scope } from '../../broker/scope.ts'
+import { limits } from '../../limits.ts'
+import { parseTopicName, splitPartition, type TopicName, topicNameOf } from '../pulsar/names.ts'
+import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
+import { isPartitioned, Topics, topicsIn } from '../pulsar/topics.ts'
+import { administeredNamespace, type Call, namespaceIn, type Routes, refuse } from './call.ts'
+
+const partitionCount = z.int().min(1).max(limits.logPartitionsMax)
+
+export function topicRoutes(domain: string): Routes {
+  const listed = async (call: Call) => {
+    const scope = call.broker.enter(anybody, await administeredNamespace(call))
+    const logs = scope.logs.list().filter(({ name }) => topicNameOf(scope.namespace, name).full.startsWith(domain))
+    return { scope, logs }
+  }
+  const create = async (call: Call, partitions: number) => {
+    await administeredNamespace(call)
+    const name = nameIn(call, domain)
+    if (splitPartition(name.log) !== undefined) refuse(412, "A topic's name must not end with -partition-N")
+    if (!(await new Topics(call.broker, anybody).create(name, partitions))) refuse(409, 'This topic already exists')
+  }
+  const remove = async (call: Call, hasPartitions: boolean) => {
+    const { log } = await logIn(call, domain)
+    if (isPartitioned(log) !== hasPartitions) refuse(409, `The topic is ${hasPartitions ? 'not ' : ''}partitioned`)
+    await log.delete()
+  }
+  return {
+    [`GET ${domain}/*/*`]: async (call) => {
+      const { scope, logs } = await listed(call)
+      return logs.flatMap((log) => topicsIn(scope, log).map(({ name }) => name.full))
+    },
+    [`GET ${domain}/*/*/partitioned`]: async (call) => {
+      const { scope, logs } = await listed(call)
+      return logs.filter(isPartitioned).map(({ name }) => topicNameOf(scope.namespace, name).full)
+    },
+    [`PUT ${domain}/*/*/*`]: (call) => {
+      if (Object.keys(call.body ?? {}).length > 0) refuse(412, 'Properties of topics are not supported')
+      return create(call, 0)
+    },
+    [`DELETE ${domain}/*/*/*`]: (call) => remove(call, false),
+    [`PUT ${domain}/*/*/*/partitions`]: (call) => create(call, partitionCount.parse(call.body)),
+    [`DELETE ${domain}/*/*/*/partitions`]: (call) => remove(call, true),
+    [`GET ${domain}/*/*/*/partitions`]: async (call) => {
+      const mayCreate = call.query.get('checkAllowAutoCreation') === 'true'
+      return { partitions: await topicsFor(call).partitionsOf(nameIn(call, domain).full, { mayCreate }) }
+    },
+    [`POST ${domain}/*/*/*/partitions`]: async (call) => {
+      const [{ log }, partitions] = [await logIn(call, domain), partitionCount.parse(call.body)]
+      if (!isPartitioned(log)) refuse(409, 'The topic is not partitioned')
+      if (partitions < log.partitions) refuse(422, 'The number of partitions cannot be reduced')
+      if (partitions > log.partitions) await log.grow(partitions)
+    },
+    [`PUT ${domain}/*/*/*/compaction`]: async (call) => {
+      const { scope, log } = await logIn(call, domain)
+      const bounds = await Promise.all(topicsIn(scope, log).map(({ partition }) => partition.bounds()))
+      // With `compact`, the core keeps the newest record of each key when it removes acknowledged records.
+      const settings = { ...log.settings, compact: log.settings.compact || ('bytes' as const) }
+      await log.configure(withPulsarSettings(settings, { compactedTo: bounds.map(({ stable }) => stable) }))
+    },
+    [`GET ${domain}/*/*/*/compaction`]: async (call) => {
+      const { compactedTo } = pulsarSettingsOf((await logIn(call, domain)).log.settings)
+      return { status: compactedTo === undefined ? 'NOT_RUN' : 'SUCCESS', lastError: '' }
+    },
+    [`GET lookup/topic/${domain}/*/*/*`]: async (call) => {
+      await topicsFor(call).partitionsOf(nameIn(call, domain).full)
+      const served = [...call.broker.serving]
+        .map((describe) => describe())
+        .find(({ protocol }) => protocol === 'pulsar')
+      const { protocol, port } = new URL(served?.endpoint ?? refuse(503, 'This peer needs --serve pulsar'))
+      return { [protocol === 'pulsar:' ? 'brokerUrl' : 'brokerUrlTls']: `${protocol}//${call.host}:${port}` }
+    },
+  }
+}
+
+export const namespaceTopicRoutes: Routes = {
+  'GET namespaces/*/*/topics': async (call) => {
+    const prefix = { ALL: '', NON_PERSISTENT: 'non-persistent' }[call.query.get('mode') ?? ''] ?? 'persistent'
+    return (await topicsFor(call).list(namespaceIn(call))).filter((name) => name.startsWith(prefix))
+  },
+}
+
+/** Returns the log of the whole topic in the path, which must belong to the caller's tenant. */
+export async function logIn(call: Call, domain: string): Promise<{ scope: Scope; log: BrokerLog }> {
+  const scope = call.broker.enter(anybody, await administeredNamespace(call))
+  const name = nameIn(call, domain)
+  if (scope.logs.idOf(name.log) === undefined) await call.broker.catalog.refresh()
+  return { scope, log: scope.logs.find(name.log, 'see') ?? refuse(404, `Topic ${name.full} not found`) }
+}
+
+function topicsFor({ broker, login }: Call): Topics {
+  return new Topics(broker, login.isAdministrator ? anybody : login.user)
+}
+
+function nameIn(call: Call, domain: string): TopicName {
+  // Validate the namespace on its own, so that an encoded slash cannot name another namespace than the one checked.
+  namespaceIn(call)
+  return parseTopicName(`${domain}://${call.names.slice(0, 3).join('/')}`)
+}
