@@ -123,6 +123,15 @@ export interface ErrorData {
   ProducerFenced: { id: string }
   /** The commit was requested but not confirmed. Either all records of the transaction become visible, or none. */
   CommitUnknown: { id: string }
+  /** The schema cannot be parsed, exceeds a limit, or refers to a missing schema. */
+  InvalidSchema: { reason: string }
+  /** The schema breaks the compatibility level of the subject. */
+  IncompatibleSchema: { subject: string; reasons: string[] }
+  NoSchema: { subject: string; missing: 'subject' | 'version' | 'schema' }
+  /** The version is still in use, the subject's mode forbids the change, or a limit is reached. */
+  SchemaRefused: { subject: string; reason: 'referenced' | 'required' | 'mode' | 'taken' | 'full' }
+  /** The value does not fit the required schema, and was not stored. `field` is empty for the value as a whole. */
+  SchemaViolation: { name: string; field: string; reason: string }
   NoResponders: { topic: string }
   TooManyRequests: { topic: string; limit: number }
   RequestTimeout: { topic: string; timeoutMs: number }

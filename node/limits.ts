@@ -18,6 +18,7 @@ import { membersLimits } from './limits/members.ts'
 import { mqttLimits } from './limits/mqtt.ts'
 import { presenceLimits } from './limits/presence.ts'
 import { queueLimits } from './limits/queue.ts'
+import { schemaLimits } from './limits/schema.ts'
 import { selectorLimits } from './limits/selector.ts'
 import { stompLimits } from './limits/stomp.ts'
 import { storeLimits } from './limits/store.ts'
@@ -44,6 +45,7 @@ export const limits = {
   ...amqp10Limits,
   ...jmsLimits,
   ...mqttLimits,
+  ...schemaLimits,
   ...selectorLimits,
   ...stompLimits,
   ...subjectLimits,

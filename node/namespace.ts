@@ -3,6 +3,7 @@
  * `shop` is stored as `vhost-shop.orders`. The view uses only the public `Peer` interface, so it works on an embedded
  * peer and on a client from `connectPeer`.
  */
+
 import { withOverrides } from './overrides.ts'
 import type {
   CodecName,
@@ -20,6 +21,8 @@ import type {
   QueueOptions,
   QueueRules,
   RequestOptions,
+  Schemas,
+  SchemasOptions,
   Subjects,
   SubjectsOptions,
   Topic,
@@ -75,6 +78,10 @@ export class NamespaceView implements Namespace {
 
   subjects<T = unknown>(options: SubjectsOptions<CodecName> = {}): Subjects<T> {
     return this.#peer.subjects<T>({ ...options, namespace: this.name })
+  }
+
+  schemas(options: SchemasOptions = {}): Schemas {
+    return this.#peer.schemas({ ...options, namespace: this.name })
   }
 
   log<T = unknown>(name: string, options?: LogOptions<CodecName>): Log<T> {

@@ -8,6 +8,7 @@ import { assemble } from './assemble/assemble.ts'
 import { type Assembly, type PeerParts, type Rooms, roomsOf } from './assemble/assembly.ts'
 import { pinningDisk } from './backup/pins.ts'
 import type { Broker } from './broker/broker.ts'
+import { lazySchemas } from './broker/schemas.ts'
 import type { MeshUsers } from './broker/users.ts'
 import type { Claims } from './claim/claims.ts'
 import { closedError } from './errors.ts'
@@ -53,6 +54,8 @@ import type {
   RemovePeerOptions,
   RequestOptions,
   Schedules,
+  Schemas,
+  SchemasOptions,
   Shortfall,
   Subjects,
   SubjectsOptions,
@@ -153,6 +156,10 @@ class RunningPeer implements Peer {
 
   subjects<T = unknown>(options: SubjectsOptions<CodecName> = {}): Subjects<T> {
     return new PublicSubjects<T>(options, (namespace) => this.#running.broker.subjectsIn(namespace))
+  }
+
+  schemas(options: SchemasOptions = {}): Schemas {
+    return lazySchemas(options, (namespace) => this.#running.broker.schemasIn(namespace))
   }
 
   namespace(name: string): Namespace {

@@ -84,6 +84,7 @@ const names = {
   drain: ['timeoutMs'],
   mesh: ['timeoutMs'],
   nack: ['delayMs'],
+  schemas: ['namespace'],
   subjects: ['codec', 'namespace'],
   publishSubject: ['headers', 'retain', 'expiresMs'],
   subscribeSubjects: ['name', 'where', 'retained', 'signal'],

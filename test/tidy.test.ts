@@ -22,7 +22,7 @@ const layers: string[][] = [
   ['group'],
   ['queue', 'mesh'],
   ['routing', 'log', 'commit'],
-  ['subject'],
+  ['subject', 'schema'],
   ['broker'],
   ['options', 'invite', 'assemble'],
   ['peer'],

@@ -1,8 +1,10 @@
 /** The state that the steps of a peer's start-up share, and the modules (`Rooms`) that those steps create. */
+
 import type { PinningDisk } from '../backup/pins.ts'
 import type { Application } from '../broker/application.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { Scheduler } from '../broker/schedules.ts'
+import type { MeshSchemas } from '../broker/schemas.ts'
 import type { Claims } from '../claim/claims.ts'
 import type { Commits } from '../commit/commits.ts'
 import type { HybridClock } from '../feed/hlc.ts'
@@ -94,6 +96,7 @@ export interface MessagingRooms {
   requests: Requests
   logs: Logs
   subjects: Subjects
+  schemas: MeshSchemas
   commits: Commits
 }
 

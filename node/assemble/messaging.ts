@@ -1,3 +1,4 @@
+import { MeshSchemas } from '../broker/schemas.ts'
 import { Commits } from '../commit/commits.ts'
 import { Groups } from '../group/groups.ts'
 import { PatternGroups } from '../group/pattern/pattern-groups.ts'
@@ -12,6 +13,7 @@ import { DeadLetters } from '../routing/dead-letters.ts'
 import { Routing } from '../routing/routing.ts'
 import { Subjects } from '../subject/subjects.ts'
 import { ReplicaPlacement } from '../topic/placement.ts'
+import { SchemaGate } from '../topic/schema-gate.ts'
 import { Topics } from '../topic/topics.ts'
 import type { PeerId } from '../types.ts'
 import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../wire/topic.ts'
@@ -52,7 +54,13 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => placement.close())
   const joins = options.join.length + options.names.length > 0
+  const gate: SchemaGate = new SchemaGate({
+    registry: entries,
+    tell,
+    judgeOf: async (namespace) => (await schemas.in(namespace)).values,
+  })
   const topics = new Topics({
+    gate,
     me: host.id,
     key,
     state: store.state,
@@ -199,6 +207,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => logs.close())
   onClose(() => logs.bindings.close())
+  const schemas: MeshSchemas = new MeshSchemas({ logs, gate, met: () => queues.rules.catalog.refresh() })
   const subjects: Subjects = new Subjects({
     ...network,
     me: host.id,
@@ -211,7 +220,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     onLimit: events.onLimit,
     tell,
     met,
-    publish: (...message) => roomsOf(assembly).broker.publishToSubject(...message),
+    publish: (...message) => roomsOf(assembly).broker.publishToSubject(...message, { isExempt: true }),
     deleteQueue: async (queue) => {
       await queues.rules.catalog.refresh()
       if (queues.rules.catalog.has(queue)) await groups.deleteQueue(queue)
@@ -236,5 +245,5 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => commits.close())
   const rooms = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...rooms, subjects, commits }
+  return { ...rooms, subjects, schemas, commits }
 }

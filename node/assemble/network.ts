@@ -33,6 +33,7 @@ import { identityOf } from '../store/identity.ts'
 import { openStore } from '../store/store.ts'
 import { subjectBindingKind } from '../subject/bindings.ts'
 import { Sync } from '../sync/sync.ts'
+import { requiredSchemaKind } from '../topic/schema-gate.ts'
 import { version } from '../version.ts'
 import { signingKeyOf } from '../wire/key.ts'
 import { type Assembly, type NetworkRooms, roomsOf } from './assembly.ts'
@@ -120,6 +121,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       growthKind,
       logDefaultsKind,
       logBindingKind,
+      requiredSchemaKind,
       endpointKind,
       cancelledScheduleKind,
       subjectBindingKind,
@@ -130,6 +132,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     onDropped: (name) => {
       assembly.rooms?.routing.onDropped(name)
       assembly.rooms?.subjects.onDropped(name)
+      assembly.rooms?.schemas.gate.onEntry(name)
       assembly.rooms?.broker.users.accounts.onEntry(name)
     },
     isHere: (peer) => absences.isHere(peer),

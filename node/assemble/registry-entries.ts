@@ -17,6 +17,7 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
     rooms.temporary.onPolicies()
   }
   rooms?.logs.onEntry(entry)
+  rooms?.schemas.gate.onEntry(entry.name)
   rooms?.broker.users.accounts.onEntry(entry.name)
   const deletion = deletionOf(entry)
   if (deletion !== undefined)

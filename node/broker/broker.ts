@@ -10,6 +10,7 @@
  * - `producer.ts` sends messages and applies the rules of each queue.
  * - `consumer.ts` defines deliveries, and the credit that limits a consumer's unacknowledged messages.
  */
+
 import type { z } from 'zod'
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
@@ -20,7 +21,7 @@ import type { Policy } from '../queue/policies.ts'
 import type { Rules } from '../queue/rules.ts'
 import type { QueueRegistry } from '../registry/queues.ts'
 import type { Publication } from '../subject/parts.ts'
-import type { PeerEvent, ServedProtocol, TopicName } from '../types.ts'
+import type { PeerEvent, Schemas, ServedProtocol, TopicName } from '../types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../wire/namespace.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoints } from './endpoints.ts'
@@ -117,17 +118,30 @@ export class Broker {
     })
   }
 
+  /** Returns the backend of `peer.schemas()`. */
+  async schemasIn(namespace: string): Promise<Schemas> {
+    return (await this.#parts.schemas.scoped(new Guard(anybody, namespace))).forApplication
+  }
+
   /** Returns the backend of `peer.subjects()`. */
   subjectsIn(namespace: string): LocalSubjects {
     return new LocalSubjects(this, this.#parts, namespace)
   }
 
   /** Publishes one message to a subject for the peer itself, as for a will. Rejects with `ConfirmTimeout`. */
-  async publishToSubject(namespace: string, publication: Publication, body: Uint8Array): Promise<void> {
+  async publishToSubject(
+    namespace: string,
+    publication: Publication,
+    body: Uint8Array,
+    { isExempt = false } = {},
+  ): Promise<void> {
     let failures = 0
     const outcomes = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => void failures++ }
     const producer = this.enter(anybody, namespace).producer({ outcomes, hold() {} })
-    await producer.send({ exchange: undefined, routes: [], rank: 0, expiresMs: undefined, ...publication }, body)
+    await producer.send(
+      { exchange: undefined, routes: [], rank: 0, expiresMs: undefined, isExempt, ...publication },
+      body,
+    )
     await producer.stored()
     if (failures === 0) return
     const sentence = `the message for ${publication.subject.name} was not confirmed: it may still be delivered`

@@ -31,6 +31,8 @@ export interface Destination {
   readonly envelope: Envelope
   readonly headers: Headers
   readonly targets: readonly Target[]
+  /** The queues whose schemas the message must fit. Undefined if there are none. */
+  readonly guarded?: readonly TopicName[] | undefined
   readonly sendToOthers: Route['sendToOthers']
   /** False if the exchange or queue is unknown here. It may exist anyway, because our copy of the registry can lag. */
   readonly isFound: boolean
@@ -67,7 +69,7 @@ export class Destinations {
     const prefix = prefixOf(scheduled)
     const headers = { [sendHeaders.notBefore]: String(occurrence.at), ...dedupHeadersOf(envelope) }
     const target = { name: schedulesTopic, key: undefined, headers, prefix, overhead: prefix.length, mustAdmit: false }
-    return { envelope, headers, targets: [target], sendToOthers: undefined, isFound: true }
+    return { envelope, headers, targets: [target], guarded: direct.guarded, sendToOthers: undefined, isFound: true }
   }
 
   /** Like `of`, but first fetches the latest registry. Rejects with `BrokerError` if the exchange does not exist. */
@@ -104,7 +106,14 @@ export class Destinations {
         return { name, key, headers, prefix: undefined, overhead: overheadOf(headers), mustAdmit: false }
       })
       const targets = [...own, ...this.#targetsOf(route.queues, { ...envelope, headers: route.headers }, delayMs)]
-      return { envelope, headers: route.headers, targets, sendToOthers: undefined, isFound: !subjects.whenReady() }
+      return {
+        envelope,
+        headers: route.headers,
+        targets,
+        guarded: this.#guardedOf(envelope, targets),
+        sendToOthers: undefined,
+        isFound: !subjects.whenReady(),
+      }
     }
     const { queues, sendToOthers } = routing.route({ exchange, namespace, routes }, headers)
     const targets =
@@ -113,7 +122,14 @@ export class Destinations {
       exchange === undefined
         ? targets.length > 0 || sendToOthers !== undefined
         : routing.settings(exchange) !== undefined
-    return { envelope, headers, targets, sendToOthers, isFound }
+    return { envelope, headers, targets, guarded: this.#guardedOf(envelope, targets), sendToOthers, isFound }
+  }
+
+  #guardedOf({ isExempt }: Envelope, targets: readonly Target[]): TopicName[] | undefined {
+    const { gate } = this.#parts.topics
+    if (gate.required.size === 0 || isExempt) return undefined
+    const names = targets.map(({ name }) => name).filter((name) => gate.guards(name))
+    return names.length > 0 ? names : undefined
   }
 
   #targetsOf(names: Iterable<TopicName>, envelope: Envelope, delayMs: number | undefined): Target[] {

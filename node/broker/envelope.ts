@@ -15,6 +15,8 @@ export interface Envelope {
   readonly rank: number
   /** If set, the message is published to this subject, and `exchange` and `routes` are ignored. */
   readonly subject?: SubjectAddress | undefined
+  /** Set if the cluster has accepted the message earlier, so that no schema may refuse it now. */
+  readonly isExempt?: boolean | undefined
   /** The message group in a FIFO queue. */
   readonly key?: string | undefined
   /** A queue drops a message if it received a message with the same id within the last five minutes. */

@@ -158,6 +158,15 @@ export class BrokerLog {
       : undefined
   }
 
+  get requiresSchema(): boolean {
+    return this.#logs.topics.gate.guards(this.#entry.name)
+  }
+
+  /** Call this before appending values. See `SchemaGate.checkAll`. */
+  checkValues(values: readonly (Uint8Array | null)[], version?: number): Promise<void> | undefined {
+    return this.#logs.topics.gate.checkAll(this.#entry.name, values, version)
+  }
+
   async configure(settings: StoredSettings): Promise<void> {
     this.#guard.require('configure', 'log', this.name)
     await this.#logs.store(this.#entry, settings)

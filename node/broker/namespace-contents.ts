@@ -7,13 +7,16 @@ import { isLogTopic, isOwn } from '../wire/topic.ts'
 import type { BrokerParts } from './parts.ts'
 
 export interface ContentParts
-  extends Pick<BrokerParts, 'topics' | 'groups' | 'queues' | 'temporary' | 'routing' | 'policies' | 'users'> {
+  extends Pick<
+    BrokerParts,
+    'topics' | 'groups' | 'queues' | 'temporary' | 'routing' | 'policies' | 'users' | 'schemas'
+  > {
   readonly placement: ReplicaPlacement
   readonly logs: Logs
 }
 
 export interface Content {
-  readonly kind: 'users' | 'policies' | 'exchanges' | 'queues' | 'logs' | 'topics'
+  readonly kind: 'users' | 'policies' | 'exchanges' | 'queues' | 'logs' | 'topics' | 'schemas'
   readonly namespace: string
   /** The object's name without the namespace's prefix. */
   readonly name: string
@@ -75,5 +78,6 @@ export async function contentsOf(parts: ContentParts): Promise<Content[]> {
     ...[...placement.known()]
       .filter((name) => !isOwn(name) && !durable.has(name))
       .map((name) => stored('topics', name, () => topics.topic(name, codecOf('bytes')).delete())),
+    ...parts.schemas.contents(),
   ]
 }

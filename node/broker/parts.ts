@@ -1,4 +1,5 @@
 /** The modules of a peer that the broker uses, and the checks that all objects of one scope share. */
+
 import type { Commits } from '../commit/commits.ts'
 import type { Groups } from '../group/groups.ts'
 import type { Logs } from '../log/logs.ts'
@@ -17,6 +18,7 @@ import type { Connections } from './connections.ts'
 import type { Endpoints } from './endpoints.ts'
 import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Right, User } from './permissions.ts'
+import type { MeshSchemas } from './schemas.ts'
 import { includes, type Tenancy } from './tenancy.ts'
 import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
@@ -27,6 +29,7 @@ export interface BrokerParts {
   readonly topics: Topics
   readonly commits: Commits
   readonly logs: Logs
+  readonly schemas: MeshSchemas
   readonly endpoints: Endpoints
   readonly groups: Groups
   readonly queues: Queues

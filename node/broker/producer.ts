@@ -69,6 +69,13 @@ export class Producer {
    */
   send(envelope: Envelope, body: Uint8Array, onUnroutable?: () => void): void | Promise<void> {
     const destination = this.#destinationOf(envelope)
+    const { guarded, isFound } = destination
+    const checking = guarded && isFound ? this.#parts.topics.gate.check(guarded, body, envelope.headers) : undefined
+    if (checking !== undefined) return checking.then(() => this.#sendChecked(destination, body, onUnroutable))
+    return this.#sendChecked(destination, body, onUnroutable)
+  }
+
+  #sendChecked(destination: Destination, body: Uint8Array, onUnroutable?: () => void): void | Promise<void> {
     const { targets, isFound } = destination
     const isLarge = body.length * targets.length > limits.fanOutBytesMax
     if (!isFound || isLarge || targets.some(({ mustAdmit }) => mustAdmit))
@@ -79,10 +86,10 @@ export class Producer {
 
   /** Whether messages with this envelope can use `sendAlike` in the current turn. Throws `BrokerError`. */
   takesAlike(envelope: Envelope): boolean {
-    const { targets, sendToOthers } = this.#destinationOf(envelope)
+    const { targets, sendToOthers, guarded } = this.#destinationOf(envelope)
     const [target] = targets
     const isPlain = target?.mustAdmit === false && (target.key ?? target.prefix ?? sendToOthers) === undefined
-    return targets.length === 1 && isPlain
+    return targets.length === 1 && isPlain && guarded === undefined
   }
 
   /** A much faster equivalent of calling `send` for each body. Each body must be smaller than a batch. */
@@ -142,6 +149,8 @@ export class Producer {
     // Wait until our earlier messages are stored, so that the queues' length checks include them.
     if (first.isFound) await this.stored()
     const destination = first.isFound ? this.#destinations.require(envelope) : await this.#destinations.lookUp(envelope)
+    if (!first.isFound && destination.guarded !== undefined)
+      await this.#parts.topics.gate.check(destination.guarded, body, envelope.headers)
     this.#last = destination
     const { outcomes } = this
     const tag = this.#begin(destination, body, destination.targets.length, onUnroutable)

@@ -149,7 +149,10 @@ export class Scheduler {
       headers: { [sendHeaders.notBefore]: String(next.at), [sendHeaders.dedup]: dedupId },
       value: Buffer.concat([prefixOf({ ...scheduled, occurrence: next }), body]),
     }
-    const work = { sends: [{ envelope: { ...scheduled.envelope, headers, dedupId }, body }], acks: [record.settlement] }
+    const work = {
+      sends: [{ envelope: { ...scheduled.envelope, headers, dedupId, isExempt: true }, body }],
+      acks: [record.settlement],
+    }
     await commit(parts, new Guard(anybody, namespace), work, stored === undefined ? [] : [stored])
   }
 }

@@ -1,4 +1,5 @@
 /** One client's access to one namespace. Every object that a scope returns validates names and checks permissions. */
+
 import type { Clock } from '../ports.ts'
 import { ClientIds } from './client-ids.ts'
 import { ScopeCoordinator } from './coordinator.ts'
@@ -7,6 +8,7 @@ import { ScopeLogs } from './logs.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
 import { QueueCatalog, type SharedCatalogState } from './queue-catalog.ts'
+import type { ScopeSchemas } from './scope-schemas.ts'
 import { ScopeSubjects } from './subjects.ts'
 import { commit, type TransactionWork } from './transaction.ts'
 
@@ -33,6 +35,15 @@ export class Scope implements AsyncDisposable {
     this.clientIds = new ClientIds(parts, guard)
     this.#parts = parts
     this.#guard = guard
+  }
+
+  /** Whether the namespace has ever had a schema or a setting for schemas, as far as this peer knows. */
+  get hasSchemas(): boolean {
+    return this.#parts.schemas.isUsed(this.namespace)
+  }
+
+  schemas(): Promise<ScopeSchemas> {
+    return this.#parts.schemas.scoped(this.#guard)
   }
 
   producer(options: ProducerOptions): Producer {

@@ -29,6 +29,8 @@ export async function commit(
   more: readonly Write[] = [],
 ): Promise<void> {
   const routed = await route(parts, guard, sends)
+  for (const { destination, envelope, body } of routed)
+    if (destination.guarded !== undefined) await parts.topics.gate.check(destination.guarded, body, envelope.headers)
   const writes = await admit(parts, routed)
   for (const { destination, onUnroutable } of routed)
     if (destination.targets.length === 0 && destination.sendToOthers === undefined) onUnroutable?.()

@@ -6,6 +6,7 @@
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Archiver } from '../backup/backup.ts'
+import { lazySchemas } from '../broker/schemas.ts'
 import { base64Of } from '../gateway/http/respond.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { limits } from '../limits.ts'
@@ -45,6 +46,8 @@ import type {
   RemovePeerOptions,
   RequestOptions,
   Schedules,
+  Schemas,
+  SchemasOptions,
   Shortfall,
   Subjects,
   SubjectsOptions,
@@ -68,6 +71,7 @@ import { remoteNamespaces } from './namespaces.ts'
 import type { OpenResource, RemoteOwner } from './owner.ts'
 import { remoteProducerParts } from './producer.ts'
 import { RemoteQueue } from './queue.ts'
+import { remoteSchemas } from './schemas.ts'
 import { RemoteSender } from './sender.ts'
 import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
@@ -153,6 +157,10 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
 
   subjects<T = unknown>(options: SubjectsOptions<CodecName> = {}): Subjects<T> {
     return new PublicSubjects<T>(options, (namespace) => remoteSubjects(this, namespace))
+  }
+
+  schemas(options: SchemasOptions = {}): Schemas {
+    return lazySchemas(options, async (namespace) => remoteSchemas(this, namespace))
   }
 
   namespace(name: string): Namespace {

@@ -1,8 +1,10 @@
 /** The public `Log` API. It validates options, encodes values and selects the partition. */
+
 import { closedError, GrapevineError, isError } from '../errors.ts'
 import { endable } from '../inbox.ts'
 import { limits } from '../limits.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
+import { isRemoval } from '../topic/compaction-scan.ts'
 import type {
   AppendManyOptions,
   AppendOptions,
@@ -102,7 +104,11 @@ export class PublicLog<T> implements Log<T> {
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
     if (key !== undefined && expect !== undefined) this.#requireKeyIndex(entry, 'expect')
     const partition = this.#partitionOf(entry, asked, key)
-    const offset = await this.#appenderOf(entry, partition).append({ value, key, headers }, expect, timeoutMs)
+    const appender = this.#appenderOf(entry, partition)
+    const record = { value, key, headers }
+    const offset = await (this.#logs.topics.gate.guards(entry.name)
+      ? this.#ifFitting(entry, [record], ([copy = record]) => appender.append(copy, expect, timeoutMs))
+      : appender.append(record, expect, timeoutMs))
     this.#logs.naming.check(this.name, entry.id)
     return { partition, offset }
   }
@@ -119,8 +125,34 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<true> {
-    const { partition, timeoutMs, atomic } = checkAppendManyOptions(options)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
+    if (!this.#logs.topics.gate.guards(entry.name)) return this.#appendParts(entry, records, options)
+    return this.#ifFitting(entry, records, (copies) => this.#appendParts(entry, copies, options))
+  }
+
+  /** Calls `append` with copies of the records if all of them fit the log's schema. Tombstones need no schema. */
+  #ifFitting<R>(
+    entry: LogEntry,
+    records: readonly EncodedRecord[],
+    append: (copies: EncodedRecord[]) => Promise<R>,
+  ): Promise<R> {
+    const { gate } = this.#logs.topics
+    const { compact } = this.#logs.settings(entry)
+    const copies = records.map((record) => ({ ...record, value: new Uint8Array(record.value) }))
+    const values = copies.map(({ key, value }) =>
+      compact && key !== undefined && isRemoval(value, compact) ? null : value,
+    )
+    const bytes = copies.reduce((sum, { value }) => sum + value.length, 0)
+    return gate.pass(
+      entry.name,
+      bytes,
+      () => gate.checkAll(entry.name, values),
+      () => append(copies),
+    )
+  }
+
+  async #appendParts(entry: LogEntry, records: readonly EncodedRecord[], options: BatchOptions): Promise<true> {
+    const { partition, timeoutMs, atomic } = checkAppendManyOptions(options)
     if (records.some(({ key, expect }) => key !== undefined && expect !== undefined))
       this.#requireKeyIndex(entry, 'expect')
     const parts = Map.groupBy(records, ({ key }) => this.#partitionOf(entry, partition, key))

@@ -315,7 +315,7 @@ export class PublicQueue<T> implements Queue<T> {
     if (to === dead.member.options.topic)
       throw invalidOption('to', `is ${to}, which is the dead-letter queue itself: choose another queue`)
     await topics.catchUp(dead.member.options.topic)
-    const topic = topics.topic<Uint8Array>(to, codecOf('bytes'))
+    const topic = topics.own<Uint8Array>(to, codecOf('bytes'))
     const target = { topic, group: queueGroup, headers: () => this.#parts.rules.intake.headersFor(to, {}) }
     const targetOf = (headers: Headers) => (isFrom({ name, group: queueGroup }, headers) ? target : undefined)
     return redrive({ dead, targetOf, original }, max)
@@ -343,7 +343,7 @@ export class PublicQueue<T> implements Queue<T> {
     const targetOf = (headers: Headers): Target | undefined => {
       const place = to === undefined ? placeOf(headers) : { name: parseTopic(to), group: queueGroup }
       if (place === undefined) return undefined
-      const topic = topics.topic<Uint8Array>(place.name, codecOf('bytes'))
+      const topic = topics.own<Uint8Array>(place.name, codecOf('bytes'))
       return { topic, group: place.group, headers: () => headersOf(expiryOf(place.name), clock.now()) }
     }
     const queue = new PublicQueue<Uint8Array>({

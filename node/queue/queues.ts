@@ -221,7 +221,7 @@ export class Queues {
         const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
         const dead = await this.#deadOf(member)
         await topics.catchUp(dead.member.options.topic)
-        const topic = topics.topic<Uint8Array>(name, codecOf('bytes'))
+        const topic = topics.own<Uint8Array>(name, codecOf('bytes'))
         const targetOf = (headers: Headers) => (isFrom({ name, group }, headers) ? { topic, group } : undefined)
         return redrive({ dead, targetOf, original: this.#original }, max)
       },

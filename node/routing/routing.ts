@@ -310,7 +310,19 @@ export class Routing {
     if (this.#table.settings(name) !== undefined) await this.#put(`${goneExchangeEntries}${name}`, undefined, newest)
   }
 
+  /** A message that does not fit the schema of one queue reaches none of its queues. */
   async #publish(exchange: TopicName, codec: Codec, value: unknown, options: RouteOptions = {}): Promise<Routed> {
+    const { gate } = this.#options.topics
+    if (gate.required.size === 0) return this.#publishChecked(exchange, codec, value, options)
+    const { route, key } = checkRouteOptions(options)
+    const own = { ...options, headers: { ...options.headers } }
+    const bytes = new Uint8Array(codec.encode(value))
+    const { queues } = this.#table.route(exchange, [{ route, key, headers: own.headers }])
+    const check = () => gate.check([...queues], bytes, own.headers)
+    return gate.pass(exchange, bytes.length, check, () => this.#publishChecked(exchange, codecOf('bytes'), bytes, own))
+  }
+
+  async #publishChecked(exchange: TopicName, codec: Codec, value: unknown, options: RouteOptions): Promise<Routed> {
     const { route, mandatory, refuseWhenFull, key, sending } = checkRouteOptions(options)
     const { clock } = this.#options
     if (this.#table.settings(exchange) === undefined) throw noExchange(exchange)
@@ -370,12 +382,16 @@ export class Routing {
       await this.#publish(name, codecOf('bytes'), value, { route, key, groupId: key, headers })
       return
     }
-    if (intake.mustAdmit(name, undefined)) await intake.requireRoom(name, letter)
-    await this.#sendToQueue(name, value, { key, headers: { ...headers, ...intake.headersFor(name, {}) } }).copies
+    const store = async () => {
+      if (intake.mustAdmit(name, undefined)) await intake.requireRoom(name, letter)
+      await this.#sendToQueue(name, value, { key, headers: { ...headers, ...intake.headersFor(name, {}) } }).copies
+    }
+    const { gate } = this.#options.topics
+    await (gate.guards(name) ? gate.pass(name, value.length, () => gate.check([name], value, headers), store) : store())
   }
 
   #sendToQueue(queue: TopicName, value: Uint8Array, options: PublishOptions): Sent {
-    const topic = this.#options.topics.topic<Uint8Array>(queue, codecOf('bytes'))
+    const topic = this.#options.topics.own<Uint8Array>(queue, codecOf('bytes'))
     return { queue, copies: topic.publish(value, options).then(({ copies }) => copies) }
   }
 

@@ -1,4 +1,5 @@
 /** The `Topic` object that applications use. It validates options and encodes values for the publisher. */
+
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import type {
@@ -36,8 +37,10 @@ import { type RecordInput, recordPrefix } from '../wire/body.ts'
 import { shown } from '../wire/given.ts'
 import { parseTopic } from '../wire/topic.ts'
 import type { Codec } from './codec.ts'
+import { isRemoval } from './compaction-scan.ts'
 import type { Confirm, ConfirmOptions } from './confirm.ts'
 import type { Publisher, Sink } from './publisher.ts'
+import type { SchemaGate } from './schema-gate.ts'
 import { openTable } from './table.ts'
 
 /** Subscription options for callers inside `node/`. Applications use `SubscribeOptions`. */
@@ -63,6 +66,8 @@ export interface TopicParts {
   name: TopicName
   codec: Codec
   publisher(): Publisher
+  /** Undefined for Grapevine's own records, which no schema may refuse. */
+  gate?: SchemaGate | undefined
   confirmTimeoutMs: number
   /** See `Clock.breathe`. */
   breathe(): Promise<void> | undefined
@@ -96,7 +101,9 @@ export class PublicTopic<T> implements Topic<T> {
       if (options !== none) checkNames('publish', options)
       const { key, headers } = options
       const sink = new Single(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), resolve, reject)
-      this.#enqueue(this.#recordOf(value, key, headers), sink)
+      const record = this.#recordOf(value, key, headers)
+      if (this.#isGuarded) this.#enqueueIfFits(record, sink).catch(reject)
+      else this.#enqueue(record, sink)
     })
   }
 
@@ -114,6 +121,12 @@ export class PublicTopic<T> implements Topic<T> {
     let sink = new Each(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), outcomes, 0)
     for (const [at, record] of records.entries()) {
       try {
+        if (this.#isGuarded) {
+          const own = new Each(sink, outcomes, at)
+          this.#enqueueIfFits(this.#outgoing(record), own).catch((error) => outcomes.onFailed(at, 1, error))
+          sink = new Each(sink, outcomes, at + 1)
+          continue
+        }
         this.#enqueue(this.#outgoing(record), sink)
         sink.next++
       } catch (error) {
@@ -160,6 +173,7 @@ export class PublicTopic<T> implements Topic<T> {
         let queued = 0
         for (const each of values) {
           let record = this.#outgoing(each)
+          if (this.#isGuarded) record = await this.#fitting(record)
           if (this.#mustWait(bulk)) record = copyOf(record)
           while (this.#mustWait(bulk)) await this.#room(bulk)
           if (bulk.error !== undefined) break
@@ -188,6 +202,7 @@ export class PublicTopic<T> implements Topic<T> {
     const adding = (async () => {
       for await (const each of { [Symbol.asyncIterator]: () => iterator }) {
         let record = this.#outgoing(each)
+        if (this.#isGuarded) record = await this.#fitting(record)
         if (this.#mustWait(bulk)) record = copyOf(record)
         while (this.#mustWait(bulk)) await this.#room(bulk)
         if (bulk.error !== undefined) break
@@ -246,6 +261,33 @@ export class PublicTopic<T> implements Topic<T> {
   async deleteSubscription(name: string): Promise<void> {
     this.#parts.assertOpen()
     await this.#parts.deleteSubscription(name)
+  }
+
+  get #isGuarded(): boolean {
+    return this.#parts.gate?.guards(this.name) === true
+  }
+
+  /** A tombstone of a compacted topic needs no schema. */
+  #check({ value, key, headers }: RecordInput): Promise<void> | undefined {
+    const { gate, codec, settings } = this.#parts
+    if (key !== undefined && isRemoval(value, codec.name) && settings().compact) return undefined
+    return gate?.check([this.name], value, headers)
+  }
+
+  async #fitting(record: RecordInput): Promise<RecordInput> {
+    const copy = copyOf(record)
+    await this.#check(copy)
+    return copy
+  }
+
+  async #enqueueIfFits(record: RecordInput, sink: Sink): Promise<void> {
+    const copy = copyOf(record)
+    await this.#parts.gate?.pass(
+      this.name,
+      copy.value.length,
+      () => this.#check(copy),
+      async () => this.#enqueue(copy, sink),
+    )
   }
 
   #mustWait({ error, queuedBytes }: Bulk): boolean {

@@ -44,6 +44,7 @@ import { patternIn } from './pattern.ts'
 import { Patterns } from './patterns.ts'
 import type { ReplicaPlacement } from './placement.ts'
 import { Publisher } from './publisher.ts'
+import type { SchemaGate } from './schema-gate.ts'
 import { changed, settingsOf } from './settings.ts'
 import { ackStall, type OnLimit, publishStall, type Stall, StallAlerts, unackedStall } from './stall-alerts.ts'
 import { TopicSubscription } from './subscription.ts'
@@ -60,6 +61,7 @@ export interface TopicsOptions {
   presence: Presence
   placement: ReplicaPlacement
   registry: TopicRegistry
+  gate: SchemaGate
   clock: Clock
   random: Random
   hybrid: HybridClock
@@ -177,7 +179,7 @@ export class Topics {
 
   topic<T>(name: string, codec: Codec): Topic<T> {
     const pattern = patternIn(name)
-    if (pattern === undefined) return this.own(parseTopic(name), codec)
+    if (pattern === undefined) return this.own(parseTopic(name), codec, this.gate)
     return this.#patterns.topic(pattern, codec, {
       ...this.#partsOf(pattern.name),
       deleteSubscription: (its) => {
@@ -187,14 +189,19 @@ export class Topics {
     })
   }
 
+  get gate(): SchemaGate {
+    return this.#options.gate
+  }
+
   get patterns(): Patterns {
     return this.#patterns
   }
 
-  /** Like `topic`, but does not validate the name, so it also opens internal topics. */
-  own<T>(topic: TopicName, codec: Codec): PublicTopic<T> {
+  /** Like `topic`, but does not validate the name, so it also opens internal topics. Only `gate` applies schemas. */
+  own<T>(topic: TopicName, codec: Codec, gate?: SchemaGate): PublicTopic<T> {
     return new PublicTopic<T>({
       ...this.#partsOf(topic),
+      gate,
       name: topic,
       codec,
       publisher: () => this.#publisherOf(topic).publisher,

@@ -7,6 +7,7 @@ import type { GroupSummary } from './group.ts'
 import type { Log, LogOptions, LogSummary } from './log.ts'
 import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
+import type { Schemas, SchemasOptions } from './schema.ts'
 import type { FriendStatus, MeshPeer, PeerEvent, PeerStatus, RecordSight, TopicStatus } from './status.ts'
 import type { Subjects, SubjectsOptions } from './subject.ts'
 import type { Tenants } from './tenant.ts'
@@ -33,6 +34,7 @@ export interface Namespace
     | 'exchange'
     | 'exchanges'
     | 'subjects'
+    | 'schemas'
     | 'log'
     | 'logs'
     | 'producer'
@@ -153,6 +155,8 @@ export interface Peer extends AsyncDisposable {
   subjects(options: SubjectsOptions<'bytes'> & { codec: 'bytes' }): Subjects<Uint8Array>
   subjects(options: SubjectsOptions<'text'> & { codec: 'text' }): Subjects<string>
   subjects<T = unknown>(options?: SubjectsOptions<CodecName>): Subjects<T>
+  /** Gives access to the schemas of a namespace. Throws `InvalidOption`. */
+  schemas(options?: SchemasOptions): Schemas
   /** Lists all exchanges with their bindings, sorted by name. */
   exchanges(): Promise<ExchangeSummary[]>
   /**

@@ -342,6 +342,18 @@ export class SimulatedPeer implements Peer {
     delete: (...given) => this.#ask((peer) => peer.namespaces.delete(...given)),
   }
 
+  readonly schemas: Peer['schemas'] = (options) => ({
+    register: (...given) => this.#ask((peer) => peer.schemas(options).register(...given)),
+    check: (...given) => this.#ask((peer) => peer.schemas(options).check(...given)),
+    get: (...given) => this.#ask((peer) => peer.schemas(options).get(...given)),
+    byId: (...given) => this.#ask((peer) => peer.schemas(options).byId(...given)),
+    list: (...given) => this.#ask((peer) => peer.schemas(options).list(...given)),
+    delete: (...given) => this.#ask((peer) => peer.schemas(options).delete(...given)),
+    setCompatibility: (...given) => this.#ask((peer) => peer.schemas(options).setCompatibility(...given)),
+    setRequired: (...given) => this.#ask((peer) => peer.schemas(options).setRequired(...given)),
+    decode: (...given) => this.#ask((peer) => peer.schemas(options).decode(...given)),
+  })
+
   readonly tenants: Peer['tenants'] = {
     list: () => this.#ask((peer) => peer.tenants.list()),
     get: (name) => this.#ask((peer) => peer.tenants.get(name)),

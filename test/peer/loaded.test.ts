@@ -27,7 +27,17 @@ function loadedBy(program: string): string[] {
 test('a peer that serves nothing loads neither the local API nor its client, nor any other protocol', () => {
   const peer = loadedBy('await (await grapevine.createPeer({ discover: false })).close(); process.exit()')
   assert.ok(peer.includes('node/group') && peer.includes('libp2p'))
-  for (const unused of ['node/gateway', 'node/client', 'ws', 'fastify', 'prom-client'])
+  for (const unused of [
+    'node/gateway',
+    'node/client',
+    'ws',
+    'fastify',
+    'prom-client',
+    'node/schema',
+    'avsc',
+    'ajv',
+    'protobufjs',
+  ])
     assert.not(peer.includes(unused), unused)
   const door = loadedBy('process.exit()')
   for (const unused of ['node/gateway', 'node/client', 'node/store', 'libp2p', 'ws'])

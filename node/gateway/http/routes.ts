@@ -1,4 +1,5 @@
 /** All routes of the local API. */
+
 import type { WebSocket } from 'ws'
 import { version } from '../../version.ts'
 import type { Connection, Served } from '../served.ts'
@@ -24,6 +25,7 @@ import { queueRoutes } from './queue.ts'
 import { recordRoutes } from './records.ts'
 import { requestRoute, serveRespond } from './respond.ts'
 import { type Route, route } from './route.ts'
+import { schemaRoutes } from './schemas.ts'
 import { sendRoutes } from './send.ts'
 import { type Sessions, sessionRoutes } from './session.ts'
 import { serveSubjects, subjectRoutes } from './subject.ts'
@@ -76,6 +78,7 @@ export function routesOf(broker: ApiBroker, sessions: Sessions, history: History
     }),
     ...peerRoutes(peer),
     ...userRoutes(peer),
+    ...schemaRoutes(peer),
     ...topicRoutes(broker),
     ...groupRoutes(broker),
     ...queueRoutes(broker, served),

@@ -54,7 +54,7 @@ export function jmsErrorOf(cause: unknown): JmsError {
 function reasonFor(error: unknown): JmsReason {
   if (isError(error, 'InvalidSelector')) return 'invalid-selector'
   if (isError(error, 'CommitUnknown')) return 'unknown-outcome'
-  if (isError(error, 'InvalidOption')) return 'invalid-message'
+  if (isError(error, 'InvalidOption') || isError(error, 'SchemaViolation')) return 'invalid-message'
   const isLimit = isError(error, 'RegistryFull') || isError(error, 'QueueFull') || isError(error, 'QueueTooLong')
   return isLimit ? 'limit' : 'failed'
 }

@@ -140,6 +140,7 @@ const ofCore: Partial<Record<ErrorCode, CodeName>> = {
   ConfirmTimeout: 'REQUEST_TIMED_OUT',
   ReadTimeout: 'REQUEST_TIMED_OUT',
   PeerClosed: 'REQUEST_TIMED_OUT',
+  SchemaViolation: 'INVALID_RECORD',
   RecordTooLarge: 'MESSAGE_TOO_LARGE',
   LogTerminated: 'POLICY_VIOLATION',
   BacklogFull: 'POLICY_VIOLATION',

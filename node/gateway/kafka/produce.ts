@@ -54,8 +54,14 @@ export const produceHandlers: Handlers<'produce'> = {
     const allowance = { rawBytes: requestRawBytesMax }
     for (const topic of topicData)
       for (const { index, records } of topic.partitionData) {
-        const check = () => checkedOf(topicOf(session, topic, 'write'), index, records, { ...call, acks, allowance })
-        checked.push(await attempt(check))
+        const check = () => {
+          const log = topicOf(session, topic, 'write')
+          const outcome = checkedOf(log, index, records, { ...call, acks, allowance })
+          if (isFailure(outcome) || !log.requiresSchema) return outcome
+          const values = recordsOfBlock(outcome.block, 0).map(({ value }) => value)
+          return log.checkValues(values)?.then(() => outcome) ?? outcome
+        }
+        checked.push(await attempt<Outcome>(check))
         await session.scope.clock.breathe()
       }
     const verified = await inTransaction(checked, request, call)

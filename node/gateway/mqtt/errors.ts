@@ -23,6 +23,7 @@ export const reasons = {
   tooLarge: 0x95,
   quota: 0x97,
   administrative: 0x98,
+  invalidPayload: 0x99,
 } as const
 
 /** An error that ends the connection, unless the request that caused it has a response with a reason code. */
@@ -37,6 +38,7 @@ export class MqttError extends Error {
 
 export function reasonOf(error: unknown): number {
   if (error instanceof MqttError) return error.reason
+  if (isError(error, 'SchemaViolation')) return reasons.invalidPayload
   if (error instanceof BrokerError) {
     if (error.refusal === 'forbidden') return reasons.notAuthorized
     if (error.refusal === 'invalid-name') return reasons.invalidTopic

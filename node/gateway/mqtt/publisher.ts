@@ -188,7 +188,7 @@ export class Publisher implements SendOutcomes {
   #refuse(error: unknown): void {
     const reason = reasonOf(error)
     const owed = this.#owed.get(this.#sendingTag)
-    if (reason !== reasons.notAuthorized && reason !== reasons.quota) throw error
+    if (reason !== reasons.notAuthorized && reason !== reasons.quota && reason !== reasons.invalidPayload) throw error
     if (owed === undefined) return
     if (this.#link.writer.version < 5) throw error
     if (owed.received !== undefined) this.#forget(owed.id)

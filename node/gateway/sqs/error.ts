@@ -92,6 +92,7 @@ export function sqsErrorOf(error: unknown): SqsError {
   if (error.code === 'TopicDeleted' || error.code === 'GroupDeleted') return noQueue()
   if (error.code === 'RecordTooLarge' || error.code === 'InvalidOption' || error.code === 'InvalidTopic')
     return new SqsError('InvalidParameterValueException', error.message, error)
+  if (error.code === 'SchemaViolation') return new SqsError('InvalidMessageContents', error.message, error)
   if (error.code === 'RegistryFull') return new SqsError('OverLimit', error.message, error)
   return new SqsError('ServiceUnavailable', error.message, error)
 }

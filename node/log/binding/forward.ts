@@ -29,7 +29,8 @@ async function forwardOne({ log, send }: ForwardOptions, record: LogGroupRecord<
   try {
     await send(letterOf(log, record))
   } catch (error) {
-    const isPermanent = isError(error, 'RecordTooLarge') || isError(error, 'InvalidOption')
+    const isPermanent =
+      isError(error, 'RecordTooLarge') || isError(error, 'InvalidOption') || isError(error, 'SchemaViolation')
     return isPermanent ? record.reject() : record.nack({ delayMs: limits.logBindingRetryMs })
   }
   await record.ack()

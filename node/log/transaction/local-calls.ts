@@ -2,7 +2,7 @@
 import { closedError, GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { TopicName } from '../../types.ts'
-import { setBlockTransaction } from '../../wire/block.ts'
+import { recordsOfBlock, setBlockTransaction } from '../../wire/block.ts'
 import { nameOf, namespaceOf } from '../../wire/namespace.ts'
 import { coordinatorLog, logTopicOf } from '../../wire/topic.ts'
 import { BlockRefused } from '../appender.ts'
@@ -49,6 +49,12 @@ class LocalCalls implements ProducerCalls {
     const entry = (await naming.awaitId(log)) ? entries.ofTopic(topicOf(partition)) : undefined
     if (entry === undefined || entry.name === coordinatorLog || number >= entry.partitions)
       throw new GrapevineError('NoLog', `a log of transaction ${ref.id} was deleted`, { log })
+    const { gate } = this.#logs.topics
+    if (gate.guards(entry.name))
+      await gate.checkAll(
+        entry.name,
+        recordsOfBlock(block, 0).map(({ value }) => value),
+      )
     try {
       const added = await coordination.ask('addPartitions', {
         ...coordinated(ref),

@@ -1,0 +1,110 @@
+/** Gives applications and gateways the schemas of a namespace. The module `schema/` is loaded on first use. */
+import type { Logs } from '../log/logs.ts'
+import type { NamespaceSchemas } from '../schema/schema.ts'
+import type { SchemaGate } from '../topic/schema-gate.ts'
+import type { Schemas, TopicName } from '../types.ts'
+import { checkNames, checkNamespace, invalidArgument } from '../validate.ts'
+import { defaultNamespace, namespaceOf, storedNameOf } from '../wire/namespace.ts'
+import { isTopicName } from '../wire/topic.ts'
+import type { Content } from './namespace-contents.ts'
+import type { Guard } from './parts.ts'
+import type { ScopeSchemas } from './scope-schemas.ts'
+
+export interface MeshSchemasParts {
+  readonly logs: Logs
+  readonly gate: SchemaGate
+  met(): Promise<void> | undefined
+}
+
+/** The name of a namespace's schema log is this prefix and the stored name of `log` in the namespace. */
+const logPrefix = '$schemas.'
+
+export class MeshSchemas {
+  readonly gate: SchemaGate
+  readonly #parts: MeshSchemasParts
+  readonly #open = new Map<string, NamespaceSchemas>()
+
+  constructor(parts: MeshSchemasParts) {
+    this.gate = parts.gate
+    this.#parts = parts
+  }
+
+  /** Rejects with `InvalidOption` if the name of the namespace is too long. */
+  async in(namespace: string): Promise<NamespaceSchemas> {
+    const log = logOf(namespace)
+    if (log === undefined) throw invalidArgument('namespace', namespace, 'shorter to have schemas')
+    const { NamespaceSchemas } = await import('../schema/schema.ts')
+    const { logs, met } = this.#parts
+    const isRequired = (subject: string) => this.requiredIn(namespace).some(([, each]) => each === subject)
+    const schemas =
+      this.#open.get(namespace) ?? new NamespaceSchemas(log, { logs, met, isRequired, now: () => logs.clock.now() })
+    // A client can name any number of namespaces, so those without schemas are dropped.
+    if (!this.#open.has(namespace) && this.#open.size >= idleMax)
+      for (const [name, { journal }] of this.#open) if (!journal.exists) this.#open.delete(name)
+    this.#open.set(namespace, schemas)
+    return schemas
+  }
+
+  /** Returns the namespace's schemas only if they have been used on this peer. */
+  loaded(namespace: string): NamespaceSchemas | undefined {
+    return this.#open.get(namespace)
+  }
+
+  /** Whether the namespace has a schema log, as far as this peer knows. */
+  isUsed(namespace: string): boolean {
+    return this.#parts.logs.entries.find(logOf(namespace) ?? '') !== undefined
+  }
+
+  /** Returns the stored names that require a schema, with their subjects. */
+  requiredIn(namespace: string): [name: string, subject: string][] {
+    return [...this.gate.required].filter(([name]) => namespaceOf(name) === namespace)
+  }
+
+  async scoped(guard: Guard): Promise<ScopeSchemas> {
+    const { ScopeSchemas } = await import('./scope-schemas.ts')
+    return new ScopeSchemas(await this.in(guard.namespace), this, guard)
+  }
+
+  /** Returns one item for each namespace that has a schema log. */
+  contents(): Content[] {
+    const { logs } = this.#parts
+    return logs.entries.all().flatMap((entry) => {
+      if (!entry.name.startsWith(logPrefix)) return []
+      const namespace = namespaceOf(entry.name.slice(logPrefix.length))
+      const remove = async () => {
+        await Promise.all(this.requiredIn(namespace).map(([name]) => this.gate.require(name as TopicName, '')))
+        await logs.delete(entry)
+      }
+      return { kind: 'schemas', namespace, name: entry.name, delete: remove }
+    })
+  }
+}
+
+const idleMax = 1_000
+
+function logOf(namespace: string): TopicName | undefined {
+  const stored = storedNameOf(namespace, 'log')
+  const name = `${logPrefix}${stored}`
+  return stored !== undefined && isTopicName(name) ? name : undefined
+}
+
+/** Implements `peer.schemas()`. `open` returns an implementation for each call. Throws `InvalidOption`. */
+export function lazySchemas(
+  options: { namespace?: string | undefined },
+  open: (name: string) => Promise<Schemas>,
+): Schemas {
+  checkNames('schemas', options)
+  const { namespace = defaultNamespace } = options
+  checkNamespace(namespace)
+  return {
+    register: async (...given) => (await open(namespace)).register(...given),
+    check: async (...given) => (await open(namespace)).check(...given),
+    get: async (...given) => (await open(namespace)).get(...given),
+    byId: async (...given) => (await open(namespace)).byId(...given),
+    list: async () => (await open(namespace)).list(),
+    delete: async (...given) => (await open(namespace)).delete(...given),
+    setCompatibility: async (...given) => (await open(namespace)).setCompatibility(...given),
+    setRequired: async (...given) => (await open(namespace)).setRequired(...given),
+    decode: async (...given) => (await open(namespace)).decode(...given),
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * Parses Avro schemas with avsc. The types of avsc are used only as a description. Its decoder refuses longs beyond
+ * 2^53, names no field in its errors and has no limits, and its resolver differs from Apache Avro's verdicts.
+ */
+import avsc from 'avsc'
+import { type Imported, isObject } from '../compiled.ts'
+
+interface Named {
+  /** The full name. The aliases are full names too. */
+  readonly name: string
+  readonly aliases: readonly string[]
+}
+
+export interface AvroField {
+  readonly name: string
+  readonly aliases: readonly string[]
+  readonly type: AvroType
+}
+
+export type AvroRecord = Named & { readonly typeName: 'record' | 'error'; readonly fields: readonly AvroField[] }
+
+export type AvroType =
+  | { readonly typeName: 'null' | 'boolean' | 'int' | 'long' | 'float' | 'double' | 'bytes' | 'string' }
+  | { readonly typeName: 'array'; readonly itemsType: AvroType }
+  | { readonly typeName: 'map'; readonly valuesType: AvroType }
+  | { readonly typeName: 'union:wrapped'; readonly types: readonly AvroType[] }
+  | (Named & { readonly typeName: 'enum'; readonly symbols: readonly string[]; readonly default?: string })
+  | (Named & { readonly typeName: 'fixed'; readonly size: number })
+  | AvroRecord
+
+/** The defaults are hidden from avsc, which refuses some that Avro 1.12 and Pulsar accept. */
+const defaults = new WeakMap<AvroField, unknown>()
+
+/** Returns undefined if the field has no default. */
+export function defaultOf(field: AvroField): unknown {
+  return defaults.get(field)
+}
+
+const builtIn = 'null boolean int long float double bytes string record error enum fixed array map'.split(' ')
+
+/** Returns the type, and all records that the schema itself defines. Throws if the schema is invalid. */
+export function parseAvro(text: string, imported: readonly Imported[]): { type: AvroType; records: AvroRecord[] } {
+  const stripped = new WeakSet<object>()
+  const records: AvroRecord[] = []
+  const typeHook = (schema: unknown, options: object): AvroType | undefined => {
+    if (!isObject(schema) || stripped.has(schema)) return undefined
+    const { type, fields } = schema
+    if (typeof type === 'string' && !builtIn.includes(type)) return typeOf(type, options)
+    if ((type !== 'record' && type !== 'error') || !Array.isArray(fields)) return undefined
+    const copy = { ...schema, fields: fields.map((field) => ({ ...field, default: undefined })) }
+    stripped.add(copy)
+    const record = typeOf(copy, options) as AvroRecord
+    for (const [at, field] of record.fields.entries()) defaults.set(field, fields[at].default)
+    records.push(record)
+    return record
+  }
+  const options = { registry: Object.create(null), wrapUnions: true, noAnonymousTypes: true, typeHook }
+  for (const { schema } of imported) typeOf(JSON.parse(schema), { ...options })
+  records.length = 0
+  return { type: typeOf(JSON.parse(text), options), records }
+}
+
+function typeOf(schema: unknown, options: object): AvroType {
+  return avsc.Type.forSchema(schema as avsc.Schema, options) as unknown as AvroType
+}
+
+export function nameOf(type: AvroType): string {
+  if (type.typeName === 'union:wrapped') return type.types.map(nameOf).join(' or ')
+  return ('name' in type && type.name) || type.typeName
+}
