@@ -25,6 +25,7 @@ const protocols: Readonly<Record<string, () => Promise<Serve>>> = {
   mqtt: async () => (await import('../node/mqtt.ts')).serveMqtt,
   'pulsar-admin': async () => (await import('../node/pulsar-admin.ts')).servePulsarAdmin,
   'rabbitmq-api': async () => (await import('../node/amqp.ts')).serveRabbitmqApi,
+  'schema-registry': async () => (await import('../node/schema-registry.ts')).serveSchemaRegistry,
 }
 
 /**

@@ -18,6 +18,7 @@ export const doors = [
   'node/stomp',
   'node/openwire',
   'node/mqtt',
+  'node/schema-registry',
   'sim/index',
 ]
 /** What runs in a process of its own. */
