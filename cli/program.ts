@@ -18,6 +18,7 @@ import { addPub } from './command/pub.ts'
 import { queue } from './command/queue.ts'
 import { addRequest, addRespond } from './command/request.ts'
 import { schedule } from './command/schedule.ts'
+import { schema } from './command/schema.ts'
 import { addSim } from './command/sim.ts'
 import { addStatus } from './command/status.ts'
 import { addSub } from './command/sub.ts'
@@ -52,6 +53,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Exchanges: [exchange],
   Subjects: [subject],
   Logs: [log, transaction],
+  Schemas: [schema],
   Users: [user],
   Namespaces: [namespace, tenant],
   Tools: [addDemo, addBench, addSim, addCompletion],
