@@ -51,6 +51,10 @@ const producerState = z.object({
   ended: z.number(),
   offset: z.number(),
   time: z.number(),
+  sequenceId: z
+    .string()
+    .regex(/^-?\d+$/)
+    .optional(),
 })
 
 export function openingOf({ openings }: Pick<Base, 'openings'>): Opening {

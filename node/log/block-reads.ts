@@ -1,6 +1,6 @@
 /** Reads a replica's records as blocks, and finds records by time. See docs/architecture/log-blocks.md, "Reading". */
 import type { CodecName } from '../types.ts'
-import { blockAt, blockHeaderOf, encodeBlock, recordsOfBlock } from '../wire/block.ts'
+import { blockAt, blockHeaderOf, encodeBlock, entryIn, recordsOfBlock } from '../wire/block.ts'
 import { exactRecordOf } from './block-part.ts'
 import { blocksOf, type LogPart } from './log-part.ts'
 import type { Partition } from './partition.ts'
@@ -90,11 +90,19 @@ async function* blocksFrom(
     let first = stored.offset
     for (const block of blocks) {
       const after = first + blockHeaderOf(block).span
-      if (after > next && first < end) yield { parts: blockAt(block, first), next: after }
+      if (after > next && first < end) yield { parts: forKafka(block, first), next: after }
       first = after
     }
     next = first
   }
+}
+
+/** Converts a block with a Pulsar entry to Kafka's format. Any other block is returned as it was stored. */
+function forKafka(block: Uint8Array, first: number): Uint8Array[] {
+  if (entryIn(block) === undefined) return blockAt(block, first)
+  const { span, isTransactional, producer, epoch } = blockHeaderOf(block)
+  const transaction = isTransactional && { isTransactional, producer, epoch, sequence: 0 }
+  return [encodeBlock(recordsOfBlock(block, first), { first, next: first + span, ...transaction })]
 }
 
 /**

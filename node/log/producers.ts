@@ -4,7 +4,7 @@
  * aborted. This file does no IO. See docs/architecture/log-blocks.md, "Producers".
  */
 import { limits } from '../limits.ts'
-import type { BlockHeader } from '../wire/block.ts'
+import type { BlockHeader, EntryHeader } from '../wire/block.ts'
 
 /** Why a leader refuses a block. */
 export const blockRefusals = [
@@ -16,6 +16,8 @@ export const blockRefusals = [
   'transaction-state',
   /** A voter runs a version that cannot store blocks. */
   'old-voter',
+  /** The partition already has the Pulsar entry, or a later entry of the same producer. */
+  'duplicate',
 ] as const
 export type BlockRefusal = (typeof blockRefusals)[number]
 
@@ -31,6 +33,8 @@ export interface ProducerState {
   /** The first offset and the latest record time of the producer's last block. */
   readonly offset: number
   readonly time: number
+  /** The highest sequence id of a deduplicated Pulsar producer, in decimal. */
+  readonly sequenceId?: string | undefined
 }
 
 export interface AbortedRange {
@@ -95,6 +99,8 @@ export class Producers {
     const isOver = state !== undefined && block.isTransactional && block.transaction <= state.ended
     if (block.marker !== undefined) return isOver ? state.offset : undefined
     if (state !== undefined && block.epoch < state.epoch) return 'fenced'
+    if (block.entry !== undefined && block.isTransactional) return isOver ? 'transaction-state' : undefined
+    if (block.entry !== undefined) return this.#checkEntry(block.entry, state)
     const recent = block.epoch === state?.epoch ? state.recent : []
     const repeated = recent.find(([sequence, span]) => sequence === block.sequence && span === block.span)
     if (repeated !== undefined) return repeated[2]
@@ -107,6 +113,22 @@ export class Producers {
     return block.sequence === (last === undefined ? 0 : (last[0] + last[1]) % sequenceCount)
       ? undefined
       : 'out-of-order'
+  }
+
+  /**
+   * Sequence ids may have gaps, so each entry names its predecessor. If an entry were accepted before its predecessor,
+   * the predecessor would later be dropped as a duplicate.
+   */
+  #checkEntry({ sequence, after }: EntryHeader, state: ProducerState | undefined): BlockRefusal | undefined {
+    if (state === undefined && this.#hasForgotten) return undefined
+    const last = BigInt(state?.sequenceId ?? -1)
+    if (sequence <= last) return 'duplicate'
+    return after > last ? 'out-of-order' : undefined
+  }
+
+  /** Returns a producer's committed state. */
+  stateOf(producer: number): ProducerState | undefined {
+    return this.#committed.get(producer)
   }
 
   /** Applies an uncommitted block at `offset`. */
@@ -183,5 +205,6 @@ function after(state: ProducerState | undefined, block: BlockHeader, offset: num
   if (block.marker !== undefined) return { producer, epoch, recent, ended: block.transaction, offset, time }
   const open = block.isTransactional ? (state?.open ?? offset) : undefined
   const added = [...recent.slice(1 - recentMax), [sequence, span, offset] as const]
-  return { producer, epoch, recent: added, open, ended: state?.ended ?? 0, offset, time }
+  const next = { producer, epoch, recent: added, open, ended: state?.ended ?? 0, offset, time }
+  return block.entry === undefined ? next : { ...next, recent: [], sequenceId: String(block.entry.sequence) }
 }

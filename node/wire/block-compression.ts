@@ -3,7 +3,7 @@
  * make a peer allocate more. The libraries for Snappy and LZ4 are loaded on first use.
  */
 import { createRequire } from 'node:module'
-import { gunzipSync, zstdDecompressSync } from 'node:zlib'
+import { gunzipSync, inflateSync, zstdDecompressSync } from 'node:zlib'
 import { limits } from '../limits.ts'
 import { readLz4Frame } from './block-lz4.ts'
 import { WireError } from './error.ts'
@@ -23,8 +23,20 @@ const maxOutputLength = limits.blockRawBytesMax
 
 /** Throws `BlockTooLarge`, or `WireError` if the data is malformed. */
 export function decompressBlock(compression: BlockCompression, data: Buffer): Buffer {
+  return decompress(compression, () => methods[compression](data))
+}
+
+/** Decompresses the payload of a Pulsar entry, which has `bytes` bytes afterwards. Throws as `decompressBlock` does. */
+export function decompressEntry(compression: number, data: Buffer, bytes: number): Buffer {
+  const method = entryMethods[compression]
+  if (method === undefined) throw new WireError(`the compression ${compression} is unknown`)
+  if (bytes < 0 || bytes > maxOutputLength) throw new BlockTooLarge()
+  return decompress('compressed', () => method(data, bytes))
+}
+
+function decompress(compression: string, method: () => Buffer): Buffer {
   try {
-    return methods[compression](data)
+    return method()
   } catch (cause) {
     if (cause instanceof BlockTooLarge || Object(cause).code === 'ERR_BUFFER_TOO_LARGE') throw new BlockTooLarge()
     if (Object(cause).code === 'MODULE_NOT_FOUND') throw cause
@@ -38,6 +50,22 @@ const methods: Record<BlockCompression, (data: Buffer) => Buffer> = {
   snappy: fromSnappy,
   lz4: (data) => readLz4Frame(data, new Chunks()),
   zstd: fromZstd,
+}
+
+/** In the order of their numbers in Pulsar's protocol. */
+const entryMethods: readonly ((data: Buffer, bytes: number) => Buffer)[] = [
+  methods.none,
+  fromLz4Block,
+  (data) => inflateSync(data, { maxOutputLength }),
+  fromZstd,
+  fromSnappy,
+]
+
+function fromLz4Block(data: Buffer, bytes: number): Buffer {
+  const { uncompressSync } = require('lz4-napi') as typeof import('lz4-napi')
+  const size = Buffer.alloc(4)
+  size.writeUInt32LE(bytes)
+  return uncompressSync(Buffer.concat([size, data]))
 }
 
 /** Node.js stops after the first frame, but consumers would also read the bytes that follow it. */

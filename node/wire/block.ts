@@ -4,6 +4,8 @@
  *
  * The checksum does not cover the first field, which has the first offset when a block is sent to a consumer. In a
  * stored block, that field has the number of the producer's transaction instead.
+ *
+ * A block can hold a Pulsar entry instead of Kafka's records. Such a block never reaches a Kafka client unconverted.
  */
 
 import { createRequire } from 'node:module'
@@ -12,6 +14,7 @@ import { type BlockCompression, BlockTooLarge, blockCompressions, decompressBloc
 import { type BlockRecord, encodeBlockRecords, RecordCursor } from './block-record.ts'
 import { buffer } from './bytes.ts'
 import { WireError } from './error.ts'
+import { recordsOfEntry } from './pulsar-entry.ts'
 
 /** The position of each field of the header. The records follow the header. */
 const at = {
@@ -30,7 +33,9 @@ const at = {
   count: 57,
 } as const
 export const blockHeaderBytes = 61
-const flags = { compression: 7, isAppendTime: 8, isTransactional: 16, isMarker: 32 } as const
+const flags = { compression: 7, isAppendTime: 8, isTransactional: 16, isMarker: 32, hasEntry: 0x4000 } as const
+/** A block with a Pulsar entry gives two fields of the header another meaning, and adds one field. */
+const entryAt = { writerEpoch: at.leaderEpoch, sequence: at.firstTime, after: 61, entry: 69 } as const
 const formatVersion = 2
 
 export interface BlockHeader {
@@ -48,6 +53,16 @@ export interface BlockHeader {
   /** Set for a marker, which is a block that ends a transaction. */
   readonly marker: 'commit' | 'abort' | undefined
   readonly compression: BlockCompression
+  /** Set if the block holds a Pulsar entry. */
+  readonly entry?: EntryHeader
+}
+
+export interface EntryHeader {
+  /** The partition's writer epoch when the producer registered. See `log/sharing/writers.ts`. */
+  readonly writerEpoch: number
+  /** For a deduplicated producer: the entry's highest sequence id, and that of the entry that it sent before, or -1. */
+  readonly sequence: bigint
+  readonly after: bigint
 }
 
 export class BlockCorrupt extends WireError {}
@@ -71,7 +86,62 @@ export function blockHeaderOf(block: Uint8Array): BlockHeader {
     isTransactional: (attributes & flags.isTransactional) !== 0,
     marker: attributes & flags.isMarker ? (isCommit ? 'commit' : 'abort') : undefined,
     compression,
+    ...((attributes & flags.hasEntry) !== 0 && { entry: entryHeaderOf(bytes) }),
   }
+}
+
+function entryHeaderOf(block: Buffer): EntryHeader {
+  if (block.length < entryAt.entry) throw new BlockCorrupt('a batch is shorter than its header')
+  return {
+    writerEpoch: block.readInt32BE(entryAt.writerEpoch),
+    sequence: block.readBigInt64BE(entryAt.sequence),
+    after: block.readBigInt64BE(entryAt.after),
+  }
+}
+
+export interface EntryBlockOptions extends EntryHeader, Pick<BlockHeader, 'span' | 'timeMax' | 'producer' | 'epoch'> {
+  /** The CRC-32C of the entry, which Pulsar's consumers verify. */
+  readonly checksum: number
+  readonly transaction?: number | undefined
+}
+
+/** Wraps a Pulsar entry in a block. */
+export function encodeEntryBlock(entry: Uint8Array, options: EntryBlockOptions): Buffer {
+  const block = Buffer.allocUnsafe(entryAt.entry + entry.length).fill(0, 0, entryAt.entry)
+  block.set(entry, entryAt.entry)
+  writeInt64(block, at.first, options.transaction ?? 0)
+  block.writeInt32BE(block.length - at.leaderEpoch, at.length)
+  block.writeInt32BE(options.writerEpoch, entryAt.writerEpoch)
+  block[at.version] = formatVersion
+  block.writeUInt32BE(options.checksum, at.checksum)
+  block.writeUInt16BE(flags.hasEntry | (options.transaction ? flags.isTransactional : 0), at.attributes)
+  block.writeInt32BE(options.span - 1, at.lastDelta)
+  block.writeBigInt64BE(options.sequence, entryAt.sequence)
+  writeInt64(block, at.timeMax, options.timeMax)
+  writeInt64(block, at.producer, options.producer)
+  block.writeInt16BE(options.epoch, at.epoch)
+  block.writeInt32BE(options.span, at.count)
+  block.writeBigInt64BE(options.after, entryAt.after)
+  return block
+}
+
+/** Returns the Pulsar entry that a block holds, or undefined for a block with Kafka's records. */
+export function entryIn(block: Uint8Array): { entry: Buffer; checksum: number } | undefined {
+  const bytes = buffer(block)
+  if ((bytes.readUInt16BE(at.attributes) & flags.hasEntry) === 0) return undefined
+  return { entry: bytes.subarray(entryAt.entry), checksum: bytes.readUInt32BE(at.checksum) }
+}
+
+/** Splits consecutive blocks. Throws `WireError`. */
+export function splitBlocks(bytes: Buffer): Buffer[] {
+  const blocks: Buffer[] = []
+  for (let rest = bytes; rest.length > 0; ) {
+    const length = hasWholeBlock(rest) ? rest.readInt32BE(at.length) + at.leaderEpoch : 0
+    if (length < blockHeaderBytes) throw new BlockCorrupt('a batch is incomplete')
+    blocks.push(rest.subarray(0, length))
+    rest = rest.subarray(length)
+  }
+  return blocks
 }
 
 /** Whether the bytes are at least as long as the block that they begin. */
@@ -91,7 +161,8 @@ export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; h
   if (block.readInt32BE(at.length) + at.leaderEpoch < block.length)
     throw new WireError('a request must have exactly one batch for each partition')
   if (checksumOf(block) !== block.readUInt32BE(at.checksum)) throw new BlockCorrupt('a batch has a wrong checksum')
-  const { span, marker, producer, epoch, sequence, isTransactional } = blockHeaderOf(block)
+  const { span, marker, producer, epoch, sequence, isTransactional, entry } = blockHeaderOf(block)
+  if (entry !== undefined) throw new WireError('a batch has an unknown attribute')
   if (readInt64(block, at.first) !== 0) throw new WireError('the first offset of a batch must be 0')
   if (marker !== undefined) throw new WireError('clients cannot write control records')
   if (span !== block.readInt32BE(at.count)) throw new WireError('a batch has another count than its offsets')
@@ -115,6 +186,8 @@ export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; h
 /** Decodes a block whose first offset is `first`. Throws `WireError`. */
 export function recordsOfBlock(block: Uint8Array, first: number = readInt64(buffer(block), at.first)): BlockRecord[] {
   const bytes = buffer(block)
+  const stored = entryIn(bytes)
+  if (stored !== undefined) return recordsOfEntry(stored.entry, first)
   const cursor = cursorOf(bytes)
   const time = bytes.readUInt16BE(at.attributes) & flags.isAppendTime ? readInt64(bytes, at.timeMax) : undefined
   const records: BlockRecord[] = []
@@ -197,10 +270,14 @@ function cursorOf(block: Buffer): RecordCursor {
   return new RecordCursor(raw, readInt64(block, at.firstTime))
 }
 
-let crc32c: ((data: Uint8Array) => number) | undefined
+let native: typeof import('@node-rs/crc32') | undefined
+
+export function crc32c(data: Uint8Array): number {
+  native ??= createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')
+  return native.crc32c(data)
+}
 
 function checksumOf(block: Buffer): number {
-  crc32c ??= (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32c
   return crc32c(block.subarray(at.attributes))
 }
 
