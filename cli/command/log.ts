@@ -113,6 +113,12 @@ export const log: Noun = {
       define: (command) =>
         addConsumerOptions(onGroup(command))
           .addOption(groupOptions.from())
+          .addOption(
+            new Option(
+              '--mode <mode>',
+              'how the consumers divide the records: by partitions, shared record by record, by keys, or all to one consumer (default: partitions)',
+            ).choices(['partitions', 'shared', 'keys', 'exclusive', 'failover']),
+          )
           .addOption(groupOptions.maxReceives('default'))
           .addOption(groupOptions.deadLetter('LOG', 'default'))
           .addOption(groupOptions.leaseMs('default'))

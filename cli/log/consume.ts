@@ -7,12 +7,14 @@ export interface LogConsumeArguments extends ConsumerArguments {
   maxReceives?: number
   deadLetter?: string
   leaseMs?: number
+  mode?: LogGroupOptions['mode']
 }
 
 export async function consume(name: string, group: string, options: LogConsumeArguments): Promise<void> {
-  const { from, maxReceives, deadLetter, leaseMs = limits.groupLeaseMs } = options
+  const { from, mode, maxReceives, deadLetter, leaseMs = limits.groupLeaseMs } = options
   const asked: LogGroupOptions = {
     leaseMs,
+    ...(mode !== undefined && { mode }),
     ...(from !== undefined && { from }),
     ...(maxReceives !== undefined && { maxReceives }),
     ...(deadLetter !== undefined && { deadLetter }),

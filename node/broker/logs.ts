@@ -11,6 +11,7 @@ import type { StoredSettings } from '../registry/topics.ts'
 import type { LogSettings, PeerId, TopicName } from '../types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
 import { isOwn, logTopicOf } from '../wire/topic.ts'
+import { PartitionGroups } from './log-groups.ts'
 import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 
@@ -192,6 +193,7 @@ export class BrokerLog {
 /** `Blocks` describes the methods and their errors. */
 export class BrokerPartition {
   readonly key: PartitionKey
+  readonly groups: PartitionGroups
   readonly #logs: Logs
   readonly #topic: TopicName
   readonly #require: (right: Right) => void
@@ -201,6 +203,7 @@ export class BrokerPartition {
     this.#logs = logs
     this.#topic = logTopicOf(id, number)
     this.#require = require
+    this.groups = new PartitionGroups(logs, this.#topic, require)
   }
 
   /** The first offset on this peer's replica, or -1 if this peer has no replica. */

@@ -2,6 +2,7 @@
 import { isError } from '../errors.ts'
 import type { LogRecordJson } from '../gateway/http/log.ts'
 import { base64Of } from '../gateway/http/respond.ts'
+import { systemClock } from '../host/system.ts'
 import { endable } from '../inbox.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from '../log/append-many.ts'
 import { checkBindOptions, checkTarget } from '../log/binding/entries.ts'
@@ -13,6 +14,7 @@ import {
   checkLogOptions,
   checkRecoverOptions,
   checkTrimOptions,
+  headersOf,
   type LogChange,
   type LogKeeping,
 } from '../log/settings.ts'
@@ -93,7 +95,9 @@ export class RemoteLog<T> implements Log<T> {
 
   async #append(codec: Codec, value: unknown, options: AppendOptions | undefined): Promise<LogPlace> {
     this.#owner.assertOpen()
-    const { key, headers, partition, expect, timeoutMs } = checkAppendOptions(options)
+    const checked = checkAppendOptions(options)
+    const { key, partition, expect, timeoutMs } = checked
+    const headers = headersOf(checked, () => systemClock.now())
     const record = copyOf(recordOf(codec, { value, key, headers }))
     if (key !== undefined || partition !== undefined)
       return this.#owner.appender.send(this.name, record, { partition, expect, timeoutMs })

@@ -43,8 +43,8 @@ export const logLimits = {
   /** A member reads ahead in a partition while fewer than this many records are waiting for delivery. */
   logGroupAheadMin: 500,
   /**
-   * The size of a partition's delivery window, from the first unacknowledged record to the last delivered record.
-   * Records beyond the window wait.
+   * The unacknowledged records that a member has read from one partition, in number and in size. Further records stay
+   * on disk.
    */
   logGroupWindowMax: 4_000,
   logGroupWindowBytesMax: 16 * MiB,
@@ -52,6 +52,27 @@ export const logLimits = {
   logGroupRedrivenMax: 4_000,
   /** How many redriven records a member picks up at a time. Every progress write of the member lists them. */
   logGroupRedrivenOpenMax: 200,
+  /** The unacknowledged records of one consumer of a shared group, or their gaps. At the limit, deliveries pause. */
+  logUnackedMax: 100_000,
+  /** The loans in one response to a consumer's peer, and their size. A single larger entry is still lent. */
+  logLoansMax: 5_000,
+  logLoanBytesMax: 1 * MiB,
+  /** How many entries or records a shared group reads past a consumer that cannot take its keys. Then all wait. */
+  logLookAheadMax: 10_000,
+  /** The delayed entries or records of a shared group in one partition. At the limit, later records wait. */
+  logDelayedMax: 1_000_000,
+  /** The records of a shared group in one partition whose failed deliveries are counted. */
+  logTriesMax: 100_000,
+  /** The unfinished chunked messages whose consumer a shared group remembers. The oldest is forgotten first. */
+  logChunkedMax: 10_000,
+  /** The stored size of a group's acknowledgements in open transactions. Further acknowledgements are refused. */
+  logPendingAcksBytesMax: 32 * KiB,
+  /** How long a leader keeps a shared group without consumers in memory. A reader must return within it after a seek. */
+  logSharedIdleMs: 10 * second,
+  /** The producers that can register with one partition. Further producers are refused. */
+  logWritersMax: 10_000,
+  /** The length of the name of a Pulsar subscription or consumer. A longer name is refused. */
+  logSubscriptionCharsMax: 300,
   /** A leader that has not heard from a majority of its voters for this long stops answering requests about groups. */
   logHeardMs: 2_500,
   /**

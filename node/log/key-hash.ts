@@ -23,3 +23,27 @@ function murmur2(bytes: Buffer): number {
   hash = Math.imul(hash ^ (hash >>> 13), multiplier)
   return hash ^ (hash >>> 15)
 }
+
+/** Austin Appleby's MurmurHash3 with 32 bits, the seed 0, and without the sign bit, as Pulsar hashes keys. */
+export function murmur3(bytes: Uint8Array): number {
+  const scrambled = (word: number) => Math.imul(rotated(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593)
+  let [hash, word] = [0, 0]
+  for (let at = 0; at < bytes.length; at++) {
+    word |= (bytes[at] as number) << (8 * (at % 4))
+    if (at % 4 < 3) continue
+    hash = (Math.imul(rotated(hash ^ scrambled(word), 13), 5) + 0xe6546b64) | 0
+    word = 0
+  }
+  return mixed(hash ^ scrambled(word) ^ bytes.length) & 0x7fffffff
+}
+
+/** The last step of MurmurHash3, in which each bit of the input affects each bit of the result. */
+export function mixed(word: number): number {
+  const first = Math.imul(word ^ (word >>> 16), 0x85ebca6b)
+  const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35)
+  return second ^ (second >>> 16)
+}
+
+function rotated(word: number, bits: number): number {
+  return (word << bits) | (word >>> (32 - bits))
+}

@@ -11,6 +11,7 @@ import { limits } from '../limits.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { Recipients } from '../sync/broadcast.ts'
 import type { PeerId } from '../types.ts'
+import type { BlockHeader } from '../wire/block.ts'
 import { BodyBuilder, type RecordInput, recordSize } from '../wire/body.ts'
 import type { Batch } from '../wire/head.ts'
 import { type BatchNotes, encodeNotes, nothingRemoved, type Removal, type Run, removesMore } from './batch-notes.ts'
@@ -19,9 +20,11 @@ import { reachedByMajority } from './majority.ts'
 import type { AppendItem, AppendOutcome, RegisterRequest } from './message.ts'
 import type { Opening } from './opening.ts'
 import type { Position } from './position.ts'
+import type { BlockRefusal } from './producers.ts'
 import { QuickVoters } from './quick-voters.ts'
 import type { Register, RegisterChange } from './registers.ts'
 import type { ReplicaId } from './replica-id.ts'
+import { writerEpochIn, writerEpochRegister } from './sharing/writer-epoch.ts'
 import { describeBlock, type StoredChain } from './stored-chain.ts'
 
 /** A request to append records. They come from one publisher, and are ordered by sequence number. */
@@ -101,6 +104,8 @@ export class Lead {
   #confirming: { seq: number; act: () => void }[] = []
   /** How many batches of this leader's feed each replica has acknowledged (Raft's matchIndex). */
   #held = new Map<ReplicaId, number>()
+  /** For each peer's appender, the number up to which this leader has received its blocks without a gap. */
+  readonly #lastBlocks = new Map<string, number>()
   #quickVoters: QuickVoters | undefined
   #sealed = 0
   /**
@@ -223,15 +228,17 @@ export class Lead {
   }
 
   #appendBlock(append: Append, item: Item, onOutcomes: OnOutcomes): void {
+    const { number, record } = item
+    const isInTurn = number <= Math.max(append.floor, (this.#lastBlocks.get(append.publisher) ?? 0) + 1)
+    if (isInTurn) this.#lastBlocks.set(append.publisher, Math.max(number, this.#lastBlocks.get(append.publisher) ?? 0))
     if (this.#answerIfKnown(append, item, onOutcomes)) return
     const { stored, readsBlocks, isRecreated } = this.#options
-    const { number, record } = item
     const block = describeBlock(record.value, stored.hasKeyIndex)
     const { voters, before } = this.#opening as Opening
     const counted = [...voters, ...(this.isOpeningCommitted ? this.standbys : before)]
     const verdict =
       stored.hasBlocks || counted.every(readsBlocks)
-        ? stored.producers.check(block.header, { isRecreated })
+        ? (this.#checkEntry(block.header, isInTurn) ?? stored.producers.check(block.header, { isRecreated }))
         : 'old-voter'
     if (typeof verdict === 'number')
       this.#answer({ end: verdict + 1, outcome: { number, offset: verdict }, onOutcomes })
@@ -248,6 +255,13 @@ export class Lead {
       stored.addBlock({ ...block, offset })
       this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
     }
+  }
+
+  /** Pulsar's entries have no consecutive sequence numbers, so the numbers of their peer keep them in order. */
+  #checkEntry({ entry }: BlockHeader, isInTurn: boolean): BlockRefusal | undefined {
+    if (entry === undefined) return undefined
+    if (entry.writerEpoch < writerEpochIn(this.#options.stored.registers.get(writerEpochRegister))) return 'fenced'
+    return isInTurn ? undefined : 'out-of-order'
   }
 
   #answerIfKnown({ publisher, floor }: Append, { number }: Item, onOutcomes: OnOutcomes): boolean {
@@ -324,6 +338,16 @@ export class Lead {
     batch.bytes += value.length
     this.#queuedBytes += value.length
     this.confirm(() => onCommitted(value.length > 0 ? change : undefined))
+  }
+
+  /** Changes registers unconditionally, and in one batch. */
+  setRegisters(values: ReadonlyMap<string, Uint8Array>): void {
+    const bytes = [...values.values()].reduce((sum, { length }) => sum + length, 0)
+    const batch = this.#batchFor(bytes)
+    for (const [name, value] of values) batch.changes.push(this.#options.stored.registers.set(name, value))
+    batch.bytes += bytes
+    this.#queuedBytes += bytes
+    this.#run()
   }
 
   remove(removal: Removal): void {

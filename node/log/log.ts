@@ -45,6 +45,7 @@ import {
   checkReadOptions,
   checkRecoverOptions,
   checkTrimOptions,
+  headersOf,
   keepingOf,
   type LogChange,
   type LogKeeping,
@@ -99,7 +100,9 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async #append(codec: Codec, given: unknown, options: AppendOptions | undefined): Promise<LogPlace> {
-    const { key, headers, partition: asked, expect, timeoutMs } = checkAppendOptions(options)
+    const checked = checkAppendOptions(options)
+    const { key, partition: asked, expect, timeoutMs } = checked
+    const headers = headersOf(checked, () => this.#logs.clock.now())
     const value = codec.encode(given)
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
     if (key !== undefined && expect !== undefined) this.#requireKeyIndex(entry, 'expect')

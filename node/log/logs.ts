@@ -61,6 +61,7 @@ import { peerOf, type ReplicaId, replicaIdOf } from './replica-id.ts'
 import { baseFilesOf, folderIdOf, readPromise, removeState, savedPartitions, savePromise } from './replica-state.ts'
 import { appendOf, requestOf } from './requests.ts'
 import { type CheckedLogOptions, changedKeeping, checkLogOptions, type LogChange } from './settings.ts'
+import { Sharing } from './sharing/sharing.ts'
 import { statusOf } from './status.ts'
 import type { PartitionView } from './views.ts'
 import { VoterChoice } from './voter-choice.ts'
@@ -116,7 +117,7 @@ export class Logs {
   readonly #leaders: Leaders
   readonly #registers: RegisterService
   /** The group members that run in this process. */
-  readonly members = new Set<LogMember>()
+  readonly members = new Set<Pick<LogMember, 'leave' | 'close'> & Partial<Pick<LogMember, 'onMembersChanged'>>>()
   readonly groupEvents = new GroupEvents()
   /** The last known leader and term of each partition. */
   readonly #leads = new Map<TopicName, string>()
@@ -131,6 +132,7 @@ export class Logs {
   readonly blocks: Blocks
   readonly backlogs: Backlogs
   readonly coordination: Coordination
+  readonly sharing: Sharing
   readonly bindings: LogBindings
   readonly #pacing = new Pacing()
   /** The periodic timer. It starts on first use, so that a peer without logs runs no timer. */
@@ -188,6 +190,7 @@ export class Logs {
     this.blocks = new Blocks(this)
     this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.tell))
     this.coordination = new Coordination(this)
+    this.sharing = new Sharing(this)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
     this.#registers = new RegisterService(this, {
       ...shared,
@@ -641,6 +644,7 @@ export class Logs {
     this.#registers.tick()
     this.calls.tick()
     this.coordination.tick()
+    this.sharing.tick()
     if (this.#partitions.size > 0) void this.#ageClock.save(this.#options.store.state)
   }
 
@@ -673,6 +677,7 @@ export class Logs {
     if (partition !== undefined) this.#pacing.onNews(partition)
     if (isNew) this.#registers.requests.onLeader(topic)
     if (isNew) this.calls.onLeader(topic)
+    if (isNew || partition === undefined) this.sharing.onLeader(topic)
     for (const { topic: its, appender } of this.#appenders.values()) {
       if (its !== topic) continue
       if (isNew) appender.onLeader()

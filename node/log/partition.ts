@@ -325,6 +325,13 @@ export class Partition {
     return true
   }
 
+  /** Like `setRegister`, but changes several registers atomically and unconditionally. Also false without room. */
+  setRegisters(values: ReadonlyMap<string, Uint8Array>): boolean {
+    if (this.#lead?.hasRoom !== true) return false
+    this.#lead.setRegisters(values)
+    return true
+  }
+
   /** Identifies this replica's time as the leader. Unlike the term, it stays the same during a change of voters. */
   get leadership(): object | undefined {
     return this.#lead

@@ -126,6 +126,6 @@ export class RegisterService {
   }
 
   #onMembersChanged(topic: TopicName): void {
-    for (const member of this.#logs.members) member.onMembersChanged(topic)
+    for (const member of this.#logs.members) member.onMembersChanged?.(topic)
   }
 }

@@ -27,6 +27,11 @@ export class Registers {
     return this.#committed.size
   }
 
+  /** The version of the newest change, which may be uncommitted. */
+  get version(): number {
+    return this.#last
+  }
+
   /** Returns the newest value of a register, including uncommitted changes. */
   get(name: string): Register | undefined {
     const change = this.#changes.findLast((each) => each.name === name)

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { GrapevineError } from '../errors.ts'
 import { limits } from '../limits.ts'
+import { sendHeaders } from '../message/headers.ts'
 import type { StoredSettings } from '../registry/topics.ts'
 import { changed, settingsOf } from '../topic/settings.ts'
 import type {
@@ -61,6 +62,7 @@ const appendOptions = z.strictObject({
   headers: z.custom<AppendOptions['headers']>().optional(),
   partition: offset.optional().describe('takes the number of a partition, from 0'),
   expect: offset.nullable().optional().describe('takes an offset, or null to require that no record exists yet'),
+  delayMs: z.number().min(0).max(31_536_000_000).optional().describe('takes milliseconds from 0, up to a year'),
   timeoutMs: z
     .number()
     .positive()
@@ -153,6 +155,11 @@ export function checkAppendOptions(options: AppendOptions | undefined): CheckedA
   const checked = checkOptions(appendOptions, options)
   checkTexts(checked)
   return checked
+}
+
+/** Returns a record's headers, with the time of delivery if the append is delayed. */
+export function headersOf({ headers, delayMs }: CheckedAppendOptions, now: () => number): AppendOptions['headers'] {
+  return delayMs ? { ...headers, [sendHeaders.notBefore]: String(Math.ceil(now() + delayMs)) } : headers
 }
 
 /** Throws `InvalidOption` if an option is invalid. */

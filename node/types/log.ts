@@ -87,6 +87,11 @@ export interface AppendOptions {
    * but the record may still be committed.
    */
   timeoutMs?: number
+  /**
+   * Groups with the mode `shared` or `keys` receive the record only after this many ms, up to a year. Readers and other
+   * groups receive it at once.
+   */
+  delayMs?: number
 }
 
 /** One record to append with `appendMany`. Its `expect` takes the earlier records of the same call into account. */
@@ -156,6 +161,16 @@ export interface LogReadOptions {
 }
 
 /** The options of a consumer group on a log. Unlike in a group on a topic, each member uses its own values. */
+/**
+ * How a group divides the records of a log among its consumers.
+ * - `partitions`: each partition goes to one member, which delivers one record of a key at a time.
+ * - `shared`: all consumers receive records from every partition, in no particular order.
+ * - `keys`: like `shared`, but all records of a key go to one consumer, in order and without waiting for each other.
+ * - `exclusive`: one consumer receives all records in order, and a second consumer is refused.
+ * - `failover`: like `exclusive`, but further consumers stand by.
+ */
+export type LogGroupMode = 'partitions' | 'shared' | 'keys' | 'exclusive' | 'failover'
+
 export interface LogGroupOptions extends Pick<GroupOptions, 'maxReceives' | 'deadLetter'> {
   /**
    * How long this member can go without sending a heartbeat before the other members take over its partitions, in ms.
@@ -164,6 +179,8 @@ export interface LogGroupOptions extends Pick<GroupOptions, 'maxReceives' | 'dea
   leaseMs?: number
   /** Where a new group starts. Default: `latest`. */
   from?: GroupPosition
+  /** All consumers of a group must use the same mode. Default: `partitions`. */
+  mode?: LogGroupMode
 }
 
 /** A record that a consumer group on a log has delivered. It has the same methods as a `GroupRecord`. */

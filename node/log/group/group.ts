@@ -29,15 +29,18 @@ import { logTopicOf } from '../../wire/topic.ts'
 import { type LogEntry, topicsOf } from '../entries.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../partition.ts'
+import { type SharingMode, SharingRefused } from '../sharing/calls.ts'
 import { LogConsumer } from './consumer.ts'
 import { CoordinatedGroups } from './coordinated.ts'
 import { watchMembers } from './events.ts'
-import { LogMember } from './member.ts'
+import { LogMember, type LogMemberOptions } from './member.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from './members.ts'
 import { Progress, progressPrefix, type Start } from './progress.ts'
 import { Redriver } from './redrive.ts'
 import { decodeRedriveList, type RedriveList, Redriven, redrivenAfter, redrivenPrefix } from './redriven.ts'
 import { checkLogGroupOptions, checkSeek, coordinatedPrefix } from './settings.ts'
+import { positionOf, publicErrorOf, SharedGroup } from './shared-group.ts'
+import { SharedMember } from './shared-member.ts'
 
 export interface LogGroupParts {
   readonly logs: Logs
@@ -56,7 +59,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   readonly #settings: ReturnType<typeof checkLogGroupOptions>
   #joining: Promise<LogMember> | undefined
   /** The group members that this object has started, including members that are still leaving. */
-  readonly #members = new Set<LogMember>()
+  readonly #members = new Set<LogMember | SharedMember>()
 
   /** Throws `InvalidOption` if the group's name or options are invalid. */
   constructor(log: TopicName, name: string, options: LogGroupOptions, parts: LogGroupParts) {
@@ -67,6 +70,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   consume(options: ConsumeOptions = {}): LogConsumer<T> {
+    const { mode } = this.#settings
+    if (mode !== 'partitions') return this.#consumeShared(mode, options)
     let member: LogMember | undefined
     const consumer: LogConsumer<T> = new LogConsumer<T>(
       {
@@ -90,12 +95,51 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     return consumer
   }
 
+  #consumeShared(mode: SharingMode, options: ConsumeOptions): LogConsumer<T> {
+    const { logs, codec, find } = this.#parts
+    const { leaseMs, maxReceives, from } = this.#settings
+    let member: SharedMember | undefined
+    const parts = { log: this.log, codec, leaseMs, onEnd: () => void member?.leave() }
+    const consumer = new LogConsumer<T>({ ...parts, take: (onEnd) => member?.take(onEnd) }, options)
+    const join = async () => {
+      this.#refuseCoordinated()
+      const entry = await find()
+      if (consumer.isOver) return
+      const joined: SharedMember = new SharedMember({
+        ...{ logs, group: this.name, mode, leaseMs, maxReceives },
+        start: positionOf(from),
+        concurrency: options.concurrency ?? 1,
+        topics: () => topicsOf(logs.entries.ofTopic(logTopicOf(entry.id, 0)) ?? entry),
+        sendToDeadLetters: async (partition, record, reason, attempts) => {
+          await this.#deadLetterSender(entry)(partition, record, reason, attempts)
+          const event = { type: 'dead-letter', id: `${partition}/${record.offset}`, reason } as const
+          logs.groupEvents.emit(this.log, this.name, { ...event, time: logs.clock.now() })
+        },
+        onReady: () => consumer.serve(),
+        onFailed: (error) => consumer.fail(publicErrorOf(error, this.log, this.name)),
+        onLeaving: () => consumer.end(),
+        onLeft: () => {
+          logs.members.delete(joined)
+          this.#members.delete(joined)
+        },
+      })
+      member = joined
+      logs.members.add(joined)
+      this.#members.add(joined)
+    }
+    if (options.signal?.aborted) consumer.end()
+    else join().catch((error) => consumer.fail(error))
+    return consumer
+  }
+
   async status(): Promise<LogGroupStatus> {
     const entry = await this.#parts.find()
     const { logs } = this.#parts
     if (this.#isCoordinated) return new CoordinatedGroups(logs, entry).status(this.name)
     const topics = topicsOf(entry)
     const members = decodeMembers(await this.#readRegister(topics[0] as TopicName, `${memberPrefix}${this.name}`))
+    const shared = await SharedGroup.find(logs, entry, this.name)
+    if (shared !== undefined) return shared.status()
     const partitions = await Promise.all(
       topics.map(async (topic, partition): Promise<LogGroupPartition> => {
         const [register, list, view] = await Promise.all([
@@ -134,7 +178,10 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     if (partition !== undefined && partition >= topics.length)
       throw invalidOption('partition', `is ${partition}: the log has partitions 0 to ${topics.length - 1}`)
     const moved = partition === undefined ? [...topics.keys()] : [partition]
-    if (this.#isCoordinated) {
+    const shared = this.#isCoordinated ? undefined : await SharedGroup.find(this.#parts.logs, entry, this.name)
+    if (shared !== undefined || this.#settings.mode !== 'partitions')
+      await (shared ?? new SharedGroup(this.#parts.logs, entry, this.name)).seek(moved, positionOf(position))
+    else if (this.#isCoordinated) {
       const offsetOf = async (number: number) =>
         [number, await this.#offsetAt(topics[number] as TopicName, position)] as const
       await new CoordinatedGroups(this.#parts.logs, entry).seek(this.name, await Promise.all(moved.map(offsetOf)))
@@ -192,6 +239,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   async delete(): Promise<void> {
     const entry = await this.#parts.find()
     if (this.#isCoordinated) return new CoordinatedGroups(this.#parts.logs, entry).delete(this.name)
+    const shared = await SharedGroup.find(this.#parts.logs, entry, this.name)
+    if (shared !== undefined) return shared.delete()
     const topics = topicsOf(entry)
     const registers = [this.#register, `${redrivenPrefix}${this.name}`]
     // Delete the member list first, so that running members notice the deletion and do not recreate the group.
@@ -218,11 +267,13 @@ export class PublicLogGroup<T> implements LogGroup<T> {
 
   async #begin(): Promise<LogMember> {
     const { logs, find, startOf } = this.#parts
-    const { leaseMs, maxReceives, deadLetter, from } = this.#settings
-    if (this.#isCoordinated) throw invalidOption('name', `is ${this.name}: only Kafka clients can join this group`)
+    const { leaseMs, maxReceives, from } = this.#settings
+    this.#refuseCoordinated()
     const entry = await find()
     const topics = topicsOf(entry)
     const members = await this.#readRegister(topics[0] as TopicName, `${memberPrefix}${this.name}`)
+    if (decodeMembers(members).mode !== undefined)
+      throw publicErrorOf(new SharingRefused('other-mode'), this.log, this.name)
     // The group is new. Set its start position in all partitions now, so that it receives every record that is appended
     // from now on.
     if (members === undefined)
@@ -240,12 +291,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
       leaseMs,
       maxReceives,
       startOf,
-      sendToDeadLetters: (partition, { batch, at, offset }, reason, attempts) => {
-        const delivery = { feed: logTopicOf(entry.id, partition) as string as FeedId, index: offset }
-        const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts }
-        const send = (letter: RecordInput) => appendDeadLetter(logs.topics, deadLetter, letter)
-        return moveToDeadLetters({ delivery, batch, at }, { send, ...cause })
-      },
+      sendToDeadLetters: this.#deadLetterSender(entry),
       onLeaving: () => {
         this.#joining = undefined
       },
@@ -257,6 +303,19 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     logs.members.add(member)
     this.#members.add(member)
     return member
+  }
+
+  #refuseCoordinated(): void {
+    if (this.#isCoordinated) throw invalidOption('name', `is ${this.name}: only Kafka clients can join this group`)
+  }
+
+  #deadLetterSender({ id }: LogEntry): LogMemberOptions['sendToDeadLetters'] {
+    return (partition, { batch, at, offset }, reason, attempts) => {
+      const delivery = { feed: logTopicOf(id, partition) as string as FeedId, index: offset }
+      const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts }
+      const send = (letter: RecordInput) => appendDeadLetter(this.#parts.logs.topics, this.#settings.deadLetter, letter)
+      return moveToDeadLetters({ delivery, batch, at }, { send, ...cause })
+    }
   }
 
   async #readRegister(topic: TopicName, name: string) {

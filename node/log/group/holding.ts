@@ -23,7 +23,7 @@ import { type OpenRecord, Window } from './window.ts'
  * the partition number, and `index` holds the record's offset.
  */
 export interface LogDelivery {
-  readonly holding: Holding
+  readonly holding: DeliverySource
   readonly record: OpenRecord
   readonly feed: FeedId
   readonly index: number
@@ -36,6 +36,14 @@ export interface LogDelivery {
   end: 'settled' | 'expired' | 'taken' | undefined
   /** Called once, when the delivery ends. */
   onEnd(): void
+}
+
+/** Settles the deliveries of one partition. */
+export interface DeliverySource extends Settler<LogDelivery> {
+  /** The number of the partition. */
+  readonly number: number
+  returnUnused(delivery: LogDelivery): void
+  onUndecodable(delivery: LogDelivery): Promise<void>
 }
 
 type Settled = Pick<LogDelivery, 'record' | 'feed' | 'index' | 'attempt'>
@@ -72,7 +80,7 @@ interface Waiter {
   reject(error: unknown): void
 }
 
-export class Holding implements Settler<LogDelivery> {
+export class Holding implements DeliverySource {
   readonly #options: HoldingOptions
   readonly #token: number
   readonly #window = new Window()
@@ -371,7 +379,6 @@ export class Holding implements Settler<LogDelivery> {
     this.#lastCount = waiters.length
     this.#isChanged = false
     const isConfirming = this.#isUnsure
-    const { next } = progress
     try {
       const { isSet, register } = await write(progress.encode(this.#version, holder), this.#version, false)
       if (!isSet || register === undefined) {
@@ -380,7 +387,6 @@ export class Holding implements Settler<LogDelivery> {
         return
       }
       this.#version = register.version
-      this.#reader.onCommitted(next)
       for (const { resolve } of waiters) resolve()
       if (isConfirming) {
         this.#isUnsure = false

@@ -4,7 +4,7 @@
  * This file does no IO.
  */
 import { z } from 'zod'
-import type { PeerId } from '../../types.ts'
+import type { LogGroupMode, PeerId } from '../../types.ts'
 
 export interface GroupMemberEntry {
   /** The member's peer id plus a random id, so that a restarted member counts as a new member. */
@@ -18,10 +18,13 @@ export interface MemberList {
   /** The list's version, which increases with each change. 0 means that no member has ever joined. */
   readonly version: number
   readonly members: readonly GroupMemberEntry[]
+  /** Set for a shared group, which has a member list in each partition. See `sharing/`. */
+  readonly mode?: Exclude<LogGroupMode, 'partitions'> | undefined
 }
 
 const stored = z.object({
   members: z.array(z.object({ id: z.string(), leaseMs: z.number(), partitions: z.array(z.number()) })),
+  mode: z.enum(['shared', 'keys', 'exclusive', 'failover']).optional(),
 })
 
 export const memberPrefix = 'members/'
@@ -46,15 +49,19 @@ export function peerOfMember(id: string): PeerId {
  * Encodes a member list. `after` is the version of the stored list that is being replaced. Including that version makes
  * each encoded value unique. A writer can therefore recognise its own value when it reads the list back.
  */
-export function encodeMembers(members: readonly GroupMemberEntry[], after: number): Uint8Array {
-  return Buffer.from(JSON.stringify({ after, members }))
+export function encodeMembers(
+  members: readonly GroupMemberEntry[],
+  after: number,
+  mode?: MemberList['mode'],
+): Uint8Array {
+  return Buffer.from(JSON.stringify({ after, members, mode }))
 }
 
 export function decodeMembers(register: { version: number; value: Uint8Array } | undefined): MemberList {
   if (register === undefined) return { version: 0, members: [] }
   const { version, value } = register
   try {
-    return { version, members: stored.parse(JSON.parse(Buffer.from(value).toString())).members }
+    return { version, ...stored.parse(JSON.parse(Buffer.from(value).toString())) }
   } catch {
     // Treat an unreadable list as empty. A later release may have written it in a new format.
     return { version, members: [] }

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod'
 import type { Register } from '../registers.ts'
+import { type OffsetRange, OffsetSet, sizeOf } from './offset-set.ts'
 import { Redriven, storedRedriven } from './redriven.ts'
 
 export interface Holder {
@@ -20,6 +21,24 @@ export interface Holder {
  */
 export type Start = { readonly offset: number } | { readonly time: number }
 
+/** The acknowledgements of an open transaction. Its marker is at the offset `from` or later. */
+export interface PendingAcks {
+  readonly producer: number
+  readonly transaction: number
+  readonly from: number
+  readonly ranges: readonly OffsetRange[]
+}
+
+/** The part of the progress that only a shared group has. See `sharing/ledger.ts`. */
+export interface SharedState {
+  /** Changes when the group is moved or created again. */
+  readonly generation: number
+  readonly isTemporary: boolean
+  /** The number of finished records after `next`. Their ranges are stored in other registers. */
+  finished: number
+  pending: readonly PendingAcks[]
+}
+
 const pair = z.tuple([z.number(), z.number()])
 const stored = z.object({
   holder: z.object({ member: z.string(), list: z.number() }).optional(),
@@ -32,7 +51,20 @@ const stored = z.object({
   redriven: storedRedriven.optional(),
   /** If set, the holder must start at the first record that was appended at or after this time. */
   time: z.number().optional(),
+  shared: z
+    .object({
+      generation: z.number(),
+      isTemporary: z.boolean(),
+      finished: z.number(),
+      pending: z.array(
+        z.object({ producer: z.number(), transaction: z.number(), from: z.number(), ranges: z.array(pair) }),
+      ),
+    })
+    .optional(),
 })
+
+/** A shared group stores the failures of this many records. It keeps the counts of further records only in memory. */
+const storedTriesMax = 1_000
 
 export const progressPrefix = 'progress/'
 
@@ -41,7 +73,9 @@ export class Progress {
   readonly redriven: Redriven
   #time: number | undefined
   #next: number
-  readonly #done = new Set<number>()
+  /** The finished offsets after `next`. */
+  readonly done = new OffsetSet()
+  shared: SharedState | undefined
   readonly #tries = new Map<number, number>()
   #missed = 0
 
@@ -53,11 +87,12 @@ export class Progress {
   }
 
   static decode({ value }: Register): Progress {
-    const { next, time, holder, done, tries, missed, redriven } = stored.parse(
+    const { next, time, holder, done, tries, missed, redriven, shared } = stored.parse(
       JSON.parse(Buffer.from(value).toString()),
     )
     const progress = new Progress(time === undefined ? { offset: next } : { time }, holder, new Redriven(redriven))
-    for (const [from, count] of done) for (let i = 0; i < count; i++) progress.#done.add(next + from + i)
+    for (const [from, count] of done) progress.done.add(next + from, next + from + count)
+    progress.shared = shared
     progress.#missed = missed
     for (const [from, count] of tries) progress.#tries.set(next + from, count)
     return progress
@@ -69,11 +104,13 @@ export class Progress {
    * succeeded.
    */
   encode(after: number, holder: Holder | undefined): Uint8Array {
-    const { time, redriven } = this
+    const { time, redriven, shared } = this
     const next = this.#next
-    const tries = [...this.#tries].map(([offset, count]) => [offset - next, count])
+    const kept = shared === undefined ? this.#tries : [...this.#tries].slice(0, storedTriesMax)
+    const tries = [...kept].map(([offset, count]) => [offset - next, count])
+    const done = shared === undefined ? this.done.ranges().map(([from, to]) => [from - next, to - from]) : []
     const missed = this.#missed
-    return Buffer.from(JSON.stringify({ after, holder, next, done: this.#doneRanges(), tries, missed, time, redriven }))
+    return Buffer.from(JSON.stringify({ after, holder, next, done, tries, missed, time, redriven, shared }))
   }
 
   /**
@@ -97,25 +134,50 @@ export class Progress {
 
   /** The number of records that were finished out of order, that is, after the first unfinished record. */
   get doneAfterNext(): number {
-    return this.#done.size
+    return this.done.size
   }
 
   isDone(offset: number): boolean {
-    return offset < this.#next || this.#done.has(offset)
+    return offset < this.#next || this.done.has(offset)
+  }
+
+  /** Returns the first unfinished offset from `offset` on. */
+  firstOpenFrom(offset: number): number {
+    return offset < this.#next ? this.#next : (this.done.rangeAround(offset)?.[1] ?? offset)
+  }
+
+  openIn([from, to]: OffsetRange): OffsetRange[] {
+    return this.done.gaps(Math.max(from, this.#next), to)
+  }
+
+  doneIn([from, to]: OffsetRange): OffsetRange[] {
+    const before: OffsetRange[] = from < this.#next ? [[from, Math.min(to, this.#next)]] : []
+    return [...before, ...this.done.ranges(from, to)]
   }
 
   finish(offset: number): void {
-    this.#tries.delete(offset)
-    if (offset >= this.#next) this.#done.add(offset)
-    while (this.#done.delete(this.#next)) this.#next++
+    this.finishAll(offset, offset + 1)
+  }
+
+  finishAll(from: number, to: number): void {
+    for (const [offset] of this.triesIn([[from, to]])) this.#tries.delete(offset)
+    if (from > this.#next) this.done.add(from, to)
+    else if (to > this.#next) {
+      this.#next = this.done.rangeAround(to)?.[1] ?? to
+      if (this.done.size > 0) this.done.remove(0, this.#next)
+    }
+  }
+
+  /** Makes a finished record unfinished again. */
+  reopen(offset: number): void {
+    this.done.add(offset + 1, this.#next)
+    this.done.remove(offset, offset + 1)
+    this.#next = Math.min(this.#next, offset)
   }
 
   /** Skips the records before `offset`, which were removed from the log. */
   skipTo(offset: number): void {
-    for (const done of this.#done) if (done < offset) this.#done.delete(done)
-    for (const tried of this.#tries.keys()) if (tried < offset) this.#tries.delete(tried)
-    this.#next = Math.max(this.#next, offset)
-    while (this.#done.delete(this.#next)) this.#next++
+    this.finishAll(0, offset)
   }
 
   /**
@@ -123,8 +185,7 @@ export class Progress {
    * removed those records before the partition's holder could read them.
    */
   miss(from: number, to: number): void {
-    this.#missed += to - from
-    for (const done of this.#done) if (done >= from && done < to) this.#missed--
+    this.#missed += to - from - sizeOf(this.done.ranges(from, to))
     this.skipTo(to)
   }
 
@@ -165,14 +226,21 @@ export class Progress {
     this.#tries.set(offset, this.triesOf(offset) + 1)
   }
 
-  #doneRanges(): [from: number, count: number][] {
-    const rows: [number, number][] = []
-    for (const offset of [...this.#done].sort((a, b) => a - b)) {
-      const [from = 0, count = 0] = rows.at(-1) ?? []
-      const distance = offset - this.#next
-      if (rows.length > 0 && from + count === distance) rows[rows.length - 1] = [from, count + 1]
-      else rows.push([distance, 1])
+  /** Counts a failed delivery of each record, as long as at most `recordsMax` records have a count. */
+  addTries(from: number, to: number, recordsMax: number): void {
+    for (let offset = from; offset < to; offset++)
+      if (this.#tries.size < recordsMax || this.#tries.has(offset)) this.addTry(offset)
+  }
+
+  /** Returns the records in the ranges whose delivery has failed, with their counts. */
+  triesIn(ranges: readonly OffsetRange[]): [offset: number, count: number][] {
+    const found: [number, number][] = []
+    for (const [from, to] of this.#tries.size > 0 ? ranges : []) {
+      const offsets =
+        to - from < this.#tries.size ? Array.from({ length: to - from }, (_, at) => from + at) : this.#tries.keys()
+      for (const offset of offsets)
+        if (offset >= from && offset < to && this.#tries.has(offset)) found.push([offset, this.triesOf(offset)])
     }
-    return rows
+    return found
   }
 }

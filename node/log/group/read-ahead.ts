@@ -29,20 +29,12 @@ export class ReadAhead {
   #redrivenTo = 0
   /** The latest version of the redrive list whose entries have all been copied into the group's progress. */
   #redrivenVersion = 0
-  /** The first unfinished offset according to the committed progress. */
-  #committedNext: number
   #isLoading = false
   #isClosed = false
 
   constructor(options: ReadAheadOptions) {
     this.#options = options
     this.#readTo = options.progress.next
-    this.#committedNext = options.progress.next
-  }
-
-  /** Called when the progress has been committed. `next` is the first unfinished offset in that progress. */
-  onCommitted(next: number): void {
-    this.#committedNext = next
   }
 
   close(): void {
@@ -63,13 +55,13 @@ export class ReadAhead {
         if (found === undefined) break
         for (let at = found.indexFrom(this.#readTo); at < found.count; at++) {
           const offset = found.offsetOf(at)
-          if (!this.#skipCompacted(offset)) return
+          this.#skipCompacted(offset)
           this.#readTo++
           if (progress.isDone(offset)) continue
           window.add(openRecordOf(found, at))
           isNew = true
         }
-        if (!this.#skipCompacted(found.next)) return
+        this.#skipCompacted(found.next)
       }
     } catch {
       // The disk failed or the log is closed. The next load retries the same records.
@@ -119,20 +111,11 @@ export class ReadAhead {
     return isAny
   }
 
-  /**
-   * Marks the offsets in the range [`#readTo`, `to`) as finished, because compaction has removed their records.
-   *
-   * If a record before the range is still unfinished, the group's progress has to store each offset separately. In that
-   * case, if the range is too long, this method does nothing and returns false.
-   */
-  #skipCompacted(to: number): boolean {
-    const { progress } = this.#options
-    if (progress.next >= this.#readTo) {
-      progress.skipTo(to)
-      this.#committedNext = Math.max(this.#committedNext, progress.next)
-    } else if (to - this.#readTo > limits.logGroupWindowMax) return false
-    for (; this.#readTo < to; this.#readTo++) progress.finish(this.#readTo)
-    return true
+  /** Marks the offsets in the range [`#readTo`, `to`) as finished, because compaction has removed their records. */
+  #skipCompacted(to: number): void {
+    if (to <= this.#readTo) return
+    this.#options.progress.finishAll(this.#readTo, to)
+    this.#readTo = to
   }
 
   #skipRemoved(): void {
@@ -140,14 +123,12 @@ export class ReadAhead {
     if (this.#readTo >= copy.start) return
     progress.miss(this.#readTo, copy.start)
     this.#readTo = copy.start
-    this.#committedNext = Math.max(this.#committedNext, copy.start)
     onSkipped()
   }
 
   get #hasRoom(): boolean {
     const { window } = this.#options
-    const isWide = this.#readTo - this.#committedNext >= limits.logGroupWindowMax
-    return !isWide && (window.size === 0 || window.bytes < limits.logGroupWindowBytesMax)
+    return window.size < limits.logGroupWindowMax && (window.size === 0 || window.bytes < limits.logGroupWindowBytesMax)
   }
 }
 

@@ -17,6 +17,10 @@ const shape = z.strictObject({
     .describe(`takes milliseconds from ${limits.groupLeaseMsMin} to ${limits.groupLeaseMsMax}`),
   maxReceives: commonShape.maxReceives,
   deadLetter: commonShape.deadLetter,
+  mode: z
+    .enum(['partitions', 'shared', 'keys', 'exclusive', 'failover'])
+    .default('partitions')
+    .describe('takes partitions, shared, keys, exclusive or failover'),
   from: position.default('latest').describe("takes 'earliest', 'latest' or a Date"),
 })
 
@@ -32,9 +36,23 @@ export const coordinatedPrefix = 'kafka:'
 
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 
+/** The prefix of a Pulsar subscription whose name is not a valid group name. */
+const subscriptionPrefix = 'pulsar:'
+
+/** Returns the name of the group that stores a Pulsar subscription. Throws `InvalidOption`. */
+export function groupNameOf(subscription: string): string {
+  if (subscription === '' || subscription.length > limits.logSubscriptionCharsMax)
+    throw invalidOption('subscription', `must have 1 to ${limits.logSubscriptionCharsMax} characters`)
+  return groupName.test(subscription) ? subscription : subscriptionPrefix + subscription
+}
+
+export function subscriptionNameOf(group: string): string {
+  return group.startsWith(subscriptionPrefix) ? group.slice(subscriptionPrefix.length) : group
+}
+
 /** Throws `InvalidOption`. */
 export function checkLogGroupOptions(log: TopicName, name: string, options: LogGroupOptions): CheckedLogGroupOptions {
-  if (typeof name !== 'string' || !(groupName.test(name) || name.startsWith(coordinatedPrefix))) {
+  if (typeof name !== 'string' || !(name.startsWith(coordinatedPrefix) || isOwnOrSubscription(name))) {
     const sentence = `is ${shown(name)}: a group name must have 1 to ${groupNameMax} characters from A-Z a-z 0-9 _ -, and start with a letter or a digit`
     throw invalidOption('name', sentence)
   }
@@ -45,4 +63,9 @@ export function checkLogGroupOptions(log: TopicName, name: string, options: LogG
 /** Throws `InvalidOption`. */
 export function checkSeek(to: StartPosition, options: { partition?: number }): z.output<typeof seekShape> {
   return checkOptions(seekShape, { ...options, to })
+}
+
+function isOwnOrSubscription(name: string): boolean {
+  const { length } = subscriptionNameOf(name)
+  return length > 0 && length <= limits.logSubscriptionCharsMax && groupNameOf(subscriptionNameOf(name)) === name
 }
