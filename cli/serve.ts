@@ -23,6 +23,7 @@ const protocols: Readonly<Record<string, () => Promise<Serve>>> = {
   stomp: async () => (await import('../node/stomp.ts')).serveStomp,
   openwire: async () => (await import('../node/openwire.ts')).serveOpenWire,
   mqtt: async () => (await import('../node/mqtt.ts')).serveMqtt,
+  pulsar: async () => (await import('../node/pulsar.ts')).servePulsar,
   'pulsar-admin': async () => (await import('../node/pulsar-admin.ts')).servePulsarAdmin,
   'rabbitmq-api': async () => (await import('../node/amqp.ts')).serveRabbitmqApi,
   'schema-registry': async () => (await import('../node/schema-registry.ts')).serveSchemaRegistry,

@@ -17,6 +17,7 @@ import { logLimits } from './limits/log.ts'
 import { membersLimits } from './limits/members.ts'
 import { mqttLimits } from './limits/mqtt.ts'
 import { presenceLimits } from './limits/presence.ts'
+import { pulsarLimits } from './limits/pulsar.ts'
 import { queueLimits } from './limits/queue.ts'
 import { schemaLimits } from './limits/schema.ts'
 import { selectorLimits } from './limits/selector.ts'
@@ -47,6 +48,7 @@ export const limits = {
   ...mqttLimits,
   ...schemaLimits,
   ...selectorLimits,
+  ...pulsarLimits,
   ...stompLimits,
   ...subjectLimits,
   ...tenantLimits,

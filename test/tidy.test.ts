@@ -29,7 +29,19 @@ const layers: string[][] = [
   ['gateway', 'metrics', 'tracing'],
   ['client'],
   ['create'],
-  ['index', 'sqs', 'amqp', 'kafka', 'stomp', 'openwire', 'mqtt', 'schema-registry', 'streams', 'pulsar-admin'],
+  [
+    'index',
+    'sqs',
+    'amqp',
+    'kafka',
+    'stomp',
+    'openwire',
+    'mqtt',
+    'pulsar',
+    'schema-registry',
+    'streams',
+    'pulsar-admin',
+  ],
 ]
 
 /** Files outside `node/` use the peer through its door, the ports that a simulator replaces and what starts one on these, the simulator's door, the entries that its judges read, and their own folder. */
@@ -41,6 +53,7 @@ const doors = [
   'node/stomp.ts',
   'node/openwire.ts',
   'node/mqtt.ts',
+  'node/pulsar.ts',
   'node/schema-registry.ts',
   'node/streams.ts',
   'node/pulsar-admin.ts',

@@ -19,6 +19,8 @@ export const doors = [
   'node/openwire',
   'node/mqtt',
   'node/schema-registry',
+  'node/pulsar',
+  'node/pulsar-admin',
   'sim/index',
 ]
 /** What runs in a process of its own. */

@@ -1,5 +1,6 @@
 /** Pulsar's error codes, and the translation of the core's errors into them. */
 import { BrokerError } from '../../broker/errors.ts'
+import { type SharingRefusal, SharingRefused } from '../../broker/log-groups.ts'
 import { BlockRefused, CoordinatorRefused } from '../../broker/logs.ts'
 import { isError } from '../../errors.ts'
 
@@ -52,12 +53,29 @@ export function pulsarErrorOf(error: unknown): PulsarError {
   return error instanceof PulsarError ? error : new PulsarError(codeOf(error), String(Object(error).message))
 }
 
+const ofSharing: Record<SharingRefusal, ErrorCode> = {
+  busy: 'ConsumerBusy',
+  'in-use': 'MetadataError',
+  'other-mode': 'ConsumerBusy',
+  'slots-taken': 'ConsumerAssignError',
+  full: 'ConsumerBusy',
+  'no-group': 'SubscriptionNotFound',
+  moved: 'ServiceNotReady',
+  expired: 'ServiceNotReady',
+  conflict: 'TransactionConflict',
+  fenced: 'ProducerFenced',
+}
+
 function codeOf(error: unknown): ErrorCode {
+  if (error instanceof SharingRefused) return ofSharing[error.refusal]
+  if (isError(error, 'LogTerminated')) return 'TopicTerminatedError'
+  if (isError(error, 'BacklogFull')) return 'ProducerBlockedQuotaExceededException'
   if (error instanceof BrokerError) {
     if (error.refusal === 'forbidden') return 'AuthorizationError'
     return error.refusal === 'invalid-name' ? 'InvalidTopicName' : 'NotAllowedError'
   }
   if (error instanceof BlockRefused) return error.refusal === 'fenced' ? 'ProducerFenced' : 'ServiceNotReady'
+  if (error instanceof CoordinatorRefused && error.refusal === 'busy') return 'ServiceNotReady'
   if (error instanceof CoordinatorRefused) return error.refusal === 'full' ? 'TooManyRequests' : 'InvalidTxnStatus'
   if (isError(error, 'NoLog')) return 'TopicNotFound'
   if (isError(error, 'InvalidOption') || isError(error, 'RegistryFull')) return 'NotAllowedError'

@@ -84,6 +84,12 @@ export class Topics {
     return { name, scope, log, partition: log.partition(0) as BrokerPartition, index: -1 }
   }
 
+  /** Like `open`, but returns the first partition of a partitioned topic, and creates no topic. */
+  async openAny(topic: string, right: Right | 'see'): Promise<Topic> {
+    const partitions = await this.partitionsOf(topic, { mayCreate: false })
+    return this.open(partitions > 0 ? withPartition(topic, 0) : topic, right, { mayCreate: false })
+  }
+
   /** `partitions` is 0 for a topic that is not partitioned. Resolves with undefined if the topic exists. */
   create(name: TopicName, partitions: number, right?: Right | 'see'): Promise<BrokerLog | undefined> {
     const usual = name.isPersistent ? persistentSettings : nonPersistentSettings

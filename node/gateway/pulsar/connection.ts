@@ -1,0 +1,186 @@
+/**
+ * One connection of a Pulsar client. It splits the input into frames, logs the client in, and passes each command on.
+ * Requests run concurrently, because each response names its request. A malformed frame ends the connection.
+ */
+import { limits } from '../../limits.ts'
+import { version } from '../../version.ts'
+import { WireError } from '../../wire/error.ts'
+import type { Long } from '../../wire/pulsar-fields.ts'
+import type { Broker } from '../contract.ts'
+import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import type { Logins } from '../kit/login.ts'
+import { PartialBytes } from '../kit/partial.ts'
+import { type ErrorCode, PulsarError } from './errors.ts'
+import { type Command, type CommandName, decodeFrame, encodeFrame, type Frame } from './frames.ts'
+import { Handles } from './handles.ts'
+import { unrequested } from './producer.ts'
+import { requestHandlers } from './requests.ts'
+import { failureOf, type Session } from './session.ts'
+import { Topics } from './topics.ts'
+import type { Transactions } from './transactions.ts'
+
+export interface ConnectionParts {
+  readonly client: ClientConnection
+  readonly broker: Broker
+  readonly logins: Logins
+  readonly transactions: Transactions
+  /** Receives the work that remains after the connection has closed. */
+  onClosing(closing: Promise<void>): void
+}
+
+const protocolVersion = 21
+const forHandles = new Set<CommandName>([
+  'producer',
+  'subscribe',
+  'send',
+  'flow',
+  'ack',
+  'redeliver',
+  'closeProducer',
+  'closeConsumer',
+  'unsubscribe',
+  'seek',
+  'lastId',
+  'consumerStats',
+])
+
+export class Connection implements Conversation {
+  readonly #parts: ConnectionParts
+  readonly #partial: PartialBytes
+  #open: { readonly session: Session; readonly handles: Handles } | undefined
+  #software: string | undefined
+  #isOver = false
+
+  constructor(parts: ConnectionParts) {
+    this.#parts = parts
+    this.#partial = new PartialBytes(parts.client.budget, () => new WireError('the connection has used up its memory'))
+  }
+
+  onData(chunk: Buffer): void {
+    try {
+      if (!this.#isOver) this.#read(this.#partial.join(chunk))
+    } catch (error) {
+      this.#refuse('UnknownError', `a frame is malformed: ${Object(error).message}`)
+    }
+  }
+
+  onRoom(): void {
+    this.#open?.handles.onRoom()
+  }
+
+  /** Pulsar's protocol cannot tell a client that it is blocked. */
+  onBlocked(): void {}
+
+  /** The client connects again, and then gets the error if its login is no longer valid. */
+  onForced(): void {
+    this.#end()
+  }
+
+  onClosed(): void {
+    this.#partial.clear()
+    this.#end()
+  }
+
+  renew(): void {}
+
+  describe(): ConversationStatus {
+    const client = { product: this.#software ?? '' }
+    return { protocol: 'Pulsar', namespace: '', channels: this.#open?.handles.count ?? 0, client }
+  }
+
+  #read(bytes: Buffer): void {
+    let at = 0
+    while (at + 4 <= bytes.length && !this.#isOver) {
+      const size = bytes.readUInt32BE(at)
+      const sizeMax = this.#open === undefined ? limits.pulsarGreetingBytesMax : limits.pulsarFrameBytesMax
+      if (size > sizeMax)
+        throw new WireError(`it has ${size} bytes, and the limit is ${sizeMax}. Does the client expect TLS?`)
+      if (at + 4 + size > bytes.length) break
+      at += 4 + size
+      this.#onFrame(decodeFrame(bytes.subarray(at - size, at)), size)
+    }
+    this.#partial.keepRest(bytes, at)
+  }
+
+  #onFrame(frame: Frame, size: number): void {
+    const { name, command } = frame
+    const { client } = this.#parts
+    if (name === 'ping') this.#send('pong', {})
+    if (name === 'ping' || name === 'pong') return
+    if (name === 'connect' && this.#software === undefined) {
+      this.#connect(command as Command<'connect'>).catch((error) =>
+        this.#refuse('ServiceNotReady', Object(error).message),
+      )
+      return
+    }
+    const open = this.#open
+    if (open === undefined || !(forHandles.has(name) || Object.hasOwn(requestHandlers, name)))
+      throw new WireError(`the command ${name} is not expected now`)
+    client.served.did(name)
+    const handling: unknown = forHandles.has(name)
+      ? open.handles[name as 'send'](command as never, frame)
+      : requestHandlers[name as keyof typeof requestHandlers](command as never, open.session)
+    if (!(handling instanceof Promise)) return
+    const { requestId } = command as { requestId: Long }
+    const cost = size + 4 * limits.clientEntryBytes
+    client.budget.hold(cost)
+    void handling
+      .catch((error) => this.#send('error', { requestId, ...failureOf(error) }))
+      .finally(() => client.budget.hold(-cost))
+  }
+
+  async #connect({ clientVersion, authMethod, authData, version: asked = 0 }: Command<'connect'>): Promise<void> {
+    const { client, broker, logins, transactions } = this.#parts
+    const { certifiedName, remoteHost, remotePort } = client.ends
+    this.#software = clientVersion.slice(0, limits.servedNameCharsMax).replace(/\p{C}/gu, '?')
+    const login =
+      certifiedName !== undefined && !authData?.length
+        ? await logins.logIn({ name: certifiedName, password: undefined }, remoteHost)
+        : await logins.logInWithToken(authData?.toString() ?? '', remoteHost)
+    if (login === undefined)
+      return this.#refuse(
+        'AuthenticationError',
+        `the login with the method ${authMethod?.slice(0, 20) ?? 'none'} has failed`,
+      )
+    if (this.#isOver) return
+    const about = { software: this.#software, address: `${remoteHost}:${remotePort}` }
+    const user = login.user.name
+    const session = {
+      broker,
+      client,
+      transactions,
+      user,
+      about,
+      topics: new Topics(broker, login.user),
+      send: this.#send,
+    }
+    this.#open = { session, handles: new Handles(session) }
+    client.served.identify(this.#software, user || undefined)
+    client.open(login, { ms: limits.pulsarKeepAliveMs, send: () => this.#send('ping', {}) })
+    this.#send('connected', {
+      serverVersion: `Grapevine ${version}`,
+      version: Math.min(asked, protocolVersion),
+      maxMessageSize: limits.pulsarMessageBytesMax,
+      features: { hasLookupWithoutCreation: true },
+    })
+  }
+
+  readonly #send: Session['send'] = (name, command, entry) => {
+    const { outbox } = this.#parts.client
+    if (this.#isOver) return
+    outbox.add(encodeFrame(name, command, entry))
+    if (entry !== undefined) outbox.add(entry.entry)
+    outbox.schedule()
+  }
+
+  #refuse(code: ErrorCode, message: string): void {
+    this.#send('error', { requestId: unrequested, ...failureOf(new PulsarError(code, message)) })
+    this.#parts.client.force(message)
+  }
+
+  #end(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    if (this.#open !== undefined) this.#parts.onClosing(this.#open.handles.closeAll())
+  }
+}

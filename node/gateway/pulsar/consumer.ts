@@ -1,0 +1,266 @@
+/** One consumer or reader of a client on one partition. A reader's subscription is a temporary group. */
+import {
+  type Borrower,
+  type Loan,
+  type LoanSink,
+  type OffsetRange,
+  openIn,
+  type Terms,
+} from '../../broker/log-groups.ts'
+import { limits } from '../../limits.ts'
+import type { Long } from '../../wire/pulsar-fields.ts'
+import { Steps } from '../kit/steps.ts'
+import { type CompactedView, compactedViewOf } from './compacted.ts'
+import { entriesOf } from './entries.ts'
+import { fail } from './errors.ts'
+import { Extents, startAt } from './extents.ts'
+import type { Command, Entry } from './frames.ts'
+import { ackSetOf, lastIdIn, ledgerOf } from './ids.ts'
+import { policiesOf } from './policies.ts'
+import { unrequested } from './producer.ts'
+import { checkConsumerSchema } from './schemas.ts'
+import { failureOf, type Session, schemaIn } from './session.ts'
+import { startOf, subscriptionTypes, termsOf } from './subscription.ts'
+import type { Topic } from './topics.ts'
+
+interface Open {
+  readonly topic: Topic
+  readonly terms: Terms
+  readonly borrower: Borrower
+  readonly extents: Extents
+  readonly compacted: CompactedView | undefined
+}
+
+const cumulative = 1
+
+export class Consumer implements LoanSink {
+  readonly #session: Session
+  readonly #request: Command<'subscribe'>
+  readonly #onClosed: () => void
+  /** Keeps the client's acknowledgements, redeliveries and other requests in order. */
+  readonly #steps: Steps
+  #opening: Promise<unknown> | undefined
+  #open: Open | undefined
+  /** Clients drop messages whose epoch is older than their last request to redeliver. */
+  #epoch: Long | undefined
+  #isActive: boolean | undefined
+  /** True while loans are being converted with a schema that must be looked up first. */
+  #isConverting = false
+  #hasReachedEnd = false
+  #isClosed = false
+
+  constructor(session: Session, request: Command<'subscribe'>, onClosed: () => void) {
+    this.#session = session
+    this.#request = request
+    this.#epoch = request.epoch
+    this.#onClosed = onClosed
+    this.#steps = new Steps(session.client.budget, () => this.onEnded())
+  }
+
+  /** Sends the response. If this rejects, the caller sends the error and closes the consumer. */
+  open(): Promise<void> {
+    const opening = this.#subscribe()
+    this.#opening = opening.catch(() => undefined)
+    return opening
+  }
+
+  hasRoom(): boolean {
+    return !this.#isConverting && !this.#session.client.outbox.isFull
+  }
+
+  onRoom(): void {
+    this.#open?.borrower.resume()
+  }
+
+  onLent(loans: readonly Loan[], { isActive, next }: { isActive: boolean; next: number }): void {
+    const [open, { consumerId }] = [this.#open, this.#request]
+    if (open === undefined || this.#isClosed) return
+    if (open.terms.mode === 'failover' && isActive !== this.#isActive)
+      this.#session.send('activeChange', { consumerId, isActive })
+    this.#isActive = isActive
+    this.#isConverting = true
+    this.#deliver(open, loans, this.#epoch).catch(() => this.onEnded())
+    if (this.#hasReachedEnd || next < (policiesOf(open.topic).terminatedAt ?? Number.POSITIVE_INFINITY)) return
+    this.#hasReachedEnd = true
+    this.#session.send('reachedEnd', { consumerId })
+  }
+
+  /** The client then subscribes again. */
+  onEnded(): void {
+    if (!this.#isClosed)
+      this.#session.send('closeConsumer', { consumerId: this.#request.consumerId, requestId: unrequested })
+    void this.close()
+  }
+
+  onFlow(permits: number): void {
+    if (permits > 0) this.#open?.borrower.grant(Math.min(permits, 2 ** 32))
+  }
+
+  onAck({ consumerId, requestId, type, ids = [], transaction }: Command<'ack'>): void {
+    const { send, transactions, user, client } = this.#session
+    const respond = (failure?: object) =>
+      void (requestId !== undefined && send('ackResponse', { consumerId, requestId, ...failure }))
+    const onError = (error: unknown) => respond(failureOf(error))
+    const acknowledge = async ({ topic, terms, borrower, extents }: Open) => {
+      const isCumulative = type === cumulative
+      if (isCumulative && isShared(terms))
+        fail('NotAllowedError', 'a shared subscription has no cumulative acknowledgements')
+      const taking = extents.take(ids, { isCumulative })
+      const ranges = taking instanceof Promise ? await taking : taking
+      const included = transaction === undefined ? undefined : await transactions.include(user, transaction, topic)
+      const bytes = limits.clientEntryBytes + 32 * ranges.length
+      client.budget.hold(bytes)
+      void borrower
+        .ack(ranges, included && { producer: included.producer, transaction: included.transaction })
+        .then(() => respond(), onError)
+        .finally(() => client.budget.hold(-bytes))
+    }
+    this.#steps.run(32 * ids.length, () => this.#whenOpen(acknowledge).catch(onError))
+  }
+
+  onRedeliver({ ids, epoch }: Command<'redeliver'>): void {
+    const redeliver = async ({ terms, borrower, extents }: Open) => {
+      this.#epoch = epoch ?? this.#epoch
+      if (!isShared(terms)) return borrower.rewind()
+      const ranges =
+        ids === undefined ? borrower.held : await extents.take(ids.map((id) => ({ ...id, ackSet: undefined })))
+      void borrower.giveBack({ ranges, delayMs: 0, isFailure: true })
+    }
+    this.#steps.run(32 * (ids?.length ?? 0), () => this.#whenOpen(redeliver))
+  }
+
+  seek({ id, time = 0 }: Command<'seek'>): Promise<void> {
+    return this.#inTurn(async ({ topic, borrower }) => {
+      await borrower.settled()
+      await topic.partition.groups.seek(
+        this.#request.subscription,
+        id === undefined ? { time } : await startAt(topic, id),
+      )
+      // Clients expect to be disconnected before the response.
+      this.onEnded()
+    })
+  }
+
+  unsubscribe(isForced: boolean): Promise<void> {
+    return this.#inTurn(async ({ borrower }) => {
+      this.#isClosed = true
+      await borrower.deleteGroup(isForced).finally(() => {
+        this.#isClosed = false
+      })
+      void this.close()
+    })
+  }
+
+  lastId(): Promise<Omit<Command<'lastIdResponse'>, 'requestId'>> {
+    return this.#whenOpen(async ({ topic, compacted }) => {
+      const { groups } = topic.partition
+      const [[last = null], { next }] = await Promise.all([
+        groups.locate(['last']),
+        groups.describe(this.#request.subscription),
+      ])
+      const acknowledged = { ledgerId: ledgerOf(topic), entryId: next - 1 }
+      if (compacted === undefined || (last?.[1] ?? 0) > compacted.end)
+        return { id: lastIdIn(topic, last), acknowledged }
+      const [kept = null] = compacted.last === undefined ? [] : await groups.locate([compacted.last])
+      return { id: lastIdIn(topic, kept && [kept[0], (compacted.last as number) + 1, kept[2]]), acknowledged }
+    })
+  }
+
+  stats(): Promise<Omit<Command<'consumerStatsResponse'>, 'requestId'>> {
+    return this.#whenOpen(async ({ topic, terms, borrower }) => {
+      const { lag, consumers } = await topic.partition.groups.describe(this.#request.subscription)
+      const { unacked = 0 } = consumers.find(({ id }) => id === borrower.id) ?? {}
+      const since = new Date(Number(terms.about?.since)).toISOString()
+      const about = { name: terms.name, address: terms.about?.address, since, type: subscriptionTypes[terms.mode] }
+      return {
+        ...about,
+        permits: Math.max(0, borrower.credit),
+        unacked,
+        isBlocked: unacked >= terms.unackedMax,
+        backlog: lag,
+      }
+    })
+  }
+
+  /** Resolves when the acknowledgements so far are stored, and the consumer has left its group. Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#onClosed()
+    await this.#opening
+    await this.#inTurn(async ({ borrower }) => {
+      this.#open = undefined
+      await borrower.leave()
+    }).catch(() => undefined)
+  }
+
+  async #subscribe(): Promise<void> {
+    const { topics, client, broker, send } = this.#session
+    const {
+      subscription: group,
+      isDurable = true,
+      mayCreateTopic = true,
+      readsCompacted,
+      schema,
+      requestId,
+    } = this.#request
+    const topic = await topics.open(this.#request.topic, 'read', { mayCreate: mayCreateTopic })
+    const terms = termsOf(topic, this.#request, this.#session)
+    await client.enter(topic.name.namespace)
+    await checkConsumerSchema(topic, schemaIn(schema))
+    const end = readsCompacted ? policiesOf(topic).compactedTo : 0
+    const compacted = end > 0 ? await compactedViewOf(topic, end, `compaction-${broker.randomId()}`) : undefined
+    const start = await startOf(topic, this.#request, client.clock.now())
+    const isTemporary = !isDurable || !topic.name.isPersistent
+    const borrower = topic.partition.groups.borrower({ group, start, isTemporary, terms }, this)
+    await borrower.open()
+    this.#open = { topic, terms, borrower, extents: new Extents(topic), compacted }
+    send('success', { requestId })
+  }
+
+  /** Finishes without waiting unless a value must be converted. */
+  async #deliver(open: Open, loans: readonly Loan[], epoch: Long | undefined): Promise<void> {
+    const { topic, borrower, extents, compacted } = open
+    const skipped: OffsetRange[] = []
+    for (const whole of loans) {
+      const loan = compacted === undefined || whole.first >= compacted.end ? whole : within(compacted, whole, skipped)
+      if (loan.open?.length === 0) continue
+      extents.add(loan)
+      const entries = entriesOf(topic, loan, Boolean(this.#request.schema?.type))
+      for (const entry of entries instanceof Promise ? await entries : entries) this.#send(topic, loan, entry, epoch)
+    }
+    for (const [from, to] of skipped) borrower.grant(to - from)
+    // Clients do not acknowledge the messages of a non-persistent topic.
+    const finished = topic.name.isPersistent ? skipped : loans.flatMap(openIn)
+    if (finished.length > 0) void borrower.ack(finished)
+    this.#isConverting = false
+    borrower.resume()
+  }
+
+  #send(topic: Topic, { first, open, tries = [] }: Loan, entry: Entry, epoch: Long | undefined): void {
+    if (this.#isClosed) return
+    const id = { ledgerId: ledgerOf(topic), entryId: first, partition: topic.index }
+    const redeliveries = tries.reduce((most, [, count]) => Math.max(most, count), 0) || undefined
+    const { consumerId } = this.#request
+    this.#session.send('message', { consumerId, id, redeliveries, ackSet: open && ackSetOf(open, first), epoch }, entry)
+  }
+
+  async #whenOpen<R>(act: (open: Open) => Promise<R>): Promise<R> {
+    return act(this.#open ?? fail('ConsumerNotFound', 'the consumer is not connected'))
+  }
+
+  /** Acts after the client's earlier requests. */
+  #inTurn<R>(act: (open: Open) => Promise<R>): Promise<R> {
+    return new Promise((resolve, reject) => this.#steps.run(0, () => this.#whenOpen(act).then(resolve, reject)))
+  }
+}
+
+function isShared({ mode }: Terms): boolean {
+  return mode === 'shared' || mode === 'keys'
+}
+
+/** Narrows a loan to the compacted view, and adds the other offsets to `skipped`. */
+function within({ kept }: CompactedView, loan: Loan, skipped: OffsetRange[]): Loan {
+  const hidden = openIn(loan).flatMap((range) => kept.gaps(...range))
+  for (const range of hidden) skipped.push(range)
+  return hidden.length === 0 ? loan : { ...loan, open: openIn(loan).flatMap((range) => kept.ranges(...range)) }
+}

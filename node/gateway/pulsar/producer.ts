@@ -1,0 +1,217 @@
+/** One producer of a client on one partition. It validates each entry, and appends it to the log unchanged. */
+import { BrokerError } from '../../broker/errors.ts'
+import type { Registered, Registration, WriterTerms } from '../../broker/log-groups.ts'
+import { SharingRefused } from '../../broker/log-groups.ts'
+import { BlockRefused } from '../../broker/logs.ts'
+import { isError } from '../../errors.ts'
+import { limits } from '../../limits.ts'
+import { encodeEntryBlock } from '../../wire/block.ts'
+import { sha256 } from '../../wire/bytes.ts'
+import { countOf, type EntryMetadata, isOpaque, messagesOf, metadataOf } from '../../wire/pulsar-entry.ts'
+import { type Long, longOf } from '../../wire/pulsar-fields.ts'
+import { Steps } from '../kit/steps.ts'
+import { fail, PulsarError, pulsarErrorOf } from './errors.ts'
+import type { Command, Entry } from './frames.ts'
+import { ledgerOf } from './ids.ts'
+import { policiesOf, requireWritable } from './policies.ts'
+import { checkValues, schemaForProducer } from './schemas.ts'
+import { failureOf, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
+import type { Topic } from './topics.ts'
+
+type Outcome = { readonly offset: number } | { readonly error: unknown }
+type InTransaction = { producer: number; epoch: number; transaction: number }
+
+const accessModes = ['shared', 'exclusive', 'waiting', 'fencing'] as const
+/** Clients ignore the request id of a command that they did not request. */
+export const unrequested = -1
+
+export class Producer {
+  readonly #session: Session
+  readonly #request: Command<'producer'>
+  readonly #name: string
+  readonly #onClosed: () => void
+  readonly #steps: Steps
+  #registration: Registration | undefined
+  #open: { readonly topic: Topic; readonly writerEpoch: number } | undefined
+  /** The id under which the partition deduplicates this producer's entries. */
+  readonly #producer: number
+  /** The highest sequence id that this producer has sent for deduplication. */
+  #highest = -1n
+  /** Clients expect the receipts in the order of their entries. */
+  #responding: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor(session: Session, request: Command<'producer'>, onClosed: () => void) {
+    this.#session = session
+    this.#request = request
+    this.#name = request.name || `grapevine-${session.broker.randomId().slice(0, 16)}`
+    this.#producer = Buffer.from(sha256(Buffer.from(this.#name))).readUIntBE(0, 6)
+    this.#onClosed = onClosed
+    this.#steps = new Steps(session.client.budget, () => this.#disconnect())
+  }
+
+  /** Sends the response. If this rejects, the caller sends the error and closes the producer. */
+  async open(): Promise<void> {
+    const { topics, client, about } = this.#session
+    const { accessMode = 0, topicEpoch, isNameChosen = true, initialSubscription, schema } = this.#request
+    const access = accessModes[accessMode] ?? fail('NotAllowedError', `the access mode ${accessMode} is unknown`)
+    if (this.#name.length > limits.logSubscriptionCharsMax) fail('NotAllowedError', "the producer's name is too long")
+    const topic = await topics.open(this.#request.topic, 'write')
+    await client.enter(topic.name.namespace)
+    await requireWritable(topic)
+    const version = await schemaForProducer(topic, schemaIn(schema))
+    if (initialSubscription) await topic.partition.groups.createForProducer(initialSubscription)
+    const { deduplicates, maxProducers } = policiesOf(topic)
+    const terms: WriterTerms = {
+      ...{ name: this.#name, access, epoch: topicEpoch, replaces: !isNameChosen },
+      producer: deduplicates ? this.#producer : -1,
+      writersMax: Math.min(maxProducers, limits.logWritersMax),
+      about: { ...about, since: String(client.clock.now()) },
+    }
+    const onReady = (registered: Registered) => this.#onRegistered(topic, version, registered)
+    try {
+      if (this.#isClosed) fail('ServiceNotReady', 'the producer was closed')
+      this.#registration = topic.partition.groups.registration(terms, { onReady, onLost: () => this.#disconnect() })
+      onReady(await this.#registration.open())
+    } catch (error) {
+      throw this.#errorOfOpening(error)
+    }
+  }
+
+  /** `entry` is undefined if its checksum is wrong. Throws `WireError` if the entry is malformed. */
+  onSend(command: Command<'send'>, entry: Entry | undefined): void {
+    const { client } = this.#session
+    const open = this.#open
+    if (open === undefined) return
+    const metadata = entry && metadataOf(entry.entry)
+    const span = entry && metadata ? countOf(metadata, entry.entry) : 0
+    const cost = (entry?.entry.length ?? 0) + 2 * limits.clientEntryBytes
+    const { promise: outcome, resolve } = Promise.withResolvers<Outcome>()
+    const onError = (error: unknown) => resolve({ error })
+    client.hold(cost)
+    client.charge(open.topic.name.namespace, entry?.entry.length ?? 0)
+    this.#responding = this.#responding.then(async () => {
+      this.#respond(command, await outcome)
+      client.hold(-cost)
+    })
+    this.#steps.run(0, () => {
+      try {
+        if (entry === undefined || metadata === undefined) fail('ChecksumError', 'Checksum failed on the broker')
+        const append = (transaction?: InTransaction) =>
+          void this.#append(entry, { metadata, span, transaction }).then((offset) => resolve({ offset }), onError)
+        const checking = this.#check(open.topic, command, entry, metadata)
+        return checking === undefined ? append() : checking.then(append).catch(onError)
+      } catch (error) {
+        return onError(error)
+      }
+    })
+  }
+
+  /** Resolves when the entries so far have their receipts, and the producer's name is free. Never rejects. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#onClosed()
+    await this.#responding
+    this.#open = undefined
+    await this.#registration?.close()
+  }
+
+  #onRegistered(topic: Topic, version: number | undefined, { epoch, sequenceId }: Registered): void {
+    const { requestId, accessMode } = this.#request
+    if (epoch !== undefined) this.#open = { topic, writerEpoch: epoch }
+    this.#session.send('producerSuccess', {
+      requestId,
+      name: this.#name,
+      lastSequenceId: longOf(BigInt(sequenceId)),
+      schemaVersion: versionBytesOf(version),
+      topicEpoch: accessMode ? epoch : undefined,
+      isReady: epoch !== undefined,
+    })
+  }
+
+  #errorOfOpening(error: unknown): unknown {
+    if (error instanceof BrokerError && error.refusal === 'quota')
+      return new PulsarError('ProducerBlockedQuotaExceededException', error.message)
+    if (!(error instanceof SharingRefused) || error.refusal === 'fenced') return error
+    const why = error.refusal === 'full' ? 'the topic has too many producers' : 'the name or the topic is in use'
+    return new PulsarError('ProducerBusy', `producer '${this.#name}' cannot connect to ${this.#request.topic}: ${why}`)
+  }
+
+  /** Returns undefined if the entry can be appended at once. */
+  #check(
+    topic: Topic,
+    { transaction }: Command<'send'>,
+    { entry }: Entry,
+    metadata: EntryMetadata,
+  ): Promise<InTransaction | undefined> | undefined {
+    const { transactions, user } = this.#session
+    let checking: Promise<void> | undefined
+    if (topic.log.requiresSchema) {
+      if (isOpaque(metadata))
+        fail('NotAllowedError', 'the topic requires a schema, and cannot check encrypted or chunked messages')
+      const values = messagesOf(entry, metadata).map(({ value, isNull }) => (isNull ? null : value))
+      checking = checkValues(topic, values, versionIn(metadata.schemaVersion))
+    }
+    if (transaction === undefined) return checking?.then(() => undefined)
+    return Promise.resolve(checking).then(() => transactions.include(user, transaction, topic))
+  }
+
+  async #append(
+    { entry, checksum }: Entry,
+    { metadata, span, transaction }: { metadata: EntryMetadata; span: number; transaction: InTransaction | undefined },
+  ): Promise<number> {
+    const { topic, writerEpoch } = this.#open ?? fail('ServiceNotReady', 'the producer was closed')
+    const { sequenceId, highestSequenceId = sequenceId, publishTime: timeMax, chunk = 0, chunks = 1 } = metadata
+    // The chunks of a message share one sequence id.
+    const isDeduplicated = transaction === undefined && chunk >= chunks - 1 && policiesOf(topic).deduplicates
+    const [sequence, after] = [higherOf(sequenceId, highestSequenceId), this.#highest]
+    if (isDeduplicated && sequence > after) this.#highest = sequence
+    const ids = { producer: isDeduplicated && sequence >= 0n ? this.#producer : -1, epoch: 0, ...transaction }
+    const block = encodeEntryBlock(entry, { ...ids, checksum, span, timeMax, writerEpoch, sequence, after })
+    return topic.partition.append(block, limits.confirmTimeoutMs)
+  }
+
+  #respond({ producerId, sequenceId, highestSequenceId, transaction }: Command<'send'>, outcome: Outcome): void {
+    const { send } = this.#session
+    const topic = this.#open?.topic
+    if (topic === undefined) return
+    const error = 'error' in outcome ? outcome.error : undefined
+    if ('offset' in outcome || (error instanceof BlockRefused && error.refusal === 'duplicate')) {
+      const id =
+        'offset' in outcome ? { ledgerId: ledgerOf(topic), entryId: outcome.offset } : { ledgerId: -1, entryId: -1 }
+      send('sendReceipt', { producerId, sequenceId, highestSequenceId, id })
+      return
+    }
+    const refusal = finalRefusalOf(error, transaction !== undefined)
+    if (refusal === undefined) this.#disconnect()
+    else send('sendError', { producerId, sequenceId, ...failureOf(refusal) })
+  }
+
+  /** The client then creates the producer again, and sends all entries that have no receipt, in order. */
+  #disconnect(): void {
+    const { producerId, requestId } = this.#request
+    const isWaiting = this.#open === undefined
+    this.#open = undefined
+    if (this.#isClosed) return
+    const failure = failureOf(new PulsarError('ServiceNotReady', 'the producer has lost its place'))
+    if (isWaiting) this.#session.send('error', { requestId, ...failure })
+    else this.#session.send('closeProducer', { producerId, requestId: unrequested })
+    void this.close()
+  }
+}
+
+/** Returns the error for an entry that sending again cannot help. Clients fail only that entry after these errors. */
+function finalRefusalOf(error: unknown, isInTransaction: boolean): PulsarError | undefined {
+  if (isError(error, 'LogTerminated')) return pulsarErrorOf(error)
+  const { code, message } = pulsarErrorOf(error)
+  if (code === 'ChecksumError') return new PulsarError(code, message)
+  const hasEnded =
+    isInTransaction && (error instanceof BlockRefused || code === 'InvalidTxnStatus' || code === 'TransactionNotFound')
+  const isInvalid = error instanceof PulsarError && (code === 'NotAllowedError' || code === 'IncompatibleSchema')
+  return hasEnded || isInvalid ? new PulsarError('NotAllowedError', message) : undefined
+}
+
+function higherOf(a: Long, b: Long): bigint {
+  return BigInt(a > b ? a : b)
+}
