@@ -595,6 +595,29 @@ test('a slot that was handed over twice is taken only when both earlier holders 
   assert.is(leases.onBeat(second, passedOn, () => false, true).length, 1)
 })
 
+test('a term that a member could not publish is published when its heartbeats are written again', () => {
+  const [me, other] = ['a', 'b'] as [PeerId, PeerId]
+  const roster = new Roster({ me, run: 0, settings })
+  const beatAt = (now: number, isWritten: boolean) => {
+    const { beat } = roster.tick(now, () => false)
+    if (isWritten) roster.onBeatWritten(beat.n, now)
+    return beat
+  }
+  roster.enter(0)
+  let now = 0
+  for (let beat = beatAt(now, true); beat.claims.length === 0; now += 1_000) {
+    roster.onBeatWritten(beat.n, now)
+    beat = beatAt(now + 1_000, false)
+  }
+  roster.leave()
+  for (let failed = 0; failed < 3; failed++) beatAt(++now, false)
+  const leases = new Leases(other, 64, 1_000)
+  leases.onBeat(me, beatAt(++now, true))
+  assert.equal(leases.terms(), roster.terms())
+  assert.ok(roster.terms().every((term) => term > 0))
+  assert.is(beatAt(++now, true).passed, undefined)
+})
+
 test('no member gets a slot under a term that another one had for less than a beat', () => {
   const [a, b, c] = ['a', 'b', 'c'] as PeerId[] as [PeerId, PeerId, PeerId]
   for (const claims of [[], [[1, 5]]] as SlotTerm[][]) {

@@ -23,6 +23,7 @@ import { Listening } from './listening.ts'
 import { type BeatHeader, Liveness, type PulseAge, type SilentMember } from './liveness.ts'
 import { Quorum, type QuorumView, type Voters } from './quorum.ts'
 import { slotCount } from './slots.ts'
+import { UnannouncedTerms } from './unannounced-terms.ts'
 
 export interface Beat extends BeatHeader, LeaseState {
   heard?: Record<string, number> | undefined
@@ -67,6 +68,7 @@ export class Roster {
   readonly #assignment: Assignment
   readonly #leases: Leases
   readonly #acks: BeatAcks
+  readonly #unannounced = new UnannouncedTerms()
   readonly #quorum: Quorum | undefined
   /**
    * The number of slots for records. A group with a quorum has one extra slot, which is not counted here. Holding the
@@ -423,6 +425,7 @@ export class Roster {
   onBeatWritten(beat: number, madeAt: number): void {
     if (beat <= this.#writtenBeat) return
     this.#writtenBeat = beat
+    this.#unannounced.onBeatWritten(beat)
     this.#writtenBeatMadeAt = madeAt
     this.#quorum?.onSent(beat, madeAt)
   }
@@ -488,6 +491,8 @@ export class Roster {
     const passed = changes.flatMap((change): HandedOverSlot[] =>
       change.type === 'lost' && change.to !== undefined ? [[change.slot, change.term, change.to]] : [],
     )
+    for (const [slot, term] of this.#unannounced.onBeat(beat.n, [...beat.held, ...beat.claims, ...passed]))
+      passed.push([slot, term, me])
     if (passed.length > 0 && !settings.quorum) beat.passed = passed
     if (this.#consumers > 1) beat.consumers = this.#consumers
     this.#saidListening = this.#isListening(now)
