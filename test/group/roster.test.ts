@@ -605,7 +605,7 @@ test('a term that a member could not publish is published when its heartbeats ar
   }
   roster.enter(0)
   let now = 0
-  for (let beat = beatAt(now, true); beat.claims.length === 0; now += 1_000) {
+  for (let beat = beatAt(now, false); beat.claims.length === 0; now += 1_000) {
     roster.onBeatWritten(beat.n, now)
     beat = beatAt(now + 1_000, false)
   }
