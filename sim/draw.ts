@@ -18,6 +18,7 @@ const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   commits: [3, 4],
   kafka: [3, 5],
   mqtt: [3, 5],
+  sharing: [3, 5],
 }
 /** The time limit for recovery after the faults: twice the longest back-off, stall or repair wait in limits.ts. */
 const livenessMs = 120_000
@@ -45,14 +46,15 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const faults = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
   const isAllowed = ({ kind }: FaultEvent) =>
-    kind !== 'rollback' || (workload.logs ?? workload.names ?? workload.kafka) === undefined
+    kind !== 'rollback' ||
+    ((workload.logs ?? workload.names ?? workload.kafka) === undefined && !kinds.includes('sharing'))
   const timeline = [...faults, ...drawLapses(seed, workload, span)].filter(isAllowed).sort((a, b) => a.at - b.at)
   // With `expectPeers`, peers must agree even if faults hit during startup, so move the first two faults there.
   if (workload.names?.expectsPeers) for (const event of timeline.slice(0, 2)) event.at = Math.floor(event.at / 20)
   const blackout = wish.faults !== 'none' && random.chance(0.6)
   const shared = sharing.some((kind) => kinds.includes(kind))
   const strain =
-    kinds.includes('log') || kinds.includes('kafka')
+    kinds.includes('log') || kinds.includes('kafka') || kinds.includes('sharing')
       ? drawLeases(new Rng(`${seed}/leases`), kinds.includes('kafka'))
       : shared
         ? drawStrain(new Rng(`${seed}/strain`))

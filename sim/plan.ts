@@ -43,6 +43,7 @@ export const workloadKinds = [
   'commits',
   'kafka',
   'mqtt',
+  'sharing',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
 

@@ -164,7 +164,8 @@ async function wishOf({ peers, seconds, faults, workload, real }: SimOptions): P
   // These workloads need a simulated run, because only there can the checker see what each peer knows of deletions.
   const possible = real
     ? workloadKinds.filter(
-        (kind) => !['deletion', 'log', 'names', 'gateways', 'selectors', 'commits', 'kafka', 'mqtt'].includes(kind),
+        (kind) =>
+          !['deletion', 'log', 'names', 'gateways', 'selectors', 'commits', 'kafka', 'mqtt', 'sharing'].includes(kind),
       )
     : workloadKinds
   const usual = real ? { peers: realPeers, workload: realWorkload } : {}

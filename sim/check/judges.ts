@@ -25,6 +25,7 @@ import { Named } from './named.ts'
 import { Ordered } from './ordered.ts'
 import { Repaired } from './repaired.ts'
 import { Answered } from './request.ts'
+import { Sharing } from './sharing.ts'
 import { Work } from './work.ts'
 
 export interface HealedMesh {
@@ -64,6 +65,7 @@ export class Judges {
       ['G7', new Answered(evidence)],
       ['G7', new Gateways(evidence)],
       ['G7', new Work(evidence)],
+      ['G7', new Sharing(evidence)],
       ['G8', new Repaired(evidence)],
       ['G9', new Ordered(evidence)],
       ['G9', new Named(evidence)],

@@ -1,4 +1,4 @@
-/** What the applications of the `selectors` and `commits` workloads share. They end when their peer's process ends. */
+/** What the applications of the `selectors`, `commits` and `sharing` workloads share. They end with their peer. */
 import { type ConsumeOptions, isError, type Peer, type Queue, type QueueRecord } from '../../node/index.ts'
 import { calmAfterMs } from '../gateway/machine.ts'
 import type { Plan } from '../plan.ts'

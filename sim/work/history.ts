@@ -1,4 +1,5 @@
-/** The history of the `selectors` and `commits` workloads. */
+/** The history of the `selectors`, `commits` and `sharing` workloads. */
+import type { LogPlace } from '../../node/index.ts'
 
 export interface Order {
   readonly id: number
@@ -31,7 +32,34 @@ export interface CommitAttempt {
   readonly received: Map<string, Set<string>>
 }
 
+export const sharingLog = 'events'
+/** Each group is named after its mode. */
+export const sharingGroups = ['shared', 'keys'] as const
+export type SharingGroup = (typeof sharingGroups)[number]
+
+export interface SharedEvent {
+  readonly id: number
+  readonly key: string
+  readonly at: number
+  readonly delayMs: number
+  readonly isLate: boolean
+  /** Set once the append is confirmed. */
+  place: LogPlace | undefined
+  /** `processed` means that a consumer has called `ack()`, and `acknowledged` that such a call has succeeded. */
+  readonly groups: Map<SharingGroup, 'processed' | 'acknowledged'>
+}
+
+class SharingHistory {
+  hasLog = false
+  readonly events: SharedEvent[] = []
+  readonly wrongs: string[] = []
+  /** The deliveries that came before the event's delay had passed. */
+  readonly early: string[] = []
+  readonly finished = new Set<string>()
+}
+
 export class WorkHistory {
+  readonly sharing = new SharingHistory()
   readonly orders: Order[] = []
   readonly commits: CommitAttempt[] = []
   /** The safety violations that the applications have noticed themselves. */

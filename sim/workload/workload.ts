@@ -11,6 +11,7 @@ import type { Plan } from '../plan.ts'
 import { Application } from '../work/application.ts'
 import { runCommits } from '../work/commits.ts'
 import { runSelectors } from '../work/selectors.ts'
+import { runSharing } from '../work/sharing.ts'
 import { SimPeer } from '../world/peer.ts'
 import { Asker } from './asker.ts'
 import { Consumer } from './consumer.ts'
@@ -95,6 +96,7 @@ export class Workload {
     if (kinds.includes('selectors'))
       runSelectors(application(), this.#plan, () => isServed(this.#plan, this.#stage.history))
     if (kinds.includes('commits')) runCommits(application())
+    if (kinds.includes('sharing')) void runSharing(application(), this.#plan, this.#stage.history)
     if (peer instanceof SimPeer && gateways !== undefined) void runClients(this.#stage, this.#plan, gateways, peer)
     if (peer instanceof SimPeer) void this.#kafka?.onUp(peer)
     if (peer instanceof SimPeer) void this.#mqtt?.onUp(peer)

@@ -24,6 +24,7 @@ testSeeds(test, {
   mqtt: [1, 2],
   selectors: [1, 2],
   commits: [1, 2],
+  sharing: [1, 3],
 })
 testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
 

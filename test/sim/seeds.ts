@@ -8,7 +8,7 @@ export const patient = { deadlineMs: 120_000 }
 
 /** For each kind of plan: the first seed, and the seed after the last. */
 type Seeds = Record<
-  'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka' | 'mqtt' | 'selectors' | 'commits',
+  'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka' | 'mqtt' | 'selectors' | 'commits' | 'sharing',
   [from: number, to: number]
 >
 
@@ -37,7 +37,7 @@ export function testSeeds(test: Suite, seeds: Seeds): void {
     testPlan(test, `gateways, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['gateways'] }))
   for (const seed of each(seeds.mqtt))
     testPlan(test, `MQTT, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: ['mqtt'] }))
-  for (const kind of ['selectors', 'commits'] as const)
+  for (const kind of ['selectors', 'commits', 'sharing'] as const)
     for (const seed of each(seeds[kind]))
       testPlan(test, `${kind}, seed ${seed}`, drawPlan(seed, { seconds: 20, workload: [kind] }))
   for (const seed of each(seeds.kafka))

@@ -14,6 +14,7 @@ testSeeds(test, {
   mqtt: [2, 9],
   selectors: [2, 4],
   commits: [2, 4],
+  sharing: [3, 7],
 })
 
 testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { seconds: 20, workload: ['selectors'] }))

@@ -112,8 +112,11 @@ export class Sharing {
       const lender = leadership.require(request.group)
       if (request.generation !== lender.ledger.shared.generation) refuse('moved')
       const seat = lender.seatOf(request)
+      const hasLease = lender.roster.has(request.consumer)
       lender.settle(seat, request, request.number)
       await lender.ledger.saved()
+      // The acknowledgements count, but they are not confirmed, because another consumer may have the same records.
+      if (!hasLease) refuse('expired')
       return seat === undefined ? mustJoin : {}
     })
   }
