@@ -20,6 +20,7 @@ export type { PartitionSizes } from '../log/backlogs.ts'
 export { partitionKeyOf, placeOf } from '../log/coordination/member.ts'
 export type { CommittedOffset } from '../log/coordination/offsets.ts'
 export { type CoordinatorRefusal, CoordinatorRefused } from '../log/coordination/refusal.ts'
+export { murmur3 } from '../log/key-hash.ts'
 export type { BlockRefusal } from '../log/producers.ts'
 
 export type LogStoredSettings = StoredSettings

@@ -23,6 +23,8 @@ export interface ListenerOptions {
   scheme?: string | undefined
   broker: Broker
   access: Access
+  /** The statistics of the protocol, if its server also has other connections. */
+  served?: Served
   converse(connection: ClientConnection): Conversation
   /** Puts a layer between each socket and its conversation. See `websocket.ts`. */
   wrap?(stream: ByteStream): ByteStream
@@ -44,7 +46,7 @@ export class Listener {
     const { clock } = broker
     this.#options = options
     this.#memory = PeerBudget.of(broker)
-    this.#served = new Served(broker, protocol)
+    this.#served = options.served ?? new Served(broker, protocol)
     this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
     this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.renew(clock.now())))
     access.logins.onChange(() => this.#each((each) => each.checkLogin()))

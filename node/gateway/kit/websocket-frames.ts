@@ -14,6 +14,8 @@ const nothing: Buffer = Buffer.alloc(0)
 export interface Received {
   /** The payload of all data frames. */
   data: Buffer
+  /** The offsets in `data` at which a message ends. */
+  readonly ends: number[]
   /** The payload of the last ping. Earlier pings need no answer. */
   ping?: Buffer
   /** The status code with which the server must close the WebSocket. */
@@ -41,7 +43,7 @@ export class FrameReader {
   read(chunk: Buffer): Received {
     const bytes = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk])
     const data = Buffer.allocUnsafe(bytes.length)
-    const received: Received = { data }
+    const received: Received = { data, ends: [] }
     let at = 0
     let size = 0
     while (at < bytes.length && received.closeCode === undefined) {
@@ -51,6 +53,8 @@ export class FrameReader {
       size += count
       const next = count > 0 ? at + count : this.#begin(bytes, at, received)
       if (next === at) break
+      const isData = count > 0 || ((bytes[at] as number) & ~finalBit) < opcodes.close
+      if (isData && this.#left === 0 && !this.#isInMessage) received.ends.push(size)
       at = next
     }
     this.#partial = at === bytes.length ? nothing : Buffer.from(bytes.subarray(at))

@@ -1,9 +1,12 @@
 /** One request to the admin API, and the checks that its routes share. */
 
+import { ZodError, z } from 'zod'
+import { SharingRefused } from '../../broker/log-groups.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
 import type { Peer } from '../../types.ts'
 import type { Broker } from '../contract.ts'
 import type { Login } from '../kit/login.ts'
+import { type ErrorCode, pulsarErrorOf } from '../pulsar/errors.ts'
 import { coreNamespaceOf } from '../pulsar/names.ts'
 
 export interface Call {
@@ -23,7 +26,7 @@ export interface Call {
 /** The keys are a method and a pattern, such as `GET tenants/*`. A route that returns nothing responds with 204. */
 export type Routes = Readonly<Record<string, (call: Call) => unknown>>
 
-export class HttpError extends Error {
+class HttpError extends Error {
   readonly status: number
 
   constructor(status: number, reason: string) {
@@ -34,6 +37,36 @@ export class HttpError extends Error {
 
 export function refuse(status: number, reason: string): never {
   throw new HttpError(status, reason)
+}
+
+const statuses: Partial<Record<ErrorCode, number>> = {
+  AuthorizationError: 401,
+  TopicNotFound: 404,
+  SubscriptionNotFound: 404,
+  ConsumerBusy: 409,
+  ProducerBusy: 409,
+  IncompatibleSchema: 409,
+  InvalidTopicName: 412,
+  NotAllowedError: 412,
+  ProducerBlockedQuotaExceededError: 503,
+  ProducerBlockedQuotaExceededException: 503,
+  ServiceNotReady: 503,
+  TopicTerminatedError: 503,
+}
+
+export function httpErrorOf(error: unknown): { readonly status: number; readonly message: string } {
+  if (error instanceof HttpError) return error
+  if (error instanceof ZodError) return new HttpError(412, z.prettifyError(error))
+  if (error instanceof SyntaxError || error instanceof URIError) return new HttpError(400, error.message)
+  if (error instanceof SharingRefused && error.refusal === 'in-use')
+    return new HttpError(412, 'Subscription has active connected consumers')
+  const { code, message } = pulsarErrorOf(error)
+  return new HttpError(statuses[code] ?? 500, message)
+}
+
+/** Decodes a segment of a path. Clients encode the name of a topic as in a form, where `+` stands for a space. */
+export function decodeName(segment: string, isTopic: boolean): string {
+  return decodeURIComponent(isTopic ? segment.replaceAll('+', ' ') : segment)
 }
 
 export function requireAdministrator({ login }: Call): void {
@@ -54,4 +87,11 @@ export async function administeredNamespace(call: Call): Promise<string> {
 
 export function namespaceIn({ names }: Call): string {
   return coreNamespaceOf(`${names[0]}/${names[1]}`)
+}
+
+/** Resolves with undefined if the group does not exist, for example because a reader has just left. */
+export function unlessGone<R>(asking: Promise<R>): Promise<R | undefined> {
+  return asking.catch((error) =>
+    error instanceof SharingRefused && error.refusal === 'no-group' ? undefined : Promise.reject(error),
+  )
 }

@@ -1,11 +1,11 @@
 /**
  * A server for Pulsar's admin API. If users are configured, each request needs a password or a token. Requests from web
- * pages of other origins are rejected. `tenants.ts`, `topics.ts` and `policies.ts` have the routes.
- * See docs/pulsar-admin.md.
+ * pages of other origins are rejected. The other files of this folder have the routes, and `websocket/` serves
+ * Pulsar's WebSocket API on the same port. See docs/pulsar-admin.md.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
-import { ZodError, z } from 'zod'
+import type { Socket } from 'node:net'
 import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
@@ -15,12 +15,14 @@ import { isLoopback, refusalOf } from '../http/guard.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
 import type { Login } from '../kit/login.ts'
-import { type ErrorCode, pulsarErrorOf } from '../pulsar/errors.ts'
 import { Served } from '../served.ts'
-import { HttpError, refuse } from './call.ts'
+import { decodeName, httpErrorOf, refuse } from './call.ts'
 import { policyRoutes } from './policies.ts'
+import { statsRoutes } from './stats.ts'
+import { namespaceSubscriptionRoutes, subscriptionRoutes } from './subscriptions.ts'
 import { tenantRoutes } from './tenants.ts'
 import { namespaceTopicRoutes, topicRoutes } from './topics.ts'
+import { WebSockets } from './websocket/server.ts'
 
 export interface PulsarAdminOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
@@ -35,21 +37,15 @@ export interface PulsarAdminServer extends AsyncDisposable {
   close(): Promise<void>
 }
 
+const routesIn = (domain: string) => ({ ...topicRoutes(domain), ...subscriptionRoutes(domain), ...statsRoutes(domain) })
 const routes = Object.entries({
   ...tenantRoutes,
   ...namespaceTopicRoutes,
-  ...topicRoutes('persistent'),
-  ...topicRoutes('non-persistent'),
+  ...namespaceSubscriptionRoutes,
+  ...routesIn('persistent'),
+  ...routesIn('non-persistent'),
   ...policyRoutes,
 }).map(([key, handle]) => ({ key, pattern: key.split(/[ /]/), handle }))
-
-const statuses: Partial<Record<ErrorCode, number>> = {
-  AuthorizationError: 401,
-  TopicNotFound: 404,
-  InvalidTopicName: 412,
-  NotAllowedError: 412,
-  ServiceNotReady: 503,
-}
 
 /** An address other than loopback needs users and a TLS certificate. Throws `InvalidOption` or `ListenFailed`. */
 export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<PulsarAdminServer> {
@@ -73,7 +69,9 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
       pattern.length === words.length && pattern.every((word, at) => word === '*' || word === words[at])
     const route = routes.find(({ pattern }) => fits(pattern)) ?? refuse(501, 'Grapevine does not support this request')
     served.connectionOf(request, access.isOpen ? undefined : login.user.name).did(route.key)
-    const names = words.filter((_, at) => route.pattern[at] === '*').map((word = '') => decodeURIComponent(word))
+    const names = words
+      .filter((_, at) => route.pattern[at] === '*')
+      .map((word = '', at) => decodeName(word, at === 2 && !path.startsWith('namespaces/')))
     const asked = { names, host: url.hostname, query: url.searchParams, body: await bodyOf(request) }
     return route.handle({ ...asked, peer, broker, login, isOpen: access.isOpen })
   }
@@ -85,16 +83,21 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
         respond(response, status, { reason })
       })
   }
+  // Java's own HTTP client offers an upgrade to HTTP/2 with ordinary requests, which must be answered as usual.
+  const shouldUpgradeCallback = ({ headers }: IncomingMessage) => headers.upgrade?.toLowerCase() === 'websocket'
+  const settings = { ...httpTimeouts, shouldUpgradeCallback }
   const server =
     certificate === undefined
-      ? createServer(httpTimeouts, onRequest)
-      : createSecureServer({ ...httpTimeouts, ...certificate }, onRequest)
+      ? createServer(settings, onRequest)
+      : createSecureServer({ ...settings, ...certificate }, onRequest)
   server.maxConnections = limits.clientConnectionsMax
   const destroySockets = trackSockets(server)
+  const webSockets = new WebSockets({ broker, access, served })
+  server.on('upgrade', (request, socket, head) => webSockets.accept(request, socket as Socket, head))
   const close = async () => {
-    served.close()
-    access.close()
     const closed = new Promise((resolve) => server.close(resolve))
+    // This also closes `served` and `access`.
+    await webSockets.close()
     destroySockets()
     await closed
   }
@@ -137,12 +140,4 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
 function respond(response: ServerResponse, status: number, body: unknown): void {
   const closing = status === 413 && { connection: 'close' }
   response.writeHead(status, { 'content-type': 'application/json', ...closing }).end(JSON.stringify(body))
-}
-
-function httpErrorOf(error: unknown): HttpError {
-  if (error instanceof HttpError) return error
-  if (error instanceof ZodError) return new HttpError(412, z.prettifyError(error))
-  if (error instanceof SyntaxError || error instanceof URIError) return new HttpError(400, error.message)
-  const { code, message } = pulsarErrorOf(error)
-  return new HttpError(statuses[code] ?? 500, message)
 }

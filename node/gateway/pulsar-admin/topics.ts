@@ -1,13 +1,14 @@
 /** The routes for topics, and for the lookup over HTTP. */
 import { z } from 'zod'
 import type { BrokerLog } from '../../broker/logs.ts'
-import { anybody } from '../../broker/permissions.ts'
+import { anybody, type Right } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { limits } from '../../limits.ts'
+import { lastIdIn, ledgerOf } from '../pulsar/ids.ts'
 import { parseTopicName, splitPartition, type TopicName, topicNameOf } from '../pulsar/names.ts'
 import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
-import { isPartitioned, Topics, topicsIn } from '../pulsar/topics.ts'
-import { administeredNamespace, type Call, namespaceIn, type Routes, refuse } from './call.ts'
+import { isPartitioned, type Topic, Topics, topicsIn } from '../pulsar/topics.ts'
+import { administeredNamespace, type Call, namespaceIn, type Routes, refuse, unlessGone } from './call.ts'
 
 const partitionCount = z.int().min(1).max(limits.logPartitionsMax)
 
@@ -24,9 +25,17 @@ export function topicRoutes(domain: string): Routes {
     if (!(await new Topics(call.broker, anybody).create(name, partitions))) refuse(409, 'This topic already exists')
   }
   const remove = async (call: Call, hasPartitions: boolean) => {
-    const { log } = await logIn(call, domain)
+    const { scope, log } = await logIn(call, domain)
     if (isPartitioned(log) !== hasPartitions) refuse(409, `The topic is ${hasPartitions ? 'not ' : ''}partitioned`)
+    if (call.query.get('force') !== 'true') await Promise.all(topicsIn(scope, log).map(requireUnused))
     await log.delete()
+  }
+  const terminate = async (call: Call, hasPartitions: boolean) => {
+    const { scope, log } = await logIn(call, domain)
+    if (domain !== 'persistent') refuse(405, 'Termination of a non-persistent topic is not allowed')
+    if (isPartitioned(log) !== hasPartitions) refuse(405, `The topic is ${hasPartitions ? 'not ' : ''}partitioned`)
+    await log.terminate()
+    return Promise.all(topicsIn(scope, log).map(lastIdOf))
   }
   return {
     [`GET ${domain}/*/*`]: async (call) => {
@@ -54,6 +63,14 @@ export function topicRoutes(domain: string): Routes {
       if (partitions < log.partitions) refuse(422, 'The number of partitions cannot be reduced')
       if (partitions > log.partitions) await log.grow(partitions)
     },
+    [`POST ${domain}/*/*/*/terminate`]: async (call) => (await terminate(call, false))[0],
+    [`POST ${domain}/*/*/*/terminate/partitions`]: async (call) => ({ ...(await terminate(call, true)) }),
+    [`GET ${domain}/*/*/*/lastMessageId`]: async (call) => lastIdOf(await singleIn(call, domain, 'read', 404)),
+    // Unloading moves a topic to another broker. Here every peer serves every topic, so nothing has to move.
+    [`PUT ${domain}/*/*/*/unload`]: async (call) => {
+      await administeredNamespace(call)
+      await partitionsIn(call, domain, 'see')
+    },
     [`PUT ${domain}/*/*/*/compaction`]: async (call) => {
       const { scope, log } = await logIn(call, domain)
       const bounds = await Promise.all(topicsIn(scope, log).map(({ partition }) => partition.bounds()))
@@ -70,13 +87,15 @@ export function topicRoutes(domain: string): Routes {
       const served = [...call.broker.serving]
         .map((describe) => describe())
         .find(({ protocol }) => protocol === 'pulsar')
-      const { protocol, port } = new URL(served?.endpoint ?? refuse(503, 'This peer needs --serve pulsar'))
-      return { [protocol === 'pulsar:' ? 'brokerUrl' : 'brokerUrlTls']: `${protocol}//${call.host}:${port}` }
+      const { port } = new URL(served?.endpoint ?? refuse(503, 'This peer needs --serve pulsar'))
+      // The C++ client and its wrappers need both fields, and use the one that fits their service URL.
+      return { brokerUrl: `pulsar://${call.host}:${port}`, brokerUrlTls: `pulsar+ssl://${call.host}:${port}` }
     },
   }
 }
 
 export const namespaceTopicRoutes: Routes = {
+  'PUT namespaces/*/*/unload': async (call) => void (await administeredNamespace(call)),
   'GET namespaces/*/*/topics': async (call) => {
     const prefix = { ALL: '', NON_PERSISTENT: 'non-persistent' }[call.query.get('mode') ?? ''] ?? 'persistent'
     return (await topicsFor(call).list(namespaceIn(call))).filter((name) => name.startsWith(prefix))
@@ -91,11 +110,38 @@ export async function logIn(call: Call, domain: string): Promise<{ scope: Scope;
   return { scope, log: scope.logs.find(name.log, 'see') ?? refuse(404, `Topic ${name.full} not found`) }
 }
 
-function topicsFor({ broker, login }: Call): Topics {
+/** Returns the partitions of the topic in the path, or the topic itself if it has none or is a partition. */
+export async function partitionsIn(call: Call, domain: string, right: Right | 'see'): Promise<Topic[]> {
+  const { full } = nameIn(call, domain)
+  const first = await topicsFor(call).openAny(full, right)
+  return first.name.full === full ? [first] : topicsIn(first.scope, first.log)
+}
+
+/** Like `partitionsIn`, but refuses a partitioned topic with `status`. */
+export async function singleIn(call: Call, domain: string, right: Right, status = 405): Promise<Topic> {
+  const { full } = nameIn(call, domain)
+  const topic = await topicsFor(call).openAny(full, right)
+  return topic.name.full === full ? topic : refuse(status, `Topic ${full} is partitioned: use one of its partitions`)
+}
+
+async function lastIdOf(topic: Topic): Promise<object> {
+  const [last = null] = await topic.partition.groups.locate(['last'])
+  const { entryId, batchIndex = -1 } = lastIdIn(topic, last)
+  return { ledgerId: ledgerOf(topic), entryId, partitionIndex: topic.index, batchIndex, batchSize: batchIndex + 1 }
+}
+
+async function requireUnused({ partition: { groups } }: Topic): Promise<void> {
+  const [writers, names] = await Promise.all([groups.writers(), groups.list()])
+  const described = await Promise.all(names.map((name) => unlessGone(groups.describe(name))))
+  const count = described.reduce((sum, group) => sum + (group?.consumers.length ?? 0), writers.length)
+  if (count > 0) refuse(412, `Topic has ${count} connected producers/consumers`)
+}
+
+export function topicsFor({ broker, login }: Call): Topics {
   return new Topics(broker, login.isAdministrator ? anybody : login.user)
 }
 
-function nameIn(call: Call, domain: string): TopicName {
+export function nameIn(call: Call, domain: string): TopicName {
   // Validate the namespace on its own, so that an encoded slash cannot name another namespace than the one checked.
   namespaceIn(call)
   return parseTopicName(`${domain}://${call.names.slice(0, 3).join('/')}`)

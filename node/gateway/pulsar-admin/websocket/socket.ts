@@ -1,0 +1,199 @@
+/**
+ * One WebSocket. As in Pulsar, the handshake is answered only after the producer or consumer has been created, so that
+ * the HTTP status tells the client why that has failed.
+ */
+import { type IncomingMessage, STATUS_CODES } from 'node:http'
+import { limits } from '../../../limits.ts'
+import type { Access } from '../../access.ts'
+import type { Broker } from '../../contract.ts'
+import type { ClientConnection, Conversation, ConversationStatus } from '../../kit/connection.ts'
+import { PartialBytes } from '../../kit/partial.ts'
+import { FrameReader, frameHeaderOf, opcodes } from '../../kit/websocket-frames.ts'
+import { handshakeFor, refusal } from '../../kit/websocket-handshake.ts'
+import { pulsarErrorOf } from '../../pulsar/errors.ts'
+import { coreNamespaceOf, parseTopicName } from '../../pulsar/names.ts'
+import { Topics } from '../../pulsar/topics.ts'
+import type { Transactions } from '../../pulsar/transactions.ts'
+import { decodeName, httpErrorOf, refuse } from '../call.ts'
+import { Consuming } from './consuming.ts'
+import type { Endpoint, Line } from './endpoint.ts'
+import { Producing } from './producing.ts'
+
+export interface SocketParts {
+  readonly client: ClientConnection
+  readonly request: IncomingMessage
+  readonly broker: Broker
+  readonly access: Access
+  readonly transactions: Transactions
+  /** Receives the work that remains after the connection has closed. */
+  onClosing(closing: Promise<void>): void
+}
+
+const closeCodes = { goingAway: 1001, badData: 1007, tooLarge: 1009, failed: 1011 } as const
+const closeReasonBytesMax = 123
+/** Base64 makes the largest payload a third longer, and the rest is for its properties. */
+const messageBytesMax = 2 * limits.pulsarMessageBytesMax
+const pathPattern =
+  /^\/ws\/v2\/(producer|consumer|reader)\/((?:non-)?persistent)\/([^/]+\/[^/]+)\/([^/]+)(?:\/([^/]+))?\/?$/
+
+export class WebSocketConversation implements Conversation {
+  readonly #parts: SocketParts
+  readonly #reader = new FrameReader()
+  readonly #partial: PartialBytes
+  #state: 'opening' | 'open' | 'over' = 'opening'
+  #endpoint: Endpoint | undefined
+  #kind = ''
+
+  constructor(parts: SocketParts) {
+    this.#parts = parts
+    this.#partial = new PartialBytes(parts.client.budget, () => new Error('the connection has used up its memory'))
+    // The connection is complete only after this constructor has returned.
+    Promise.resolve()
+      .then(() => this.#open())
+      .catch((error) => this.#fail(error))
+  }
+
+  onData(chunk: Buffer): void {
+    if (this.#state === 'opening') this.#refuse(400, 'A client must wait for the handshake.')
+    if (this.#state !== 'open') return
+    const { data, ends, ping, closeCode } = this.#reader.read(chunk)
+    try {
+      let from = 0
+      for (const end of ends) {
+        this.#onPiece(data.subarray(from, end), true)
+        from = end
+      }
+      if (from < data.length) this.#onPiece(data.subarray(from), false)
+    } catch (error) {
+      this.#close(closeCodes.badData, Object(error).message)
+    }
+    if (ping !== undefined) this.#send(opcodes.pong, ping)
+    if (closeCode !== undefined) this.#close(closeCode, '')
+  }
+
+  onRoom(): void {
+    if (this.#state === 'open') this.#endpoint?.onRoom()
+  }
+
+  /** The WebSocket API cannot tell a client that it is blocked. */
+  onBlocked(): void {}
+
+  onForced(reason: string): void {
+    if (this.#state === 'opening') this.#refuse(503, reason)
+    else this.#close(closeCodes.goingAway, reason)
+  }
+
+  onClosed(): void {
+    this.#partial.clear()
+    this.#end()
+  }
+
+  renew(): void {
+    if (this.#state === 'open') this.#endpoint?.renew()
+  }
+
+  describe(): ConversationStatus {
+    return { protocol: 'Pulsar WebSocket', namespace: '', channels: 1, client: { product: this.#software } }
+  }
+
+  get #software(): string {
+    const { 'user-agent': agent = 'WebSocket' } = this.#parts.request.headers
+    return agent.slice(0, limits.servedNameCharsMax).replace(/\p{C}/gu, '?')
+  }
+
+  async #open(): Promise<void> {
+    const { client, request, broker, access, transactions } = this.#parts
+    const { remoteHost, remotePort } = client.ends
+    const head = ['GET', ...Object.entries(request.headers).map((header) => header.join(': '))].join('\r\n')
+    const { response, isAccepted, isForeignPage } = handshakeFor(head, { subprotocols: [], access })
+    if (!isAccepted) return this.#respond(response, 'over')
+    const { pathname, searchParams: query } = URL.parse(request.url ?? '', 'ws://peer') ?? refuse(400, 'Bad URL')
+    // A browser sends a remembered password for any page, so a page from another host must bring a token.
+    const header = isForeignPage ? undefined : request.headers.authorization
+    const token = query.get('token')?.replace(/^Bearer /, '')
+    const login =
+      (await access.logins.logInWithHeader(token === undefined ? header : `Bearer ${token}`, remoteHost)) ??
+      refuse(401, 'Authentication required')
+    const [, kind = '', domain, namespace = '', local = '', subscription] = pathPattern.exec(pathname) ?? []
+    if (kind === '' || (kind === 'consumer') !== (subscription !== undefined))
+      refuse(404, 'The path must be /ws/v2/producer|consumer|reader/persistent/TENANT/NAMESPACE/TOPIC[/SUBSCRIPTION]')
+    const pulsarNamespace = decodeName(namespace, false)
+    coreNamespaceOf(pulsarNamespace)
+    const topic = parseTopicName(`${domain}://${pulsarNamespace}/${decodeName(local, true)}`).full
+    if (this.#state === 'over') return
+    const { user } = login
+    client.served.identify(this.#software, user.name || undefined)
+    client.open(login, { ms: limits.pulsarKeepAliveMs, send: () => this.#send(opcodes.ping, Buffer.alloc(0)) })
+    const about = { software: this.#software, address: `${remoteHost}:${remotePort}` }
+    const line: Line = {
+      session: { broker, client, transactions, about, user: user.name, topics: new Topics(broker, user) },
+      ...{ topic, query },
+      reply: (message) => this.#send(opcodes.text, Buffer.from(JSON.stringify(message))),
+      fail: (error) => this.#fail(error),
+    }
+    if (this.#state !== 'opening') return
+    this.#kind = kind
+    this.#endpoint =
+      kind === 'producer' ? new Producing(line) : new Consuming(line, subscription && decodeName(subscription, true))
+    await this.#endpoint.open()
+    this.#respond(response, 'open')
+    this.onRoom()
+  }
+
+  #onPiece(piece: Buffer, isLast: boolean): void {
+    if (this.#partial.size + piece.length > messageBytesMax)
+      this.#close(closeCodes.tooLarge, `a message may have ${messageBytesMax} bytes`)
+    if (this.#state !== 'open') return
+    const bytes = isLast ? this.#partial.join(piece) : this.#partial.add(piece)
+    if (!isLast) return
+    this.#partial.clear()
+    this.#parts.client.served.did(`WebSocket ${this.#kind}`)
+    this.#endpoint?.onText(bytes.toString())
+  }
+
+  #send(opcode: number, payload: Buffer): void {
+    const { outbox } = this.#parts.client
+    if (this.#state !== 'open') return
+    outbox.add(frameHeaderOf(opcode, payload.length))
+    outbox.add(payload)
+    outbox.schedule()
+  }
+
+  #fail(error: unknown): void {
+    const { status, message } = httpErrorOf(error)
+    const isForbidden = pulsarErrorOf(error).code === 'AuthorizationError'
+    if (this.#state === 'opening') this.#refuse(isForbidden ? 403 : status, message)
+    else this.#close(closeCodes.failed, message)
+  }
+
+  #refuse(status: number, reason: string): void {
+    const sentence = Buffer.from(reason).toString('latin1')
+    this.#respond(refusal(`${status} ${STATUS_CODES[status]}`, sentence).response, 'over')
+  }
+
+  #respond(response: string, next: 'open' | 'over'): void {
+    const { client } = this.#parts
+    if (this.#state !== 'opening') return
+    client.outbox.add(Buffer.from(response, 'latin1'))
+    client.outbox.schedule()
+    if (next === 'open') this.#state = next
+    else {
+      this.#end()
+      client.end()
+    }
+  }
+
+  #close(code: number, reason: string): void {
+    if (this.#state !== 'open') return
+    const text = reason.replace(/[^ -~]/g, '?').slice(0, closeReasonBytesMax)
+    this.#send(opcodes.close, Buffer.concat([Buffer.of(code >> 8, code & 0xff), Buffer.from(text)]))
+    this.#end()
+    this.#parts.client.end()
+  }
+
+  #end(): void {
+    if (this.#state === 'over') return
+    this.#state = 'over'
+    if (this.#endpoint !== undefined) this.#parts.onClosing(this.#endpoint.close())
+  }
+}
