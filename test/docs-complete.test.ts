@@ -132,6 +132,7 @@ for (const [name, door] of [
   ['grapevine/stomp', 'node/stomp.ts'],
   ['grapevine/openwire', 'node/openwire.ts'],
   ['grapevine/mqtt', 'node/mqtt.ts'],
+  ['grapevine/pulsar', 'node/pulsar.ts'],
 ] as const)
   test(`each name that ${name} exports has one place in the docs`, async () => {
     const file = join(root, door)

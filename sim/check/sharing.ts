@@ -1,4 +1,5 @@
 /** Checks G7 for shared groups on logs. See docs/architecture/simulator.md, "How the simulator judges shared groups". */
+import type { PeerPlan } from '../plan.ts'
 import { sharingGroups, sharingLog } from '../work/history.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 import { isLogLost } from './ordered.ts'
@@ -13,9 +14,16 @@ export class Sharing implements Judge {
   verdict(): Violation[] {
     const { plan, history } = this.#evidence
     const { wrongs, early } = history.work.sharing
-    // A delay is a time on the sender's clock, which the leader compares with its own clock.
+    // A delay ends at a time on the sender's clock, which the leader compares with its own clock.
+    const aheadMs = ({ skewMs = 0, driftPerMille = 0 }: PeerPlan, at: number) => skewMs + (at * driftPerMille) / 1_000
+    const tooEarly = early.filter(({ sender, earlyMs, at }) => {
+      const own = plan.peers.find(({ name }) => name === sender) as PeerPlan
+      const behindMs = Math.min(aheadMs(own, 0), aheadMs(own, at))
+      return plan.peers.every((peer) => earlyMs > aheadMs(peer, at) - behindMs + 1)
+    })
     const hasClockFault = plan.timeline.some(({ kind }) => kind === 'skew')
-    const texts = this.#isJudged ? [...wrongs, ...(hasClockFault ? [] : early)] : []
+    const timed = hasClockFault ? [] : tooEarly.map(({ what }) => `${what}, before its time`)
+    const texts = this.#isJudged ? [...wrongs, ...timed] : []
     return some(texts, (text) => text).map((text) => ({ promise: 'G7', at: 0, text, ids: [] }))
   }
 

@@ -39,6 +39,7 @@ export type SharingGroup = (typeof sharingGroups)[number]
 
 export interface SharedEvent {
   readonly id: number
+  readonly peer: string
   readonly key: string
   readonly at: number
   readonly delayMs: number
@@ -54,7 +55,7 @@ class SharingHistory {
   readonly events: SharedEvent[] = []
   readonly wrongs: string[] = []
   /** The deliveries that came before the event's delay had passed. */
-  readonly early: string[] = []
+  readonly early: { what: string; sender: string; earlyMs: number; at: number }[] = []
   readonly finished = new Set<string>()
 }
 

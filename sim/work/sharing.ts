@@ -47,6 +47,7 @@ async function append(app: Application, log: Log<number>, isLate: boolean): Prom
   const key = `k${app.random.int(1, 6)}`
   const event: SharedEvent = {
     id: events.length,
+    peer: app.name,
     key,
     at: app.now,
     delayMs,
@@ -80,7 +81,8 @@ function check(app: Application, mode: SharingGroup, record: LogGroupRecord<numb
   const what = `${app.name} received event ${event.id} in the ${mode} group at ${Math.round(app.now)} ms`
   received.add(event.id)
   if (event.groups.get(mode) === 'acknowledged') wrongs.push(`${what}, after its acknowledgement was confirmed`)
-  if (event.isLate && app.now < event.at + event.delayMs) app.history.sharing.early.push(`${what}, before its time`)
+  const earlyMs = event.at + event.delayMs - app.now
+  if (earlyMs > 0) app.history.sharing.early.push({ what, sender: event.peer, earlyMs, at: app.now })
   if (mode !== 'keys') return
   const isOvertaken = ({ id, key, place, delayMs, groups }: SharedEvent) =>
     key === event.key &&

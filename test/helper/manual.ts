@@ -48,6 +48,7 @@ export const modules: Record<string, string> = {
   'grapevine/stomp': pathToFileURL(packaged('node/stomp')).href,
   'grapevine/openwire': pathToFileURL(packaged('node/openwire')).href,
   'grapevine/mqtt': pathToFileURL(packaged('node/mqtt')).href,
+  'grapevine/pulsar': pathToFileURL(packaged('node/pulsar')).href,
   ...Object.fromEntries(
     ['@aws-sdk/client-sqs', 'amqplib', 'it-pipe', 'kafkajs', 'mqtt', 'rhea', '@stomp/stompjs', 'uvu', 'uvu/assert'].map(
       (name) => [name, import.meta.resolve(name)],
