@@ -18,6 +18,8 @@ export interface Adapter {
   visit(address: string, peer: PeerProcess): Promise<void>
   /** What a lost connection had received comes back at once, and not after the visibility timeout. */
   holdsByConnection: boolean
+  /** Set if the protocol counts only refusals as attempts, and not the loss of a connection. */
+  countsOnlyRefusals?: true
   /** The share of kills and connections, to save time. Default 1. */
   effort?: number
 }
@@ -107,7 +109,7 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
       line.cut()
       await lost.close()
       const one = await received(sender, 'jobs')
-      assert.equal([one.body, one.attempt], ['one', 2])
+      assert.equal([one.body, one.attempt], ['one', adapter.countsOnlyRefusals ? 1 : 2])
       await one.acknowledge()
 
       await sender.close()

@@ -38,8 +38,10 @@ class SubscribingClient implements Client {
     }
     const refuse = async () => {
       if (message.redeliveries + 1 === maxReceives) return this.send(dead, message.text).then(acknowledge)
-      consumer.redeliver([message])
+      // Pulsar's libraries go on receiving while they delay a negative acknowledgement.
       consumer.flow(1)
+      await consumer.ask('consumerStats')
+      consumer.redeliver([message])
     }
     return { body: message.text, attempt: message.redeliveries + 1, acknowledge, refuse }
   }
@@ -80,6 +82,7 @@ acceptProtocol(test, {
     client.socket.end()
   },
   holdsByConnection: true,
+  countsOnlyRefusals: true,
   effort: process.env.GRAPEVINE_SOAK === undefined ? 0.3 : 1,
 })
 

@@ -108,6 +108,8 @@ export interface GroupDescription {
   readonly lag: number
   readonly missed: number
   readonly gaps: number
+  /** The first ranges of unacknowledged offsets. */
+  readonly open: readonly OffsetRange[]
   readonly delayed: number
   /** The counts since the partition's leader has held the group. */
   readonly counts: { readonly lent: number; readonly lentBytes: number; readonly returned: number }

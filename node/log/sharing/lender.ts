@@ -135,7 +135,8 @@ export class Lender {
     const about = { mode: this.roster.isEmpty ? undefined : this.#mode, isTemporary: shared.isTemporary, consumers }
     const lag = Math.max(0, end - next - done.size)
     const delayed = this.#backlog?.delayed ?? 0
-    return { ...about, next, end, lag, missed, gaps: done.rangeCount, delayed, counts: { ...this.#counts } }
+    const open = progress.openIn([0, end]).slice(0, 100)
+    return { ...about, next, end, lag, missed, gaps: done.rangeCount, open, delayed, counts: { ...this.#counts } }
   }
 
   tick(pausedMs: number): void {
