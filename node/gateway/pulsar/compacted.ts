@@ -40,8 +40,8 @@ export async function compactedViewOf({ partition }: Topic, end: number, group: 
   } as const
   const options = { group, start: 'earliest', isTemporary: true, terms } as const
   const borrower = partition.groups.borrower(options, { hasRoom: () => true, onLent, onEnded: reject })
-  borrower.grant(end)
-  await Promise.all([borrower.open(), finished]).finally(() => void borrower.leave())
+  const reading = borrower.open().then(() => borrower.grant(end))
+  await Promise.all([reading, finished]).finally(() => void borrower.leave())
   const ranges = [...newest.values()].sort((a, b) => a[0] - b[0])
   const kept = new OffsetSet([...ranges, [end, Number.MAX_SAFE_INTEGER]])
   return { end, kept, last: ranges.length === 0 ? undefined : (ranges.at(-1) as OffsetRange)[1] - 1 }
