@@ -158,7 +158,9 @@ export class Consumer implements LoanSink {
         groups.locate(['last']),
         groups.describe(this.#request.subscription),
       ])
-      const acknowledged = { ledgerId: ledgerOf(topic), entryId: next - 1 }
+      // Clients compare the two entry ids to tell whether a message is available, so both must name a batch alike.
+      const entryId = last === null || next <= last[0] ? next - 1 : next < last[1] ? last[0] - 1 : last[0]
+      const acknowledged = { ledgerId: ledgerOf(topic), entryId }
       if (compacted === undefined || (last?.[1] ?? 0) > compacted.end)
         return { id: lastIdIn(topic, last), acknowledged }
       const [kept = null] = compacted.last === undefined ? [] : await groups.locate([compacted.last])
