@@ -47,7 +47,7 @@ export async function clusterOf(tools: TestTools, options: readonly string[] = [
 
 /** Creates a user with the password `password of NAME`. `allowed` is the pattern of all three permissions. */
 export async function createUser(
-  { peers }: Cluster,
+  { peers }: Pick<Cluster, 'peers'>,
   name: string,
   { isAdministrator = false, allowed = '.*' } = {},
 ): Promise<void> {

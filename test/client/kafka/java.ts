@@ -1,4 +1,4 @@
-/** Declares tests that run Kafka's own programs and libraries, which Maven downloads or has in its cache. */
+/** Declares tests that run Java programs with libraries, which Maven downloads or has in its cache. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Suite, TestTools } from '../../helper/suite.ts'
@@ -13,24 +13,24 @@ const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx400m']
 const logging = ['-Dorg.slf4j.simpleLogger.defaultLogLevel=warn', '-Dlog4j2.level=off']
 
 const missing = await whatIsMissing()
-let classpath: string | undefined
+const classpaths = new Map<string, string>()
 
-export function testWithJava(test: Suite, name: string, act: (tools: TestTools, java: Java) => Promise<void>): void {
-  const prepared = async (tools: TestTools) => {
-    const path = classpath ?? (await classpathOf(tools))
-    classpath = path
-    await act(tools, (...args) => [
-      'java',
-      ...flags,
-      ...logging,
-      `-Djava.io.tmpdir=${tools.dir()}`,
-      '-cp',
-      path,
-      ...args,
-    ])
-  }
+/** `pom` is the file that lists the libraries. */
+export function testWithJava(
+  test: Suite,
+  name: string,
+  act: (tools: TestTools, java: Java) => Promise<void>,
+  pom: string = place('java/pom.xml'),
+): void {
+  const prepared = async (tools: TestTools) => act(tools, await javaOf(tools, pom))
   if (missing === undefined) test(name, prepared, { deadlineMs: 400_000 })
   else test.skip(name, missing)
+}
+
+export async function javaOf(tools: Pick<TestTools, 'use' | 'dir'>, pom: string): Promise<Java> {
+  const path = classpaths.get(pom) ?? (await classpathOf(tools, pom))
+  classpaths.set(pom, path)
+  return (...args) => ['java', ...flags, ...logging, `-Djava.io.tmpdir=${tools.dir()}`, '-cp', path, ...args]
 }
 
 async function whatIsMissing(): Promise<string | undefined> {
@@ -38,9 +38,9 @@ async function whatIsMissing(): Promise<string | undefined> {
   return (await works(['mvn', '--version'])) ? undefined : 'Maven and Java are not here'
 }
 
-async function classpathOf(tools: TestTools): Promise<string> {
+async function classpathOf(tools: Pick<TestTools, 'use' | 'dir'>, pom: string): Promise<string> {
   const file = join(tools.dir(), 'classpath')
   const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`]
-  await run(tools, ['mvn', '-q', '-B', '-f', place('java/pom.xml'), ...goal])
+  await run(tools, ['mvn', '-q', '-B', '-f', pom, ...goal])
   return readFile(file, 'utf8')
 }

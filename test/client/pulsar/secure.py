@@ -1,0 +1,34 @@
+"""Logs in over TLS. The arguments are the trusted certificate, a valid and an invalid token, and two service URLs."""
+import logging
+import sys
+
+import pulsar
+from pulsar import AuthenticationBasic, AuthenticationToken
+
+certificate, token, forged, first, second = sys.argv[1:]
+
+
+def connect(url, authentication):
+    return pulsar.Client(url, authentication=authentication, tls_trust_certs_file_path=certificate,
+                         tls_validate_hostname=True, logger=logging.getLogger())
+
+
+def refusal(client, topic):
+    try:
+        client.create_producer(topic)
+    except pulsar.PulsarException as error:
+        return type(error).__name__
+    finally:
+        client.close()
+    return "accepted"
+
+
+reader = connect(first, AuthenticationBasic("shop", "password of shop"))
+writer = connect(second, AuthenticationToken(token))
+consumer = reader.subscribe("orders", "s")
+writer.create_producer("orders").send(b"tea")
+print("received:", consumer.receive(60_000).data().decode())
+reader.close()
+print("another topic:", refusal(writer, "salaries"))
+print("a forged token:", refusal(connect(first, AuthenticationToken(forged)), "orders"))
+print("no token:", refusal(connect(first, None), "orders"))
