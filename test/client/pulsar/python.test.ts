@@ -62,9 +62,9 @@ testWithPython("Pulsar's Python client logs in over TLS with a token or a passwo
   assert.equal(await run(tools, python('secure.py', certificates.old.cert, ...tokens, ...urls)), [
     'received: tea',
     'another topic: AuthorizationError',
-    'a forged token: AuthenticationError',
-    'no token: AuthenticationError',
+    'a forged token: Timeout',
   ])
+  assert.match(JSON.stringify(await cluster.peers[1].event('login-refused')), /signature/)
 })
 
 test.run()

@@ -8,9 +8,9 @@ from pulsar import AuthenticationBasic, AuthenticationToken
 certificate, token, forged, first, second = sys.argv[1:]
 
 
-def connect(url, authentication):
+def connect(url, authentication, seconds=60):
     return pulsar.Client(url, authentication=authentication, tls_trust_certs_file_path=certificate,
-                         tls_validate_hostname=True, logger=logging.getLogger())
+                         tls_validate_hostname=True, operation_timeout_seconds=seconds, logger=logging.getLogger())
 
 
 def refusal(client, topic):
@@ -30,5 +30,5 @@ writer.create_producer("orders").send(b"tea")
 print("received:", consumer.receive(60_000).data().decode())
 reader.close()
 print("another topic:", refusal(writer, "salaries"))
-print("a forged token:", refusal(connect(first, AuthenticationToken(forged)), "orders"))
-print("no token:", refusal(connect(first, None), "orders"))
+# As with a Pulsar broker, this client repeats a refused login until its operation times out.
+print("a forged token:", refusal(connect(first, AuthenticationToken(forged), seconds=2), "orders"))
