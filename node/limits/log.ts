@@ -43,9 +43,10 @@ export const logLimits = {
   /** A member reads ahead in a partition while fewer than this many records are waiting for delivery. */
   logGroupAheadMin: 500,
   /**
-   * The unacknowledged records that a member has read from one partition, in number and in size. Further records stay
-   * on disk.
+   * A member reads this far past its first unacknowledged record. It reads further only while fewer than
+   * `logGroupGapsMax` records are unacknowledged, so that the progress fits into its register.
    */
+  logGroupGapsMax: 1_000,
   logGroupWindowMax: 4_000,
   logGroupWindowBytesMax: 16 * MiB,
   /** A partition's redriven records that no member has picked up yet. Above the limit, records remain dead letters. */

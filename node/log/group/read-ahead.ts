@@ -127,8 +127,9 @@ export class ReadAhead {
   }
 
   get #hasRoom(): boolean {
-    const { window } = this.#options
-    return window.size < limits.logGroupWindowMax && (window.size === 0 || window.bytes < limits.logGroupWindowBytesMax)
+    const { window, progress } = this.#options
+    const isWide = this.#readTo - progress.next >= limits.logGroupWindowMax
+    return (!isWide || window.size < limits.logGroupGapsMax) && (window.size === 0 || window.bytes < limits.logGroupWindowBytesMax)
   }
 }
 

@@ -39,7 +39,7 @@ export interface LoanSink {
   /** While this is false, the borrower requests no records. Call `resume` when it may have become true. */
   hasRoom(): boolean
   /** Also called without loans, at least every quarter of the lease. */
-  onLent(loans: readonly Loan[], news: Pick<Lent, 'isActive' | 'token' | 'next'>): void
+  onLent(loans: readonly Loan[], news: Pick<Lent, 'token' | 'next'> & { isActive: boolean }): void
   /** Called if the consumer cannot continue, for example with `SharingRefused` after a seek. */
   onEnded(error: unknown): void
 }
@@ -66,6 +66,7 @@ export class Borrower {
   #used = 0
   #toldGranted = 0
   #isGranting = false
+  #isActive = false
   #settlements = 0
   #heardAt = Number.NEGATIVE_INFINITY
   #wake: (() => void) | undefined
@@ -93,12 +94,11 @@ export class Borrower {
   }
 
   /** Joins the group, and creates it if necessary. Rejects with `SharingRefused`, `NoLog` or `NoMajority`. */
-  async open(): Promise<{ isActive: boolean }> {
+  async open(): Promise<void> {
     const joining = this.#join(0)
     this.#joining = joining.catch(() => undefined)
-    const joined = await joining
+    await joining
     void this.#run(0)
-    return joined
   }
 
   grant(credit: number): void {
@@ -154,14 +154,13 @@ export class Borrower {
     return { group: this.#options.group, consumer: this.id, session: this.#session }
   }
 
-  async #join(session: number): Promise<{ isActive: boolean }> {
+  async #join(session: number): Promise<void> {
     const held = { offsets: [...this.held, ...this.#settler.unconfirmed], keyed: this.#held.keyed() }
     const state = { generation: this.#generation, credit: this.#granted, held }
     const askedAt = this.#logs.steady.now()
     const joined = await this.#logs.sharing.ask(this.#topic, joinCall, { ...this.#options, ...this.#ref, ...state })
     this.#generation = joined.generation
     if (session === this.#session) this.#heardAt = askedAt
-    return joined
   }
 
   /** Starts the next session, unless `session` has already been replaced. */
@@ -223,7 +222,8 @@ export class Borrower {
       return nextRecord()
     }
     // The leader has taken back the records of a consumer that is no longer the active one.
-    if (!news.isActive) this.#held = new Held()
+    if (news.isActive === false) this.#held = new Held()
+    this.#isActive = news.isActive ?? this.#isActive
     const filled = loans.map((loan): Loan => {
       this.#used += this.#held.add(loan)
       return {
@@ -231,7 +231,7 @@ export class Borrower {
         content: loan.isEntry ? (blocks.next().value as Buffer) : { ...nextRecord(), offset: loan.first },
       }
     })
-    this.#sink.onLent(filled, news)
+    this.#sink.onLent(filled, { ...news, isActive: this.#isActive })
   }
 
   /** Waits for `resume`, and renews the lease meanwhile. */
@@ -248,7 +248,6 @@ export class Borrower {
 
   async #tellGranted({ isHeartbeat = false } = {}): Promise<void> {
     this.#isGranting = true
-    // A request for records may be about to carry the credit.
     await this.#joining
     for (let isDue = isHeartbeat; (isDue || this.#toldGranted < this.#granted) && !this.#isOver; isDue = false) {
       const [session, granted] = [this.#session, this.#granted]

@@ -76,7 +76,8 @@ export interface Lent {
   readonly loans: readonly LoanHeader[]
   /** One block for each Pulsar entry, and one for each run of other records. */
   readonly data: readonly Uint8Array[]
-  readonly isActive: boolean
+  /** Undefined while a new leader waits for the consumers of its predecessor. */
+  readonly isActive?: boolean | undefined
   readonly token: number
   /** The group's first unacknowledged offset. */
   readonly next: number
@@ -161,7 +162,7 @@ export type Call<R, A> = LeaderCall<R, Refusable<A>>
 /** A leader that does not know the consumer's session responds with `mustJoin`. */
 type ForConsumer<R, A> = Call<ConsumerRef & R, A | { readonly mustJoin: true }>
 
-export const joinCall: Call<JoinRequest, { generation: number; isActive: boolean }> = { name: 'group-join' }
+export const joinCall: Call<JoinRequest, { generation: number }> = { name: 'group-join' }
 /** `turn` counts the responses that the consumer has received, so that the leader can repeat a lost response. */
 export const borrowCall: ForConsumer<{ turn: number; granted: number }, Lent> = { name: 'group-borrow' }
 /** `granted` is the total credit of the session. */

@@ -20,6 +20,8 @@ interface Known {
 /** The methods resolve with undefined if the caller must try again, and throw `SharingRefused`. */
 export class Leadership {
   readonly writers: Writers
+  /** The number of calls that are being handled. */
+  calls = 0
   readonly #logs: Logs
   readonly #partition: Partition
   readonly #period: object | undefined
@@ -50,7 +52,7 @@ export class Leadership {
   }
 
   get isIdle(): boolean {
-    return this.#groups.size === 0 && this.#replacing.size === 0 && this.writers.isIdle
+    return this.calls === 0 && this.#groups.size === 0 && this.#replacing.size === 0 && this.writers.isIdle
   }
 
   list(): string[] {
@@ -84,15 +86,14 @@ export class Leadership {
     return { lender, isNew: found === undefined }
   }
 
-  async join(request: JoinRequest): Promise<{ generation: number; isActive: boolean } | undefined> {
+  async join(request: JoinRequest): Promise<{ generation: number } | undefined> {
     const { group, generation, isTemporary } = request
     const lender = generation === undefined ? (await this.open(group, request))?.lender : this.require(group)
     if (lender === undefined || this.#groups.get(group)?.lender !== lender) return undefined
     if (lender.ledger.shared.isTemporary !== isTemporary) refuse('other-mode')
-    const seat = lender.join(request)
-    if (seat === undefined) return undefined
+    if (lender.join(request) === undefined) return undefined
     await lender.ledger.saved()
-    return { generation: lender.ledger.shared.generation, isActive: lender.isActive(seat) }
+    return { generation: lender.ledger.shared.generation }
   }
 
   async leave(group: string, consumer: string): Promise<object> {

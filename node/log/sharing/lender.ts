@@ -186,7 +186,8 @@ export class Lender {
     if (this.#isWanted()) this.#backlog?.offer((waiting) => this.#assign(waiting))
     const token = this.#partition.stored.registers.get(memberPrefix + this.#group)?.version ?? 0
     const [now, { next }] = [this.#logs.steady.now(), this.ledger.progress]
-    for (const seat of this.roster.seats) seat.respond({ isActive: this.isActive(seat), token, next }, now)
+    const { seats, isComplete } = this.roster
+    for (const seat of seats) seat.respond({ isActive: isComplete ? this.isActive(seat) : undefined, token, next }, now)
     void this.#backlog?.read()
   }
 
@@ -225,7 +226,7 @@ export class Lender {
     const others = ranges.filter(([from, to]) => seat?.held.offsets.remove(from, to) !== to - from)
     for (const { held } of others.length > 0 ? this.roster.seats : [])
       for (const [from, to] of others) held.offsets.remove(from, to)
-    if (this.ledger.shared.pending.length > 0) this.#backlog?.exclude(others)
+    if (others.length > 0 && this.ledger.shared.pending.length > 0) this.#backlog?.exclude(others)
     this.lendSoon()
   }
 

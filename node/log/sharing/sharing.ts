@@ -148,6 +148,7 @@ export class Sharing {
       if (!partition.isOpeningCommitted || !this.#logs.hearsMajority(partition))
         await new Promise<void>((resolve) => partition.confirm(resolve))
       const leadership = this.#leadershipOf(partition)
+      leadership.calls++
       try {
         if ('group' in request) await leadership.replaced(request.group as string)
         if (this.#leaderships.get(partition.topic) !== leadership) return undefined
@@ -155,6 +156,8 @@ export class Sharing {
       } catch (error) {
         if (!(error instanceof SharingRefused)) throw error
         return { refusal: error.refusal }
+      } finally {
+        leadership.calls--
       }
     })
   }

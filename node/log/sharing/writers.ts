@@ -75,7 +75,7 @@ export class Writers {
         this.#waiting.set(id, writer)
         return { epoch: undefined, sequenceId: '-1' }
       }
-      if (terms.access !== 'shared' && !this.#makeExclusive(id)) return undefined
+      if (terms.access !== 'shared' && !this.#makeExclusive(id, isRenewal)) return undefined
     }
     this.#waiting.delete(id)
     this.#active.set(id, writer)
@@ -115,13 +115,17 @@ export class Writers {
     const count = this.#active.size + this.#waiting.size
     if (!this.#waiting.has(id) && count >= Math.min(writersMax, limits.logWritersMax)) refuse('full')
     if (access === 'shared' && this.#active.has(this.#exclusive)) refuse('busy')
-    if (access === 'exclusive' && this.#active.size + this.#waiting.size > 0) refuse('fenced')
+    const needsAll = access === 'exclusive' || (isRenewal && access !== 'shared')
+    if (needsAll && this.#active.size + this.#waiting.size > 0) refuse('fenced')
     return access !== 'waiting' || (this.#active.size === 0 && (this.#waiting.keys().next().value ?? id) === id)
   }
 
-  /** Raises the epoch, after which the leader refuses the entries of all earlier producers. */
-  #makeExclusive(id: string): boolean {
-    if (!this.#set(writerEpochRegister, String(this.#epoch + 1))) return false
+  /**
+   * Raises the epoch, after which the leader refuses the entries of all earlier producers. A producer that only renews
+   * an expired registration keeps its epoch, because its entries already carry that epoch.
+   */
+  #makeExclusive(id: string, isRenewal: boolean): boolean {
+    if (!isRenewal && !this.#set(writerEpochRegister, String(this.#epoch + 1))) return false
     this.#active.clear()
     return this.#set(exclusiveRegister, id)
   }
