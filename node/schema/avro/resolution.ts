@@ -53,7 +53,12 @@ class Resolution {
       const namesake = reader.types.find((branch) => nameOf(branch) === nameOf(writer))
       // Pulsar does not look for another branch if one has the writer's name.
       if (namesake !== undefined && this.#dialect === 'pulsar') return this.of(namesake, writer)
-      if (reader.types.some((branch) => this.of(branch, writer).length === 0)) return []
+      // Pulsar finds an enum or a fixed type in a union only by its full name.
+      const needsName = this.#dialect === 'pulsar' && (writer.typeName === 'enum' || writer.typeName === 'fixed')
+      const branches = needsName
+        ? reader.types.filter((each) => 'aliases' in each && isNamed(each, writer))
+        : reader.types
+      if (branches.some((branch) => this.of(branch, writer).length === 0)) return []
       return namesake === undefined ? mismatch() : this.of(namesake, writer)
     }
     if ('fields' in reader && 'fields' in writer)
@@ -81,9 +86,11 @@ class Resolution {
   #fields(reader: AvroRecord, writer: AvroRecord): Problem[] {
     this.#budget.spend(reader.fields.length + writer.fields.length)
     const written = new Map(writer.fields.map((field) => [field.name, field]))
+    const hasAliases = this.#dialect === 'standard' || isNamed(reader, writer)
     return reader.fields.flatMap((field): readonly Problem[] => {
       const path = `.${field.name}`
-      const [found, other] = [...new Set([field.name, ...field.aliases])].flatMap((name) => written.get(name) ?? [])
+      const names = new Set([field.name, ...(hasAliases ? field.aliases : [])])
+      const [found, other] = [...names].flatMap((name) => written.get(name) ?? [])
       if (other !== undefined) return [[path, `matches both ${found?.name} and ${other.name} of the writer`]]
       if (found !== undefined) return below(path, this.of(field.type, found.type))
       return defaultOf(field) === undefined ? [[path, 'is not written, and has no default']] : []
@@ -93,6 +100,10 @@ class Resolution {
 
 function below(step: string, problems: readonly Problem[]): Problem[] {
   return problems.map(([path, text]) => [step + path, text])
+}
+
+function isNamed(reader: Pick<AvroRecord, 'name' | 'aliases'>, writer: Pick<AvroRecord, 'name'>): boolean {
+  return reader.name === writer.name || reader.aliases?.includes(writer.name)
 }
 
 /** The namespace does not count, except in an alias. */
