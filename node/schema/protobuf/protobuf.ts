@@ -79,11 +79,13 @@ export class ProtobufSchema implements Compiled {
     const [own, other] = [this.#file.package ?? '', writer.#file.package ?? '']
     if (own !== other) return [`the package is written as '${other}' but read as '${own}'`]
     const read = new Map(withNested(this.#messages).map((message) => [message.name, message]))
-    return withNested(writer.#messages).flatMap((written) => {
-      const message = read.get(written.name)
-      if (message !== undefined) return messageProblems(message, written)
-      return written.isMapEntry ? [] : `message ${written.name} is missing in the reader`
+    const missing = withNested(writer.#messages).filter(({ name, isMapEntry }) => !read.has(name) && !isMapEntry)
+    const used = withUsed(this.#messages)
+    const changed = [...withUsed(writer.#messages).values()].flatMap((written) => {
+      const message = used.get(written.name)
+      return message === undefined ? [] : messageProblems(message, written)
     })
+    return [...missing.map(({ name }) => `message ${name} is missing in the reader`), ...changed]
   }
 
   /** Confluent's framing names the message by its position in the file. An empty list means the first message. */
@@ -95,6 +97,15 @@ export class ProtobufSchema implements Compiled {
     }
     return found
   }
+}
+
+/** Returns the messages of a file by name, together with the imported messages that their fields use. */
+function withUsed(messages: readonly Message[]): Map<string, Message> {
+  const all = new Map(withNested(messages).map((message) => [message.name, message]))
+  // The iteration also visits the messages that it adds.
+  for (const { fields } of all.values())
+    for (const { message } of fields.values()) if (message && !all.has(message.name)) all.set(message.name, message)
+  return all
 }
 
 function known(message: Message | undefined): Message {
