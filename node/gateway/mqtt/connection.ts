@@ -142,6 +142,8 @@ export class Connection implements Conversation {
     const { broker, logins } = this.#parts
     const client = this.#client
     checkConnect(packet)
+    const { requestProblemInformation = true, maximumPacketSize = Number.POSITIVE_INFINITY } = packet.properties ?? {}
+    this.#writer.problemBytesMax = requestProblemInformation ? maximumPacketSize : 0
     const clientId = clientIdOf(packet, broker)
     const options = sessionOptionsOf(packet, clientId)
     const { login, namespace } = await logIn(packet, client, logins)

@@ -31,6 +31,8 @@ interface Owed {
   /** The number of places that have yet to store the message. */
   left: number
   reason: number
+  /** Says which field of a refused message does not fit its schema. */
+  problem?: string
 }
 
 const noRoutes: readonly string[] = []
@@ -193,17 +195,19 @@ export class Publisher implements SendOutcomes {
     if (this.#link.writer.version < 5) throw error
     if (owed.received !== undefined) this.#forget(owed.id)
     owed.reason = reason
+    if (reason === reasons.invalidPayload) owed.problem = (error as Error).message
     this.onStored(this.#sendingTag)
   }
 
   #acknowledge(): void {
     const { writer, reading } = this.#link
-    for (const [tag, { id, received, left, reason }] of this.#owed) {
+    for (const [tag, { id, received, left, reason, problem }] of this.#owed) {
       if (left > 0) return
       this.#owed.delete(tag)
       if (received !== undefined) received.state = 'stored'
       if (received?.dedupId !== undefined) reading.endPublish(received.dedupId)
-      writer.send(writer.ackOf(received === undefined ? 'puback' : 'pubrec', id, reason))
+      const kind = received === undefined ? 'puback' : 'pubrec'
+      writer.send(problem === undefined ? writer.ackOf(kind, id, reason) : writer.refusalOf(kind, id, reason, problem))
     }
   }
 

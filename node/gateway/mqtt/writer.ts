@@ -8,7 +8,7 @@ import { sendHeaders } from '../../message/headers.ts'
 import { type Content, unpackContent } from '../../message/overflow.ts'
 import type { Outbox } from '../kit/outbox.ts'
 import { encodedPropertiesOf, noBytes, propertyIds } from './properties.ts'
-import { safeTopicOf } from './text.ts'
+import { safeTextOf, safeTopicOf } from './text.ts'
 
 export interface PublishFields {
   readonly qos: Qos
@@ -23,6 +23,8 @@ const ackBytes = { puback: 0x40, pubrec: 0x50, pubrel: 0x62, pubcomp: 0x70 } as 
 
 export class PacketWriter {
   version = 4
+  /** The size of the largest packet that may explain a refusal. It is 0 if the client wants no explanations. */
+  problemBytesMax = 0
   readonly #outbox: Outbox
 
   constructor(outbox: Outbox) {
@@ -46,6 +48,13 @@ export class PacketWriter {
     bytes.writeUInt16BE(id, 2)
     if (hasReason) bytes[4] = reason
     return [bytes]
+  }
+
+  /** Like `ackOf`, with a sentence for the client if the client accepts one of that size. */
+  refusalOf(cmd: 'puback' | 'pubrec', messageId: number, reasonCode: number, sentence: string): Parts {
+    const properties = { reasonString: safeTextOf(sentence) }
+    const bytes = generate({ cmd, messageId, reasonCode, properties }, { protocolVersion: 5 })
+    return bytes.length <= this.problemBytesMax ? [bytes] : this.ackOf(cmd, messageId, reasonCode)
   }
 
   publishOf(
