@@ -49,3 +49,13 @@ export function splitKeyValue(bytes: Buffer): [key: Buffer | null, value: Buffer
   }
   return parts.length === 2 && at === bytes.length ? (parts as [Buffer | null, Buffer | null]) : undefined
 }
+
+/** The reverse of `splitKeyValue`, for the schemas of a key and a value. */
+export function joinKeyValue(key = '', value = ''): Buffer {
+  const sized = (text: string) => {
+    const bytes = Buffer.from(`\0\0\0\0${text}`)
+    bytes.writeInt32BE(bytes.length - 4)
+    return bytes
+  }
+  return Buffer.concat([sized(key), sized(value)])
+}

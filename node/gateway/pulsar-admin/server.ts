@@ -18,6 +18,7 @@ import type { Login } from '../kit/login.ts'
 import { Served } from '../served.ts'
 import { decodeName, httpErrorOf, refuse } from './call.ts'
 import { policyRoutes } from './policies.ts'
+import { schemaRoutes } from './schemas.ts'
 import { statsRoutes } from './stats.ts'
 import { namespaceSubscriptionRoutes, subscriptionRoutes } from './subscriptions.ts'
 import { tenantRoutes } from './tenants.ts'
@@ -45,6 +46,7 @@ const routes = Object.entries({
   ...routesIn('persistent'),
   ...routesIn('non-persistent'),
   ...policyRoutes,
+  ...schemaRoutes,
 }).map(([key, handle]) => ({ key, pattern: key.split(/[ /]/), handle }))
 
 /** An address other than loopback needs users and a TLS certificate. Throws `InvalidOption` or `ListenFailed`. */
@@ -72,7 +74,8 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
     const names = words
       .filter((_, at) => route.pattern[at] === '*')
       .map((word = '', at) => decodeName(word, at === 2 && !path.startsWith('namespaces/')))
-    const asked = { names, host: url.hostname, query: url.searchParams, body: await bodyOf(request) }
+    const bytesMax = path.startsWith('schemas/') ? 2 * limits.schemaBytesMax : limits.registryEntryBytesMax
+    const asked = { names, host: url.hostname, query: url.searchParams, body: await bodyOf(request, bytesMax) }
     return route.handle({ ...asked, peer, broker, login, isOpen: access.isOpen })
   }
   const onRequest = (request: IncomingMessage, response: ServerResponse) => {
@@ -121,12 +124,12 @@ async function loginOf(access: Access, { headers, socket }: IncomingMessage): Pr
   return login ?? refuse(401, 'Authentication required')
 }
 
-async function bodyOf(request: IncomingMessage): Promise<unknown> {
+async function bodyOf(request: IncomingMessage, bytesMax: number): Promise<unknown> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length
-    if (bytes > limits.registryEntryBytesMax) refuse(413, 'The request is too large')
+    if (bytes > bytesMax) refuse(413, 'The request is too large')
     chunks.push(chunk)
   }
   // Pulsar's Java client sends an empty text where a request has no body.

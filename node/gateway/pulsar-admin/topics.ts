@@ -9,6 +9,7 @@ import { parseTopicName, splitPartition, type TopicName, topicNameOf } from '../
 import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
 import { isPartitioned, type Topic, Topics, topicsIn } from '../pulsar/topics.ts'
 import { administeredNamespace, type Call, namespaceIn, type Routes, refuse, unlessGone } from './call.ts'
+import { deleteSchemasOf } from './schemas.ts'
 
 const partitionCount = z.int().min(1).max(limits.logPartitionsMax)
 
@@ -29,6 +30,7 @@ export function topicRoutes(domain: string): Routes {
     if (isPartitioned(log) !== hasPartitions) refuse(409, `The topic is ${hasPartitions ? 'not ' : ''}partitioned`)
     if (call.query.get('force') !== 'true') await Promise.all(topicsIn(scope, log).map(requireUnused))
     await log.delete()
+    await deleteSchemasOf(scope, log.name)
   }
   const terminate = async (call: Call, hasPartitions: boolean) => {
     const { scope, log } = await logIn(call, domain)

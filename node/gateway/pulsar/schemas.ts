@@ -6,6 +6,7 @@ import { buffer } from '../../wire/bytes.ts'
 import {
   framedIdOf,
   framingBytes,
+  joinKeyValue,
   type PulsarDefinition,
   pulsarTypes,
   splitKeyValue,
@@ -29,11 +30,20 @@ export async function schemaForProducer(
   { scope, log }: Topic,
   schema: PulsarSchema | undefined,
 ): Promise<number | undefined> {
-  if (!isGiven(schema)) return undefined
-  const label = { name: schema.name, properties: schema.properties }
-  const schemas = await scope.schemas()
-  const added = await schemas.register(subjectOf(log.name), definitionOf(schema), { dialect, label }).catch(refuse)
-  return added.version - 1
+  if (!isGiven(schema) && !scope.hasSchemas) return undefined
+  const [schemas, subject] = [await scope.schemas(), subjectOf(log.name)]
+  const { isAutoUpdated = true, isEnforced = false } = (await schemas.settings(subject)).all
+  if (!isGiven(schema)) {
+    if (isEnforced && (await schemas.versions(subject)).length > 0)
+      fail('IncompatibleSchema', 'Producers cannot connect or send message without a schema to topics with a schema')
+    return undefined
+  }
+  const [definition, label] = [definitionOf(schema), { name: schema.name, properties: schema.properties }]
+  const finding = isAutoUpdated
+    ? schemas.register(subject, definition, { dialect, label })
+    : schemas.find(subject, definition)
+  const found = await finding.catch(refuse)
+  return (found ?? fail('IncompatibleSchema', 'Schema not found and schema auto updating is disabled.')).version - 1
 }
 
 /** The first schema of a topic may come from a consumer. Rejects with `PulsarError`. */
@@ -99,7 +109,7 @@ function refuse(error: unknown): never {
   throw error
 }
 
-function definitionOf({ type: number, data, properties }: PulsarSchema): SchemaDefinition {
+export function definitionOf({ type: number, data, properties }: PulsarSchema): SchemaDefinition {
   const type = pulsarTypes[number] ?? String(number)
   if (type === 'AVRO') return { format: 'avro', schema: buffer(data).toString() }
   if (type !== 'KEY_VALUE') return { format: 'pulsar', schema: { type, schema: buffer(data).toString() } }
@@ -112,20 +122,15 @@ function definitionOf({ type: number, data, properties }: PulsarSchema): SchemaD
 }
 
 /** Pulsar has no type for a JSON Schema or a `.proto` file, so such a version appears as `NONE`. */
-function schemaOf({ format, schema, label }: Version, name: string): PulsarSchema {
+export function schemaOf({ format, schema, label }: Version, name: string): PulsarSchema {
   const stored: PulsarDefinition =
     format === 'pulsar' ? JSON.parse(schema) : format === 'avro' ? { type: 'AVRO', schema } : { type: 'NONE' }
-  const sized = (part: PulsarDefinition | undefined) => {
-    const bytes = Buffer.from(`\0\0\0\0${part?.schema ?? ''}`)
-    bytes.writeInt32BE(bytes.length - 4)
-    return bytes
-  }
   const data =
     stored.type === 'KEY_VALUE'
-      ? Buffer.concat([sized(stored.key), sized(stored.value)])
+      ? joinKeyValue(stored.key?.schema, stored.value?.schema)
       : Buffer.from(stored.schema ?? '')
   return {
-    name: label?.name ?? name,
+    name: label?.name || name,
     type: pulsarTypes.indexOf(stored.type),
     data,
     properties: { ...label?.properties },
