@@ -13,7 +13,7 @@ import { isLoopback, refusalOf } from '../http/guard.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
 import { Served } from '../served.ts'
-import { answer, fail, RegistryError } from './routes.ts'
+import { answer, fail, RegistryError, SchemaText } from './routes.ts'
 
 export interface SchemaRegistryOptions extends Partial<AccessOptions> {
   peer: Peer
@@ -53,7 +53,10 @@ export async function serveSchemaRegistry({
   const onRequest = (request: IncomingMessage, response: ServerResponse) => {
     const send = (status: number, body: unknown) => {
       if (status === 401) response.setHeader('www-authenticate', 'Basic realm="Grapevine"')
-      response.writeHead(status, { 'content-type': 'application/vnd.schemaregistry.v1+json' }).end(JSON.stringify(body))
+      // The rest of an oversized request is not read, so the connection cannot be used again.
+      if (status === 413) response.setHeader('connection', 'close')
+      const text = body instanceof SchemaText ? body.text : JSON.stringify(body)
+      response.writeHead(status, { 'content-type': 'application/vnd.schemaregistry.v1+json' }).end(text)
     }
     handle(request).then(
       (body) => send(200, body),
