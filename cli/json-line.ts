@@ -1,15 +1,15 @@
 import { isUtf8 } from 'node:buffer'
 import type { LogRecord, PlainMessage } from '../node/index.ts'
 
-export function jsonLine(message: PlainMessage<Uint8Array>, more: object = {}): string {
-  const { topic, id, publisher, feed, seq, index, offset, time, key, headers, value } = message
+export function jsonLine(message: PlainMessage<Uint8Array>, more: object = {}, value = message.value): string {
+  const { topic, id, publisher, feed, seq, index, offset, time, key, headers } = message
   const place = { topic, id, publisher, feed, seq, index, offset, time }
   const meta = JSON.stringify({ ...place, key: key ?? null, headers, ...more })
   return `${meta.slice(0, -1)},"value":${jsonValue(value)}}\n`
 }
 
-export function logJsonLine(record: LogRecord<Uint8Array>, more: object = {}): string {
-  const { partition, offset, time, key, headers, value } = record
+export function logJsonLine(record: LogRecord<Uint8Array>, more: object = {}, value = record.value): string {
+  const { partition, offset, time, key, headers } = record
   const meta = JSON.stringify({ partition, offset, time, key: key ?? null, headers, ...more })
   return `${meta.slice(0, -1)},"value":${jsonValue(value)}}\n`
 }

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { StartPosition } from '../../node/index.ts'
 import { atLeastOne, count, header, period, start } from '../argument.ts'
 import { addConsumerOptions, execVariables, groupOptions } from '../consume/options.ts'
+import { rawOption } from '../decode.ts'
 import { addKeepingOptions } from '../keeping.ts'
 import { type AppendArguments, append } from '../log/append.ts'
 import { appendWhole } from '../log/append-whole.ts'
@@ -207,6 +208,7 @@ function defineRead(command: Command): Command {
     .option('--linearizable', 'with --key: ask a majority of the voters, so that no confirmed append is missed')
     .option('--count <n>', 'exit after this many records', atLeastOne)
     .option('--idle <duration>', 'exit when no record has arrived for this long', period)
+    .addOption(rawOption())
     .action(read)
 }
 

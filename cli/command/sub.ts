@@ -3,6 +3,7 @@ import { GrapevineError, type Message, type Subscription } from '../../node/inde
 import { atLeastOne, count, period, start } from '../argument.ts'
 import { IdleTimer } from '../consume/idle-timer.ts'
 import { whereOption } from '../consume/options.ts'
+import { Decoder, rawOption } from '../decode.ts'
 import { jsonLine } from '../json-line.ts'
 import { confirmationsFor, findsOthers, type Opened, openPeer, type PlaceOptions } from '../open.ts'
 import { isBrokenPipe, newline, note, stdoutClosed, tell, write } from '../output.ts'
@@ -24,6 +25,7 @@ interface SubOptions extends PlaceOptions {
   idle?: number
   timeout?: number
   format?: Template
+  raw?: boolean
 }
 
 export function addSub(program: Command): void {
@@ -66,6 +68,7 @@ export function addSub(program: Command): void {
         .argParser(template)
         .conflicts('json'),
     )
+    .addOption(rawOption())
   addPlaceOptions(command).action(sub)
 }
 
@@ -81,7 +84,7 @@ async function sub(given: string[], options: SubOptions): Promise<void> {
   const idleTimer = new IdleTimer(options.idle)
   const signal = AbortSignal.any([stop, closed, late.signal, over.signal, idleTimer.signal])
   const opened = await openPeer(options, signal)
-  const printer = new Printer(options)
+  const printer = new Printer(options, new Decoder(opened.peer, options.raw === true || options.format !== undefined))
   try {
     // A temporary peer in memory has no records until it connects to another peer.
     await confirmationsFor(opened, undefined, signal).catch((error) => {
@@ -165,12 +168,14 @@ async function tellAlone(opened: Opened, topic: string, signal: AbortSignal): Pr
 /** Writes one batch at a time, and acknowledges records after writing them. */
 class Printer {
   readonly #options: SubOptions
+  readonly #decoder: Decoder
   readonly #acks = new Set<Promise<unknown>>()
   #failure: unknown
   printed = 0
 
-  constructor(options: SubOptions) {
+  constructor(options: SubOptions, decoder: Decoder) {
     this.#options = options
+    this.#decoder = decoder
   }
 
   get isDone(): boolean {
@@ -182,7 +187,7 @@ class Printer {
     if (messages.length === 0) return
     // Counted before the write, since other topics may print meanwhile.
     this.printed += messages.length
-    await write(this.#shown(messages))
+    await write(this.#shown(messages, await this.#decoder.valuesOf(messages, ({ topic }) => topic)))
     if (this.#options.name === undefined) return
     const ack = Promise.all(messages.map((message) => message.ack())).catch((error) => {
       this.#failure ??= error
@@ -191,10 +196,12 @@ class Printer {
     void ack.then(() => this.#acks.delete(ack))
   }
 
-  #shown(messages: Message<Uint8Array>[]): string | Uint8Array {
+  #shown(messages: Message<Uint8Array>[], values: Uint8Array[]): string | Uint8Array {
     const { json, format } = this.#options
-    if (json) return messages.map((message) => jsonLine(message)).join('')
-    return Buffer.concat(messages.flatMap((message) => (format ? [format(message)] : [message.value, newline])))
+    if (json) return messages.map((message, at) => jsonLine(message, {}, values[at])).join('')
+    return Buffer.concat(
+      format ? messages.map((message) => format(message)) : values.flatMap((value) => [value, newline]),
+    )
   }
 
   /** Rejects with the first acknowledgement that failed. */

@@ -1,5 +1,6 @@
 import { GrapevineError, type LogRecord } from '../../node/index.ts'
 import { IdleTimer } from '../consume/idle-timer.ts'
+import { Decoder } from '../decode.ts'
 import { logJsonLine } from '../json-line.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { newline, note, stdoutClosed, write } from '../output.ts'
@@ -13,6 +14,7 @@ export interface ReadArguments extends PlaceOptions {
   linearizable?: boolean
   count?: number
   idle?: number
+  raw?: boolean
 }
 
 export async function read(name: string, options: ReadArguments): Promise<void> {
@@ -20,15 +22,18 @@ export async function read(name: string, options: ReadArguments): Promise<void> 
   if (linearizable && key === undefined)
     throw new GrapevineError('InvalidOption', '--linearizable needs --key', { option: 'linearizable' })
   const stop = stopSignal()
-  const shown = (record: LogRecord<Uint8Array>) =>
-    options.json ? logJsonLine(record) : Buffer.concat([record.value, newline])
   await withPeer(
     options,
     async ({ peer }) => {
       const log = peer.log<Uint8Array>(name, { codec: 'bytes' })
+      const decoder = new Decoder(peer, options.raw === true)
+      const print = async (record: LogRecord<Uint8Array>) => {
+        const [value = record.value] = await decoder.valuesOf([record], () => name)
+        await write(options.json ? logJsonLine(record, {}, value) : Buffer.concat([value, newline]))
+      }
       if (key !== undefined) {
         const record = await log.latest(key, linearizable ? { linearizable } : {})
-        if (record !== undefined) return write(shown(record))
+        if (record !== undefined) return print(record)
         note(`no record of ${name} has the key ${key}`)
         process.exitCode = 1
         return
@@ -39,7 +44,7 @@ export async function read(name: string, options: ReadArguments): Promise<void> 
       timer.begin()
       try {
         for await (const record of log.read({ from: offset ?? from, partition, signal })) {
-          await timer.while(() => write(shown(record)))
+          await timer.while(() => print(record))
           if (++printed >= count) break
         }
       } finally {

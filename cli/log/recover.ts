@@ -33,7 +33,7 @@ export async function recover(name: string | undefined, options: PlaceOptions & 
   })
 }
 
-/** Lists the logs of applications, and the internal log of Kafka's groups and transactions if that log exists. */
+/** Lists the logs of applications, and the internal logs of Kafka's groups and transactions and of schemas. */
 async function allLogs(peer: Peer): Promise<string[]> {
   const coordinator = '$coordinator'
   const exists = await peer
@@ -48,10 +48,10 @@ async function allLogs(peer: Peer): Promise<string[]> {
       },
     )
   // After clusters have merged, the log of a superseded coordinator remains until its state has been taken over.
-  const superseded = (await peer.shortfalls())
-    .map(({ name }) => name)
-    .filter((name) => name.startsWith(`${coordinator}@`))
-  return [...(await peer.logs()).map((log) => log.name), ...(exists ? [coordinator, ...superseded] : [])]
+  const short = [...new Set((await peer.shortfalls()).map(({ name }) => name))]
+  const superseded = short.filter((name) => name.startsWith(`${coordinator}@`))
+  const schemas = short.filter((name) => name.startsWith('$schemas.'))
+  return [...(await peer.logs()).map((log) => log.name), ...(exists ? [coordinator, ...superseded] : []), ...schemas]
 }
 
 function describe({ log, partition, end, missing }: Stuck, members: readonly Member[]): string {

@@ -5,7 +5,7 @@ import type { SchemaGate } from '../topic/schema-gate.ts'
 import type { Schemas, TopicName } from '../types.ts'
 import { checkNames, checkNamespace, invalidArgument } from '../validate.ts'
 import { defaultNamespace, namespaceOf, storedNameOf } from '../wire/namespace.ts'
-import { isTopicName } from '../wire/topic.ts'
+import { isTopicName, schemaLogPrefix } from '../wire/topic.ts'
 import type { Content } from './namespace-contents.ts'
 import type { Guard } from './parts.ts'
 import type { ScopeSchemas } from './scope-schemas.ts'
@@ -15,9 +15,6 @@ export interface MeshSchemasParts {
   readonly gate: SchemaGate
   met(): Promise<void> | undefined
 }
-
-/** The name of a namespace's schema log is this prefix and the stored name of `log` in the namespace. */
-const logPrefix = '$schemas.'
 
 export class MeshSchemas {
   readonly gate: SchemaGate
@@ -69,8 +66,8 @@ export class MeshSchemas {
   contents(): Content[] {
     const { logs } = this.#parts
     return logs.entries.all().flatMap((entry) => {
-      if (!entry.name.startsWith(logPrefix)) return []
-      const namespace = namespaceOf(entry.name.slice(logPrefix.length))
+      if (!entry.name.startsWith(schemaLogPrefix)) return []
+      const namespace = namespaceOf(entry.name.slice(schemaLogPrefix.length))
       const remove = async () => {
         await Promise.all(this.requiredIn(namespace).map(([name]) => this.gate.require(name as TopicName, '')))
         await logs.delete(entry)
@@ -84,7 +81,7 @@ const idleMax = 1_000
 
 function logOf(namespace: string): TopicName | undefined {
   const stored = storedNameOf(namespace, 'log')
-  const name = `${logPrefix}${stored}`
+  const name = `${schemaLogPrefix}${stored}`
   return stored !== undefined && isTopicName(name) ? name : undefined
 }
 

@@ -10,7 +10,7 @@ import type { Source } from '../schema/compiled.ts'
 import type { CheckOptions, DeleteOptions, NamespaceSchemas, RegisterOptions } from '../schema/schema.ts'
 import type { Compatibility, SchemaDefinition, SchemaSummary, Schemas, SchemaVersion } from '../types.ts'
 import { checkObject, checkOptions, invalidArgument } from '../validate.ts'
-import { storedNameOf } from '../wire/namespace.ts'
+import { nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
 import { framedIdOf, ownerOf, schemaVersionHeader, subjectOf } from '../wire/schema.ts'
 import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
@@ -192,14 +192,16 @@ export class ScopeSchemas {
     if (!Array.isArray(records) || !records.every((record) => types.isUint8Array(record?.value)))
       throw invalidArgument('records', records, 'an array of objects whose `value` is a Uint8Array')
     const { journal, values } = this.#schemas
+    // A message has the stored name of its topic, which includes the namespace.
+    const subject = subjectOf(namespaceOf(String(name)) === this.#guard.namespace ? nameOf(String(name)) : name)
     const decoded: (string | null)[] = []
     let isFresh = false
     for (const { value, headers } of records) {
-      let text = await values.decode(subjectOf(name), value, headers)
+      let text = await values.decode(subject, value, headers)
       if (text === null && !isFresh && (framedIdOf(value) ?? headers?.[schemaVersionHeader]) !== undefined) {
         isFresh = true
         await journal.refresh()
-        text = await values.decode(subjectOf(name), value, headers)
+        text = await values.decode(subject, value, headers)
       }
       decoded.push(text)
     }

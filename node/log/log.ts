@@ -26,7 +26,7 @@ import type {
 } from '../types.ts'
 import { checkSignal, invalidOption } from '../validate.ts'
 import { rawRecordOf } from '../wire/raw-record.ts'
-import { coordinatorLog, logTopicOf, parseTopic } from '../wire/topic.ts'
+import { logTopicOf, parseTopic } from '../wire/topic.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from './append-many.ts'
 import type { Appender } from './appender.ts'
 import { checkBindOptions, checkTarget } from './binding/entries.ts'
@@ -89,7 +89,7 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async create(codec: CodecName = this.#codec.name): Promise<void> {
-    this.#refuseCoordinator()
+    this.#refuseInternal()
     const { id } = await this.#logs.create(this.name as TopicName, { ...this.#options, codec })
     this.#usedId = id
     this.#use(this.#logs.entries.find(this.name))
@@ -309,9 +309,9 @@ export class PublicLog<T> implements Log<T> {
     await this.#logs.bindings.unbind(await this.#find(), destination)
   }
 
-  /** A coordinator's log, even a superseded one, allows only `status` and `recover`. */
-  #refuseCoordinator(): void {
-    if (this.name.startsWith(coordinatorLog)) parseTopic(coordinatorLog)
+  /** The log of a coordinator or of schemas, even a superseded one, allows only `status` and `recover`. */
+  #refuseInternal(): void {
+    if (this.name.startsWith('$')) parseTopic(this.name.replace(/@.*/s, ''))
   }
 
   #requireKeyIndex({ keyIndex }: LogEntry, option: string): void {
@@ -340,7 +340,7 @@ export class PublicLog<T> implements Log<T> {
   #use<E extends LogEntry | undefined>(entry: E): E {
     const { naming, isClosed } = this.#logs
     if (isClosed) throw closedError()
-    this.#refuseCoordinator()
+    this.#refuseInternal()
     if (entry === undefined || this.name !== entry.name) return entry
     if (this.#usedId !== entry.id) {
       if (this.#usedId !== undefined) naming.check(this.name, this.#usedId)

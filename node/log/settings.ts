@@ -18,7 +18,7 @@ import type {
   RecoverOptions,
 } from '../types.ts'
 import { checkObject, checkOptions, checkTexts, invalidOption } from '../validate.ts'
-import { coordinatorLog, parseTopic } from '../wire/topic.ts'
+import { coordinatorLog, parseTopic, schemaLogPrefix } from '../wire/topic.ts'
 
 const amount = z.int().min(0).optional()
 const amounts = z.strictObject({ maxAgeMs: amount, maxBytes: amount })
@@ -108,7 +108,7 @@ export interface CheckedLogOptions {
 /** Throws `InvalidTopic` if the name is invalid, and `InvalidOption` if an option is invalid. */
 export function checkLogOptions(name: string, options: object): CheckedLogOptions {
   const [base = ''] = String(name).split('@')
-  if (base !== coordinatorLog) parseTopic(base)
+  parseTopic(base, { own: base === coordinatorLog || base.startsWith(schemaLogPrefix) })
   const { partitions, replicas }: LogOptions = options
   const isGiven = partitions !== undefined || replicas !== undefined
   const { codec, retention, compact, acknowledged, backlog, ttlMs, ...settings } = checkOptions(logOptions, options)

@@ -52,6 +52,8 @@ export function isSummed(kind: PassingKind): boolean {
 const logTopics = '$logs.'
 /** The log that stores transactions and the groups of Kafka clients. */
 export const coordinatorLog = '$coordinator' as TopicName
+/** The name of a namespace's schema log is this prefix and the stored name of `log` in the namespace. */
+export const schemaLogPrefix = '$schemas.'
 
 /** The journal of atomic commits, and the queue of scheduled messages. Retention does not apply to them. */
 export const commitsTopic = '$commits' as TopicName

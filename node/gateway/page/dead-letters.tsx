@@ -55,7 +55,7 @@ export function DeadLetters({ name, from, to, api, group }: DeadLettersProps) {
           </p>
         </Ask>
       </div>
-      <Records label={`Dead letters of ${name}`} records={letters} more={[reasonColumn]} />
+      <Records label={`Dead letters of ${name}`} source={name} records={letters} more={[reasonColumn]} />
     </>
   )
 }

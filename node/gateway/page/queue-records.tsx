@@ -160,7 +160,9 @@ export function Browse({ queue, more = [stateColumn] }: BrowseProps) {
           Refresh
         </button>
       </p>
-      {found.records.length > 0 && <Records label={`Messages of ${queue.name}`} records={found.records} more={more} />}
+      {found.records.length > 0 && (
+        <Records label={`Messages of ${queue.name}`} source={queue.name} records={found.records} more={more} />
+      )}
       {found.next !== undefined && (
         <button type="button" onClick={() => look(found.records, found.next)}>
           Newer messages

@@ -7,6 +7,7 @@ import type { PeerId, RecordSight } from '../../types.ts'
 import type { ShownRecord, ShownRecords } from '../http/search.ts'
 import { linkTo } from './address.ts'
 import { get } from './api.ts'
+import { useDecoded } from './decoded.ts'
 import { Empty, Loading, Named, Peer, Title } from './parts.tsx'
 import { Whole } from './records.tsx'
 import { usePolled } from './state.ts'
@@ -17,7 +18,8 @@ export function OneRecord({ id }: { id: string }) {
   const sights = usePolled<RecordSight[]>(`/v1/why?id=${encodeURIComponent(id)}`, 5_000)
   const topic = sights?.[0]?.topic
   const offset = sights?.find((sight) => sight.held === 'here' && sight.offset !== undefined)?.offset
-  const record = useRecord(id, topic, offset)
+  const stored = useRecord(id, topic, offset)
+  const [record] = useDecoded(topic ?? '', stored === undefined ? [] : [stored])
   if (sights === undefined) return <Loading />
   const time = sights.find((sight) => sight.time !== undefined)?.time
   return (

@@ -4,6 +4,7 @@ import type { QueueRecordJson } from '../http/queue.ts'
 import type { ShownValue } from '../http/scan.ts'
 import type { ShownRecord } from '../http/search.ts'
 import { linkTo } from './address.ts'
+import { useDecoded } from './decoded.ts'
 import { Fact, Peer } from './parts.tsx'
 import { say } from './state.ts'
 import { type Column, Table } from './table.tsx'
@@ -12,6 +13,8 @@ import { bytes, many, when } from './text.ts'
 /** A record of a topic, a queue or a log. Records of a log have no publisher. */
 export type ListedRecord = Pick<ShownRecord, 'id' | 'offset' | 'time' | 'key' | 'headers' | keyof ShownValue> & {
   publisher?: string
+  /** Whether `value` is the JSON that a schema has made of the stored bytes. */
+  isDecoded?: boolean
 }
 
 /** The table truncates values and keys to these lengths. */
@@ -20,13 +23,17 @@ const keyChars = 30
 
 export function Records({
   label,
-  records,
+  source,
+  records: stored,
   more = [],
 }: {
   label: string
+  /** The stored name of the topic, queue or log, whose schemas decode the records. */
+  source: string
   records: ListedRecord[]
   more?: Column<ListedRecord>[]
 }) {
+  const records = useDecoded(source, stored)
   const [open, setOpen] = useState<string>()
   const columns: Column<ListedRecord>[] = [
     {
@@ -62,13 +69,14 @@ export function Records({
 export function Whole({ record }: { record: ListedRecord }) {
   const { id, publisher, headers, value, encoding } = record
   const shown = pretty(record)
-  const isCut = encoding === 'text' && new TextEncoder().encode(value).length < record.bytes
+  const isCut = !record.isDecoded && encoding === 'text' && new TextEncoder().encode(value).length < record.bytes
   return (
     <>
       <pre>{shown}</pre>
       <button type="button" class="link" onClick={() => copy(shown)}>
         Copy the value
       </button>
+      {record.isDecoded && <p class="soft">The value is shown as its schema decodes it.</p>}
       {isCut && <p class="soft">The value has {bytes(record.bytes)}, and only its beginning is shown.</p>}
       <dl>
         {Object.entries(headers).map(([name, text]) => (
@@ -101,7 +109,9 @@ function cut(text: string, chars: number): string {
   return text.length > chars ? `${text.slice(0, chars)}…` : text
 }
 
-function pretty({ value, encoding }: ListedRecord): string {
+function pretty({ value, encoding, isDecoded }: ListedRecord): string {
+  // Parsing would round a long number.
+  if (isDecoded && /\d{16}/.test(value)) return value
   if (encoding === 'base64') return `(base64) ${value}`
   try {
     return JSON.stringify(JSON.parse(value), null, 2)

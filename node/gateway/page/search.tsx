@@ -63,7 +63,7 @@ export function Search({ source, end }: SearchProps) {
         </p>
       )}
       {found !== undefined && found.records.length > 0 && (
-        <Records label={`Records of ${name}`} records={found.records} />
+        <Records label={`Records of ${name}`} source={name} records={found.records} />
       )}
       {found === undefined ? (
         failure === '' && <Empty>Searching…</Empty>

@@ -4,7 +4,7 @@ import { limits } from '../../limits.ts'
 import type { TopicName } from '../../types.ts'
 import { recordsOfBlock, setBlockTransaction } from '../../wire/block.ts'
 import { nameOf, namespaceOf } from '../../wire/namespace.ts'
-import { coordinatorLog, logTopicOf } from '../../wire/topic.ts'
+import { coordinatorLog, isOwn, logTopicOf } from '../../wire/topic.ts'
 import { BlockRefused } from '../appender.ts'
 import { coordinatedNameOf } from '../coordination/coordination.ts'
 import { type PartitionKey, placeOf } from '../coordination/member.ts'
@@ -47,7 +47,7 @@ class LocalCalls implements ProducerCalls {
     const { log, partition: number } = placeOf(partition)
     // The coordinator could never end a transaction in a partition that does not exist.
     const entry = (await naming.awaitId(log)) ? entries.ofTopic(topicOf(partition)) : undefined
-    if (entry === undefined || entry.name === coordinatorLog || number >= entry.partitions)
+    if (entry === undefined || isOwn(entry.name) || number >= entry.partitions)
       throw new GrapevineError('NoLog', `a log of transaction ${ref.id} was deleted`, { log })
     const { gate } = this.#logs.topics
     if (gate.guards(entry.name))
