@@ -20,6 +20,7 @@ const clients = [
   'test/client/kafka/streams.test.ts',
   'test/client/kafka/tools.test.ts',
   'test/client/mqtt/programs.test.ts',
+  'test/client/schema-registry/serializers.test.ts',
   'test/client/sqs/boto3.test.ts',
   'test/client/sqs/celery.test.ts',
   'test/client/sqs/java.test.ts',
