@@ -3,14 +3,15 @@
  * files in this directory refer to queues by their stored names.
  *
  * A namespace whose name has twelve digits represents the AWS account with that id. The default namespace represents
- * the account 000000000000.
+ * the account 000000000000. A tenant's account is a namespace such as `acme/111122223333`.
  */
 import type { User } from '../../broker/permissions.ts'
 import { defaultNamespace, forwardingQueue, nameOf, namespaceOf, storedNameOf } from '../../wire/namespace.ts'
 import { invalid, missing, noQueue } from './error.ts'
 
 const defaultAccount = '000000000000'
-const isAccount = (name: string) => /^\d{12}$/.test(name) && name !== defaultAccount
+const accountOf = (namespace: string) => /^(?:[-=:.\w]+\/)?(\d{12})$/.exec(namespace)?.[1] ?? defaultAccount
+const isAccount = (namespace: string) => accountOf(namespace) !== defaultAccount
 
 /**
  * Returns the namespace in which a request runs. `named` is the AWS account id in the request, if any.
@@ -22,7 +23,7 @@ const isAccount = (name: string) => /^\d{12}$/.test(name) && name !== defaultAcc
 export function namespaceFor(user: User, named = ''): string {
   const own = user.namespaces.find(isAccount)
   if (own === undefined || named === defaultAccount) return defaultNamespace
-  return isAccount(named) ? named : own
+  return isAccount(named) ? (user.namespaces.find((each) => accountOf(each) === named) ?? named) : own
 }
 
 /**
@@ -46,7 +47,7 @@ export function storedInAccountOf(stored: string, name: string): string {
 /** The inverse of `storedIn`: returns the account and the SQS name of a stored queue. */
 export function addressOf(stored: string): { account: string; name: string } {
   const [namespace, name] = [namespaceOf(stored), nameOf(stored)]
-  if (isAccount(namespace)) return { account: namespace, name }
+  if (isAccount(namespace)) return { account: accountOf(namespace), name }
   return { account: defaultAccount, name: stored === storedIn(defaultNamespace, name) ? name : stored }
 }
 
