@@ -60,6 +60,20 @@ export class Usage {
     return waitMs
   }
 
+  /** Waits for the time that `charge` has returned. Ends early if an administrator changes the rate meanwhile. */
+  wait(namespace: string, ms: number, onOver: () => void): Timer {
+    const { tenancy, clock } = this.#options
+    const rates = () => String(tenancy.allowances(namespace, 'maxBytesPerSecond').map(({ max }) => max))
+    const [before, endsAt] = [rates(), clock.now() + ms]
+    const check = () => {
+      const leftMs = endsAt - clock.now()
+      if (leftMs < 1 || this.#isClosed || rates() !== before) onOver()
+      else timer = clock.after(Math.min(leftMs, limits.quotaMeasureMs), check)
+    }
+    let timer = clock.after(Math.min(ms, limits.quotaMeasureMs), check)
+    return { cancel: () => timer.cancel() }
+  }
+
   /** Throws `BrokerError` if the namespace or its tenant has reached its quota of storage. */
   requireStorage(namespace: string): void {
     for (const allowance of this.#options.tenancy.allowances(namespace, 'maxStorageBytes')) {

@@ -4,14 +4,14 @@ import { limits } from '../../limits.ts'
 import type { Clock, Timer } from '../contract.ts'
 
 export class Throttle {
-  readonly #usage: Pick<Usage, 'charge'>
+  readonly #usage: Pick<Usage, 'charge' | 'wait'>
   readonly #clock: Clock
   readonly #onChange: () => void
   #timer: Timer | undefined
   #endsAt = 0
   #uncharged = 0
 
-  constructor(usage: Pick<Usage, 'charge'>, clock: Clock, onChange: () => void) {
+  constructor(usage: Pick<Usage, 'charge' | 'wait'>, clock: Clock, onChange: () => void) {
     this.#usage = usage
     this.#clock = clock
     this.#onChange = onChange
@@ -30,13 +30,13 @@ export class Throttle {
   }
 
   charge(namespace: string, bytes: number): void {
-    const waitMs = Math.min(this.#usage.charge(namespace, bytes), 2 ** 31 - 1)
+    const waitMs = this.#usage.charge(namespace, bytes)
     if (waitMs < 1) return
     const endsAt = this.#clock.now() + waitMs
     if (this.#timer !== undefined && endsAt <= this.#endsAt) return
     this.#endsAt = endsAt
     this.#timer?.cancel()
-    this.#timer = this.#clock.after(waitMs, () => this.release())
+    this.#timer = this.#usage.wait(namespace, waitMs, () => this.release())
     this.#onChange()
   }
 

@@ -191,7 +191,7 @@ export class Queues {
     const { usage } = this.#broker
     usage.requireStorage(namespaceOf(name))
     const waitMs = usage.charge(namespaceOf(name), bytes)
-    if (waitMs >= 1) await new Promise<void>((resolve) => this.clock.after(Math.min(waitMs, 2 ** 31 - 1), resolve))
+    if (waitMs >= 1) await new Promise<void>((resolve) => usage.wait(namespaceOf(name), waitMs, resolve))
   }
 
   /** Drops the cached data of deleted queues, whichever peer or protocol deleted them. Call this every few seconds. */
