@@ -26,6 +26,17 @@ export interface Call {
 /** The keys are a method and a pattern, such as `GET tenants/*`. A route that returns nothing responds with 204. */
 export type Routes = Readonly<Record<string, (call: Call) => unknown>>
 
+/** The result of a route whose body is not JSON. */
+export class BinaryResponse {
+  readonly body: Uint8Array
+  readonly headers: Readonly<Record<string, string>>
+
+  constructor(body: Uint8Array, headers: Readonly<Record<string, string>>) {
+    this.body = body
+    this.headers = { 'content-type': 'application/octet-stream', ...headers }
+  }
+}
+
 class HttpError extends Error {
   readonly status: number
 

@@ -16,7 +16,8 @@ import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
 import type { Login } from '../kit/login.ts'
 import { Served } from '../served.ts'
-import { decodeName, httpErrorOf, refuse } from './call.ts'
+import { BinaryResponse, decodeName, httpErrorOf, refuse } from './call.ts'
+import { peekRoutes } from './peek.ts'
 import { policyRoutes } from './policies.ts'
 import { schemaRoutes } from './schemas.ts'
 import { statsRoutes } from './stats.ts'
@@ -45,6 +46,7 @@ const routes = Object.entries({
   ...namespaceSubscriptionRoutes,
   ...routesIn('persistent'),
   ...routesIn('non-persistent'),
+  ...peekRoutes,
   ...policyRoutes,
   ...schemaRoutes,
 }).map(([key, handle]) => ({ key, pattern: key.split(/[ /]/), handle }))
@@ -142,5 +144,6 @@ async function bodyOf(request: IncomingMessage, bytesMax: number): Promise<unkno
 
 function respond(response: ServerResponse, status: number, body: unknown): void {
   const closing = status === 413 && { connection: 'close' }
-  response.writeHead(status, { 'content-type': 'application/json', ...closing }).end(JSON.stringify(body))
+  if (body instanceof BinaryResponse) response.writeHead(status, body.headers).end(body.body)
+  else response.writeHead(status, { 'content-type': 'application/json', ...closing }).end(JSON.stringify(body))
 }

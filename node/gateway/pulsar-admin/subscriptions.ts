@@ -90,7 +90,7 @@ async function allTopicsIn(call: Call): Promise<Topic[]> {
 }
 
 /** Pulsar's Java client encodes the name of a subscription twice, and Pulsar decodes it twice. */
-function subscriptionIn({ names }: Call): string {
+export function subscriptionIn({ names }: Call): string {
   return decodeURIComponent((names[3] as string).replaceAll('+', ' '))
 }
 

@@ -132,8 +132,10 @@ async function lastIdOf(topic: Topic): Promise<object> {
   return { ledgerId: ledgerOf(topic), entryId, partitionIndex: topic.index, batchIndex, batchSize: batchIndex + 1 }
 }
 
-async function requireUnused({ partition: { groups } }: Topic): Promise<void> {
-  const [writers, names] = await Promise.all([groups.writers(), groups.list()])
+async function requireUnused({ log, partition: { groups } }: Topic): Promise<void> {
+  // Clients give up the producers of a terminated topic without closing them.
+  const isTerminated = log.settings.terminatedAt !== undefined
+  const [writers, names] = await Promise.all([isTerminated ? [] : groups.writers(), groups.list()])
   const described = await Promise.all(names.map((name) => unlessGone(groups.describe(name))))
   const count = described.reduce((sum, group) => sum + (group?.consumers.length ?? 0), writers.length)
   if (count > 0) refuse(412, `Topic has ${count} connected producers/consumers`)

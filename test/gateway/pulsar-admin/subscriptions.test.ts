@@ -1,0 +1,127 @@
+/** The routes for subscriptions and stats, and the policies as Pulsar's clients see them, through three peers. */
+import * as assert from 'uvu/assert'
+import { codeOf } from '../../helper/mesh.ts'
+import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
+import { batchOf, PulsarClient } from '../pulsar/client.ts'
+import { adminOf, clusterOf, socketOf, textsOf } from './client.ts'
+
+const test = suite('pulsar admin')
+const t = 'persistent/public/default/t'
+const slow = { deadlineMs: 60_000 }
+
+async function worldOf(use) {
+  const { admins, brokers } = await clusterOf(use)
+  const clients = await Promise.all(brokers.map((address) => PulsarClient.open(use, address)))
+  const admin = adminOf(admins[2])
+  const backlog = async () => (await admin(`GET ${t}/stats`)).subscriptions.s.msgBacklog
+  return { admins, brokers, clients, admin, backlog }
+}
+
+test(
+  'a subscription is moved by message ids within batches, and peeking leaves it alone',
+  async ({ use }) => {
+    const { admins, brokers, clients, admin, backlog } = await worldOf(use)
+    assert.is(await admin(`PUT ${t}/subscription/s`), 204)
+    const producer = await clients[0].producer('t')
+    const ids = [await producer.send(batchOf(['a', 'b', 'c'])), await producer.send(batchOf(['d', 'e']))]
+    const last = { ledgerId: ids[1].ledgerId, entryId: 3, partitionIndex: -1, batchIndex: 1, batchSize: 2 }
+    assert.equal(await admin(`GET ${t}/lastMessageId`), last)
+    const peek = async (position) => {
+      const response = await fetch(`${admins[1]}/admin/v2/${t}/subscription/s/position/${position}`)
+      return response.ok ? response.text() : response.status
+    }
+    const moves = [
+      ['resetcursor', { ...ids[0], batchIndex: 1 }, 'b', 4],
+      ['resetcursor', { ...ids[0], excluded: true }, 'd', 2],
+      ['resetcursor/0', undefined, 'a', 5],
+      ['expireMessages/3600', undefined, 'a', 5],
+      ['skip/1', undefined, 'b', 4],
+      ['expireMessages', { ...ids[1], batchIndex: 0 }, 'e', 1],
+      ['skip_all', undefined, 404, 0],
+      ['resetcursor', { ledgerId: -1, entryId: -1 }, 'a', 5],
+    ]
+    for (const [path, body, first, count] of moves) {
+      assert.is(await admin(`POST ${t}/subscription/s/${path}`, body), 204, path)
+      assert.equal([path, await peek(1), await backlog()], [path, first, count])
+    }
+    assert.equal([await peek(4), await peek(6)], ['d', 404])
+    for (const path of ['skip/-1', 'skip/x', 'resetcursor', 'resetcursor/1.5'])
+      assert.is(await admin(`POST ${t}/subscription/s/${path}`), 412, path)
+
+    // A WebSocket's client acknowledges single messages of a batch.
+    const first = await socketOf(use, admins[0], 'consumer/t/s?subscriptionType=Shared')
+    const messages = await first.take(5)
+    first.acknowledge([messages[1], messages[4]])
+    await until(async () => (await backlog()) === 3, 10_000, 'the acknowledgements')
+    assert.equal(await Promise.all([1, 2, 3, 4].map(peek)), ['a', 'c', 'd', 404])
+    await first.close()
+    const second = await socketOf(use, admins[1], 'consumer/t/s?subscriptionType=Shared')
+    assert.equal(textsOf(await second.take(3)), ['a', 'c', 'd'])
+    const reader = await socketOf(use, admins[2], `reader/t?messageId=${encodeURIComponent(messages[1].messageId)}`)
+    assert.equal(textsOf(await reader.take(3)), ['c', 'd', 'e'])
+
+    const port = new URL(brokers[2]).port
+    assert.equal(await admin(`GET /lookup/v2/topic/${t}`), {
+      brokerUrl: `pulsar://127.0.0.1:${port}`,
+      brokerUrlTls: `pulsar+ssl://127.0.0.1:${port}`,
+    })
+    assert.is(await admin(`DELETE ${t}/subscription/s`), 412)
+    assert.is(await admin(`DELETE ${t}`), 412)
+    assert.is(await admin(`DELETE ${t}?force=true`), 204)
+    assert.is(await reader.closed, 1011)
+  },
+  slow,
+)
+
+test(
+  'a backlog quota refuses producers until the backlog is consumed, or evicts the backlog',
+  async ({ use }) => {
+    const { clients, admin, backlog } = await worldOf(use)
+    const consumer = await clients[1].consumer('t', 's')
+    const quota = (policy) => admin(`POST ${t}/backlogQuota`, { limitSize: 1_000, policy })
+    const producer = await clients[0].producer('t')
+    await producer.send('x'.repeat(5_000))
+    assert.is(await quota('producer_exception'), 204)
+    const opening = () => codeOf(clients[0].producer('t'))
+    await until(async () => (await opening()) === 'ProducerBlockedQuotaExceededException', 20_000, 'the refusal')
+    assert.is(await codeOf(producer.send('refused')), 'closed')
+    assert.is(await quota('producer_request_hold'), 204)
+    await until(async () => (await opening()) === 'ProducerBlockedQuotaExceededError', 20_000, 'the other refusal')
+    await consumer.ack(await consumer.take(1))
+    await until(async () => (await opening()) === 'none', 20_000, 'a producer')
+    await consumer.close()
+    assert.is(await quota('consumer_backlog_eviction'), 204)
+    const next = await clients[2].producer('t')
+    await next.send('y'.repeat(5_000))
+    await next.send('kept')
+    await until(async () => (await backlog()) === 1, 20_000, 'the eviction')
+    assert.is((await (await clients[1].consumer('t', 's')).take(1))[0].text, 'kept')
+  },
+  slow,
+)
+
+test(
+  'messages expire for subscriptions, and a terminated topic tells its consumers',
+  async ({ use }) => {
+    const { clients, admin, backlog } = await worldOf(use)
+    assert.is(await admin(`PUT ${t}/subscription/s`), 204)
+    const producer = await clients[0].producer('t')
+    await producer.send('old')
+    assert.is(await admin('POST namespaces/public/default/messageTTL', 1), 204)
+    await until(async () => (await backlog()) === 0, 20_000, 'the expiry')
+    assert.is(await admin(`POST ${t}/messageTTL?messageTTL=3600`), 204)
+    await producer.send('new')
+    const consumer = await clients[1].consumer('t', 's')
+    const messages = await consumer.take(1)
+    assert.is(messages[0].text, 'new')
+    assert.is((await admin(`POST ${t}/terminate`)).entryId, 1)
+    assert.is(await codeOf(producer.send('late')), 'TopicTerminatedError')
+    assert.is(await codeOf(clients[2].producer('t')), 'TopicTerminatedError')
+    await consumer.ack(messages)
+    await until(() => clients[1].notices.some(({ name }) => name === 'reachedEnd'), 20_000, 'the end of the topic')
+  },
+  slow,
+)
+
+test.run()
