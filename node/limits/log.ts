@@ -68,7 +68,7 @@ export const logLimits = {
   logChunkedMax: 10_000,
   /** The stored size of a group's acknowledgements in open transactions. Further acknowledgements are refused. */
   logPendingAcksBytesMax: 32 * KiB,
-  /** How long a leader keeps a shared group without consumers in memory. A reader must return within it after a seek. */
+  /** How long a leader keeps a shared group without consumers in memory. After a seek, a reader has this long. */
   logSharedIdleMs: 10 * second,
   /** The producers that can register with one partition. Further producers are refused. */
   logWritersMax: 10_000,

@@ -1,4 +1,4 @@
-/** Checks G7 for shared groups on logs. See docs/architecture/simulator.md, "How the simulator judges shared groups". */
+/** Checks G7 for shared groups. See docs/architecture/simulator.md, "How the simulator judges shared groups". */
 import type { PeerPlan } from '../plan.ts'
 import { sharingGroups, sharingLog } from '../work/history.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'

@@ -75,7 +75,7 @@ export class OffsetSet {
     return this.#change(from, to, 1)
   }
 
-  /** A bound at an even position starts a range. `parity` says on which side of a bound the change makes a new bound. */
+  /** A bound at an even position starts a range. The change needs a new bound only at a position with `parity`. */
   #change(from: number, to: number, parity: 0 | 1): number {
     if (from >= to) return 0
     const had = sizeOf(this.ranges(from, to))

@@ -120,7 +120,7 @@ export class Borrower {
     return this.#settler.giveBack({ ranges: ranges.flatMap(([from, to]) => this.#held.take(from, to)), ...how })
   }
 
-  /** Returns all records. The next loans begin at the first of them, because loans that are on their way are dropped. */
+  /** Returns all records. The next loans begin at the first record, because the loans in transit are dropped. */
   rewind(): void {
     this.#held = new Held()
     this.#settler.dropReturns()

@@ -173,7 +173,7 @@ export const settleCall: ForConsumer<Settlements & { generation: number; number:
 export const leaveCall: Call<Omit<ConsumerRef, 'session'>, object> = { name: 'group-leave' }
 export const createCall: Call<GroupRef & { start: Position }, { isNew: boolean }> = { name: 'group-create' }
 export const seekCall: Call<GroupRef & { to: Position }, object> = { name: 'group-seek' }
-/** Acknowledges all records before a position, or the first `count` unacknowledged records, without moving consumers. */
+/** Acknowledges all records before a position, or the first `count` unacknowledged records. The consumers stay. */
 export const skipCall: Call<GroupRef & { to: Position | { count: number }; id: string }, object> = {
   name: 'group-skip',
 }

@@ -7,7 +7,6 @@ import { decodeMembers, memberPrefix, peerOfMember } from '../group/members.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../partition.ts'
-import { Backlog, type Waiting } from './backlog.ts'
 import {
   type ConsumerRef,
   type GroupDescription,
@@ -23,6 +22,7 @@ import { hasEnded, outcomeOf, withPending } from './pending-acks.ts'
 import { Roster } from './roster.ts'
 import { Seat } from './seat.ts'
 import { checkTerms, hasOneActive, Seating } from './seating.ts'
+import { Supply, type Waiting } from './supply.ts'
 
 export class Lender {
   readonly ledger: Ledger
@@ -35,7 +35,7 @@ export class Lender {
   #mode: SharingMode
   #seating = new Seating([])
   /** Undefined while the group has no consumers, so that an idle group keeps no records in memory. */
-  #backlog: Backlog | undefined
+  #supply: Supply | undefined
   #willLend = false
   #isDeciding = false
   #isClosed = false
@@ -69,13 +69,13 @@ export class Lender {
     const seat = new Seat(request, this.#logs.steady.now())
     const isListed = roster.has(consumer)
     this.#mode = terms.mode
-    this.#backlog ??= this.#newBacklog()
+    this.#supply ??= this.#newSupply()
     if (before !== undefined) this.#takeBackAll(before)
     before?.close()
     // Acknowledgements from other consumers, and a change of the active consumer, do not reach the consumer's peer.
     for (const range of request.held.offsets)
       for (const done of this.ledger.progress.doneIn(range)) seat.held.take(...done)
-    this.#backlog.exclude(seat.held.offsets.ranges())
+    this.#supply.exclude(seat.held.offsets.ranges())
     roster.add(seat)
     this.#onRosterChanged(!isListed)
     return seat
@@ -134,7 +134,7 @@ export class Lender {
     })
     const about = { mode: this.roster.isEmpty ? undefined : this.#mode, isTemporary: shared.isTemporary, consumers }
     const lag = Math.max(0, end - next - done.size)
-    const delayed = this.#backlog?.delayed ?? 0
+    const delayed = this.#supply?.delayed ?? 0
     const open = progress.openIn([0, end]).slice(0, 100)
     return { ...about, next, end, lag, missed, gaps: done.rangeCount, open, delayed, counts: { ...this.#counts } }
   }
@@ -145,7 +145,7 @@ export class Lender {
     // Without an order to keep, the other consumers need not wait for the lease of a peer that has failed.
     if (this.#mode === 'shared')
       for (const id of roster.absent) if (this.#logs.hasLost(peerOfMember(id))) this.remove(id, { isLost: true })
-    this.#backlog?.tick()
+    this.#supply?.tick()
     this.#lend()
     this.ledger.save()
   }
@@ -171,24 +171,24 @@ export class Lender {
   close(): void {
     this.#isClosed = true
     this.#unwatch()
-    this.#backlog?.close()
+    this.#supply?.close()
     for (const seat of this.roster.seats) seat.close()
   }
 
   #lend(): void {
     if (this.#isClosed) return
     const redriven = this.ledger.takeRedriven()
-    this.#backlog?.putBack(redriven)
+    this.#supply?.putBack(redriven)
     this.skipRemoved()
     void this.#decideTransactions()
     // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
     if (!this.#logs.hearsMajority(this.#partition)) return
-    if (this.#isWanted()) this.#backlog?.offer((waiting) => this.#assign(waiting))
+    if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
     const token = this.#partition.stored.registers.get(memberPrefix + this.#group)?.version ?? 0
     const [now, { next }] = [this.#logs.steady.now(), this.ledger.progress]
     const { seats, isComplete } = this.roster
     for (const seat of seats) seat.respond({ isActive: isComplete ? this.isActive(seat) : undefined, token, next }, now)
-    void this.#backlog?.read()
+    void this.#supply?.read()
   }
 
   #isWanted(): boolean {
@@ -226,7 +226,7 @@ export class Lender {
     const others = ranges.filter(([from, to]) => seat?.held.offsets.remove(from, to) !== to - from)
     for (const { held } of others.length > 0 ? this.roster.seats : [])
       for (const [from, to] of others) held.offsets.remove(from, to)
-    if (others.length > 0 && this.ledger.shared.pending.length > 0) this.#backlog?.exclude(others)
+    if (others.length > 0 && this.ledger.shared.pending.length > 0) this.#supply?.exclude(others)
     this.lendSoon()
   }
 
@@ -237,13 +237,13 @@ export class Lender {
       if (isFailure) this.ledger.progress.addTries(from, to, limits.logTriesMax)
     }
     if (isFailure) this.ledger.onChanged()
-    this.#backlog?.putBack(taken, delayMs)
+    this.#supply?.putBack(taken, delayMs)
     this.lendSoon()
   }
 
   #takeBackAll(seat: Seat): void {
     seat.dropUnsent({ isRefunded: true })
-    this.#backlog?.putBack(seat.held.take())
+    this.#supply?.putBack(seat.held.take())
   }
 
   #onRosterChanged(isListChanged: boolean): void {
@@ -254,18 +254,18 @@ export class Lender {
     // The active consumer is not known while consumers are absent.
     if (roster.isComplete) for (const seat of seats) if (!this.isActive(seat)) this.#takeBackAll(seat)
     if (roster.isComplete && hasOneActive(this.#mode))
-      this.#backlog?.exclude(seats.flatMap(({ held }) => held.offsets.ranges()))
+      this.#supply?.exclude(seats.flatMap(({ held }) => held.offsets.ranges()))
     if (roster.isEmpty) {
-      this.#backlog?.close()
-      this.#backlog = undefined
+      this.#supply?.close()
+      this.#supply = undefined
     }
     this.lendSoon()
   }
 
-  #newBacklog(): Backlog {
+  #newSupply(): Supply {
     const [logs, partition, { ledger }] = [this.#logs, this.#partition, this]
     const entry = logs.entries.ofTopic(partition.topic)
-    const backlog = new Backlog({
+    const supply = new Supply({
       partition,
       ledger,
       clock: logs.clock,
@@ -274,8 +274,8 @@ export class Lender {
       isWanted: () => this.#isWanted(),
       onRead: () => this.#lend(),
     })
-    backlog.exclude(ledger.shared.pending.flatMap(({ ranges }) => ranges))
-    return backlog
+    supply.exclude(ledger.shared.pending.flatMap(({ ranges }) => ranges))
+    return supply
   }
 
   async #decideTransactions(): Promise<void> {
@@ -289,7 +289,7 @@ export class Lender {
     ledger.shared.pending = ledger.shared.pending.filter((each) => each !== ended)
     ledger.onChanged()
     if (outcome === 'commit') ledger.finish(ended.ranges)
-    else this.#backlog?.putBack(ended.ranges)
+    else this.#supply?.putBack(ended.ranges)
     this.lendSoon()
   }
 }

@@ -9,7 +9,7 @@ import { type Registered, registerCall, unregisterCall, type WriterTerms } from 
 export interface RegistrationEvents {
   /** Called when a producer that had to wait gets its access. */
   onReady(registered: Registered): void
-  /** Called when the registration is lost, for example with `SharingRefused` if another producer has fenced this one. */
+  /** Called when the registration is lost, for example with `SharingRefused` if the producer has been fenced. */
   onLost(error: unknown): void
 }
 

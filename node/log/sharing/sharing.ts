@@ -4,7 +4,7 @@
  *
  * - On a consumer's peer, `borrower.ts` makes the calls that `calls.ts` lists, and this file serves them on the leader.
  * - `leadership.ts` creates, moves and deletes groups. `lender.ts` runs one group, and `ledger.ts` stores its state.
- * - `backlog.ts` reads the records, and `seating.ts` chooses their consumers.
+ * - `supply.ts` reads the records, and `seating.ts` chooses their consumers.
  * - `writers.ts` and `registration.ts` give producers unique names and exclusive access.
  */
 import { limits } from '../../limits.ts'
@@ -57,7 +57,7 @@ export class Sharing {
     return memberIdOf(peerOf(this.#logs.me), this.#logs.random.bytes(8))
   }
 
-  /** Rejects with `SharingRefused`, `NoLog` or `NoMajority`. After `NoMajority`, the call may still have taken effect. */
+  /** Rejects with `SharingRefused`, `NoLog` or `NoMajority`. After `NoMajority`, the outcome is unknown. */
   async ask<R, A extends object>(
     topic: TopicName,
     call: Call<R, A>,

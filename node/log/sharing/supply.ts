@@ -11,7 +11,7 @@ import { Delays } from './delays.ts'
 import type { Ledger } from './ledger.ts'
 import { readUnits, slotOf, type Unit, type UnitsRead } from './units.ts'
 
-export interface BacklogOptions {
+export interface SupplyOptions {
   readonly partition: Partition
   readonly ledger: Ledger
   /** The wall clock, on which producers give the times of delivery. */
@@ -39,8 +39,8 @@ export class Waiting {
   }
 }
 
-export class Backlog {
-  readonly #options: BacklogOptions
+export class Supply {
+  readonly #options: SupplyOptions
   readonly #unread = new OffsetSet()
   readonly #delays = new Delays()
   #waiting: Waiting[] = []
@@ -50,7 +50,7 @@ export class Backlog {
   #isReading = false
   #isClosed = false
 
-  constructor(options: BacklogOptions) {
+  constructor(options: SupplyOptions) {
     this.#options = options
     this.#unread.add(options.ledger.progress.next, Number.MAX_SAFE_INTEGER)
   }
