@@ -133,4 +133,25 @@ for (const [format, { name, parts, whole }] of Object.entries(referring))
     assert.equal(await schemas.delete('money', { version: 2 }), [2])
   })
 
+test("Avro schemas may have the names that Apache Avro's Java library accepts", async ({ use }) => {
+  const schemas = (await peerOf(use)).schemas()
+  const fields = [
+    { name: 'größe', type: { type: 'enum', name: 'Größe', symbols: ['groß'], default: 'groß' }, order: 'IGNORE' },
+    { name: 'a__u41_', type: ['null', 'my-server.10.Outer$.Größe'], aliases: ['old-name'] },
+    { name: 'rate', type: 'double', default: 'NaN' },
+  ]
+  const schema = { type: 'record', name: 'R', namespace: 'my-server.10.Outer$', fields }
+  await schemas.register('a-value', { format: 'avro', schema })
+  const value = Buffer.concat([Buffer.of(0, 0, 0, 0, 1, 0, 2, 0), Buffer.alloc(8)])
+  assert.equal(await schemas.decode('a', [{ value }]), ['{"größe":"groß","a__u41_":"groß","rate":0}'])
+  for (const field of [
+    { name: 'a-b', type: 'int' },
+    { name: '1a', type: 'int' },
+    { name: 'a', type: 'Missing' },
+    { name: 'a' },
+    7,
+  ])
+    assert.is((await refusal(schemas.register('b-value', avro(field)))).code, 'InvalidSchema')
+})
+
 test.run()

@@ -166,6 +166,27 @@ test('dead letters and redriven messages are stored although they do not fit', a
   assert.equal(await contentsOf(peer, 'jobs', 1), ['rejected'])
 })
 
+test('the dead letters of groups and of JMS consumers are stored although they do not fit', async ({ use }) => {
+  const peer = await peerOf(use)
+  await requireSchema(peer, 'dead')
+  const options = { deadLetter: 'dead', from: 'earliest' } as const
+  const log = peer.log<string>('events', { codec: 'text', partitions: 1 })
+  await log.create()
+  await log.append('of a log')
+  const topic = peer.topic<string>('news', { codec: 'text' })
+  await topic.publish('of a topic')
+  for (const group of [log.group('g', options), topic.group('g', options)])
+    for await (const record of group.consume()) {
+      await record.reject()
+      break
+    }
+  const jms = await rowMakers.openwire(use, peer)
+  await jms.send(await jms.declare('jobs', { deadLetter: 'dead' }), 'of JMS', 1)
+  const reader = await jms.read('jobs')
+  await (await until(() => reader.poll(), 10_000, 'the message')).reject()
+  assert.equal((await contentsOf(peer, 'dead', 3)).sort(), ['of JMS', 'of a log', 'of a topic'])
+})
+
 test('a scheduled message is delivered although its queue has come to require a schema', async ({ use }) => {
   const peer = await peerOf(use)
   const client = await StompClient.to(use, await serverOf(use, { peer }))

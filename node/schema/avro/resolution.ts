@@ -103,7 +103,7 @@ function below(step: string, problems: readonly Problem[]): Problem[] {
 }
 
 function isNamed(reader: Pick<AvroRecord, 'name' | 'aliases'>, writer: Pick<AvroRecord, 'name'>): boolean {
-  return reader.name === writer.name || reader.aliases?.includes(writer.name)
+  return reader.name === writer.name || reader.aliases.includes(writer.name)
 }
 
 /** The namespace does not count, except in an alias. */

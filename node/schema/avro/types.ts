@@ -4,6 +4,7 @@
  */
 import avsc from 'avsc'
 import { type Imported, isObject } from '../compiled.ts'
+import { unescaped, withEscapedNames } from './names.ts'
 
 interface Named {
   /** The full name. The aliases are full names too. */
@@ -55,9 +56,38 @@ export function parseAvro(text: string, imported: readonly Imported[]): { type: 
     return record
   }
   const options = { registry: Object.create(null), wrapUnions: true, noAnonymousTypes: true, typeHook }
-  for (const { schema } of imported) typeOf(JSON.parse(schema), { ...options })
+  const parse = (schema: string) => typeOf(withEscapedNames(JSON.parse(schema)), { ...options })
+  for (const { schema } of imported) parse(schema)
   records.length = 0
-  return { type: typeOf(JSON.parse(text), options), records }
+  const copies = new Map<AvroType, AvroType>()
+  return { type: restored(parse(text), copies), records: records.map((each) => restored(each, copies) as AvroRecord) }
+}
+
+/** Copies a type of avsc, and gives the copy its original names. */
+function restored(type: AvroType, copies: Map<AvroType, AvroType>): AvroType {
+  const known = copies.get(type)
+  if (known !== undefined) return known
+  const { typeName } = type
+  // The copy is known before its parts are, because a record can contain itself.
+  const copy = { typeName } as AvroType
+  copies.set(type, copy)
+  const namesOf = ({ name, aliases }: Named) => ({ name: unescaped(name), aliases: aliases.map(unescaped) })
+  const fieldOf = (field: AvroField) => {
+    const own = { ...namesOf(field), type: restored(field.type, copies) }
+    defaults.set(own, defaults.get(field))
+    return own
+  }
+  if (typeName === 'array') return Object.assign(copy, { itemsType: restored(type.itemsType, copies) })
+  if (typeName === 'map') return Object.assign(copy, { valuesType: restored(type.valuesType, copies) })
+  if (typeName === 'union:wrapped')
+    return Object.assign(copy, { types: type.types.map((each) => restored(each, copies)) })
+  if (typeName === 'fixed') return Object.assign(copy, namesOf(type), { size: type.size })
+  if (typeName === 'enum')
+    return Object.assign(copy, namesOf(type), {
+      symbols: type.symbols.map(unescaped),
+      default: type.default && unescaped(type.default),
+    })
+  return 'fields' in type ? Object.assign(copy, namesOf(type), { fields: type.fields.map(fieldOf) }) : copy
 }
 
 function typeOf(schema: unknown, options: object): AvroType {

@@ -141,7 +141,8 @@ function hasShape(type: AvroType, value: unknown, budget: Budget): boolean {
       return isIntegerOf(64, value)
     case 'float':
     case 'double':
-      return typeof value === 'number'
+      // JSON has no numbers for these values, so Avro writes them as text.
+      return typeof value === 'number' || value === 'NaN' || value === 'Infinity' || value === '-Infinity'
     case 'string':
     case 'bytes':
       return typeof value === 'string'
