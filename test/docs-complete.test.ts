@@ -133,6 +133,7 @@ for (const [name, door] of [
   ['grapevine/openwire', 'node/openwire.ts'],
   ['grapevine/mqtt', 'node/mqtt.ts'],
   ['grapevine/pulsar', 'node/pulsar.ts'],
+  ['grapevine/pulsar-admin', 'node/pulsar-admin.ts'],
   ['grapevine/schema-registry', 'node/schema-registry.ts'],
 ] as const)
   test(`each name that ${name} exports has one place in the docs`, async () => {

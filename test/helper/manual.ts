@@ -49,6 +49,7 @@ export const modules: Record<string, string> = {
   'grapevine/openwire': pathToFileURL(packaged('node/openwire')).href,
   'grapevine/mqtt': pathToFileURL(packaged('node/mqtt')).href,
   'grapevine/pulsar': pathToFileURL(packaged('node/pulsar')).href,
+  'grapevine/pulsar-admin': pathToFileURL(packaged('node/pulsar-admin')).href,
   ...Object.fromEntries(
     ['@aws-sdk/client-sqs', 'amqplib', 'it-pipe', 'kafkajs', 'mqtt', 'rhea', '@stomp/stompjs', 'uvu', 'uvu/assert'].map(
       (name) => [name, import.meta.resolve(name)],
