@@ -48,8 +48,11 @@ async function worldOf(use, quota = {}) {
     await users.add(`${name}-sqs`, { password, sqs: true })
     await users.setRights(`${name}-sqs`, `${tenant}/${account}`, all)
   }
+  const hasTenants = async (each) =>
+    (await each.tenants.list()).filter(({ administrators }) => administrators.length > 0).length === 2
   const knowsAll = async (each) => (await each.users.list()).filter(({ rights }) => rights.length > 0).length === 4
-  for (const each of cluster.peers) await until(() => knowsAll(each), 10_000, 'the users')
+  for (const each of cluster.peers)
+    await until(async () => (await knowsAll(each)) && (await hasTenants(each)), 10_000, 'the users and tenants')
   const serve = async (start) => use(await start({ peer, listen: '127.0.0.1:0' }))
   const pulsarOf = (name, at = 1) => PulsarClient.open(use, cluster.brokers[at], { token: `${name}:${password}` })
   return { ...cluster, serve, pulsarOf }
@@ -78,6 +81,7 @@ test(
     await alice.consumer(topic, 's', { permits: 0 })
     await (await alice.producer(topic)).send('private')
     await peers[0].namespace('acme/shop').queue('jobs', { codec: 'text' }).send('private')
+    await (await pulsarOf('alice')).request('partitions', { topic })
     const stored = storedNameOf('acme/shop', 'orders')
 
     const registry = await serve(serveSchemaRegistry)
@@ -221,7 +225,7 @@ test(
       `GET ${permissions}`,
     ])
       assert.is(await carol(line), 401, line)
-    const socket = await socketOf(use, admins[2], `producer/persistent/acme/shop/t?token=carol:${password}`)
+    const socket = await socketOf(use, admins[1], `producer/persistent/acme/shop/t?token=carol:${password}`)
     assert.is(await alice(`DELETE ${permissions}/carol`), 204)
     await until(() => client.isClosed, 10_000, 'the end of the connection')
     assert.is(await socket.closed, 1001)

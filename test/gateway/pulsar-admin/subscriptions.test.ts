@@ -104,13 +104,15 @@ test(
 test(
   'messages expire for subscriptions, and a terminated topic tells its consumers',
   async ({ use }) => {
-    const { clients, admin, backlog } = await worldOf(use)
+    const { admins, clients, admin, backlog } = await worldOf(use)
     assert.is(await admin(`PUT ${t}/subscription/s`), 204)
     const producer = await clients[0].producer('t')
     await producer.send('old')
     assert.is(await admin('POST namespaces/public/default/messageTTL', 1), 204)
     await until(async () => (await backlog()) === 0, 20_000, 'the expiry')
     assert.is(await admin(`POST ${t}/messageTTL?messageTTL=3600`), 204)
+    for (const each of admins)
+      await until(async () => (await adminOf(each)(`GET ${t}/messageTTL`)) === 3_600, 10_000, 'the policy')
     await producer.send('new')
     const consumer = await clients[1].consumer('t', 's')
     const messages = await consumer.take(1)

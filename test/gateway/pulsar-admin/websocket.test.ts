@@ -63,7 +63,7 @@ test('a producer, a consumer and readers use one topic through different peers',
   assert.ok(textsOf(await reader.take(1))[0] === large.toString())
   assert.is((await admin(`POST ${topics}/t/terminate`)).entryId, 5)
   assert.is((await producer.publish(['late']))[0].result, 'send-error:8')
-  assert.is(await statusOf(socketOf(use, a, 'producer/t')), 503)
+  assert.is(await statusOf(socketOf(use, c, 'producer/t')), 503)
   next.send({ type: 'isEndOfTopic' })
   assert.equal(await next.take(1), [{ endOfTopic: false }])
   const atEnd = async () => {
@@ -118,24 +118,28 @@ test('a partitioned topic keeps the order of each key, also in a partition that 
   await backlogIs(admin, 'p', 0, 'partitioned-stats')
 })
 
-test('a consumer and a producer go on when another peer closes', async ({ use }) => {
-  const { admins, peers } = await clusterOf(use)
-  const consumer = await socketOf(use, admins[1], 'consumer/t/s?subscriptionType=Shared')
-  const producer = await socketOf(use, admins[2], 'producer/t')
-  await producer.publish(numbers(3))
-  consumer.acknowledge((await consumer.take(3)).slice(0, 2))
-  await backlogIs(adminOf(admins[2]), 't', 1)
-  await peers[0].close()
-  const confirmed = (await producer.publish(numbers(3, 3))).map(({ result }) => result)
-  assert.equal(confirmed, ['ok', 'ok', 'ok'])
-  assert.equal(textsOf(await consumer.take(3)), numbers(3, 3))
-  await consumer.close()
-  const next = await socketOf(use, admins[2], 'consumer/t/s?subscriptionType=Shared')
-  assert.equal(textsOf(await next.take(4)).sort(), numbers(4, 2))
-  next.send({ type: 'unsubscribe' })
-  const isGone = async () => (await adminOf(admins[1])(`GET ${topics}/t/subscriptions`)).length === 0
-  await until(isGone, 10_000, 'the end of the subscription')
-}, { deadlineMs: 60_000 })
+test(
+  'a consumer and a producer go on when another peer closes',
+  async ({ use }) => {
+    const { admins, peers } = await clusterOf(use)
+    const consumer = await socketOf(use, admins[1], 'consumer/t/s?subscriptionType=Shared')
+    const producer = await socketOf(use, admins[2], 'producer/t')
+    await producer.publish(numbers(3))
+    consumer.acknowledge((await consumer.take(3)).slice(0, 2))
+    await backlogIs(adminOf(admins[2]), 't', 1)
+    await peers[0].close()
+    const confirmed = (await producer.publish(numbers(3, 3))).map(({ result }) => result)
+    assert.equal(confirmed, ['ok', 'ok', 'ok'])
+    assert.equal(textsOf(await consumer.take(3)), numbers(3, 3))
+    await consumer.close()
+    const next = await socketOf(use, admins[2], 'consumer/t/s?subscriptionType=Shared')
+    assert.equal(textsOf(await next.take(4)).sort(), numbers(4, 2))
+    next.send({ type: 'unsubscribe' })
+    const isGone = async () => (await adminOf(admins[1])(`GET ${topics}/t/subscriptions`)).length === 0
+    await until(isGone, 10_000, 'the end of the subscription')
+  },
+  { deadlineMs: 60_000 },
+)
 
 test('bad input gets an error, and other clients go on', async ({ use }) => {
   const [a] = (await clusterOf(use)).admins
