@@ -34,6 +34,8 @@ public class Scenarios {
   final TreeMap<Integer, Held> held = new TreeMap<>();
   final Set<String> redelivered = new HashSet<>();
   final Map<String, Integer> countsAtConnect = new HashMap<>();
+  /** Pulsar also forgets the count of a batch when a part of the batch is acknowledged. */
+  final Set<Integer> uncounted = new HashSet<>();
   Producer<String> single, batching;
 
   Scenarios(int seed, Iterator<String> expected) {
@@ -107,6 +109,7 @@ public class Scenarios {
   void acknowledge() throws Exception {
     var values = held.keySet().stream().filter(value -> random.nextInt(3) > 0).toList();
     for (int value : values) held.get(value).consumer().acknowledge(held.remove(value).message());
+    for (int value : values) if (acksByIndex && redelivered.contains("" + value)) uncounted.add(sent.get(value).batch());
     trace.add("acknowledge " + values);
   }
 
@@ -215,11 +218,12 @@ public class Scenarios {
   }
 
   /** Pulsar forgets the counts when the last consumer leaves, but peers keep them. So count from the last connect. */
-  int redeliveriesOf(Message<String> message) {
+  String redeliveriesOf(Message<String> message) {
     int count = message.getRedeliveryCount();
     countsAtConnect.putIfAbsent(message.getValue(), redelivered.contains(message.getValue()) ? count : 0);
     if (count > 0) redelivered.add(message.getValue());
-    return count - countsAtConnect.get(message.getValue());
+    var isUncounted = uncounted.contains(sent.get(Integer.parseInt(message.getValue())).batch());
+    return isUncounted ? "?" : "" + (count - countsAtConnect.get(message.getValue()));
   }
 
   static void run(String job) {
