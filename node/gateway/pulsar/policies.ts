@@ -42,7 +42,7 @@ const stored = z
 export type PulsarSettings = z.infer<typeof stored>
 
 /** Pulsar's default for `maxUnackedMessagesPerConsumer`. */
-export const defaultMaxUnacked = 50_000
+const defaultMaxUnacked = 50_000
 const none: PulsarSettings = {}
 const parsed = new WeakMap<object, PulsarSettings>()
 

@@ -1,7 +1,9 @@
 /** Pulsar's WebSocket API through three peers. The statuses and the fields are those of Pulsar 4.0.7. */
+import { deflateSync } from 'node:zlib'
 import * as assert from 'uvu/assert'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
+import { PulsarClient } from '../pulsar/client.ts'
 import { adminOf, clusterOf, socketOf, statusOf, textsOf } from './client.ts'
 
 const test = suite('pulsar websocket')
@@ -140,6 +142,36 @@ test(
   },
   { deadlineMs: 60_000 },
 )
+
+test('chunks are joined and decompressed, and repeated sequence ids are dropped', async ({ use }) => {
+  const { admins, brokers } = await clusterOf(use)
+  const admin = adminOf(admins[0])
+  const consumer = await socketOf(use, admins[1], 'consumer/t/s?receiverQueueSize=1')
+  const producer = await (await PulsarClient.open(use, brokers[2])).producer('t')
+  const text = numbers(100).join()
+  const packed = deflateSync(text)
+  const shared = { uuid: 'u', chunks: 3, sequenceId: 0, compression: 2, uncompressedSize: text.length }
+  const parts = [packed.subarray(0, 20), packed.subarray(20, 40), packed.subarray(40)]
+  // The producer begins again after two chunks, and then repeats a chunk, as it does when it reconnects.
+  for (const chunk of [0, 1, 0, 1, 1, 2]) await producer.send({ ...shared, chunk, value: parts[chunk] })
+  const messages = await consumer.take(1)
+  assert.equal(textsOf(messages), [text])
+  consumer.acknowledge(messages)
+  await backlogIs(admin, 't', 0)
+
+  assert.is(await admin(`POST ${topics}/t/deduplicationEnabled`, true), 204)
+  const runs = { '&initialSequenceId=-1': ['a', 'b'], '&initialSequenceId=0': ['b again', 'c'], '': ['d'] }
+  for (const [query, texts] of Object.entries(runs)) {
+    const named = await socketOf(use, admins[0], `producer/t?producerName=till${query}`)
+    assert.ok((await named.publish(texts)).every(({ result }) => result === 'ok'))
+    await named.close()
+    const isFree = async () => (await admin(`GET ${topics}/t/stats`)).publishers.length === 1
+    await until(isFree, 10_000, "the producer's name")
+  }
+  consumer.socket.on('message', (data) => consumer.acknowledge([JSON.parse(String(data))]))
+  consumer.acknowledge(consumer.received)
+  assert.equal(textsOf(await consumer.take(4)), ['a', 'b', 'c', 'd'])
+})
 
 test('bad input gets an error, and other clients go on', async ({ use }) => {
   const [a] = (await clusterOf(use)).admins

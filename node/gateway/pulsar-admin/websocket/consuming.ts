@@ -182,13 +182,14 @@ export class Consuming implements Endpoint {
     }
     const own = (message.properties ?? []).filter((property) => !Object.hasOwn(origin, property.key))
     const properties = [...own, ...Object.entries(origin).map(([key, value]) => ({ key, value }))]
-    void this.#deadLetters
+    this.#deadLetters
       ?.send({ key, isKeyBase64, orderingKey, eventTime, isNull, properties }, value)
       .then(
         () => this.#acknowledge(messageId),
         () => this.#unacked.refuse(messageId, deadLetterRetryMs),
       )
       .then(() => this.#pump())
+      .catch(this.#line.fail)
   }
 
   /** The client may have received the message over an earlier connection. */

@@ -68,7 +68,7 @@ export class Producing implements Endpoint {
   }
 
   renew(): void {
-    void this.#sender.renew()
+    this.#sender.renew().catch(this.#line.fail)
   }
 
   close(): Promise<void> {

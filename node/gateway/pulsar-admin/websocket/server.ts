@@ -24,7 +24,8 @@ export class WebSockets {
     const transactions = new Transactions(broker)
     const onClosing = (work: Promise<void>) => {
       this.#closing.add(work)
-      void work.finally(() => this.#closing.delete(work))
+      const forget = () => this.#closing.delete(work)
+      work.then(forget, forget)
     }
     this.#broker = broker
     this.#listener = new Listener({
