@@ -27,7 +27,7 @@ export async function compactedViewOf({ partition }: Topic, end: number, group: 
     if (newest.size > limits.pulsarCompactedKeysMax)
       reject(new PulsarError('NotAllowedError', 'the topic has too many keys'))
     if (Math.max(next, loans.at(-1)?.end ?? 0) >= end) resolve()
-    if (loans.length > 0) void borrower.ack(loans.map(({ first, end: to }) => [first, to]))
+    if (loans.length > 0) borrower.ack(loans.map(({ first, end: to }) => [first, to])).catch(reject)
   }
   const bounds = { unackedMax: Number.MAX_SAFE_INTEGER, consumersMax: 1 }
   const terms = {
@@ -41,7 +41,7 @@ export async function compactedViewOf({ partition }: Topic, end: number, group: 
   const options = { group, start: 'earliest', isTemporary: true, terms } as const
   const borrower = partition.groups.borrower(options, { hasRoom: () => true, onLent, onEnded: reject })
   const reading = borrower.open().then(() => borrower.grant(end))
-  await Promise.all([reading, finished]).finally(() => void borrower.leave())
+  await Promise.all([reading, finished]).finally(() => void borrower.leave().catch(() => undefined))
   const ranges = [...newest.values()].sort((a, b) => a[0] - b[0])
   const kept = new OffsetSet([...ranges, [end, Number.MAX_SAFE_INTEGER]])
   return { end, kept, last: ranges.length === 0 ? undefined : (ranges.at(-1) as OffsetRange)[1] - 1 }

@@ -89,7 +89,7 @@ export class Consumer implements LoanSink {
   onEnded(): void {
     if (!this.#isClosed)
       this.#session.send('closeConsumer', { consumerId: this.#request.consumerId, requestId: unrequested })
-    void this.close()
+    this.close().catch(() => undefined)
   }
 
   onFlow(permits: number): void {
@@ -124,7 +124,8 @@ export class Consumer implements LoanSink {
       if (!isShared(terms)) return borrower.rewind()
       const ranges =
         ids === undefined ? borrower.held : await extents.take(ids.map((id) => ({ ...id, ackSet: undefined })))
-      void borrower.giveBack({ ranges, delayMs: 0, isFailure: true })
+      // If this fails, the borrower joins again, which also returns the records.
+      borrower.giveBack({ ranges, delayMs: 0, isFailure: true }).catch(() => undefined)
     }
     this.#steps.run(32 * (ids?.length ?? 0), () => this.#whenOpen(redeliver))
   }
@@ -147,7 +148,7 @@ export class Consumer implements LoanSink {
       await borrower.deleteGroup(isForced).finally(() => {
         this.#isClosed = false
       })
-      void this.close()
+      this.close().catch(() => undefined)
     })
   }
 
@@ -233,7 +234,7 @@ export class Consumer implements LoanSink {
     for (const [from, to] of skipped) borrower.grant(to - from)
     // Clients do not acknowledge the messages of a non-persistent topic.
     const finished = topic.name.isPersistent ? skipped : loans.flatMap(openIn)
-    if (finished.length > 0) void borrower.ack(finished)
+    if (finished.length > 0) borrower.ack(finished).catch(() => undefined)
     this.#isConverting = false
     borrower.resume()
   }

@@ -103,7 +103,7 @@ export class Handles {
       if (closing !== undefined) await closing
       await handle.open()
     } catch (error) {
-      void handle.close()
+      handle.close().catch(() => undefined)
       throw error
     }
   }

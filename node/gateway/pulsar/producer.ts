@@ -197,7 +197,7 @@ export class Producer {
     const failure = failureOf(new PulsarError('ServiceNotReady', 'the producer has lost its place'))
     if (isWaiting) this.#session.send('error', { requestId, ...failure })
     else this.#session.send('closeProducer', { producerId, requestId: unrequested })
-    void this.close()
+    this.close().catch(() => undefined)
   }
 }
 

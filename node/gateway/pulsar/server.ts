@@ -43,7 +43,7 @@ export async function servePulsar(options: PulsarOptions): Promise<PulsarServer>
 }
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
-export async function openPulsar(options: PulsarOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
+async function openPulsar(options: PulsarOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:6650', users, tls, tokenKey } = options
   const broker = brokerOf(peer, 'pulsar')
   const access = await Access.open('Pulsar', { listen, users, tls, tokenKey }, broker)
@@ -56,7 +56,7 @@ export async function openPulsar(options: PulsarOptions): Promise<{ listener: Li
   const closing = new Set<Promise<void>>()
   const onClosing = (work: Promise<void>) => {
     closing.add(work)
-    void work.finally(() => closing.delete(work))
+    work.finally(() => closing.delete(work)).catch(() => undefined)
   }
   const listener = new Listener({
     protocol: 'pulsar',
