@@ -5,7 +5,7 @@
 import { types } from 'node:util'
 import { z } from 'zod'
 import { limits } from '../limits.ts'
-import type { Label, Settings, Version } from '../schema/catalog.ts'
+import type { Settings, Version } from '../schema/catalog.ts'
 import type { Source } from '../schema/compiled.ts'
 import type { CheckOptions, DeleteOptions, NamespaceSchemas, RegisterOptions } from '../schema/schema.ts'
 import type { Compatibility, SchemaDefinition, SchemaSummary, Schemas, SchemaVersion } from '../types.ts'
@@ -16,7 +16,7 @@ import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 import type { MeshSchemas } from './schemas.ts'
 
-export type { Label, Settings, Version }
+export type { Settings, Version }
 
 export const levels: readonly Compatibility[] = [
   'none',
