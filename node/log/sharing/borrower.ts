@@ -263,7 +263,11 @@ export class Borrower {
     const number = ++this.#settlements
     for (;;) {
       for (let joining: unknown; joining !== this.#joining; await joining) joining = this.#joining
-      const request = { ...this.#ref, ...settlements(), generation: this.#generation ?? 0, number }
+      const { returns: all, ...others } = settlements()
+      // The previous leader may have taken a record back and lent it to us again, without confirming the return.
+      const notLentAgain = (range: OffsetRange) => this.#held.offsets.gaps(...range)
+      const returns = all.map((each) => ({ ...each, ranges: each.ranges.flatMap(notLentAgain) }))
+      const request = { ...this.#ref, ...others, returns, generation: this.#generation ?? 0, number }
       const answer = await this.#logs.sharing.ask(this.#topic, settleCall, request).catch((error) => {
         // The leader may still think that the consumer has these records. A new session tells it otherwise.
         this.#logs.steady.after(0, () => this.#rejoin(request.session))

@@ -43,7 +43,7 @@ export interface UnitQuery {
 }
 
 /** Pulsar's clients name ranges of keys by the same slots. */
-export const slotCount = 65_536
+const slotCount = 65_536
 
 export function slotOf(key: Uint8Array): number {
   return murmur3(key) % slotCount

@@ -9,7 +9,7 @@ import { encodeMessage } from '../../../node/wire/pulsar-fields.ts'
 import { acquainted, meshOf } from '../../helper/mesh.ts'
 import { until } from '../../helper/until.ts'
 
-export const types = { exclusive: 0, shared: 1, failover: 2, keys: 3 }
+const types = { exclusive: 0, shared: 1, failover: 2, keys: 3 }
 
 /** Starts peers that serve Pulsar, and connects one client to each of them. */
 export async function pulsarMesh(use, count = 3) {
