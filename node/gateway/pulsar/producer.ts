@@ -123,11 +123,22 @@ export class Producer {
     this.#session.send('producerSuccess', {
       requestId,
       name: this.#name,
-      lastSequenceId: longOf(BigInt(sequenceId)),
+      lastSequenceId: longOf(BigInt(sequenceId) + this.#sequenceGap()),
       schemaVersion: versionBytesOf(version),
       topicEpoch: accessMode ? epoch : undefined,
       isReady: epoch !== undefined,
     })
+  }
+
+  /**
+   * If the C++ client, which Python uses, reconnects before its first receipt, it continues after the sequence id that
+   * the response names. It would then reuse the ids of its pending entries, and new entries would count as duplicates.
+   * A program that has chosen the producer's name may resume from that id, so it must get the true one.
+   */
+  #sequenceGap(): bigint {
+    const { name, isNameChosen = true } = this.#request
+    const isAffected = name && !isNameChosen && this.#session.about.software?.startsWith('Pulsar-CPP')
+    return isAffected ? 2n ** 32n : 0n
   }
 
   #errorOfOpening(error: unknown): unknown {
