@@ -34,11 +34,14 @@ export async function clusterOf(tools: Pick<TestTools, 'use' | 'dir'>, options: 
 }
 
 /** Creates the namespace `public/once`, whose topics deduplicate. */
-export async function createDeduplicating({ adminUrls }: Cluster): Promise<void> {
+export async function createDeduplicating({ adminUrls }: Pick<Cluster, 'adminUrls'>): Promise<void> {
   const path = '/admin/v2/namespaces/public/once'
   const headers = { 'content-type': 'application/json' }
   assert.is((await fetch(adminUrls[0] + path, { method: 'PUT' })).status, 204)
-  assert.is((await fetch(`${adminUrls[0]}${path}/deduplication`, { method: 'POST', headers, body: 'true' })).status, 204)
+  assert.is(
+    (await fetch(`${adminUrls[0]}${path}/deduplication`, { method: 'POST', headers, body: 'true' })).status,
+    204,
+  )
   for (const url of adminUrls) {
     const isKnown = async () => (await (await fetch(`${url}${path}/deduplication`)).text()) === 'true'
     await until(isKnown, 30_000, `${url} knows the policy`)

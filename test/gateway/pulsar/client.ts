@@ -59,13 +59,13 @@ export class PulsarClient {
   }
 
   /** Rejects with an error whose `code` is Pulsar's name for it. So do all other methods. */
-  static async open(use, address, { token } = {}) {
+  static async open(use, address, { token, clientVersion = 'test' } = {}) {
     const socket = connect({ host: '127.0.0.1', port: Number(address.split(':').at(-1)), noDelay: true })
     await once(socket, 'connect')
     const client = new PulsarClient(socket)
     use?.({ [Symbol.asyncDispose]: async () => void socket.destroy() })
     const login = token === undefined ? {} : { authMethod: 'token', authData: Buffer.from(token) }
-    await client.request('connect', { clientVersion: 'test', version: 21, ...login }, -1)
+    await client.request('connect', { clientVersion, version: 21, ...login }, -1)
     return client
   }
 
