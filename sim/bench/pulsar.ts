@@ -53,9 +53,12 @@ async function measure(system: string, brokers: Brokers, startMs: number): Promi
   const answers = createInterface(client.stdout)[Symbol.asyncIterator]()
   const run = async (...task: (string | number | boolean)[]) => {
     client.stdin.write(`${task.join(' ')}\n`)
-    for (let answer = await answers.next(); !answer.done; answer = await answers.next())
-      if (Number(answer.value) > 0) return Number(answer.value)
-    throw new Error(`the client has failed at: ${task.join(' ')}`)
+    let last = ''
+    for (let answer = await answers.next(); !answer.done; answer = await answers.next()) {
+      last = answer.value
+      if (Number(last) > 0) return Number(last)
+    }
+    throw new Error(`the client has failed at ${task.join(' ')}: ${last}`)
   }
   try {
     // The first round warms up the compilers of the client and the brokers.

@@ -129,7 +129,10 @@ export class ReadAhead {
   get #hasRoom(): boolean {
     const { window, progress } = this.#options
     const isWide = this.#readTo - progress.next >= limits.logGroupWindowMax
-    return (!isWide || window.size < limits.logGroupGapsMax) && (window.size === 0 || window.bytes < limits.logGroupWindowBytesMax)
+    return (
+      (!isWide || window.size < limits.logGroupGapsMax) &&
+      (window.size === 0 || window.bytes < limits.logGroupWindowBytesMax)
+    )
   }
 }
 

@@ -12,8 +12,20 @@ public class PulsarUser {
   static final int CONSUMERS = 4;
 
   public static void main(String[] urls) throws Exception {
+    Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> {
+      System.out.println(error);
+      System.exit(1);
+    });
     var clients = new ArrayList<PulsarClient>();
     for (var url : urls) clients.add(PulsarClient.builder().serviceUrl(url).operationTimeout(2, TimeUnit.MINUTES).build());
+    // Pulsar opens its port before it has created the default namespace.
+    for (int left = 120; ; Thread.sleep(500))
+      try {
+        subscription(clients.get(0), "ready").subscribe().close();
+        break;
+      } catch (PulsarClientException error) {
+        if (left-- == 0) throw error;
+      }
     var input = new BufferedReader(new InputStreamReader(System.in));
     for (String line; (line = input.readLine()) != null; ) {
       var task = line.split(" ");
