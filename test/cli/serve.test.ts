@@ -20,7 +20,7 @@ test('protocols are asked for by name, with an address or all together', () => {
   for (const wrong of ['', 'sqs,', 'SQS', 'constructor', 'all=127.0.0.1:1'])
     assert.throws(
       () => serving(wrong),
-      /Give sqs, amqp, kafka, stomp, openwire, mqtt, rabbitmq-api, schema-registry, activemq or all/,
+      /Give sqs, amqp, kafka, stomp, openwire, mqtt, pulsar, pulsar-admin, rabbitmq-api, schema-registry, activemq or all/,
       wrong,
     )
 })
