@@ -1390,7 +1390,7 @@ function redriven(values: string[], publish: (value: string) => Promise<void>) {
   const queue = new PublicQueue({
     name: 'jobs',
     open: () => ({ member: {} }),
-    topics: { catchUp: async () => {}, topic: () => ({ publish }) },
+    topics: { catchUp: async () => {}, own: () => ({ publish }) },
     rules: { intake: { headersFor: () => ({}) } },
     dead: async () => ({ member: { openRecords, options: {} }, queue: { receive } }),
   } as unknown as QueueParts)
