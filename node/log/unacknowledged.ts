@@ -37,7 +37,7 @@ export class Backlog {
   #isReviewing = false
   /** The end of the records that are older than the backlog quota allows. */
   #overdueEnd = 0
-  /** The rules for which `#overdueEnd` and `expiredEnd` were found. */
+  /** The age limits that were in effect when `#overdueEnd` and `expiredEnd` were computed. */
   #ages = ''
   /** The records before this offset count as acknowledged by all groups, because they have expired or were evicted. */
   expiredEnd = 0

@@ -67,7 +67,7 @@ async function openPulsar(options: PulsarOptions): Promise<{ listener: Listener;
   })
   const close = async () => {
     await listener.close()
-    // Consumers that leave in time need not wait for their leases when they connect to another peer.
+    // Wait briefly for consumers to leave, so that they can reconnect elsewhere before their leases expire.
     const { promise: late, resolve } = Promise.withResolvers<void>()
     const timer = broker.clock.after(limits.clientCloseMs, resolve)
     await Promise.race([Promise.all(closing), late])

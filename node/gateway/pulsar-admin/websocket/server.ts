@@ -49,7 +49,7 @@ export class WebSockets {
 
   async close(): Promise<void> {
     await this.#listener.close()
-    // Consumers that leave in time need not wait for their leases when they connect to another peer.
+    // Wait briefly for consumers to leave, so that they can reconnect elsewhere before their leases expire.
     const { promise: late, resolve } = Promise.withResolvers<void>()
     const timer = this.#broker.clock.after(limits.clientCloseMs, resolve)
     await Promise.race([Promise.all(this.#closing), late])
