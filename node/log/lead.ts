@@ -252,7 +252,7 @@ export class Lead {
       this.#queuedBytes += bytes
       stored.hasBlocks = true
       stored.contents.addBlock(append.publisher, number, block)
-      stored.addBlock({ ...block, offset })
+      stored.addBlock({ header: block.header, keys: block.keys, offset })
       this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
     }
   }

@@ -36,6 +36,7 @@ export const blockHeaderBytes = 61
 const flags = { compression: 7, isAppendTime: 8, isTransactional: 16, isMarker: 32, hasEntry: 0x4000 } as const
 /** A block with a Pulsar entry gives two fields of the header another meaning, and adds one field. */
 const entryAt = { writerEpoch: at.leaderEpoch, sequence: at.firstTime, after: 61, entry: 69 } as const
+export const entryBlockHeaderBytes: number = entryAt.entry
 const formatVersion = 2
 
 export interface BlockHeader {
@@ -54,7 +55,7 @@ export interface BlockHeader {
   readonly marker: 'commit' | 'abort' | undefined
   readonly compression: BlockCompression
   /** Set if the block holds a Pulsar entry. */
-  readonly entry?: EntryHeader
+  readonly entry?: EntryHeader | undefined
 }
 
 export interface EntryHeader {
@@ -86,7 +87,7 @@ export function blockHeaderOf(block: Uint8Array): BlockHeader {
     isTransactional: (attributes & flags.isTransactional) !== 0,
     marker: attributes & flags.isMarker ? (isCommit ? 'commit' : 'abort') : undefined,
     compression,
-    ...((attributes & flags.hasEntry) !== 0 && { entry: entryHeaderOf(bytes) }),
+    entry: attributes & flags.hasEntry ? entryHeaderOf(bytes) : undefined,
   }
 }
 
@@ -94,8 +95,8 @@ function entryHeaderOf(block: Buffer): EntryHeader {
   if (block.length < entryAt.entry) throw new BlockCorrupt('a batch is shorter than its header')
   return {
     writerEpoch: block.readInt32BE(entryAt.writerEpoch),
-    sequence: block.readBigInt64BE(entryAt.sequence),
-    after: block.readBigInt64BE(entryAt.after),
+    sequence: readBigInt64(block, entryAt.sequence),
+    after: readBigInt64(block, entryAt.after),
   }
 }
 
@@ -103,25 +104,35 @@ export interface EntryBlockOptions extends EntryHeader, Pick<BlockHeader, 'span'
   /** The CRC-32C of the entry, which Pulsar's consumers verify. */
   readonly checksum: number
   readonly transaction?: number | undefined
+  /** If true, the `entryBlockHeaderBytes` before the entry are overwritten, and the entry is not copied. */
+  readonly hasRoom?: boolean
 }
 
+/** Reused for every entry, because a `DataView` writes 64-bit integers much faster than a `Buffer` does. */
+const headerBytes = Buffer.alloc(entryAt.entry)
+const header = new DataView(headerBytes.buffer, headerBytes.byteOffset)
+
 /** Wraps a Pulsar entry in a block. */
-export function encodeEntryBlock(entry: Uint8Array, options: EntryBlockOptions): Buffer {
-  const block = Buffer.allocUnsafe(entryAt.entry + entry.length).fill(0, 0, entryAt.entry)
-  block.set(entry, entryAt.entry)
-  writeInt64(block, at.first, options.transaction ?? 0)
-  block.writeInt32BE(block.length - at.leaderEpoch, at.length)
-  block.writeInt32BE(options.writerEpoch, entryAt.writerEpoch)
-  block[at.version] = formatVersion
-  block.writeUInt32BE(options.checksum, at.checksum)
-  block.writeUInt16BE(flags.hasEntry | (options.transaction ? flags.isTransactional : 0), at.attributes)
-  block.writeInt32BE(options.span - 1, at.lastDelta)
-  block.writeBigInt64BE(options.sequence, entryAt.sequence)
-  writeInt64(block, at.timeMax, options.timeMax)
-  writeInt64(block, at.producer, options.producer)
-  block.writeInt16BE(options.epoch, at.epoch)
-  block.writeInt32BE(options.span, at.count)
-  block.writeBigInt64BE(options.after, entryAt.after)
+export function encodeEntryBlock(entry: Uint8Array, options: EntryBlockOptions): Uint8Array {
+  const length = entryAt.entry + entry.length
+  const block = options.hasRoom
+    ? new Uint8Array(entry.buffer, entry.byteOffset - entryAt.entry, length)
+    : Buffer.allocUnsafe(length)
+  if (!options.hasRoom) block.set(entry, entryAt.entry)
+  header.setBigInt64(at.first, BigInt(options.transaction ?? 0))
+  header.setInt32(at.length, length - at.leaderEpoch)
+  header.setInt32(entryAt.writerEpoch, options.writerEpoch)
+  header.setUint8(at.version, formatVersion)
+  header.setUint32(at.checksum, options.checksum)
+  header.setUint16(at.attributes, flags.hasEntry | (options.transaction ? flags.isTransactional : 0))
+  header.setInt32(at.lastDelta, options.span - 1)
+  header.setBigInt64(entryAt.sequence, options.sequence)
+  writeInt64(headerBytes, at.timeMax, options.timeMax)
+  writeInt64(headerBytes, at.producer, options.producer)
+  header.setInt16(at.epoch, options.epoch)
+  header.setInt32(at.count, options.span)
+  header.setBigInt64(entryAt.after, options.after)
+  block.set(headerBytes)
   return block
 }
 
@@ -284,6 +295,11 @@ function checksumOf(block: Buffer): number {
 /** Reads a signed 64-bit integer. The result is exact up to 2^53. */
 export function readInt64(bytes: Buffer, position: number): number {
   return bytes.readInt32BE(position) * 2 ** 32 + bytes.readUInt32BE(position + 4)
+}
+
+function readBigInt64(bytes: Buffer, position: number): bigint {
+  const value = readInt64(bytes, position)
+  return Number.isSafeInteger(value) ? BigInt(value) : bytes.readBigInt64BE(position)
 }
 
 /** Writes a signed 64-bit integer. A value beyond that range becomes the largest or the smallest integer. */

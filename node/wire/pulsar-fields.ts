@@ -3,6 +3,7 @@
  * 64-bit integers, which Pulsar's clients use for request ids and sequence ids. Unknown fields are skipped.
  */
 import { WireError } from './error.ts'
+import { varintSize } from './varint.ts'
 
 /** A signed 64-bit integer. It is a `bigint` only if a number cannot represent it exactly. */
 export type Long = number | bigint
@@ -37,6 +38,7 @@ interface Named {
   readonly number: number
   readonly kind: Kind
   readonly rule: Rule | undefined
+  readonly wireType: number
 }
 
 interface Layout {
@@ -53,7 +55,13 @@ const layouts = new WeakMap<Fields, Layout>()
 function layoutOf(fields: Fields): Layout {
   const known = layouts.get(fields)
   if (known !== undefined) return known
-  const all = Object.entries(fields).map(([name, [number, kind, rule]]) => ({ name, number, kind, rule }))
+  const all = Object.entries(fields).map(([name, [number, kind, rule]]) => ({
+    name,
+    number,
+    kind,
+    rule,
+    wireType: wireTypeOf(kind),
+  }))
   const byNumber: Named[] = []
   for (const field of all) byNumber[field.number] = field
   const required = all.filter(({ rule }) => rule === 'required').map(({ name }) => name)
@@ -97,13 +105,13 @@ class Decoder {
   }
 
   #addRepeated(values: unknown[], field: Named, wireType: number, end: number): void {
-    if (wireType !== delimited || wireTypeOf(field.kind) !== varint) values.push(this.#value(field, wireType, end))
+    if (wireType !== delimited || field.wireType !== varint) values.push(this.#value(field, wireType, end))
     else
       for (const packedEnd = this.#endOfField(end); this.#at < packedEnd; ) values.push(this.#value(field, varint, end))
   }
 
-  #value({ name, kind }: Named, wireType: number, end: number): unknown {
-    if (wireType !== wireTypeOf(kind)) throw new WireError(`the field ${name} has the wrong type`)
+  #value({ name, kind, wireType: expected }: Named, wireType: number, end: number): unknown {
+    if (wireType !== expected) throw new WireError(`the field ${name} has the wrong type`)
     if (++this.#values > valuesMax) throw new WireError(`a message may have ${valuesMax} values`)
     if (kind === 'long') return this.#long()
     if (kind === 'int') return Number(this.#long())
@@ -164,65 +172,64 @@ function wireTypeOf(kind: Kind): number {
 
 /** Encodes a message after `before` free bytes, and leaves `after` free bytes behind the message. */
 export function encodeMessage<F extends Fields>(fields: F, message: Message<F>, before = 0, after = 0): Buffer {
-  const out = Buffer.allocUnsafe(before + sizeOfMessage(fields, message) + after)
-  writeMessage(out, before, fields, message)
+  const size = writeMessage(0, fields, message)
+  const out = Buffer.allocUnsafe(before + size + after)
+  if (size > loopBytesMax) scratch.copy(out, before, 0, size)
+  else for (let at = 0; at < size; at++) out[before + at] = scratch[at] as number
+  scratch = smallScratch
   return out
 }
 
-function sizeOfMessage(fields: Fields, message: object): number {
-  const { byName } = layoutOf(fields)
-  let size = 0
-  for (const name in message) {
-    const [field, value] = [byName.get(name), (message as Record<string, unknown>)[name]]
-    if (field === undefined || value === undefined) continue
-    if (field.rule !== 'repeated') size += sizeOfField(field, value)
-    else for (const each of value as unknown[]) size += sizeOfField(field, each)
-  }
-  return size
+/** Messages are written here first, because their size is not known in advance. */
+const smallScratch = Buffer.allocUnsafeSlow(16 * 1024)
+let scratch = smallScratch
+/** Up to this size, a loop copies faster than a native call. */
+const loopBytesMax = 64
+/** A tag and a number. */
+const scalarBytesMax = 12
+
+function reserve(end: number): void {
+  if (end <= scratch.length) return
+  const larger = Buffer.allocUnsafeSlow(2 * end)
+  scratch.copy(larger)
+  scratch = larger
 }
 
-function sizeOfField({ number, kind }: Named, value: unknown): number {
-  const tagBytes = number < 16 ? 1 : 2
-  if (kind === 'double') return tagBytes + 8
-  if (wireTypeOf(kind) === varint) return tagBytes + sizeOfLong(kind === 'bool' ? 1 : (value as Long))
-  const length = lengthOf(kind, value)
-  return tagBytes + sizeOfLong(length) + length
-}
-
-function lengthOf(kind: Kind, value: unknown): number {
-  return typeof kind === 'object' ? sizeOfMessage(kind, value as object) : Buffer.byteLength(value as string | Buffer)
-}
-
-function sizeOfLong(value: Long): number {
-  if (value < 0) return 10
-  let size = 1
-  if (typeof value === 'bigint') for (let rest = value; rest >= 128n; rest >>= 7n) size++
-  else for (let rest = value; rest >= 128; rest /= 128) size++
-  return size
-}
-
-function writeMessage(out: Buffer, from: number, fields: Fields, message: object): number {
+function writeMessage(from: number, fields: Fields, message: object): number {
   const { byName } = layoutOf(fields)
   let at = from
   for (const name in message) {
-    const [field, value] = [byName.get(name), (message as Record<string, unknown>)[name]]
-    if (field === undefined || value === undefined) continue
-    if (field.rule !== 'repeated') at = writeField(out, at, field, value)
-    else for (const each of value as unknown[]) at = writeField(out, at, field, each)
+    const value = (message as Record<string, unknown>)[name]
+    const field = value === undefined ? undefined : byName.get(name)
+    if (field === undefined) continue
+    if (field.rule !== 'repeated') at = writeField(at, field, value)
+    else for (const each of value as unknown[]) at = writeField(at, field, each)
   }
   return at
 }
 
-function writeField(out: Buffer, from: number, { number, kind }: Named, value: unknown): number {
-  let at = writeLong(out, from, number * 8 + wireTypeOf(kind))
-  if (kind === 'double') return out.writeDoubleLE(value as number, at)
-  if (wireTypeOf(kind) === varint) return writeLong(out, at, kind === 'bool' ? Number(value) : (value as Long))
-  const length = lengthOf(kind, value)
-  at = writeLong(out, at, length)
-  if (typeof kind === 'object') writeMessage(out, at, kind, value as object)
-  else if (kind === 'text') out.write(value as string, at)
-  else out.set(value as Buffer, at)
-  return at + length
+function writeField(from: number, { number, kind, wireType }: Named, value: unknown): number {
+  reserve(from + scalarBytesMax)
+  const at = writeLong(scratch, from, number * 8 + wireType)
+  if (wireType === varint) return writeLong(scratch, at, kind === 'bool' ? Number(value) : (value as Long))
+  if (wireType === fixed64) return scratch.writeDoubleLE(value as number, at)
+  if (typeof kind === 'object') return writeNested(at, kind, value as object)
+  const length = Buffer.byteLength(value as string | Buffer)
+  const start = writeLong(scratch, at, length)
+  reserve(start + length)
+  if (kind === 'text') scratch.write(value as string, start)
+  else scratch.set(value as Buffer, start)
+  return start + length
+}
+
+/** Leaves one byte for the length, and moves the message if its length needs more. */
+function writeNested(at: number, fields: Fields, message: object): number {
+  const length = writeMessage(at + 1, fields, message) - at - 1
+  if (length >= 128) {
+    reserve(at + scalarBytesMax + length)
+    scratch.copyWithin(at + varintSize(length), at + 1, at + 1 + length)
+  }
+  return writeLong(scratch, at, length) + length
 }
 
 function writeLong(out: Buffer, from: number, value: Long): number {

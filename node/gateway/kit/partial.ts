@@ -2,6 +2,8 @@
 import type { Budget } from './budget.ts'
 
 const none: Buffer = Buffer.alloc(0)
+/** How much memory a client gets merely by announcing a size. */
+const trustedBytesMax = 256 * 1024
 
 export class PartialBytes {
   readonly #budget: Pick<Budget, 'keep' | 'release' | 'onProgress'>
@@ -15,12 +17,17 @@ export class PartialBytes {
     this.#refusal = refusal
   }
 
-  /** Appends a copy of `piece`, and returns all bytes so far. The result stays valid, even after `clear`. */
-  add(piece: Uint8Array): Buffer {
+  /**
+   * Appends a copy of `piece`, and returns all bytes so far. The result stays valid, even after `clear`. `expected` is
+   * the final size, if it is known.
+   */
+  add(piece: Uint8Array, expected?: number): Buffer {
     const size = this.size + piece.length
     if (size > this.#buffer.length) {
       // Doubling keeps the copying linear, however small the pieces are.
-      const capacity = Math.max(size, 2 * this.size)
+      const doubled = 2 * this.size
+      const ahead = expected === undefined ? doubled : Math.min(expected, Math.max(doubled, trustedBytesMax))
+      const capacity = Math.max(size, ahead)
       if (!this.#budget.keep(capacity - this.#buffer.length)) throw this.#refusal()
       const larger = Buffer.allocUnsafeSlow(capacity)
       this.#buffer.copy(larger, 0, 0, this.size)

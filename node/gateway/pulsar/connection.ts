@@ -1,5 +1,5 @@
 /**
- * One connection of a Pulsar client. It splits the input into frames, logs the client in, and passes each command on.
+ * One connection of a Pulsar client. It logs the client in, and passes each command on.
  * Requests run concurrently, because each response names its request. A malformed frame ends the connection.
  */
 import { limits } from '../../limits.ts'
@@ -9,9 +9,9 @@ import type { Long } from '../../wire/pulsar-fields.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import type { Logins } from '../kit/login.ts'
-import { PartialBytes } from '../kit/partial.ts'
 import { type ErrorCode, PulsarError } from './errors.ts'
-import { type Command, type CommandName, decodeFrame, encodeFrame, type Frame } from './frames.ts'
+import { FrameReader } from './frame-reader.ts'
+import { type Command, type CommandName, encodeFrame, type Frame } from './frames.ts'
 import { Handles } from './handles.ts'
 import { unrequested } from './producer.ts'
 import { requestHandlers } from './requests.ts'
@@ -46,19 +46,22 @@ const forHandles = new Set<CommandName>([
 
 export class Connection implements Conversation {
   readonly #parts: ConnectionParts
-  readonly #partial: PartialBytes
+  readonly #reader: FrameReader
   #open: { readonly session: Session; readonly handles: Handles } | undefined
   #software: string | undefined
   #isOver = false
 
   constructor(parts: ConnectionParts) {
     this.#parts = parts
-    this.#partial = new PartialBytes(parts.client.budget, () => new WireError('the connection has used up its memory'))
+    this.#reader = new FrameReader(parts.client.budget, {
+      sizeMax: () => this.#sizeMax(),
+      onFrame: (frame, size) => this.#onFrame(frame, size),
+    })
   }
 
   onData(chunk: Buffer): void {
     try {
-      if (!this.#isOver) this.#read(this.#partial.join(chunk))
+      this.#reader.onData(chunk)
     } catch (error) {
       this.#refuse('UnknownError', `a frame is malformed: ${Object(error).message}`)
     }
@@ -77,7 +80,7 @@ export class Connection implements Conversation {
   }
 
   onClosed(): void {
-    this.#partial.clear()
+    this.#reader.close()
     this.#end()
   }
 
@@ -88,18 +91,9 @@ export class Connection implements Conversation {
     return { protocol: 'Pulsar', namespace: '', channels: this.#open?.handles.count ?? 0, client }
   }
 
-  #read(bytes: Buffer): void {
-    let at = 0
-    while (at + 4 <= bytes.length && !this.#isOver) {
-      const size = bytes.readUInt32BE(at)
-      const sizeMax = this.#open === undefined ? limits.pulsarGreetingBytesMax : limits.pulsarFrameBytesMax
-      if (size > sizeMax)
-        throw new WireError(`it has ${size} bytes, and the limit is ${sizeMax}. Does the client expect TLS?`)
-      if (at + 4 + size > bytes.length) break
-      at += 4 + size
-      this.#onFrame(decodeFrame(bytes.subarray(at - size, at)), size)
-    }
-    this.#partial.keepRest(bytes, at)
+  #sizeMax(): number | undefined {
+    if (this.#isOver) return undefined
+    return this.#open === undefined ? limits.pulsarGreetingBytesMax : limits.pulsarFrameBytesMax
   }
 
   #onFrame(frame: Frame, size: number): void {

@@ -17,11 +17,16 @@ export interface Entry {
   readonly checksum: number
 }
 
-export interface Frame {
-  readonly name: CommandName
-  readonly command: object
+export interface Payload {
   /** The bytes after the command. */
   readonly rest: Buffer
+  /** Whether the memory before `rest` may be overwritten with the header of a block. */
+  readonly hasRoom: boolean
+}
+
+export interface Frame extends Payload {
+  readonly name: CommandName
+  readonly command: object
 }
 
 const checksumMark = 0x0e01
@@ -30,7 +35,7 @@ const enclosing: Fields = { type: [1, 'int', 'required'], ...commands }
 const names = new Map(Object.entries(commands).map(([name, [type]]) => [type as number, name as CommandName]))
 
 /** `bytes` is a frame without its size. Throws `WireError`. */
-export function decodeFrame(bytes: Buffer): Frame {
+export function decodeFrame(bytes: Buffer, hasRoom = false): Frame {
   if (bytes.length < 4) throw new WireError('a frame has no command')
   const end = 4 + bytes.readUInt32BE()
   const message: Record<string, unknown> = decodeMessage(enclosing, bytes, 4, end)
@@ -38,11 +43,11 @@ export function decodeFrame(bytes: Buffer): Frame {
   if (name === undefined) throw new WireError(`the command ${message.type} is not supported`)
   // Some clients leave out a command that has no fields. Decoding no bytes refuses any other command.
   const command = (message[name] as object | undefined) ?? decodeMessage(commands[name][1] as Fields, bytes, 0, 0)
-  return { name, command, rest: bytes.subarray(end) }
+  return { name, command, rest: bytes.subarray(end), hasRoom }
 }
 
 /** Returns undefined if the checksum is wrong. Very old clients send no checksum. */
-export function entryOf({ rest }: Frame): Entry | undefined {
+export function entryOf({ rest }: Payload): Entry | undefined {
   if (rest.length < checksumBytes || rest.readUInt16BE() !== checksumMark) return withChecksum(rest)
   const checked = withChecksum(rest.subarray(checksumBytes))
   return checked.checksum === rest.readUInt32BE(2) ? checked : undefined

@@ -3,7 +3,7 @@ import { limits } from '../../limits.ts'
 import type { Long } from '../../wire/pulsar-fields.ts'
 import { Consumer } from './consumer.ts'
 import { fail, PulsarError } from './errors.ts'
-import { type Command, entryOf, type Frame } from './frames.ts'
+import type { Command, Frame } from './frames.ts'
 import { Producer } from './producer.ts'
 import { failureOf, type Session } from './session.ts'
 
@@ -31,7 +31,7 @@ export class Handles {
 
   /** A client may still send to a producer that this peer has just closed. It sends those entries again later. */
   send(command: Command<'send'>, frame: Frame): void {
-    this.#producers.get(command.producerId)?.onSend(command, entryOf(frame))
+    this.#producers.get(command.producerId)?.onSend(command, frame)
   }
 
   flow({ consumerId, permits }: Command<'flow'>): void {

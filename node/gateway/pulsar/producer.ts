@@ -11,14 +11,20 @@ import { countOf, type EntryMetadata, isOpaque, messagesOf, metadataOf } from '.
 import { type Long, longOf } from '../../wire/pulsar-fields.ts'
 import { Steps } from '../kit/steps.ts'
 import { fail, PulsarError, pulsarErrorOf } from './errors.ts'
-import type { Command, Entry } from './frames.ts'
+import { type Command, type Entry, entryOf, type Payload } from './frames.ts'
 import { ledgerOf } from './ids.ts'
 import { policiesOf, requireWritable } from './policies.ts'
+import { type Outcome, Receipts, type Sent } from './receipts.ts'
 import { checkValues, schemaForProducer } from './schemas.ts'
 import { failureOf, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
 import type { Topic } from './topics.ts'
 
-type Outcome = { readonly offset: number } | { readonly error: unknown }
+interface Received extends Entry {
+  readonly metadata: EntryMetadata
+  readonly span: number
+  readonly hasRoom: boolean
+}
+type Rules = { readonly requiresSchema: boolean; readonly deduplicates: boolean }
 type InTransaction = { producer: number; epoch: number; transaction: number }
 
 const accessModes = ['shared', 'exclusive', 'waiting', 'fencing'] as const
@@ -37,8 +43,8 @@ export class Producer {
   readonly #producer: number
   /** The highest sequence id that this producer has sent for deduplication. */
   #highest = -1n
-  /** Clients expect the receipts in the order of their entries. */
-  #responding: Promise<void> = Promise.resolve()
+  readonly #receipts: Receipts
+  #rules: Rules | undefined
   #isClosed = false
 
   constructor(session: Session, request: Command<'producer'>, onClosed: () => void) {
@@ -47,6 +53,7 @@ export class Producer {
     this.#name = request.name || `grapevine-${session.broker.randomId().slice(0, 16)}`
     this.#producer = Buffer.from(sha256(Buffer.from(this.#name))).readUIntBE(0, 6)
     this.#onClosed = onClosed
+    this.#receipts = new Receipts(session.client, (command, outcome) => this.#respond(command, outcome))
     this.#steps = new Steps(session.client.budget, () => this.#disconnect())
   }
 
@@ -78,29 +85,23 @@ export class Producer {
     }
   }
 
-  /** `entry` is undefined if its checksum is wrong. Throws `WireError` if the entry is malformed. */
-  onSend(command: Command<'send'>, entry: Entry | undefined): void {
+  /** Throws `WireError` if the entry is malformed. */
+  onSend(command: Command<'send'>, payload: Payload): void {
     const { client } = this.#session
-    const open = this.#open
-    if (open === undefined) return
-    const metadata = entry && metadataOf(entry.entry)
-    const span = entry && metadata ? countOf(metadata, entry.entry) : 0
-    const cost = (entry?.entry.length ?? 0) + 2 * limits.clientEntryBytes
-    const { promise: outcome, resolve } = Promise.withResolvers<Outcome>()
-    const onError = (error: unknown) => resolve({ error })
-    client.hold(cost)
-    client.charge(open.topic.name.namespace, entry?.entry.length ?? 0)
-    this.#responding = this.#responding.then(async () => {
-      this.#respond(command, await outcome)
-      client.hold(-cost)
-    })
+    const topic = this.#open?.topic
+    if (topic === undefined) return
+    const received = receivedOf(payload)
+    const bytes = received?.entry.length ?? 0
+    const sent = this.#receipts.add(command, bytes + 2 * limits.clientEntryBytes)
+    const onError = (error: unknown) => this.#receipts.settle(sent, { error })
+    client.charge(topic.name.namespace, bytes)
     this.#steps.run(0, () => {
       try {
-        if (entry === undefined || metadata === undefined) fail('ChecksumError', 'Checksum failed on the broker')
-        const append = (transaction?: InTransaction) =>
-          void this.#append(entry, { metadata, span, transaction }).then((offset) => resolve({ offset }), onError)
-        const checking = this.#check(open.topic, command, entry, metadata)
-        return checking === undefined ? append() : checking.then(append).catch(onError)
+        if (received === undefined) fail('ChecksumError', 'Checksum failed on the broker')
+        const checking = this.#check(topic, command, received)
+        if (checking !== undefined)
+          return checking.then((transaction) => this.#append(sent, received, transaction)).catch(onError)
+        return this.#append(sent, received)
       } catch (error) {
         return onError(error)
       }
@@ -112,7 +113,7 @@ export class Producer {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#onClosed()
-    await this.#responding
+    await this.#receipts.idle()
     this.#open = undefined
     await this.#registration?.close()
   }
@@ -149,16 +150,25 @@ export class Producer {
     return new PulsarError('ProducerBusy', `producer '${this.#name}' cannot connect to ${this.#request.topic}: ${why}`)
   }
 
+  /** Settings cannot change within a synchronous run, so the entries of one chunk share one lookup. */
+  #rulesOf(topic: Topic): Rules {
+    if (this.#rules !== undefined) return this.#rules
+    queueMicrotask(() => {
+      this.#rules = undefined
+    })
+    this.#rules = { requiresSchema: topic.log.requiresSchema, deduplicates: policiesOf(topic).deduplicates }
+    return this.#rules
+  }
+
   /** Returns undefined if the entry can be appended at once. */
   #check(
     topic: Topic,
     { transaction }: Command<'send'>,
-    { entry }: Entry,
-    metadata: EntryMetadata,
+    { entry, metadata }: Received,
   ): Promise<InTransaction | undefined> | undefined {
     const { transactions, user } = this.#session
     let checking: Promise<void> | undefined
-    if (topic.log.requiresSchema) {
+    if (this.#rulesOf(topic).requiresSchema) {
       if (isOpaque(metadata))
         fail('NotAllowedError', 'the topic requires a schema, and cannot check encrypted or chunked messages')
       const values = messagesOf(entry, metadata).map(({ value, isNull }) => (isNull ? null : value))
@@ -168,19 +178,20 @@ export class Producer {
     return Promise.resolve(checking).then(() => transactions.include(user, transaction, topic))
   }
 
-  async #append(
-    { entry, checksum }: Entry,
-    { metadata, span, transaction }: { metadata: EntryMetadata; span: number; transaction: InTransaction | undefined },
-  ): Promise<number> {
+  #append(sent: Sent, { entry, checksum, metadata, span, hasRoom }: Received, within?: InTransaction): void {
     const { topic, writerEpoch } = this.#open ?? fail('ServiceNotReady', 'the producer was closed')
     const { sequenceId, highestSequenceId = sequenceId, publishTime: timeMax, chunk = 0, chunks = 1 } = metadata
     // The chunks of a message share one sequence id.
-    const isDeduplicated = transaction === undefined && chunk >= chunks - 1 && policiesOf(topic).deduplicates
-    const [sequence, after] = [higherOf(sequenceId, highestSequenceId), this.#highest]
+    const isDeduplicated = within === undefined && chunk >= chunks - 1 && this.#rulesOf(topic).deduplicates
+    const sequence = higherOf(sequenceId, highestSequenceId)
+    const after = this.#highest
     if (isDeduplicated && sequence > after) this.#highest = sequence
-    const ids = { producer: isDeduplicated && sequence >= 0n ? this.#producer : -1, epoch: 0, ...transaction }
-    const block = encodeEntryBlock(entry, { ...ids, checksum, span, timeMax, writerEpoch, sequence, after })
-    return topic.partition.append(block, limits.confirmTimeoutMs)
+    const { producer = isDeduplicated && sequence >= 0n ? this.#producer : -1, epoch = 0, transaction } = within ?? {}
+    const options = { producer, epoch, transaction, checksum, span, timeMax, writerEpoch, sequence, after, hasRoom }
+    topic.partition.append(encodeEntryBlock(entry, options), limits.confirmTimeoutMs).then(
+      (offset) => this.#receipts.settle(sent, { offset }),
+      (error) => this.#receipts.settle(sent, { error }),
+    )
   }
 
   #respond({ producerId, sequenceId, highestSequenceId, transaction }: Command<'send'>, outcome: Outcome): void {
@@ -210,6 +221,15 @@ export class Producer {
     else this.#session.send('closeProducer', { producerId, requestId: unrequested })
     this.close().catch(() => undefined)
   }
+}
+
+/** Returns undefined if the entry's checksum is wrong. Throws `WireError`. */
+function receivedOf(payload: Payload): Received | undefined {
+  const checked = entryOf(payload)
+  if (checked === undefined) return undefined
+  const { entry, checksum } = checked
+  const metadata = metadataOf(entry)
+  return { entry, checksum, metadata, span: countOf(metadata, entry), hasRoom: payload.hasRoom }
 }
 
 /** Returns the error for an entry that sending again cannot help. Clients fail only that entry after these errors. */

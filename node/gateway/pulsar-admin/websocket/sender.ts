@@ -3,7 +3,6 @@ import { limits } from '../../../limits.ts'
 import { type EntryMetadata, encodeEntry } from '../../../wire/pulsar-entry.ts'
 import { Steps } from '../../kit/steps.ts'
 import { fail } from '../../pulsar/errors.ts'
-import { withChecksum } from '../../pulsar/frames.ts'
 import { Producer } from '../../pulsar/producer.ts'
 import { type Line, partitionNamesOf, sessionFor } from './endpoint.ts'
 import type { WebId } from './ids.ts'
@@ -69,7 +68,7 @@ export class Sender {
         return receipt.reject(new Error(`a message may have ${limits.pulsarMessageBytesMax} bytes`))
       outlet.sequenceId = sequenceId
       outlet.waiting.set(sequenceId, receipt)
-      outlet.producer.onSend({ producerId: 0, sequenceId }, withChecksum(entry))
+      outlet.producer.onSend({ producerId: 0, sequenceId }, { rest: entry, hasRoom: false })
     }
     const route = () => {
       const at = this.#options.route(metadata.key) % this.#partitions.length
