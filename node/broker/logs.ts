@@ -84,6 +84,11 @@ export class ScopeLogs {
     return name !== undefined && may(this.#guard, 'see', name) ? name : undefined
   }
 
+  /** Calls `act` when a log of any namespace is created, grown or deleted. Returns a function that stops the calls. */
+  onChange(act: () => void): () => void {
+    return this.#logs.entries.onChange(act)
+  }
+
   /** Lists the logs that the user may see. */
   list(): BrokerLog[] {
     const visible = this.#logs.entries.all().filter(({ id }) => this.nameOf(id) !== undefined)

@@ -81,6 +81,15 @@ export class Access {
     })
   }
 
+  /** Like `open`, for a protocol whose clients send their secrets unencrypted unless they use TLS. */
+  static async openWithTls(protocol: string, options: AccessOptions, broker: Broker): Promise<Access> {
+    const access = await Access.open(protocol, options, broker)
+    if (access.certificate !== undefined || isLoopback(access.where.host)) return access
+    access.close()
+    const sentence = `${protocol} cannot listen on ${options.listen} without a certificate, because clients would send their passwords and tokens unencrypted: set --tls-cert and --tls-key`
+    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+  }
+
   get where(): ListenAddress {
     return this.#parts.where
   }

@@ -9,6 +9,10 @@ export const pulsarLimits = {
   pulsarGreetingBytesMax: 64 * KiB,
   /** The producers and consumers of one connection. A client has one of them for each partition that it uses. */
   pulsarHandlesMax: 20_000,
+  /** The patterns that one connection watches. The client polls for the topics of further patterns. */
+  pulsarWatchersMax: 100,
+  /** The least time between two updates of a connection's watchers, because an update lists all topics. */
+  pulsarWatchMs: 100,
   /** The key ranges of one consumer. */
   pulsarRangesMax: 1_000,
   /** The delivered entries whose size a consumer's peer remembers. It asks the leader about older entries. */

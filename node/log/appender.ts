@@ -32,8 +32,7 @@ export interface AppenderOptions {
   send(append: Append): boolean
   /** Whether records are still being transmitted to the leader. */
   isSending(): boolean
-  /** Returns the unreachable voters. */
-  missing(): readonly PeerId[]
+  noMajority(): Error
   /** Called when the leader's response shows that all records before offset `end` are committed. */
   onCommitted(end: number): void
 }
@@ -171,13 +170,13 @@ export class Appender {
     for (const [number, pending] of this.#pending) {
       if (now < pending.endsAt) continue
       this.#pending.delete(number)
-      pending.reject(pending.sends > 0 ? this.#timeout(pending) : this.#noMajority())
+      pending.reject(pending.sends > 0 ? this.#timeout(pending) : this.#options.noMajority())
     }
     if (this.#isLeaderless(now)) {
       for (const [number, pending] of this.#pending) {
         if (pending.sends > 0) continue
         this.#pending.delete(number)
-        pending.reject(this.#noMajority())
+        pending.reject(this.#options.noMajority())
       }
     }
     this.#onRoom()
@@ -275,11 +274,6 @@ export class Appender {
     return new GrapevineError('BacklogFull', message, { log, partition })
   }
 
-  #noMajority(): GrapevineError<'NoMajority'> {
-    const { log, partition, missing } = this.#options
-    return noMajority(log, partition, [...missing()])
-  }
-
   #timeout(
     { timeoutMs }: Pending,
     reason = `did not commit the record within ${timeoutMs} ms`,
@@ -290,12 +284,13 @@ export class Appender {
   }
 }
 
-export function noMajority(log: string, partition: number, missing: PeerId[]): GrapevineError<'NoMajority'> {
-  const who = missing.length === 0 ? 'no leader has been elected' : `${missing.join(', ')} cannot be reached`
-  const advice =
-    missing.length === 0
-      ? ''
-      : '. If these voters are permanently lost or were restored from backups, run `grapevine log recover`'
-  const message = `cannot append to partition ${partition} of log ${log} without a majority of its voters: ${who}. Reads still work${advice}`
+export function noMajority(log: string, partition: number, missing: PeerId[], voters: number): Error {
+  // Recovery can lose committed records, so it is advised only if the remaining voters cannot elect a leader.
+  const isMajorityMissing = missing.length > 0 && 2 * missing.length >= voters
+  const unreachable = `${missing.join(', ')} cannot be reached`
+  const why = isMajorityMissing
+    ? `${unreachable}. Reads still work. If these voters are permanently lost or were restored from backups, run \`grapevine log recover\``
+    : `no leader has been elected${missing.length > 0 ? `, and ${unreachable}` : ''}. Reads still work`
+  const message = `cannot append to partition ${partition} of log ${log} without a majority of its voters: ${why}`
   return new GrapevineError('NoMajority', message, { log, partition, missing })
 }

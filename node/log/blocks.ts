@@ -149,7 +149,11 @@ export class Blocks {
   #readFrom(partition: Partition, query: BlockQuery): Promise<BlockRange> {
     const entry = this.#logs.entries.ofTopic(partition.topic)
     const bytesMax = Math.min(query.bytesMax, limits.logFetchBytesMax)
-    return readBlocks(partition, { ...query, bytesMax }, (entry && this.#logs.settings(entry).compact) || undefined)
+    return readBlocks(
+      partition,
+      { ...query, bytesMax },
+      (entry && this.#logs.backlogs.settingsOf(entry).compact) || undefined,
+    )
   }
 
   #watchReplica(replica: Partition, { offset, isStableOnly, ms }: Awaited, act: () => void): () => void {

@@ -55,6 +55,9 @@ export class Creation {
     await this.#found(grown, topics)
     this.#requestCopies(topics)
     await this.#awaitVoters(topics)
+    // A repeated call completes the latest growth, in case the first call failed here.
+    const from = added.length > 0 ? entry.partitions : (grown.founders?.at(-1)?.from ?? grown.partitions)
+    await this.#logs.sharing.extend(topicsOf(grown), from)
   }
 
   async delete(entry: LogEntry): Promise<void> {

@@ -70,6 +70,7 @@ export class LogEntries {
   #asOf: Uint8Array | undefined
   /** A cache that maps log ids to the names of their registry entries. */
   readonly #byId = new Map<string, string>()
+  readonly #listeners = new Set<() => void>()
 
   /** `tell` sends an entry to the directly connected peers, and resolves when they have it. */
   constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
@@ -154,10 +155,18 @@ export class LogEntries {
 
   /** Handles a changed registry entry. Returns the log's name and id, or undefined if the entry is not about a log. */
   onEntry({ name }: Entry): Pick<LogEntry, 'name' | 'id'> | undefined {
-    if (name.startsWith(growthEntries)) return this.ofTopic(logNameOf(name.split('/')[1] ?? ''))
-    const ref = refOf(name)
-    if (ref !== undefined) this.#byId.delete(ref.id)
+    const isGrowth = name.startsWith(growthEntries)
+    const ref = isGrowth ? this.ofTopic(logNameOf(name.split('/')[1] ?? '')) : refOf(name)
+    if (ref === undefined) return undefined
+    if (!isGrowth) this.#byId.delete(ref.id)
+    for (const act of this.#listeners) act()
     return ref
+  }
+
+  /** Calls `act` when a log is created, grown or deleted. Returns a function that removes this listener. */
+  onChange(act: () => void): () => void {
+    this.#listeners.add(act)
+    return () => void this.#listeners.delete(act)
   }
 
   async remove({ name, id }: LogEntry): Promise<void> {

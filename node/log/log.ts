@@ -140,7 +140,7 @@ export class PublicLog<T> implements Log<T> {
     append: (copies: EncodedRecord[]) => Promise<R>,
   ): Promise<R> {
     const { gate } = this.#logs.topics
-    const { compact } = this.#logs.settings(entry)
+    const { compact } = this.#logs.backlogs.settingsOf(entry)
     const copies = records.map((record) => ({ ...record, value: new Uint8Array(record.value) }))
     const values = copies.map(({ key, value }) =>
       compact && key !== undefined && isRemoval(value, compact) ? null : value,
@@ -184,7 +184,7 @@ export class PublicLog<T> implements Log<T> {
   async #shape(): Promise<LogShape> {
     const entry = this.#writable(await this.#find())
     const { id, partitions, keyHash } = entry
-    const compact = this.#logs.settings(entry).compact || undefined
+    const compact = this.#logs.backlogs.settingsOf(entry).compact || undefined
     return { id, partitions, keyHash, compact, keyless: this.#partitionOf(entry, undefined, undefined) }
   }
 
@@ -204,7 +204,7 @@ export class PublicLog<T> implements Log<T> {
 
   readRaw(options: InternalReadOptions = {}): AsyncIterable<RawLogRecord> {
     return this.#reader(options, (part, partition, from, entry) =>
-      rawRecordsIn(part, partition, this.#logs.settings(entry).compact || undefined, from),
+      rawRecordsIn(part, partition, this.#logs.backlogs.settingsOf(entry).compact || undefined, from),
     )
   }
 

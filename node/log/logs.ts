@@ -417,7 +417,7 @@ export class Logs {
         const leader = this.#leaders.leaderOf(topic)
         return leader !== undefined && this.#remotes?.isSending(leader) === true
       },
-      missing: () => this.#leaders.missing(topic),
+      noMajority: () => this.#noMajority(topic, log),
       onCommitted: (end) => this.reads.onCommitted(topic, end),
     })
     return appender
@@ -692,8 +692,8 @@ export class Logs {
     return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks })
   }
 
-  #noMajority(topic: TopicName): Error {
-    return noMajority(this.entries.ofTopic(topic)?.name ?? topic, partitionOf(topic), [...this.#leaders.missing(topic)])
+  #noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
+    return noMajority(log, partitionOf(topic), [...this.#leaders.missing(topic)], this.votersOf(topic).length)
   }
 
   /** Returns the partition's leader if it is reachable. Otherwise asks other peers for the leader. */

@@ -5,6 +5,7 @@
  *   entry = metadataSize u32 | metadata | payload
  *   payload of a batch = (size u32 | single metadata | value) …
  */
+import { isUtf8 } from 'node:buffer'
 import { limits } from '../limits.ts'
 import { decompressEntry } from './block-compression.ts'
 import type { BlockRecord } from './block-record.ts'
@@ -74,6 +75,21 @@ export function encodeEntry(metadata: EntryMetadata, payload: Uint8Array): Buffe
   entry.writeUInt32BE(entry.length - 4 - payload.length)
   entry.set(payload, entry.length - payload.length)
   return entry
+}
+
+/** Encodes the payload of a batch. */
+export function encodeBatch(
+  messages: readonly (Pick<BlockRecord, 'key' | 'value'> & Pick<EntryMessage, 'properties'>)[],
+): Buffer {
+  const parts = messages.flatMap(({ key: bytes, value, properties }) => {
+    const isKeyBase64 = bytes !== null && !isUtf8(bytes)
+    const key = bytes === null ? undefined : Buffer.from(bytes).toString(isKeyBase64 ? 'base64' : 'utf8')
+    const single = { properties, key, isKeyBase64, size: value?.length ?? 0, isNull: value === null }
+    const head = encodeMessage(singleFields, single, 4)
+    head.writeUInt32BE(head.length - 4)
+    return value === null ? [head] : [head, value]
+  })
+  return Buffer.concat(parts)
 }
 
 export function keyOf({ key, isKeyBase64 }: Pick<EntryMessage, 'key' | 'isKeyBase64'>): Buffer | undefined {

@@ -1,6 +1,6 @@
 /** What a program is told while the leader of a partition is away. */
 import * as assert from 'uvu/assert'
-import { Appender } from '../../node/log/appender.ts'
+import { Appender, noMajority } from '../../node/log/appender.ts'
 import type { Append } from '../../node/log/lead.ts'
 import { handClock } from '../helper/clock.ts'
 import { codeOf } from '../helper/mesh.ts'
@@ -17,7 +17,7 @@ function appenderTo(leader: (append: Append) => boolean) {
     clock,
     send: leader,
     isSending: () => false,
-    missing: () => [],
+    noMajority: () => noMajority('orders', 0, [], 3),
   }
   const appender = new Appender({ ...parts, onCommitted: () => {} })
   const append = () => appender.append({ value: new Uint8Array(1) }, undefined, 30_000)
@@ -55,6 +55,11 @@ test('a record that a leader may have is not called refused', async () => {
   hasLeader = false
   await pass(30)
   assert.is(await appended, 'ConfirmTimeout')
+})
+
+test('recovery is advised only if a majority of the voters is missing', () => {
+  assert.not.match(noMajority('orders', 0, ['ann'], 3).message, 'recover')
+  assert.match(noMajority('orders', 0, ['ann', 'bob'], 3).message, 'grapevine log recover')
 })
 
 test.run()

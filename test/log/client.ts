@@ -1,6 +1,6 @@
 /** Programs on a machine that append through its replica, with the real appender, as `logs.ts` connects them. */
 import { limits } from '../../node/limits.ts'
-import { Appender } from '../../node/log/appender.ts'
+import { Appender, noMajority } from '../../node/log/appender.ts'
 import type { Append } from '../../node/log/lead.ts'
 import type { LogMessage } from '../../node/log/message.ts'
 import type { ReplicaId } from '../../node/log/replica-id.ts'
@@ -26,7 +26,7 @@ export class Client {
       clock: { now: () => Math.floor(cluster.time.now()) },
       send: (append) => this.#send(append),
       isSending: () => false,
-      missing: () => [],
+      noMajority: () => noMajority('test', 0, [], 3),
     })
   }
 

@@ -6,12 +6,15 @@ import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
 import { administeredNamespace, type Call, type Routes, refuse } from './call.ts'
 import { logIn } from './topics.ts'
 
+/** 0 stands for a namespace, and 1 for a topic. */
+type Level = 0 | 1
+
 interface Policy {
   /** The policy's name in the path for a namespace, and for a topic if topics have the policy. */
   readonly paths: readonly [namespace: string, topic?: string]
   get(settings: Settings): unknown
   /** Removes the policy if `value` is undefined. */
-  set(settings: Settings, value: unknown): Settings
+  set(settings: Settings, value: unknown, level: Level): Settings
 }
 
 const [minute, MiB] = [60_000, 2 ** 20]
@@ -77,6 +80,16 @@ const policies: readonly Policy[] = [
     }),
   },
   {
+    paths: ['compactionThreshold', 'compactionThreshold'],
+    get: (settings) => pulsarSettingsOf(settings).compactionThreshold,
+    set(settings, value, level) {
+      const compactionThreshold = count.optional().parse(value)
+      // A topic stays compacted without the policy, because its oldest keys would otherwise be removed.
+      const compact = compactionThreshold ? settings.compact || 'bytes' : level === 0 ? undefined : settings.compact
+      return withPulsarSettings({ ...settings, compact }, { compactionThreshold })
+    },
+  },
+  {
     paths: ['autoTopicCreation'],
     get(settings) {
       const { isAllowed, partitions } = pulsarSettingsOf(settings).autoCreation ?? {}
@@ -123,7 +136,7 @@ function quotasOf({ backlog }: Settings): object {
 
 type Target = (call: Call) => Promise<{ settings: Settings; store(settings: Settings): Promise<void> }>
 
-function routesOf(prefix: string, level: 0 | 1, target: Target): Routes {
+function routesOf(prefix: string, level: Level, target: Target): Routes {
   const change = (apply: (settings: Settings, call: Call) => Settings) => async (call: Call) => {
     const { settings, store } = await target(call)
     await store(apply(settings, call))
@@ -135,8 +148,11 @@ function routesOf(prefix: string, level: 0 | 1, target: Target): Routes {
       ? []
       : [
           [`GET ${prefix}/${path}`, async (call: Call) => get((await target(call)).settings)],
-          [`POST ${prefix}/${path}`, change((settings, call) => set(settings, valueIn(call)))],
-          [`DELETE ${prefix}/${path}`, change((settings) => set(settings, undefined))],
+          [
+            `${level === 0 && path === 'compactionThreshold' ? 'PUT' : 'POST'} ${prefix}/${path}`,
+            change((settings, call) => set(settings, valueIn(call), level)),
+          ],
+          [`DELETE ${prefix}/${path}`, change((settings) => set(settings, undefined, level))],
         ],
   )
   return {

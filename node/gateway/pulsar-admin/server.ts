@@ -3,21 +3,19 @@
  * pages of other origins are rejected. The other files of this folder have the routes, and `websocket/` serves
  * Pulsar's WebSocket API on the same port. See docs/pulsar-admin.md.
  */
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import { createServer as createSecureServer } from 'node:https'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback, refusalOf } from '../http/guard.ts'
-import { httpTimeouts } from '../kit/http-timeouts.ts'
-import { trackSockets } from '../kit/listener.ts'
+import { refusalOf } from '../http/guard.ts'
+import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import type { Login } from '../kit/login.ts'
 import { Served } from '../served.ts'
 import { BinaryResponse, decodeName, httpErrorOf, refuse } from './call.ts'
-import { peekRoutes } from './peek.ts'
+import { clusterRoutes } from './cluster.ts'
+import { messageRoutes } from './messages.ts'
 import { policyRoutes } from './policies.ts'
 import { schemaRoutes } from './schemas.ts'
 import { statsRoutes } from './stats.ts'
@@ -41,12 +39,13 @@ export interface PulsarAdminServer extends AsyncDisposable {
 
 const routesIn = (domain: string) => ({ ...topicRoutes(domain), ...subscriptionRoutes(domain), ...statsRoutes(domain) })
 const routes = Object.entries({
+  ...clusterRoutes,
   ...tenantRoutes,
   ...namespaceTopicRoutes,
   ...namespaceSubscriptionRoutes,
   ...routesIn('persistent'),
   ...routesIn('non-persistent'),
-  ...peekRoutes,
+  ...messageRoutes,
   ...policyRoutes,
   ...schemaRoutes,
 }).map(([key, handle]) => ({ key, pattern: key.split(/[ /]/), handle }))
@@ -55,13 +54,7 @@ const routes = Object.entries({
 export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<PulsarAdminServer> {
   const { peer, listen = '127.0.0.1:8080' } = options
   const broker = brokerOf(peer, 'pulsar-admin')
-  const access = await Access.open("Pulsar's admin API", { ...options, listen }, broker)
-  const { certificate } = access
-  if (certificate === undefined && !isLoopback(access.where.host)) {
-    access.close()
-    const sentence = `Pulsar's admin API cannot listen on ${listen} without a certificate, because clients would send their tokens unencrypted: set --tls-cert and --tls-key`
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
+  const access = await Access.openWithTls("Pulsar's admin API", { ...options, listen }, broker)
   const served = new Served(broker, 'pulsar-admin')
   const answer = async (request: IncomingMessage) => {
     const login = await loginOf(access, request)
@@ -90,30 +83,15 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
   }
   // Java's own HTTP client offers an upgrade to HTTP/2 with ordinary requests, which must be answered as usual.
   const shouldUpgradeCallback = ({ headers }: IncomingMessage) => headers.upgrade?.toLowerCase() === 'websocket'
-  const settings = { ...httpTimeouts, shouldUpgradeCallback }
-  const server =
-    certificate === undefined
-      ? createServer(settings, onRequest)
-      : createSecureServer({ ...settings, ...certificate }, onRequest)
-  server.maxConnections = limits.clientConnectionsMax
-  const destroySockets = trackSockets(server)
   const webSockets = new WebSockets({ broker, access, served })
-  server.on('upgrade', (request, socket, head) => webSockets.accept(request, socket as Socket, head))
-  const close = async () => {
-    const closed = new Promise((resolve) => server.close(resolve))
-    // This also closes `served` and `access`.
-    await webSockets.close()
-    destroySockets()
-    await closed
-  }
-  const address = await access.listen(server).catch(async (error) => {
-    await close()
-    throw error
+  return serveHttpApi({
+    ...{ broker, access, served, onRequest },
+    connectionsMax: limits.clientConnectionsMax,
+    options: { shouldUpgradeCallback },
+    prepare: (server) =>
+      server.on('upgrade', (request, socket, head) => webSockets.accept(request, socket as Socket, head)),
+    close: () => webSockets.close(),
   })
-  access.watch(server, broker)
-  const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
-  served.open(endpoint)
-  return { address, endpoint, close, [Symbol.asyncDispose]: close }
 }
 
 async function loginOf(access: Access, { headers, socket }: IncomingMessage): Promise<Login> {
@@ -127,19 +105,11 @@ async function loginOf(access: Access, { headers, socket }: IncomingMessage): Pr
 }
 
 async function bodyOf(request: IncomingMessage, bytesMax: number): Promise<unknown> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-    bytes += chunk.length
-    if (bytes > bytesMax) refuse(413, 'The request is too large')
-    chunks.push(chunk)
-  }
+  const text = (await readBody(request, bytesMax)) ?? refuse(413, 'The request is too large')
   // Pulsar's Java client sends an empty text where a request has no body.
-  return bytes === 0
-    ? undefined
-    : JSON.parse(Buffer.concat(chunks).toString(), (key, value) =>
-        key === '' && (value === '' || value === null) ? undefined : value,
-      )
+  const withoutEmpty = (key: string, value: unknown) =>
+    key === '' && (value === '' || value === null) ? undefined : value
+  return text === '' ? undefined : JSON.parse(text, withoutEmpty)
 }
 
 function respond(response: ServerResponse, status: number, body: unknown): void {

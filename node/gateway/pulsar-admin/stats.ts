@@ -1,10 +1,11 @@
 /** The routes for the stats of topics. Each partition's leader knows its producers and consumers on all peers. */
 import type { GroupDescription } from '../../broker/log-groups.ts'
+import { ledgerOf } from '../pulsar/ids.ts'
 import { policiesOf } from '../pulsar/policies.ts'
 import { subscriptionTypes } from '../pulsar/subscription.ts'
 import type { Topic } from '../pulsar/topics.ts'
 import { type Routes, refuse, unlessGone } from './call.ts'
-import { nameIn, partitionsIn } from './topics.ts'
+import { nameIn, partitionsIn, singleIn } from './topics.ts'
 
 type Stats = Readonly<Record<string, unknown>>
 
@@ -25,6 +26,7 @@ export function statsRoutes(domain: string): Routes {
       const topic = (await partitionsIn(call, domain, 'see')).find(({ name }) => name.full === full)
       return statsOf(topic ?? refuse(404, `Topic ${full} is partitioned: ask for its partitioned stats`))
     },
+    [`GET ${domain}/*/*/*/internalStats`]: async (call) => internalStatsOf(await singleIn(call, domain, 'read', 404)),
     [`GET ${domain}/*/*/*/partitioned-stats`]: async (call) => {
       const [{ full }, topics] = [nameIn(call, domain), await partitionsIn(call, domain, 'see')]
       if (topics[0]?.name.full === full) refuse(404, `Partitioned Topic ${full} not found`)
@@ -68,6 +70,26 @@ async function statsOf(topic: Topic): Promise<Stats> {
     subscriptions: Object.fromEntries(subscriptions),
     replication: {},
     deduplicationStatus: policiesOf(topic).deduplicates ? 'Enabled' : 'Disabled',
+  }
+}
+
+/** A topic appears as one ledger, in which each offset is an entry. */
+async function internalStatsOf(topic: Topic): Promise<Stats> {
+  const { partition } = topic
+  const { groups } = partition
+  const ledgerId = ledgerOf(topic)
+  const cursorOf = async (name: string) => {
+    const group = await unlessGone(groups.describe(name))
+    return group === undefined ? [] : [[name, { markDeletePosition: `${ledgerId}:${group.next - 1}` }] as const]
+  }
+  const [{ start, end }, { bytes }, names] = await Promise.all([partition.bounds(), partition.sizes(), groups.list()])
+  return {
+    entriesAddedCounter: end,
+    numberOfEntries: end - start,
+    totalSize: bytes,
+    lastConfirmedEntry: `${ledgerId}:${end - 1}`,
+    ledgers: [{ ledgerId, entries: end - start, size: bytes }],
+    cursors: Object.fromEntries((await Promise.all(names.map(cursorOf))).flat()),
   }
 }
 

@@ -1,4 +1,4 @@
-/** The routes for the cluster, tenants, namespaces and permissions. */
+/** The routes for tenants, namespaces and permissions. */
 import { z } from 'zod'
 import { tenantOf } from '../../broker/tenancy.ts'
 import type { TenantSummary } from '../../types.ts'
@@ -12,8 +12,8 @@ import {
   requireAdministrator,
   requireTenant,
 } from './call.ts'
+import { cluster } from './cluster.ts'
 
-const cluster = 'standalone'
 const tenantInfo = z.object({
   adminRoles: z.array(z.string()).nullish(),
   allowedClusters: z.array(z.string()).nullish(),
@@ -25,7 +25,6 @@ const ignoredFields = ['bundles', 'numBundles', 'boundaries', 'replication_clust
 const unsetValues: readonly unknown[] = [null, false, 0, -1, '', 'None', 'UNDEFINED']
 
 export const tenantRoutes: Routes = {
-  'GET clusters': () => [cluster],
   'GET tenants': async (call) => {
     requireAdministrator(call)
     return (await call.peer.tenants.list()).map(({ name }) => name)

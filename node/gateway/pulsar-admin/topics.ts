@@ -63,7 +63,7 @@ export function topicRoutes(domain: string): Routes {
       const [{ log }, partitions] = [await logIn(call, domain), partitionCount.parse(call.body)]
       if (!isPartitioned(log)) refuse(409, 'The topic is not partitioned')
       if (partitions < log.partitions) refuse(422, 'The number of partitions cannot be reduced')
-      if (partitions > log.partitions) await log.grow(partitions)
+      await log.grow(partitions)
     },
     [`POST ${domain}/*/*/*/terminate`]: async (call) => (await terminate(call, false))[0],
     [`POST ${domain}/*/*/*/terminate/partitions`]: async (call) => ({ ...(await terminate(call, true)) }),

@@ -17,6 +17,7 @@ const topicRequest = { topic: [1, 'text', 'required'], requestId: [2, 'long', 'r
 const request = { requestId: [1, 'long', 'required'] } as const
 const inTransaction = { ...request, transaction: [2, 'int'], coordinator: [3, 'int'] } as const
 const transactionResponse = { ...inTransaction, error: [4, 'int'], message: [5, 'text'] } as const
+const watcherRequest = { ...request, watcherId: [2, 'long', 'required'] } as const
 const sent = { producerId: [1, 'long', 'required'], sequenceId: [2, 'long', 'required'] } as const
 
 /** A command has the same number as its type and as its field in the enclosing message. */
@@ -31,7 +32,7 @@ export const commands = {
       serverVersion: [1, 'text', 'required'],
       version: [2, 'int'],
       maxMessageSize: [3, 'int'],
-      features: [4, { hasLookupWithoutCreation: [5, 'bool'] }],
+      features: [4, { hasWatchers: [4, 'bool'], hasLookupWithoutCreation: [5, 'bool'] }],
     },
   ],
   subscribe: [
@@ -186,4 +187,16 @@ export const commands = {
   endTransactionResponse: [57, transactionResponse],
   connectCoordinator: [62, request],
   connectCoordinatorResponse: [63, { ...request, error: [2, 'int'], message: [3, 'text'] }],
+  watch: [64, { ...watcherRequest, namespace: [3, 'text', 'required'], pattern: [4, 'text', 'required'] }],
+  watchResponse: [65, { ...watcherRequest, topics: [3, 'text', 'repeated'], hash: [4, 'text', 'required'] }],
+  watchUpdate: [
+    66,
+    {
+      watcherId: [1, 'long', 'required'],
+      added: [2, 'text', 'repeated'],
+      deleted: [3, 'text', 'repeated'],
+      hash: [4, 'text', 'required'],
+    },
+  ],
+  unwatch: [67, watcherRequest],
 } as const

@@ -42,6 +42,8 @@ const forHandles = new Set<CommandName>([
   'seek',
   'lastId',
   'consumerStats',
+  'watch',
+  'unwatch',
 ])
 
 export class Connection implements Conversation {
@@ -155,7 +157,7 @@ export class Connection implements Conversation {
       serverVersion: `Grapevine ${version}`,
       version: Math.min(asked, protocolVersion),
       maxMessageSize: limits.pulsarMessageBytesMax,
-      features: { hasLookupWithoutCreation: true },
+      features: { hasWatchers: true, hasLookupWithoutCreation: true },
     })
   }
 

@@ -105,13 +105,13 @@ export class Consumer implements LoanSink {
       const isCumulative = type === cumulative
       if (isCumulative && isShared(terms))
         fail('NotAllowedError', 'a shared subscription has no cumulative acknowledgements')
-      const taking = extents.take(ids, { isCumulative })
+      const taking = extents.take(ids, { isCumulative, isInTransaction: transaction !== undefined })
       const ranges = taking instanceof Promise ? await taking : taking
       const included = transaction === undefined ? undefined : await transactions.include(user, transaction, topic)
       const bytes = limits.clientEntryBytes + 32 * ranges.length
       client.budget.hold(bytes)
       void borrower
-        .ack(ranges, included && { producer: included.producer, transaction: included.transaction })
+        .ack(ranges, included && { producer: included.producer, transaction: included.transaction, isCumulative })
         .then(() => respond(), onError)
         .finally(() => client.budget.hold(-bytes))
     }

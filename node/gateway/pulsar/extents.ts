@@ -11,6 +11,11 @@ interface Known {
   readonly open?: readonly OffsetRange[] | undefined
 }
 
+interface Settling {
+  readonly isCumulative?: boolean
+  readonly isInTransaction?: boolean
+}
+
 /** Keeps each call to the leader short. */
 const locatedAtOnceMax = 500
 
@@ -34,15 +39,19 @@ export class Extents {
    * Returns the offsets that the ids settle, and forgets the entries that are settled as a whole. Returns a promise if
    * the leader must be asked, for example about a message that the consumer received over an earlier connection.
    */
-  take(given: readonly MessageId[], { isCumulative = false } = {}): OffsetRange[] | Promise<OffsetRange[]> {
+  take(given: readonly MessageId[], how: Settling = {}): OffsetRange[] | Promise<OffsetRange[]> {
     const ledger = ledgerOf(this.#topic)
     const ids = given.filter(({ ledgerId, entryId }) => ledgerId === ledger && entryId >= 0)
     const found = ids.map(({ entryId }) => this.#known.get(entryId))
-    const rangesOf = () => ids.flatMap((id, at) => this.#settle(id, found[at], isCumulative))
+    const rangesOf = () => ids.flatMap((id, at) => this.#settle(id, found[at], how))
     return found.includes(undefined) ? this.#locate(ids, found).then(rangesOf) : rangesOf()
   }
 
-  #settle({ entryId, ackSet }: MessageId, known: Known | undefined, isCumulative: boolean): OffsetRange[] {
+  #settle(
+    { entryId, ackSet }: MessageId,
+    known: Known | undefined,
+    { isCumulative, isInTransaction }: Settling,
+  ): OffsetRange[] {
     if (known === undefined) return isCumulative ? [[0, entryId + 1]] : []
     const { first, end, open } = known
     const ranges = acknowledgedBy(ackSet, [first, end])
@@ -52,6 +61,8 @@ export class Extents {
       return [[0, first], ...ranges]
     }
     if (first !== entryId) return []
+    // Outside a transaction, clients also mark the messages that they have not received as acknowledged.
+    if (isInTransaction && ackSet !== undefined) return ranges
     const received = open && new OffsetSet(open)
     return received === undefined ? ranges : ranges.flatMap((range) => received.ranges(...range))
   }

@@ -1,4 +1,4 @@
-/** The producers and consumers of one connection, and the commands that are addressed to them. */
+/** The producers, consumers and watchers of one connection, and the commands that are addressed to them. */
 import { limits } from '../../limits.ts'
 import type { Long } from '../../wire/pulsar-fields.ts'
 import { Consumer } from './consumer.ts'
@@ -6,15 +6,18 @@ import { fail, PulsarError } from './errors.ts'
 import type { Command, Frame } from './frames.ts'
 import { Producer } from './producer.ts'
 import { failureOf, type Session } from './session.ts'
+import { Watchers } from './watchers.ts'
 
 /** Each public method except `onRoom` and `closeAll` handles the command of the same name. */
 export class Handles {
   readonly #session: Session
   readonly #producers = new Map<Long, Producer>()
   readonly #consumers = new Map<Long, Consumer>()
+  readonly #watchers: Watchers
 
   constructor(session: Session) {
     this.#session = session
+    this.#watchers = new Watchers(session)
   }
 
   get count(): number {
@@ -79,12 +82,21 @@ export class Handles {
     this.#session.send('consumerStatsResponse', { requestId, ...(await asking.catch(failureOf)) })
   }
 
+  watch(request: Command<'watch'>): Promise<void> {
+    return this.#watchers.watch(request)
+  }
+
+  unwatch(request: Command<'unwatch'>): void {
+    this.#watchers.unwatch(request)
+  }
+
   onRoom(): void {
     for (const consumer of this.#consumers.values()) consumer.onRoom()
   }
 
   /** Resolves when the leaders know that the client has gone. */
   async closeAll(): Promise<void> {
+    this.#watchers.close()
     await Promise.all([...this.#producers.values(), ...this.#consumers.values()].map((handle) => handle.close()))
   }
 

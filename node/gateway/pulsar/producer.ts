@@ -3,18 +3,18 @@ import { BrokerError } from '../../broker/errors.ts'
 import type { Registered, Registration, WriterTerms } from '../../broker/log-groups.ts'
 import { SharingRefused } from '../../broker/log-groups.ts'
 import { BlockRefused } from '../../broker/logs.ts'
-import { isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import { encodeEntryBlock } from '../../wire/block.ts'
 import { sha256 } from '../../wire/bytes.ts'
 import { countOf, type EntryMetadata, isOpaque, messagesOf, metadataOf } from '../../wire/pulsar-entry.ts'
 import { type Long, longOf } from '../../wire/pulsar-fields.ts'
 import { Steps } from '../kit/steps.ts'
-import { fail, PulsarError, pulsarErrorOf } from './errors.ts'
+import { fail, PulsarError } from './errors.ts'
 import { type Command, type Entry, entryOf, type Payload } from './frames.ts'
 import { ledgerOf } from './ids.ts'
 import { policiesOf, requireWritable } from './policies.ts'
 import { type Outcome, Receipts, type Sent } from './receipts.ts'
+import { type Library, libraryOf, refusalOf } from './refusals.ts'
 import { checkValues, schemaForProducer } from './schemas.ts'
 import { failureOf, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
 import type { Topic } from './topics.ts'
@@ -44,7 +44,10 @@ export class Producer {
   /** The highest sequence id that this producer has sent for deduplication. */
   #highest = -1n
   readonly #receipts: Receipts
+  readonly #library: Library
   #rules: Rules | undefined
+  /** Set when the client will have to send an entry again. Later entries are not stored, because they come again too. */
+  #isStopped = false
   #isClosed = false
 
   constructor(session: Session, request: Command<'producer'>, onClosed: () => void) {
@@ -53,6 +56,7 @@ export class Producer {
     this.#name = request.name || `grapevine-${session.broker.randomId().slice(0, 16)}`
     this.#producer = Buffer.from(sha256(Buffer.from(this.#name))).readUIntBE(0, 6)
     this.#onClosed = onClosed
+    this.#library = libraryOf(session.about.software)
     this.#receipts = new Receipts(session.client, (command, outcome) => this.#respond(command, outcome))
     this.#steps = new Steps(session.client.budget, () => this.#disconnect())
   }
@@ -93,10 +97,14 @@ export class Producer {
     const received = receivedOf(payload)
     const bytes = received?.entry.length ?? 0
     const sent = this.#receipts.add(command, bytes + 2 * limits.clientEntryBytes)
-    const onError = (error: unknown) => this.#receipts.settle(sent, { error })
+    const onError = (error: unknown) => {
+      this.#isStopped ||= refusalOf(error, this.#library, command.transaction !== undefined) === undefined
+      this.#receipts.settle(sent, { error })
+    }
     client.charge(topic.name.namespace, bytes)
     this.#steps.run(0, () => {
       try {
+        if (this.#isStopped) fail('ServiceNotReady', 'an earlier entry must be sent again')
         if (received === undefined) fail('ChecksumError', 'Checksum failed on the broker')
         const checking = this.#check(topic, command, received)
         if (checking !== undefined)
@@ -138,7 +146,7 @@ export class Producer {
    */
   #sequenceGap(): bigint {
     const { name, isNameChosen = true } = this.#request
-    const isAffected = name && !isNameChosen && this.#session.about.software?.startsWith('Pulsar-CPP')
+    const isAffected = name && !isNameChosen && this.#library === 'cpp'
     return isAffected ? 2n ** 32n : 0n
   }
 
@@ -205,9 +213,11 @@ export class Producer {
       send('sendReceipt', { producerId, sequenceId, highestSequenceId, id })
       return
     }
-    const refusal = finalRefusalOf(error, transaction !== undefined)
+    const refusal = refusalOf(error, this.#library, transaction !== undefined)
+    // The Java client recognises a refused batch by its last sequence id.
+    const named = this.#library === 'java' ? higherOf(sequenceId, highestSequenceId ?? sequenceId) : sequenceId
     if (refusal === undefined) this.#disconnect()
-    else send('sendError', { producerId, sequenceId, ...failureOf(refusal) })
+    else send('sendError', { producerId, sequenceId: named, ...failureOf(refusal) })
   }
 
   /** The client then creates the producer again, and sends all entries that have no receipt, in order. */
@@ -230,17 +240,6 @@ function receivedOf(payload: Payload): Received | undefined {
   const { entry, checksum } = checked
   const metadata = metadataOf(entry)
   return { entry, checksum, metadata, span: countOf(metadata, entry), hasRoom: payload.hasRoom }
-}
-
-/** Returns the error for an entry that sending again cannot help. Clients fail only that entry after these errors. */
-function finalRefusalOf(error: unknown, isInTransaction: boolean): PulsarError | undefined {
-  if (isError(error, 'LogTerminated')) return pulsarErrorOf(error)
-  const { code, message } = pulsarErrorOf(error)
-  if (code === 'ChecksumError') return new PulsarError(code, message)
-  const hasEnded =
-    isInTransaction && (error instanceof BlockRefused || code === 'InvalidTxnStatus' || code === 'TransactionNotFound')
-  const isInvalid = error instanceof PulsarError && (code === 'NotAllowedError' || code === 'IncompatibleSchema')
-  return hasEnded || isInvalid ? new PulsarError('NotAllowedError', message) : undefined
 }
 
 function higherOf(a: Long, b: Long): bigint {

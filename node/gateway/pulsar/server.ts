@@ -1,18 +1,9 @@
-/**
- * A server for Pulsar's binary protocol. A topic is a log, and a subscription is a shared group on that log, so every
- * peer can serve every topic. See docs/pulsar.md and docs/architecture/log-sharing.md.
- *
- * `connection.ts` reads the frames, `requests.ts` answers lookups, and `handles.ts` passes the other commands to
- * `producer.ts` and `consumer.ts`.
- */
-import { GrapevineError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback } from '../http/guard.ts'
 import { Listener } from '../kit/listener.ts'
 import { Connection } from './connection.ts'
+import { Departures } from './departures.ts'
 import { Transactions } from './transactions.ts'
 
 export interface PulsarOptions extends Partial<AccessOptions> {
@@ -46,18 +37,9 @@ export async function servePulsar(options: PulsarOptions): Promise<PulsarServer>
 async function openPulsar(options: PulsarOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:6650', users, tls, tokenKey } = options
   const broker = brokerOf(peer, 'pulsar')
-  const access = await Access.open('Pulsar', { listen, users, tls, tokenKey }, broker)
-  if (access.certificate === undefined && !isLoopback(access.where.host)) {
-    const sentence = `Pulsar cannot listen on ${listen} without a certificate, because clients would send their tokens unencrypted: set --tls-cert and --tls-key`
-    access.close()
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
-  const transactions = new Transactions(broker)
-  const closing = new Set<Promise<void>>()
-  const onClosing = (work: Promise<void>) => {
-    closing.add(work)
-    work.finally(() => closing.delete(work)).catch(() => undefined)
-  }
+  const access = await Access.openWithTls('Pulsar', { listen, users, tls, tokenKey }, broker)
+  const [transactions, departures] = [new Transactions(broker), new Departures()]
+  const onClosing = departures.add
   const listener = new Listener({
     protocol: 'pulsar',
     scheme: access.certificate === undefined ? 'pulsar' : 'pulsar+ssl',
@@ -67,11 +49,7 @@ async function openPulsar(options: PulsarOptions): Promise<{ listener: Listener;
   })
   const close = async () => {
     await listener.close()
-    // Wait briefly for consumers to leave, so that they can reconnect elsewhere before their leases expire.
-    const { promise: late, resolve } = Promise.withResolvers<void>()
-    const timer = broker.clock.after(limits.clientCloseMs, resolve)
-    await Promise.race([Promise.all(closing), late])
-    timer.cancel()
+    await departures.wait(broker.clock)
   }
   return { listener, close }
 }

@@ -100,9 +100,19 @@ export class Topics {
 
   /** Lists the topics of a namespace of the core. A partitioned topic is listed as its partitions. */
   async list(namespace: string): Promise<string[]> {
+    await this.requireNamespace(namespace)
+    return this.known(namespace)
+  }
+
+  /** Like `list`, but only with this peer's knowledge. */
+  known(namespace: string): string[] {
     const scope = this.#enter(namespace)
-    await this.#requireNamespace(namespace)
     return scope.logs.list().flatMap((log) => topicsIn(scope, log).map(({ name }) => name.full))
+  }
+
+  /** See `ScopeLogs.onChange`. */
+  onChange(namespace: string, act: () => void): () => void {
+    return this.#enter(namespace).logs.onChange(act)
   }
 
   /** Enters the topic's namespace. If the topic is unknown, first asks whether another peer has just created it. */
@@ -112,11 +122,13 @@ export class Topics {
     const whole = split && scope.logs.idOf(split.base) !== undefined && scope.logs.find(split.base, right)
     if (whole ? split.partition < whole.partitions : scope.logs.find(name.log, right) !== undefined) return scope
     await this.#broker.catalog.refresh()
-    await this.#requireNamespace(name.namespace)
+    await this.requireNamespace(name.namespace)
     return scope
   }
 
-  async #requireNamespace(namespace: string): Promise<void> {
+  /** Checks the user's access first, so that the error does not reveal whether a foreign namespace exists. */
+  async requireNamespace(namespace: string): Promise<void> {
+    this.#enter(namespace)
     if (!(await this.#broker.hasNamespace(namespace)))
       fail('TopicNotFound', `Namespace not found: ${pulsarNamespaceOf(namespace)}`)
   }

@@ -1,17 +1,15 @@
 /** A server for Confluent's Schema Registry API. A user works in the same namespace as through Kafka's protocol. */
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import { createServer as createSecureServer } from 'node:https'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { BrokerError } from '../../broker/errors.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
-import { GrapevineError, isError } from '../../errors.ts'
+import { isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
 import { defaultNamespace } from '../../wire/namespace.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback, refusalOf } from '../http/guard.ts'
-import { httpTimeouts } from '../kit/http-timeouts.ts'
-import { trackSockets } from '../kit/listener.ts'
+import { refusalOf } from '../http/guard.ts'
+import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import { Served } from '../served.ts'
 import { answer, fail, RegistryError, SchemaText } from './routes.ts'
 
@@ -32,13 +30,7 @@ export async function serveSchemaRegistry({
   ...options
 }: SchemaRegistryOptions): Promise<SchemaRegistryServer> {
   const broker = brokerOf(peer, 'schema-registry')
-  const access = await Access.open('The schema registry', { ...options, listen }, broker)
-  const { where, certificate } = access
-  if (certificate === undefined && !isLoopback(where.host)) {
-    access.close()
-    const sentence = `the schema registry cannot listen on ${listen} without a certificate: set --tls-cert and --tls-key`
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
+  const access = await Access.openWithTls('The schema registry', { ...options, listen }, broker)
   const served = new Served(broker, 'schema-registry')
   const handle = async (request: IncomingMessage) => {
     const { method = '', url = '' } = request
@@ -63,27 +55,11 @@ export async function serveSchemaRegistry({
       (error) => send(Number(String(codeOf(error)).slice(0, 3)), { error_code: codeOf(error), message: error.message }),
     )
   }
-  const server =
-    certificate === undefined
-      ? createServer(httpTimeouts, onRequest)
-      : createSecureServer({ ...httpTimeouts, ...certificate }, onRequest)
-  server.maxConnections = limits.schemaRegistryConnectionsMax
-  const destroySockets = trackSockets(server)
-  const close = async () => {
+  const close = () => {
     served.close()
     access.close()
-    const closed = new Promise((resolve) => server.close(resolve))
-    destroySockets()
-    await closed
   }
-  const address = await access.listen(server).catch(async (error) => {
-    await close()
-    throw error
-  })
-  access.watch(server, broker)
-  const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
-  served.open(endpoint)
-  return { address, endpoint, close, [Symbol.asyncDispose]: close }
+  return serveHttpApi({ broker, access, served, onRequest, connectionsMax: limits.schemaRegistryConnectionsMax, close })
 }
 
 async function userOf(access: Access, { headers, socket }: IncomingMessage): Promise<User> {
@@ -99,14 +75,8 @@ async function userOf(access: Access, { headers, socket }: IncomingMessage): Pro
 }
 
 async function bodyOf(request: IncomingMessage): Promise<unknown> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-    bytes += chunk.length
-    if (bytes > 2 * limits.schemaBytesMax) fail(413, 'The request is too large')
-    chunks.push(chunk)
-  }
-  return bytes === 0 ? undefined : JSON.parse(Buffer.concat(chunks).toString())
+  const text = (await readBody(request, 2 * limits.schemaBytesMax)) ?? fail(413, 'The request is too large')
+  return text === '' ? undefined : JSON.parse(text)
 }
 
 function codeOf(error: unknown): number {

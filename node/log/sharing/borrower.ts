@@ -11,6 +11,7 @@ import { buffer } from '../../wire/bytes.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import type { Logs } from '../logs.ts'
 import {
+  type AcksInTransaction,
   borrowCall,
   type ConsumerRef,
   deleteCall,
@@ -25,7 +26,6 @@ import {
   SharingRefused,
   settleCall,
   type Terms,
-  type TransactionId,
 } from './calls.ts'
 import { Held } from './held.ts'
 import { Settler } from './settler.ts'
@@ -111,7 +111,7 @@ export class Borrower {
   }
 
   /** Resolves when the acknowledgement is committed. The offsets need not have been lent to this consumer. */
-  ack(ranges: readonly OffsetRange[], transaction?: TransactionId): Promise<void> {
+  ack(ranges: readonly OffsetRange[], transaction?: AcksInTransaction): Promise<void> {
     for (const [from, to] of ranges) this.#held.offsets.remove(from, to)
     return this.#settler.ack(ranges, transaction)
   }

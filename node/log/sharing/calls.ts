@@ -94,11 +94,16 @@ export interface TransactionId {
   readonly transaction: number
 }
 
+export interface AcksInTransaction extends TransactionId {
+  /** Cumulative acknowledgements name all offsets up to a record, so only that record must be unfinished. */
+  readonly isCumulative?: boolean
+}
+
 export interface Settlements {
   readonly acks: readonly OffsetRange[]
   readonly returns: readonly Return[]
   /** If set, the acknowledgements take effect when this transaction is committed. */
-  readonly transaction?: TransactionId | undefined
+  readonly transaction?: AcksInTransaction | undefined
 }
 
 export interface GroupDescription {
@@ -138,7 +143,8 @@ export const sharingRefusals = {
   'no-group': 'the group does not exist',
   moved: 'the group was moved to another position',
   expired: "the consumer's lease has expired",
-  conflict: 'another transaction has acknowledged some of the records, or the transaction has ended',
+  conflict:
+    'some of the records are already acknowledged, possibly by an open transaction, or the transaction has ended',
   fenced: 'another producer has taken exclusive access',
 } as const
 export type SharingRefusal = keyof typeof sharingRefusals

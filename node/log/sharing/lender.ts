@@ -98,6 +98,10 @@ export class Lender {
     const known = acks.map(([from, to]) => [from, Math.min(to, end)] as const).filter(([from, to]) => from < to)
     if (transaction === undefined) this.finish(known, seat)
     else {
+      // A record that was delivered twice must be processed by only one transaction.
+      const last = known.at(-1)?.[1] ?? 0
+      const claimed = transaction.isCumulative && last > 0 ? [[last - 1, last] as const] : known
+      if (claimed.some((range) => ledger.progress.doneIn(range).length > 0)) refuse('conflict')
       const open = known.flatMap((range) => ledger.progress.openIn(range))
       ledger.shared.pending = withPending(ledger.shared.pending, transaction, open, this.#partition)
       ledger.onChanged()
@@ -270,7 +274,7 @@ export class Lender {
       ledger,
       clock: logs.clock,
       honoursDelays: !hasOneActive(this.#mode),
-      tombstones: () => (entry && logs.settings(entry).compact) || undefined,
+      tombstones: () => (entry && logs.backlogs.settingsOf(entry).compact) || undefined,
       isWanted: () => this.#isWanted(),
       onRead: () => this.#lend(),
     })

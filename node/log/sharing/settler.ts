@@ -4,16 +4,16 @@
  */
 import { limits } from '../../limits.ts'
 import { type OffsetRange, OffsetSet } from '../group/offset-set.ts'
-import type { Return, Settlements, TransactionId } from './calls.ts'
+import type { AcksInTransaction, Return, Settlements } from './calls.ts'
 
 class Round {
   readonly acks = new OffsetSet()
-  readonly transaction: TransactionId | undefined
+  readonly transaction: AcksInTransaction | undefined
   readonly outcome = Promise.withResolvers<void>()
   returns: Return[] = []
   returnedRanges = 0
 
-  constructor(transaction: TransactionId | undefined) {
+  constructor(transaction: AcksInTransaction | undefined) {
     this.transaction = transaction
     // Callers that want no confirmation ignore the promise.
     this.outcome.promise.catch(() => undefined)
@@ -40,7 +40,7 @@ export class Settler {
     return this.#rounds.flatMap(({ acks, returns }) => [...acks.ranges(), ...returns.flatMap(({ ranges }) => ranges)])
   }
 
-  ack(ranges: readonly OffsetRange[], transaction?: TransactionId): Promise<void> {
+  ack(ranges: readonly OffsetRange[], transaction?: AcksInTransaction): Promise<void> {
     const round = this.#roundFor(transaction)
     for (const [from, to] of ranges) round.acks.add(from, to)
     return round.outcome.promise
@@ -62,11 +62,12 @@ export class Settler {
     await this.#rounds.at(-1)?.outcome.promise.catch(() => undefined)
   }
 
-  #roundFor(transaction: TransactionId | undefined): Round {
+  #roundFor(transaction: AcksInTransaction | undefined): Round {
     const last = this.#rounds.at(-1)
     const isSame =
       last?.transaction?.producer === transaction?.producer &&
-      last?.transaction?.transaction === transaction?.transaction
+      last?.transaction?.transaction === transaction?.transaction &&
+      last?.transaction?.isCumulative === transaction?.isCumulative
     if (last !== undefined && isSame && !last.isFull && (this.#rounds.length > 1 || !this.#isSending)) return last
     const round = new Round(transaction)
     if (this.#rounds.push(round) === 1) queueMicrotask(() => void this.#sendAll())

@@ -68,6 +68,22 @@ export class Sharing {
     return 'refusal' in answer ? refuse(answer.refusal) : answer
   }
 
+  /**
+   * Creates the durable groups of a log's first partition in its partitions from `from` on. A consumer that finds an
+   * added partition later would otherwise start at its end, and miss records.
+   */
+  async extend(topics: readonly TopicName[], from: number): Promise<void> {
+    const [first] = topics
+    if (first === undefined || from >= topics.length) return
+    for (const group of (await this.ask(first, calls.listCall, {})).groups) {
+      const described = await this.#logs.calls.ask(first, calls.describeCall, { group }, limits.coordinatorCallMs)
+      if ('refusal' in described || described.isTemporary) continue
+      await Promise.all(
+        topics.slice(from).map((topic) => this.ask(topic, calls.createCall, { group, start: 'earliest' })),
+      )
+    }
+  }
+
   onLeader(topic: TopicName): void {
     if (this.#logs.partition(topic)?.isLeading) this.#unvisited.add(topic)
     else this.#end(topic)

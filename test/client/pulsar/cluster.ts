@@ -47,3 +47,12 @@ export async function createDeduplicating({ adminUrls }: Pick<Cluster, 'adminUrl
     await until(isKnown, 30_000, `${url} knows the policy`)
   }
 }
+
+/** Makes a topic refuse every value that is not a number in JSON. */
+export async function requireNumbers({ peers }: Pick<Cluster, 'peers'>, topic: string): Promise<void> {
+  const schemas = (peers[0] as PeerProcess).client.schemas()
+  await schemas.register(`${topic}-value`, { format: 'json', schema: { type: 'number' } })
+  await schemas.setRequired(topic, true)
+  const isRequired = async ({ client }: PeerProcess) => (await client.schemas().list()).some((each) => each.isRequired)
+  for (const peer of peers) await until(() => isRequired(peer), 30_000, `${peer.name} knows the schema`)
+}

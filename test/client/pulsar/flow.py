@@ -3,6 +3,7 @@ import logging
 import sys
 import time
 from datetime import timedelta
+from queue import Queue
 from urllib.request import Request, urlopen
 
 import pulsar
@@ -98,6 +99,13 @@ class Other(Record):
 consumer = b.subscribe("orders", "s", schema=JsonSchema(Order))
 a.create_producer("orders", schema=JsonSchema(Order)).send(Order(item="tea"))
 show("schema", [take(consumer, 1)[0].item, refusal(lambda: c.create_producer("orders", schema=JsonSchema(Other)))])
+
+consumer = b.subscribe("checked", "s")
+producer = a.create_producer("checked")
+results = Queue()
+for value in [b"1", b"not a number", b"2"]:
+    producer.send_async(value, lambda result, _: results.put(result.name))
+show("required schema", [*(results.get(timeout=60) for _ in range(3)), *take(consumer, 2)])
 
 for client in clients:
     client.close()

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert'
 import { suite } from '../../helper/suite.ts'
 import { testWithJava } from '../kafka/java.ts'
 import { run, works } from '../kafka/program.ts'
-import { clusterOf, createDeduplicating } from './cluster.ts'
+import { clusterOf, createDeduplicating, requireNumbers } from './cluster.ts'
 
 const test = suite('client')
 const place = (file: string) => join(import.meta.dirname, file)
@@ -15,6 +15,7 @@ testWithJava(
   async (tools, java) => {
     const cluster = await clusterOf(tools)
     await createDeduplicating(cluster)
+    await requireNumbers(cluster, 'checked')
     assert.equal(await run(tools, java(place('java/Flow.java'), ...cluster.urls)), [
       'access-modes: [ProducerFencedException, ProducerBusyException, ProducerFencedException, waited fenced]',
       'batch-indexes: 1 3 5',
@@ -24,6 +25,7 @@ testWithJava(
       'failover: [1 2, ConsumerBusyException]',
       'patterns: [early, late]',
       'readers: [2 3 4 5, 3 4 5, 5, 4 5, , 5, 0 1 2 3 4 5]',
+      'refused-batch: [NotAllowedException, NotAllowedException, accepted]',
       'retries: [poison, 3]',
       'schemas: [tea, [1, 2], IncompatibleSchemaException]',
       'seeks: [4 5, 0 1 2 3 4 5, 0 1 2 3 4 5]',
@@ -45,7 +47,9 @@ else
   test(
     story,
     async (tools) => {
-      assert.equal(await run(tools, ['go', 'run', '-C', place('go'), '.', ...(await clusterOf(tools)).urls]), [
+      const cluster = await clusterOf(tools)
+      await requireNumbers(cluster, 'checked')
+      assert.equal(await run(tools, ['go', 'run', '-C', place('go'), '.', ...cluster.urls]), [
         'exclusive: 20 in order',
         'shared: 20 in order',
         'failover: 20 in order',
@@ -56,6 +60,7 @@ else
         'read: 0 1 2 3 4',
         'read: 3 4',
         'after transactions: committed',
+        'required schema: true 1',
       ])
     },
     { deadlineMs: 400_000 },

@@ -7,7 +7,7 @@ import { certificates } from '../../gateway/certificates.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
 import { createUser, overTls } from '../kafka/cluster.ts'
 import { type Command, run, start, works } from '../kafka/program.ts'
-import { clusterOf, createDeduplicating } from './cluster.ts'
+import { clusterOf, createDeduplicating, requireNumbers } from './cluster.ts'
 
 const test = suite('client')
 const isHere = await works(['python3', '-c', 'import pulsar'])
@@ -29,6 +29,7 @@ function tokenOf(sub: string, key: Buffer): string {
 testWithPython("Pulsar's Python client uses each subscription type, and survives a killed peer", async (tools) => {
   const cluster = await clusterOf(tools)
   const { peers, urls, adminUrls } = cluster
+  await requireNumbers(cluster, 'checked')
   assert.equal(await run(tools, python('flow.py', adminUrls[0], ...urls)), [
     'Exclusive: True ConsumerBusy next',
     'Shared: True accepted next',
@@ -41,6 +42,7 @@ testWithPython("Pulsar's Python client uses each subscription type, and survives
     'reader: b2 a3 False',
     'compacted: b2 a3',
     'schema: tea IncompatibleSchema',
+    'required schema: Ok ChecksumError Ok 1 2',
   ])
 
   await createDeduplicating(cluster)

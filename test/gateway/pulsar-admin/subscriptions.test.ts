@@ -1,5 +1,6 @@
 /** The routes for subscriptions and stats, and the policies as Pulsar's clients see them, through three peers. */
 import * as assert from 'uvu/assert'
+import { encodeEntry, messagesOf } from '../../../node/wire/pulsar-entry.ts'
 import { codeOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -122,6 +123,63 @@ test(
     assert.is(await codeOf(clients[2].producer('t')), 'TopicTerminatedError')
     await consumer.ack(messages)
     await until(() => clients[1].notices.some(({ name }) => name === 'reachedEnd'), 20_000, 'the end of the topic')
+  },
+  slow,
+)
+
+test(
+  'messages are found by id, by time and by their place in the topic',
+  async ({ use }) => {
+    const { admins, clients, admin } = await worldOf(use)
+    const get = (path) => fetch(`${admins[1]}/admin/v2/${path}`)
+    const textOf = async (path) => get(path).then((response) => (response.ok ? response.text() : response.status))
+    assert.is(await admin(`PUT ${t}/subscription/s`), 204)
+    assert.is(await textOf(`${t}/examinemessage`), 412)
+    const producer = await clients[0].producer('t')
+    const batch = [{ value: 'a', key: 'k', properties: [{ key: 'p', value: 'v' }] }, 'b']
+    const { ledgerId } = await producer.send(batchOf(batch, { publishTime: 1_000 }))
+    await producer.send({ value: 'c', publishTime: 2_000 })
+
+    const response = await get(`${t}/ledger/${ledgerId}/entry/0`)
+    const metadata = { producerName: '', sequenceId: 0, publishTime: 0 }
+    const count = Number(response.headers.get('X-Pulsar-num-batch-message'))
+    const found = messagesOf(encodeEntry({ ...metadata, count }, await response.bytes()))
+    const shown = found.map(({ value, key, properties }) => [`${value}`, key, properties?.[0].value])
+    assert.equal(shown.flat(), ['a', 'k', 'v', 'b', undefined, undefined])
+    const byId = [`${ledgerId}/entry/2`, `${ledgerId}/entry/1`, `${ledgerId}/entry/3`, `${ledgerId + 1}/entry/2`]
+    assert.equal(await Promise.all(byId.map((id) => textOf(`${t}/ledger/${id}`))), ['c', 404, 404, 404])
+    const examine = (query) => textOf(`${t}/examinemessage?initialPosition=${query}`)
+    const places = ['latest', 'latest&messagePosition=2', 'earliest', 'earliest&messagePosition=2', 'other']
+    assert.equal(await Promise.all(places.map(examine)), ['c', 'b', 'a', 'b', 412])
+    const entryAt = async (time) => (await admin(`GET ${t}/messageid/${time}`)).entryId
+    assert.equal(await Promise.all([0, 1_001, 3_000].map(entryAt)), [0, 2, 3])
+    const { lastConfirmedEntry, cursors } = await admin(`GET ${t}/internalStats`)
+    assert.equal([lastConfirmedEntry, cursors.s.markDeletePosition], [`${ledgerId}:2`, `${ledgerId}:-1`])
+    assert.equal([await textOf('brokers/health'), await textOf('brokers/ready')], ['ok', 'ok'])
+  },
+  slow,
+)
+
+test(
+  "a namespace's compaction threshold keeps the newest message of each key when acknowledged messages are removed",
+  async ({ use }) => {
+    const { peers, admins, brokers } = await clusterOf(use)
+    const [admin, client] = [adminOf(admins[0]), await PulsarClient.open(use, brokers[0])]
+    const namespace = 'namespaces/public/default'
+    assert.is(await admin(`PUT ${namespace}/compactionThreshold`, 1_000), 204)
+    assert.is(await admin(`GET ${namespace}/compactionThreshold`), 1_000)
+    await admin(`POST ${namespace}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 })
+    const producer = await client.producer('t')
+    await producer.send({ value: 'kept', key: 'old' })
+    for (let sent = 0; sent < 40; sent++) await producer.send({ value: Buffer.alloc(200_000), key: 'new' })
+    const log = peers[1].log('t', { codec: 'bytes' })
+    const firstTwo = async () => {
+      const found = []
+      for await (const { key, offset } of log.read({ from: 'earliest' })) if (found.push([key, offset]) === 2) break
+      return found
+    }
+    await until(async () => (await firstTwo())[1][1] > 1, 40_000, 'the compaction')
+    assert.equal((await firstTwo())[0], ['old', 0])
   },
   slow,
 )

@@ -156,7 +156,7 @@ export class PulsarClient {
     if (!waiter) return this.notices.push({ name, ...command })
     if (!isReceipt) this.#requests.delete(requestId)
     if (command.error === undefined) waiter.resolve(command)
-    else waiter.reject(Object.assign(new Error(command.message), { code: errorCodes[command.error] }))
+    else waiter.reject(Object.assign(new Error(command.message), { ...command, code: errorCodes[command.error] }))
   }
 
   #onMessage({ consumerId, id, ackSet, redeliveries = 0 }, entry) {

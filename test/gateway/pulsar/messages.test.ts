@@ -158,4 +158,61 @@ test(
   patient,
 )
 
+test(
+  'a value that breaks the schema gets the refusal that each client library understands',
+  async ({ use }) => {
+    const { peers, servers, clients } = await pulsarMesh(use, 1)
+    const consumer = await clients[0].consumer('checked', 's')
+    await peers[0].schemas().register('checked-value', { format: 'json', schema: { type: 'number' } })
+    await peers[0].schemas().setRequired('checked', true)
+    const cases = [
+      ['Pulsar-Java-v4', ['NotAllowedError', 5], ['1', '2']],
+      ['Pulsar-CPP-v4', ['ChecksumError', 3], ['1', '2']],
+      ['Pulsar Go v0', ['closed', undefined], ['1']],
+    ]
+    for (const [clientVersion, refusal, stored] of cases) {
+      const producer = await (await PulsarClient.open(use, servers[0].address, { clientVersion })).producer('checked')
+      const bad = batchOf(['0', 'x', '0'], { sequenceId: 3 })
+      const sending = [producer.send('1'), producer.send(bad, { highestSequenceId: 5 }), producer.send('2')]
+      const [, { reason }] = await Promise.allSettled(sending)
+      assert.equal([reason.code, reason.sequenceId], refusal)
+      await (await clients[0].producer('checked')).send('9')
+      assert.equal(textsOf(await consumer.take(stored.length + 1)), [...stored, '9'])
+    }
+  },
+  patient,
+)
+
+test(
+  'a transaction cannot acknowledge a message that is already acknowledged',
+  async ({ use }) => {
+    const { clients } = await pulsarMesh(use)
+    const [producer, client] = [await clients[0].producer('in'), clients[1]]
+    const worker = await client.consumer('in', 's', { type: 'exclusive' })
+    for (const message of ['plain', 'committed', batchOf(['a', 'b']), 'c', 'd']) await producer.send(message)
+    const [plain, committed, a, , , d] = await worker.take(6)
+    const commit = async (command) => {
+      const { transaction } = await client.request('newTransaction', { timeoutMs: 60_000 })
+      await worker.ack([], { ...command, transaction })
+      await client.request('endTransaction', { transaction, isAborted: false })
+    }
+    const backlogIs = (count) =>
+      until(async () => (await client.request('consumerStats', worker)).backlog === count, 20_000)
+    const onlyA = { ids: [{ ...a.id, ackSet: [0b10] }] }
+    await worker.ack([plain])
+    await commit({ ids: [committed.id] })
+    await commit(onlyA)
+    await backlogIs(3)
+    // The next consumer receives the batch without `a`, but the application may still have the first copy of `a`.
+    await worker.close()
+    Object.assign(worker, await client.consumer('in', 's', { type: 'exclusive' }))
+    assert.equal(textsOf(await worker.take(3)), ['b', 'c', 'd'])
+    for (const again of [{ ids: [plain.id] }, { ids: [committed.id] }, onlyA, { type: 1, ids: [committed.id] }])
+      assert.is(await codeOf(commit(again)), 'TransactionConflict')
+    await commit({ type: 1, ids: [d.id] })
+    await backlogIs(0)
+  },
+  patient,
+)
+
 test.run()

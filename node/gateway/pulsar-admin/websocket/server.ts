@@ -5,11 +5,11 @@
  */
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { limits } from '../../../limits.ts'
 import type { Access } from '../../access.ts'
 import type { Broker } from '../../contract.ts'
 import { Listener } from '../../kit/listener.ts'
 import { SocketStream, type StreamEnds } from '../../kit/stream.ts'
+import { Departures } from '../../pulsar/departures.ts'
 import { Transactions } from '../../pulsar/transactions.ts'
 import type { Served } from '../../served.ts'
 import { WebSocketConversation } from './socket.ts'
@@ -18,15 +18,11 @@ export class WebSockets {
   readonly #broker: Broker
   readonly #listener: Listener
   readonly #requests = new WeakMap<StreamEnds, IncomingMessage>()
-  readonly #closing = new Set<Promise<void>>()
+  readonly #departures = new Departures()
 
   constructor({ broker, access, served }: { broker: Broker; access: Access; served: Served }) {
     const transactions = new Transactions(broker)
-    const onClosing = (work: Promise<void>) => {
-      this.#closing.add(work)
-      const forget = () => this.#closing.delete(work)
-      work.then(forget, forget)
-    }
+    const onClosing = this.#departures.add
     this.#broker = broker
     this.#listener = new Listener({
       ...{ protocol: 'pulsar-admin', broker, access, served },
@@ -49,10 +45,6 @@ export class WebSockets {
 
   async close(): Promise<void> {
     await this.#listener.close()
-    // Wait briefly for consumers to leave, so that they can reconnect elsewhere before their leases expire.
-    const { promise: late, resolve } = Promise.withResolvers<void>()
-    const timer = this.#broker.clock.after(limits.clientCloseMs, resolve)
-    await Promise.race([Promise.all(this.#closing), late])
-    timer.cancel()
+    await this.#departures.wait(this.#broker.clock)
   }
 }

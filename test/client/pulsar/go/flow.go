@@ -99,6 +99,14 @@ func transactions(writer, reader pulsar.Client) {
 	fmt.Println("after transactions:", string(must(consumer.Receive(ctx)).Payload()))
 }
 
+func refusals(writer, reader pulsar.Client) {
+	consumer := must(reader.Subscribe(pulsar.ConsumerOptions{Topic: "checked", SubscriptionName: "s"}))
+	producer := must(writer.CreateProducer(pulsar.ProducerOptions{Topic: "checked", SendTimeout: 5 * time.Second}))
+	_, err := producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("not a number")})
+	must(producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("1")}))
+	fmt.Println("required schema:", err != nil, string(must(consumer.Receive(ctx)).Payload()))
+}
+
 func main() {
 	var clients []pulsar.Client
 	for _, url := range os.Args[1:] {
@@ -108,4 +116,5 @@ func main() {
 	deadLetters(clients[1], clients[2])
 	readers(clients[2], clients[0])
 	transactions(clients[0], clients[2])
+	refusals(clients[0], clients[1])
 }

@@ -100,6 +100,13 @@ public class Flow {
     return take(consumer, 1);
   }
 
+  static Object refusedBatch(String unused) throws Exception {
+    var producer = a.newProducer().topic("checked").batchingMaxPublishDelay(1, HOURS).sendTimeout(0, SECONDS).create();
+    var sending = List.of(producer.sendAsync("1".getBytes()), producer.sendAsync("not a number".getBytes()));
+    producer.flushAsync();
+    return List.of(refusal(sending.get(0)::get), refusal(sending.get(1)::get), refusal(() -> producer.send("2".getBytes())));
+  }
+
   static Object transactionTimeout(String topic) throws Exception {
     var consumer = consumer(b, topic, Exclusive).subscribe();
     var producer = single(a, topic);
@@ -215,7 +222,7 @@ public class Flow {
     single(a, topic + "-1").send("early");
     var consumer = b.newConsumer(Schema.STRING).topicsPattern("persistent://public/default/" + topic + "-\\d")
         .subscriptionName("s").subscriptionInitialPosition(SubscriptionInitialPosition.Earliest)
-        .patternAutoDiscoveryPeriod(1, SECONDS).subscribe();
+        .patternAutoDiscoveryPeriod(3_600, SECONDS).subscribe();
     var early = take(consumer, 1);
     single(c, topic + "-x").send("other");
     single(c, topic + "-2").send("late");
@@ -294,7 +301,8 @@ public class Flow {
         "retries", Flow::retries, "dead-letters", Flow::deadLetters, "table-views", Flow::tableViews));
     cases.putAll(Map.of(
         "sticky-ranges", Flow::stickyRanges, "patterns", Flow::patterns, "readers", Flow::readers, "seeks", Flow::seeks,
-        "schemas", Flow::schemas, "failover", Flow::failover, "without-queue", Flow::withoutQueue));
+        "schemas", Flow::schemas, "failover", Flow::failover, "without-queue", Flow::withoutQueue,
+        "refused-batch", Flow::refusedBatch));
     var threads = Executors.newCachedThreadPool();
     var run = Long.toString(System.currentTimeMillis(), 36);
     var results = new TreeMap<String, Future<Object>>();

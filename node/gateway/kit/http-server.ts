@@ -1,0 +1,67 @@
+/** Runs an HTTP API on a port of its own, over TLS if there is a certificate. */
+import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerOptions } from 'node:http'
+import { createServer as createSecureServer } from 'node:https'
+import type { Access } from '../access.ts'
+import type { Broker } from '../contract.ts'
+import type { Served } from '../served.ts'
+import { httpTimeouts } from './http-timeouts.ts'
+import { trackSockets } from './listener.ts'
+
+export interface HttpApi {
+  readonly broker: Broker
+  readonly access: Access
+  readonly served: Served
+  readonly connectionsMax: number
+  readonly options?: ServerOptions
+  readonly onRequest: RequestListener
+  /** Called before the server listens. */
+  prepare?(server: Server): void
+  /** Must close `served` and `access`. Called before the open sockets are destroyed. */
+  close(): Promise<void> | void
+}
+
+export interface HttpServer extends AsyncDisposable {
+  readonly address: string
+  readonly endpoint: string
+  close(): Promise<void>
+}
+
+/** Rejects with `ListenFailed`. */
+export async function serveHttpApi(api: HttpApi): Promise<HttpServer> {
+  const { broker, access, served, onRequest } = api
+  const { certificate } = access
+  const options = { ...httpTimeouts, ...api.options }
+  const server =
+    certificate === undefined
+      ? createServer(options, onRequest)
+      : createSecureServer({ ...options, ...certificate }, onRequest)
+  server.maxConnections = api.connectionsMax
+  const destroySockets = trackSockets(server)
+  api.prepare?.(server)
+  const close = async () => {
+    const closed = new Promise((resolve) => server.close(resolve))
+    await api.close()
+    destroySockets()
+    await closed
+  }
+  const address = await access.listen(server).catch(async (error) => {
+    await close()
+    throw error
+  })
+  access.watch(server, broker)
+  const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
+  served.open(endpoint)
+  return { address, endpoint, close, [Symbol.asyncDispose]: close }
+}
+
+/** Returns undefined as soon as the body exceeds `bytesMax`. */
+export async function readBody(request: IncomingMessage, bytesMax: number): Promise<string | undefined> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+    bytes += chunk.length
+    if (bytes > bytesMax) return undefined
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks).toString()
+}

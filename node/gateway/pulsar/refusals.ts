@@ -1,0 +1,30 @@
+/** How a producer's client learns that an entry is refused. Pulsar's clients handle the same error differently. */
+import { BlockRefused } from '../../broker/logs.ts'
+import { isError } from '../../errors.ts'
+import { PulsarError, pulsarErrorOf } from './errors.ts'
+
+export type Library = 'java' | 'cpp' | 'go' | 'other'
+
+/** The Python and Node.js clients are built on the C++ client. */
+export function libraryOf(software = ''): Library {
+  if (software.startsWith('Pulsar-Java')) return 'java'
+  if (software.startsWith('Pulsar-CPP')) return 'cpp'
+  return /^Pulsar[ -]Go/.test(software) ? 'go' : 'other'
+}
+
+/**
+ * Returns the error after which the client fails only this entry. Returns undefined if the client must send the entry
+ * again, together with all later entries.
+ */
+export function refusalOf(error: unknown, library: Library, isInTransaction: boolean): PulsarError | undefined {
+  if (isError(error, 'LogTerminated')) return pulsarErrorOf(error)
+  const { code, message } = pulsarErrorOf(error)
+  if (code === 'ChecksumError') return new PulsarError(code, message)
+  const hasEnded =
+    isInTransaction && (error instanceof BlockRefused || code === 'InvalidTxnStatus' || code === 'TransactionNotFound')
+  const isInvalid = error instanceof PulsarError && (code === 'NotAllowedError' || code === 'IncompatibleSchema')
+  // The Go client cannot fail one entry: after an error, it ignores all receipts. Its send timeout ends the retries.
+  if ((!hasEnded && !isInvalid) || library === 'go') return undefined
+  // After any other error, the C++ client closes its connection and sends the entry again, for ever.
+  return new PulsarError(library === 'cpp' ? 'ChecksumError' : 'NotAllowedError', message)
+}
