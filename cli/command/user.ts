@@ -4,7 +4,7 @@ import { clearPermissions, create, remove, set, setPassword, setPermissions } fr
 import { list, show } from '../user/show.ts'
 
 const sqs = 'store the password unhashed on all peers, so that it also works as an SQS secret key'
-const administrator = 'let the user access the RabbitMQ management API, which manages all namespaces'
+const administrator = "let the user manage all namespaces through RabbitMQ's management API and Pulsar's admin API"
 
 /** `jsonKey` is the key under which `--json` prints the name. The old spelling has another key. */
 export function deleteUser(jsonKey: 'deleted' | 'removed'): Verb {
@@ -44,7 +44,7 @@ export const user: Noun = {
         command
           .argument('<user>')
           .option('--administrator', administrator)
-          .option('--no-administrator', 'revoke access to the RabbitMQ management API')
+          .option('--no-administrator', 'revoke the access to both APIs')
           .action(set),
     },
     delete: deleteUser('deleted'),

@@ -25,12 +25,13 @@ import type { PeerEvent, Schemas, ServedProtocol, TopicName } from '../types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../wire/namespace.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoints } from './endpoints.ts'
+import { BrokerError } from './errors.ts'
 import { LocalSubjects } from './local-subjects.ts'
 import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
 import { Scope } from './scope.ts'
-import type { Tenancy } from './tenancy.ts'
+import { type Tenancy, tenantOf } from './tenancy.ts'
 import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
@@ -95,6 +96,19 @@ export class Broker {
   /** Whether the namespace was created, or has contents, a quota or a user with permissions. */
   hasNamespace(name: string): Promise<boolean> {
     return this.#parts.hasNamespace(name)
+  }
+
+  /**
+   * Returns the user's namespace in protocols that cannot name a namespace. Throws `BrokerError` if the user belongs to
+   * several tenants, because one tenant's administrator could otherwise attract the other tenant's messages by a grant.
+   */
+  namespaceFor(user: User): string {
+    const [first] = user.namespaces
+    if (first === undefined || user.mayEnter(defaultNamespace)) return defaultNamespace
+    const tenants = new Set([...user.namespaces.map(tenantOf), ...this.tenancy.administeredBy(user.name)])
+    if (tenants.size === 1) return first
+    const sentence = `user ${user.name} belongs to several tenants, and this protocol cannot choose between them: use one user for each tenant`
+    throw new BrokerError('forbidden', { kind: 'namespace', namespace: first, name: first }, sentence)
   }
 
   /** Opens a scope for the user. Throws `BrokerError` if the user has no permissions in the namespace. */

@@ -26,14 +26,15 @@ export class BrokerError extends Error {
   readonly refusal: Refusal
   readonly subject: Subject
 
-  constructor(refusal: Refusal, subject: Subject) {
-    const { kind, name, namespace } = subject
-    super(
-      kind === 'storage'
-        ? `the storage quota of ${name} is reached: consume or delete messages, or raise the quota`
-        : `${kind} ${JSON.stringify(name)} in namespace ${namespace}: ${refusal}`,
-    )
+  constructor(refusal: Refusal, subject: Subject, message: string = messageOf(refusal, subject)) {
+    super(message)
     this.refusal = refusal
     this.subject = subject
   }
+}
+
+function messageOf(refusal: Refusal, { kind, name, namespace }: Subject): string {
+  if (kind === 'storage')
+    return `the storage quota of ${name} is reached: consume or delete messages, or raise the quota`
+  return `${kind} ${JSON.stringify(name)}${kind === 'namespace' ? '' : ` in namespace ${namespace}`}: ${refusal}`
 }

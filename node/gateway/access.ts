@@ -86,7 +86,7 @@ export class Access {
     const access = await Access.open(protocol, options, broker)
     if (access.certificate !== undefined || isLoopback(access.where.host)) return access
     access.close()
-    const sentence = `${protocol} cannot listen on ${options.listen} without a certificate, because clients would send their passwords and tokens unencrypted: set --tls-cert and --tls-key`
+    const sentence = `${protocol} cannot listen on ${options.listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
     throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
   }
 

@@ -108,6 +108,8 @@ test(
       assert.equal(await Promise.all(requests.map(codeOf)), Array(6).fill('AuthorizationError'), name)
     }
     assert.is(await codeOf(bob.request('topics', { namespace: 'acme/shop' })), 'AuthorizationError')
+    const watching = bob.request('watch', { watcherId: 1, namespace: 'acme/shop', pattern: '.*' })
+    assert.is(await codeOf(watching), 'AuthorizationError')
     assert.is((await bob.request('topics', { namespace: 'zeta/shop' })).topics, undefined)
 
     const path = 'persistent/acme/shop/orders'
@@ -118,6 +120,10 @@ test(
       'lastMessageId',
       'subscription/s/position/1',
       'retention',
+      'internalStats',
+      'examinemessage',
+      'messageid/0',
+      'ledger/0/entry/0',
     ]
     const lines = [
       ...reads.map((end) => `GET ${path}/${end}`),
@@ -311,6 +317,33 @@ test(
     await peers[0].tenants.configure('acme', { maxStorageBytes: 1e9 })
     await until(async () => (await send()) === 'accepted', 20_000, 'a message')
     await (await client.producer('persistent://acme/shop/t')).send('accepted')
+  },
+  slow,
+)
+
+test(
+  "a tenant's administrator cannot attract the messages of another tenant's Kafka clients by a grant",
+  async ({ use }) => {
+    const { peers, admins, serve } = await worldOf(use)
+    const { users } = peers[0]
+    const grant = (user) =>
+      adminOf(admins[0], `alice:${password}`)(`POST namespaces/acme/shop/permissions/${user}`, ['produce'])
+    await users.clearRights('bob', 'zeta/shop')
+    assert.is(await grant('bob'), 401)
+    await users.add('carol', { password })
+    assert.is(await grant('carol'), 204)
+    await users.setRights('carol', 'zeta/shop', all)
+
+    const [kafka, registry] = [await serve(serveKafka), await serve(serveSchemaRegistry)]
+    const sasl = { mechanism: 'plain', username: 'carol', password }
+    const options = { brokers: [kafka.address], sasl, logLevel: logLevel.NOTHING, retry: { retries: 0 } }
+    const producer = new Kafka(options).producer()
+    use(() => producer.disconnect())
+    assert.match(await failureOf(producer.connect()), 'Authentication')
+    const headers = { authorization: `Basic ${btoa(`carol:${password}`)}` }
+    assert.match(await (await fetch(`${registry.endpoint}/subjects`, { headers })).text(), 'several tenants')
+    await users.clearRights('carol', 'acme/shop')
+    assert.is(await failureOf(producer.connect()), 'accepted')
   },
   slow,
 )

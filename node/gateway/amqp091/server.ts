@@ -1,16 +1,6 @@
-/**
- * A RabbitMQ-compatible AMQP 0-9-1 server, which lets applications written for RabbitMQ use the queues and exchanges of
- * a peer.
- *
- * `connection.ts` performs the handshake and owns the channels, and `channel.ts` executes their commands. `frames.ts`
- * and `codec.ts` turn bytes into frames and methods. `either-version.ts` hands AMQP 1.0 clients to `../amqp10`. See
- * docs/amqp.md.
- */
-import { GrapevineError } from '../../errors.ts'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback } from '../http/guard.ts'
 import { Listener } from '../kit/listener.ts'
 import { EitherVersion } from './either-version.ts'
 import { adoptQueues } from './queues.ts'
@@ -47,12 +37,7 @@ export async function serveAmqp(options: AmqpOptions): Promise<AmqpServer> {
 export async function openAmqp(options: AmqpOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:5672', users, tls } = options
   const broker = brokerOf(peer, 'amqp')
-  const access = await Access.open('AMQP', { listen, users, tls }, broker)
-  if (access.certificate === undefined && !isLoopback(access.where.host)) {
-    const sentence = `AMQP cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
-    access.close()
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
+  const access = await Access.openWithTls('AMQP', { listen, users, tls }, broker)
   adoptQueues(broker)
   const listener = new Listener({
     protocol: 'amqp',

@@ -80,13 +80,12 @@ export class Gate {
     return { errorMessage: null, authBytes: step.reply }
   }
 
-  /** A user works in the default namespace if it has permissions there, and otherwise in its first namespace. */
   async #enter(login: Login | undefined): Promise<void> {
     if (login === undefined) return
     const { broker, client, logins } = this.#parts
     const { user } = login
-    this.namespace = user.mayEnter(defaultNamespace) ? defaultNamespace : (user.namespaces[0] ?? defaultNamespace)
     try {
+      this.namespace = broker.namespaceFor(user)
       const scope = broker.enter(user, this.namespace)
       client.open(login)
       await broker.checkConnectionQuota(this.namespace)

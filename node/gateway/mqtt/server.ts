@@ -5,13 +5,11 @@
  * from a client, and `deliveries.ts` the messages to it. See docs/mqtt.md.
  */
 import { anybody } from '../../broker/permissions.ts'
-import { GrapevineError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
 import { defaultNamespace } from '../../wire/namespace.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback } from '../http/guard.ts'
 import { atMost } from '../kit/at-most.ts'
 import { Listener } from '../kit/listener.ts'
 import { OptionalWebSocket } from '../kit/websocket.ts'
@@ -49,12 +47,7 @@ export async function serveMqtt(options: MqttOptions): Promise<MqttServer> {
 export async function openMqtt(options: MqttOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:1883', users, tls } = options
   const broker = brokerOf(peer, 'mqtt')
-  const access = await Access.open('MQTT', { listen, users, tls }, broker)
-  if (access.certificate === undefined && !isLoopback(access.where.host)) {
-    const sentence = `MQTT cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
-    access.close()
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
+  const access = await Access.openWithTls('MQTT', { listen, users, tls }, broker)
   broker.enter(anybody, defaultNamespace).subjects.prepare()
   const parts = { broker, logins: access.logins, releasing: new Set<Promise<void>>() }
   const subprotocols = ['mqtt', 'mqttv3.1']

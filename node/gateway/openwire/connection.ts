@@ -167,13 +167,12 @@ export class Connection implements Conversation {
     const credentials = isCertified ? { name: certifiedName, password: undefined } : { name: userName ?? '', password }
     const login = await logins.logIn(credentials, remoteHost)
     if (login === undefined) throw new JmsError('forbidden', `User name [${userName}] or password is invalid.`)
-    const { user } = login
-    const namespace = user.mayEnter(defaultNamespace) ? defaultNamespace : (user.namespaces[0] ?? defaultNamespace)
+    const namespace = broker.namespaceFor(login.user)
     const client = openJmsClient({ broker, connection, login, namespace })
     this.#session = { client, requests: new Requests(this.#wireOf(client), info) }
     this.#namespace = namespace
     this.#clientId = clientId?.slice(0, limits.servedNameCharsMax)
-    connection.served.identify(this.#agreement?.agent ?? '', logins.isOpen ? undefined : user.name)
+    connection.served.identify(this.#agreement?.agent ?? '', logins.isOpen ? undefined : login.user.name)
     this.#open(login)
     await broker.checkConnectionQuota(namespace)
     if (clientId) await client.claim(clientId)

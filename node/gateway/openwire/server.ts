@@ -1,14 +1,6 @@
-/**
- * An OpenWire server, which lets applications that use ActiveMQ's own JMS client connect to a peer.
- *
- * `connection.ts` greets the client and orders its commands, and `requests.ts` passes them to `../jms`, which has
- * ActiveMQ's behaviour. `frames.ts`, `codec.ts` and `structures.ts` turn bytes into commands. See docs/activemq.md.
- */
-import { GrapevineError } from '../../errors.ts'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback } from '../http/guard.ts'
 import { Listener } from '../kit/listener.ts'
 import { Connection } from './connection.ts'
 
@@ -44,12 +36,7 @@ export async function serveOpenWire(options: OpenWireOptions): Promise<OpenWireS
 export async function openOpenWire(options: OpenWireOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:61616', users, tls } = options
   const broker = brokerOf(peer, 'openwire')
-  const access = await Access.open('OpenWire', { listen, users, tls }, broker)
-  if (access.certificate === undefined && !isLoopback(access.where.host)) {
-    const sentence = `OpenWire cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
-    access.close()
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
+  const access = await Access.openWithTls('OpenWire', { listen, users, tls }, broker)
   const listener = new Listener({
     protocol: 'openwire',
     scheme: access.certificate === undefined ? 'tcp' : 'ssl',

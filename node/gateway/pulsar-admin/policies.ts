@@ -4,6 +4,7 @@ import type { LogStoredSettings as Settings } from '../../broker/logs.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
 import { administeredNamespace, type Call, type Routes, refuse } from './call.ts'
+import { cluster } from './cluster.ts'
 import { logIn } from './topics.ts'
 
 /** 0 stands for a namespace, and 1 for a topic. */
@@ -163,7 +164,25 @@ function routesOf(prefix: string, level: Level, target: Target): Routes {
   }
 }
 
+/** The fields of a namespace's policies as a whole, and the paths of the single policies. */
+const namespaceFields = {
+  deduplicationEnabled: 'deduplication',
+  max_unacked_messages_per_consumer: 'maxUnackedMessagesPerConsumer',
+  max_consumers_per_topic: 'maxConsumersPerTopic',
+  max_producers_per_topic: 'maxProducersPerTopic',
+  retention_policies: 'retention',
+  message_ttl_in_seconds: 'messageTTL',
+  compaction_threshold: 'compactionThreshold',
+  autoTopicCreationOverride: 'autoTopicCreation',
+}
+
 export const policyRoutes: Routes = {
+  'GET namespaces/*/*': async (call) => {
+    const { defaults } = call.broker.enter(anybody, await administeredNamespace(call)).logs
+    const valueAt = (path: string) => policies.find(({ paths }) => paths[0] === path)?.get(defaults)
+    const fields = Object.entries(namespaceFields).map(([field, path]) => [field, valueAt(path)])
+    return { ...Object.fromEntries(fields), backlog_quota_map: quotasOf(defaults), replication_clusters: [cluster] }
+  },
   ...routesOf('namespaces/*/*', 0, async (call) => {
     const { logs } = call.broker.enter(anybody, await administeredNamespace(call))
     return { settings: logs.defaults, store: (settings) => logs.setDefaults(settings) }

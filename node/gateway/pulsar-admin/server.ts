@@ -64,7 +64,9 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
     const words = [request.method, ...(api === 'lookup' ? [api] : []), ...path.split('/')]
     const fits = (pattern: string[]) =>
       pattern.length === words.length && pattern.every((word, at) => word === '*' || word === words[at])
-    const route = routes.find(({ pattern }) => fits(pattern)) ?? refuse(501, 'Grapevine does not support this request')
+    const route =
+      routes.find(({ pattern }) => fits(pattern)) ??
+      refuse(501, `Grapevine does not support ${request.method} ${url.pathname.slice(0, 300)}`)
     served.connectionOf(request, access.isOpen ? undefined : login.user.name).did(route.key)
     const names = words
       .filter((_, at) => route.pattern[at] === '*')

@@ -73,8 +73,10 @@ export const tenantRoutes: Routes = {
     if (call.isOpen) refuse(501, 'Authorization is not enabled')
     const account =
       call.broker.users.accounts.find(role) ?? refuse(404, 'Create the user first: `grapevine user create`')
-    // A Kafka or JMS client works in its user's first namespace, so a grant could divert another tenant's messages.
-    if (account.namespaces.some((each) => tenantOf(each) !== tenantOf(namespace))) requireAdministrator(call)
+    // A user of several tenants cannot use Kafka or OpenWire, so a grant could lock out another tenant's clients.
+    const tenants = [...account.namespaces.map(tenantOf), ...call.broker.tenancy.administeredBy(role)]
+    if (!call.login.isAdministrator && tenants.some((each) => each !== tenantOf(namespace)))
+      refuse(401, 'The user belongs to another tenant, so only an administrator of the cluster can grant this')
     const granted = actions.parse(call.body)
     const patternFor = (action: 'produce' | 'consume') => (granted.includes(action) ? '.*' : '')
     await call.peer.users.setRights(role, namespace, { write: patternFor('produce'), read: patternFor('consume') })

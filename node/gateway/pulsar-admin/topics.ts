@@ -26,6 +26,9 @@ export function topicRoutes(domain: string): Routes {
     if (!(await new Topics(call.broker, anybody).create(name, partitions))) refuse(409, 'This topic already exists')
   }
   const remove = async (call: Call, hasPartitions: boolean) => {
+    await administeredNamespace(call)
+    if (splitPartition(nameIn(call, domain).log) !== undefined && (await singleIn(call, domain, 'see')).index >= 0)
+      refuse(405, 'A single partition cannot be deleted: delete the partitioned topic')
     const { scope, log } = await logIn(call, domain)
     if (isPartitioned(log) !== hasPartitions) refuse(409, `The topic is ${hasPartitions ? 'not ' : ''}partitioned`)
     if (call.query.get('force') !== 'true') await Promise.all(topicsIn(scope, log).map(requireUnused))
@@ -120,7 +123,7 @@ export async function partitionsIn(call: Call, domain: string, right: Right | 's
 }
 
 /** Like `partitionsIn`, but refuses a partitioned topic with `status`. */
-export async function singleIn(call: Call, domain: string, right: Right, status = 405): Promise<Topic> {
+export async function singleIn(call: Call, domain: string, right: Right | 'see', status = 405): Promise<Topic> {
   const { full } = nameIn(call, domain)
   const topic = await topicsFor(call).openAny(full, right)
   return topic.name.full === full ? topic : refuse(status, `Topic ${full} is partitioned: use one of its partitions`)

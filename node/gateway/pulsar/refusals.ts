@@ -25,6 +25,7 @@ export function refusalOf(error: unknown, library: Library, isInTransaction: boo
   const isInvalid = error instanceof PulsarError && (code === 'NotAllowedError' || code === 'IncompatibleSchema')
   // The Go client cannot fail one entry: after an error, it ignores all receipts. Its send timeout ends the retries.
   if ((!hasEnded && !isInvalid) || library === 'go') return undefined
+  if (hasEnded) return new PulsarError('NotAllowedError', 'the transaction has ended or timed out')
   // After any other error, the C++ client closes its connection and sends the entry again, for ever.
   return new PulsarError(library === 'cpp' ? 'ChecksumError' : 'NotAllowedError', message)
 }

@@ -18,7 +18,7 @@ import { loginRefusal } from '../amqp091/login.ts'
 import { adoptQueues } from '../amqp091/queues.ts'
 import type { AmqpOptions, AmqpServer } from '../amqp091/server.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback, refusalOf } from '../http/guard.ts'
+import { refusalOf } from '../http/guard.ts'
 import { withoutSchemas } from '../http/route.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
@@ -41,13 +41,8 @@ declare module 'fastify' {
 export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer> {
   const { peer, listen = '127.0.0.1:15672', users, tls } = options
   const broker = brokerOf(peer, 'amqp')
-  const access = await Access.open('The management API', { listen, users, tls }, broker)
+  const access = await Access.openWithTls('The management API', { listen, users, tls }, broker)
   const { where, certificate } = access
-  if (certificate === undefined && !isLoopback(where.host)) {
-    const sentence = `the management API cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
-    access.close()
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
   adoptQueues(broker)
   const served = new Served(broker, 'rabbitmq-api')
   const app = fastify({

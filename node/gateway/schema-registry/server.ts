@@ -5,7 +5,6 @@ import { anybody, type User } from '../../broker/permissions.ts'
 import { isError } from '../../errors.ts'
 import { limits } from '../../limits.ts'
 import type { Peer } from '../../types.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { refusalOf } from '../http/guard.ts'
@@ -36,8 +35,7 @@ export async function serveSchemaRegistry({
     const { method = '', url = '' } = request
     const user = await userOf(access, request)
     served.connectionOf(request, access.isOpen ? undefined : user.name).did(method)
-    const namespace = user.mayEnter(defaultNamespace) ? defaultNamespace : (user.namespaces[0] ?? defaultNamespace)
-    const schemas = await broker.enter(user, namespace).schemas()
+    const schemas = await broker.enter(user, broker.namespaceFor(user)).schemas()
     const { pathname, searchParams: query } = new URL(`http://localhost${url}`)
     const path = pathname.split('/').filter(Boolean).map(decodeURIComponent)
     return answer(schemas, { method, path, query, body: await bodyOf(request) })

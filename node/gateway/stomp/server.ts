@@ -1,14 +1,6 @@
-/**
- * A server for STOMP 1.0 to 1.2 that behaves like ActiveMQ's, over TCP and WebSocket.
- *
- * `frames.ts` turns bytes into frames, `connection.ts` logs the client in, and `session.ts` executes its frames with a
- * `JmsClient`. See docs/stomp.md.
- */
-import { GrapevineError } from '../../errors.ts'
 import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback } from '../http/guard.ts'
 import { Listener } from '../kit/listener.ts'
 import { OptionalWebSocket } from '../kit/websocket.ts'
 import { Connection } from './connection.ts'
@@ -47,12 +39,7 @@ export async function serveStomp(options: StompOptions): Promise<StompServer> {
 export async function openStomp(options: StompOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:61613', users, tls } = options
   const broker = brokerOf(peer, 'stomp')
-  const access = await Access.open('STOMP', { listen, users, tls }, broker)
-  if (access.certificate === undefined && !isLoopback(access.where.host)) {
-    const sentence = `STOMP cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
-    access.close()
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
-  }
+  const access = await Access.openWithTls('STOMP', { listen, users, tls }, broker)
   const listener = new Listener({
     protocol: 'stomp',
     broker,

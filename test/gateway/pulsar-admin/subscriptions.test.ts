@@ -168,6 +168,7 @@ test(
     const namespace = 'namespaces/public/default'
     assert.is(await admin(`PUT ${namespace}/compactionThreshold`, 1_000), 204)
     assert.is(await admin(`GET ${namespace}/compactionThreshold`), 1_000)
+    assert.is((await admin(`GET ${namespace}`)).compaction_threshold, 1_000)
     await admin(`POST ${namespace}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 })
     const producer = await client.producer('t')
     await producer.send({ value: 'kept', key: 'old' })
