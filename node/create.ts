@@ -4,7 +4,6 @@
  */
 import { lookup } from 'node:dns/promises'
 import { hostname, totalmem } from 'node:os'
-import { pino } from 'pino'
 import { isLoopback } from './host/address.ts'
 import type { Discovery } from './host/discovery.ts'
 import { DnsDiscovery } from './host/dns-discovery.ts'
@@ -30,7 +29,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   const checked = { ...asked, data, name: asked.name ?? machineName() }
   const metrics = new Metrics(stopwatch)
   const tracing = checked.tracing ? await import('./tracing/tracing.ts') : undefined
-  const log = pino({ name: 'grapevine', level: checked.logLevel }, pino.destination(2))
+  const log = await logOf(checked.logLevel)
   const turn = turnBetweenWrites()
   const ports: Ports = {
     clock: systemClock,
@@ -79,6 +78,13 @@ async function openClaimed({ data, mesh, changeMesh }: CheckedOptions): Promise<
 /** Creates a peer that uses the given clock, disk and network, for the simulator. Automatic discovery is off. */
 export async function createPeerOn(ports: Ports, options: PeerOptions = {}): Promise<Peer> {
   return startPeer({ options: checkPeerOptions(options), ports, discovery: () => [] })
+}
+
+/** Loads pino only if the peer logs, which shortens the start. */
+async function logOf(level: CheckedOptions['logLevel']): Promise<Ports['log']> {
+  if (level === 'silent') return { info() {}, warn() {} }
+  const { pino } = await import('pino')
+  return pino<never>({ name: 'grapevine', level }, pino.destination(2))
 }
 
 function machineName(): string | undefined {

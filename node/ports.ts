@@ -141,7 +141,7 @@ export interface Ports {
    * and a handshake succeeds only if both sides use the same value.
    */
   network(prologue: Uint8Array): NetworkParts
-  log: Logger
+  log: Pick<Logger, 'info' | 'warn'>
   /** Whether the CPU has been busy recently, so that incoming messages may have been delayed. Default: always false. */
   isBusy?(): boolean
   meter?: Meter

@@ -1,14 +1,14 @@
 /**
  * Measures the startup of in-memory peers, each in a new process. Prints the resident memory and the time until
  * `createPeer` resolves, including module loading. On a busy machine, compare the CPU time instead.
- * Usage: `node sim/bench/start.ts [RUNS=10] [CHECKOUT]`.
+ * Usage: `node sim/bench/start.ts [RUNS=10] [CHECKOUT]`, after `npm run build` in the checkout.
  */
 import { execFileSync } from 'node:child_process'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 const [runs = '10', checkout = join(import.meta.dirname, '../..')] = process.argv.slice(2)
-const door = pathToFileURL(join(resolve(checkout), 'node/index.ts')).href
+const door = pathToFileURL(join(resolve(checkout), 'dist/node/index.js')).href
 
 const program = `
   const began = performance.now()
