@@ -58,6 +58,7 @@ const keyCostBytes = 16
 export class Contents {
   /** The maximum number of publishers to track. Above it, the publisher that appended least recently is dropped. */
   readonly #publishersMax: number
+  #latestPublisher = ''
   readonly #keys = new Map<string, number>()
   readonly #publishers = new Map<string, Map<number, number>>()
   #undo: Undo[] = []
@@ -259,7 +260,10 @@ export class Contents {
   }
 
   #numbersOf(publisher: string): Map<number, number> {
-    const numbers = this.#publishers.get(publisher) ?? new Map<number, number>()
+    const known = this.#publishers.get(publisher)
+    if (known !== undefined && publisher === this.#latestPublisher) return known
+    const numbers = known ?? new Map<number, number>()
+    this.#latestPublisher = publisher
     // Re-insert the publisher, so that the least recently active publisher is first in the map.
     this.#publishers.delete(publisher)
     this.#publishers.set(publisher, numbers)

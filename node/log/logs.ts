@@ -389,6 +389,7 @@ export class Logs {
   }
 
   hasOutdatedLeader(topic: TopicName): boolean {
+    if (this.#partitions.get(topic)?.isLeading) return false
     const leader = this.leaderOf(topic)
     return leader !== undefined && this.#remotes?.isOutdated(leader) === true
   }
