@@ -9,6 +9,7 @@ import rhea from 'rhea'
 import { decodeMap } from '../../node/gateway/jms/primitives.ts'
 import type { Peer } from '../../node/index.ts'
 import { serveMqtt } from '../../node/mqtt.ts'
+import { servePulsar } from '../../node/pulsar.ts'
 import { defaultNamespace, storedNameOf } from '../../node/wire/namespace.ts'
 import type { TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -17,6 +18,7 @@ import * as amqp from './amqp091/endpoint.ts'
 import { durable, TestClient } from './mqtt/client.ts'
 import { ackTypes, at, propertiesOf } from './openwire/client.ts'
 import * as openWire from './openwire/endpoint.ts'
+import { batchOf, PulsarClient } from './pulsar/client.ts'
 import * as sqs from './sqs/endpoint.ts'
 import { StompClient, serverOf } from './stomp/client.ts'
 
@@ -25,6 +27,8 @@ type Use = TestTools['use']
 export interface Taken {
   text: string
   amount: unknown
+  /** The key of the record, if the message comes from a log. */
+  key: unknown
   ack(): unknown
   /** Returns the message, so that the delivery counts as an attempt. */
   giveBack(): unknown
@@ -67,6 +71,8 @@ async function addRules(peer: Peer, queue: string, { deadLetter, expiresMs }: Ru
   return queue
 }
 
+const keyHeader = 'x-log-key'
+
 const soon = <T>(take: () => T) => until(take, 500).catch(() => undefined)
 
 async function apiRow(_: Use, peer: Peer): Promise<Row> {
@@ -80,7 +86,7 @@ async function apiRow(_: Use, peer: Peer): Promise<Row> {
         const [got] = await queueOf(queue).receive({ waitMs: 500, where })
         if (got === undefined) return undefined
         const settle = { ack: () => got.ack(), giveBack: () => got.nack(), reject: () => got.reject() }
-        return { text: got.value, amount: got.headers.amount, ...settle }
+        return { text: got.value, amount: got.headers.amount, key: got.headers[keyHeader], ...settle }
       },
     }),
   }
@@ -107,8 +113,8 @@ async function amqp091Row(
         const got = await channel.get(queue)
         if (!got) return undefined
         const [giveBack, reject] = [() => channel.nack(got), () => channel.reject(got, false)]
-        const { amount } = got.properties.headers
-        return { text: got.content.toString(), amount, ack: () => channel.ack(got), giveBack, reject }
+        const { amount, [keyHeader]: key } = got.properties.headers
+        return { text: got.content.toString(), amount, key, ack: () => channel.ack(got), giveBack, reject }
       },
     }),
   }
@@ -138,7 +144,8 @@ async function sqsRow(use: Use, peer: Peer) {
         const handle = { QueueUrl: stored(queue), ReceiptHandle: got.ReceiptHandle }
         const ack = () => client.send(new DeleteMessageCommand(handle))
         const giveBack = () => client.send(new ChangeMessageVisibilityCommand({ ...handle, VisibilityTimeout: 0 }))
-        return { text: got.Body, amount: got.MessageAttributes.amount.StringValue, ack, giveBack }
+        const { amount, [keyHeader]: key } = got.MessageAttributes
+        return { text: got.Body, amount: amount.StringValue, key: key?.StringValue, ack, giveBack }
       },
     }),
   }
@@ -157,10 +164,10 @@ async function stompRow(use: Use, peer: Peer): Promise<Row> {
       async poll() {
         const got = await soon(() => client.frames.find(({ headers }) => headers.subscription === id))
         if (got === undefined) return undefined
-        const { ack, amount } = got.headers
+        const { ack, amount, [keyHeader]: key } = got.headers
         const settle = (command: string) => () => client.ask(command, { id: ack })
         // STOMP returns a message by ending the subscription.
-        return { text: got.text, amount, ack: settle('ACK'), giveBack: () => undefined, reject: settle('NACK') }
+        return { text: got.text, amount, key, ack: settle('ACK'), giveBack: () => undefined, reject: settle('NACK') }
       },
       close: () => client.ask('UNSUBSCRIBE', { id }),
     }
@@ -195,9 +202,9 @@ async function openWireRow(use: Use, peer: Peer): Promise<Row> {
           if (!got) return undefined
           const settle = (ackType: number) => () => consumer.ack(got, { ackType })
           const [ack, reject] = [settle(ackTypes.consumed), settle(ackTypes.poison)]
-          const amount = decodeMap(got.properties).get('amount').value
+          const [amount, key] = ['amount', keyHeader].map((name) => decodeMap(got.properties).get(name)?.value)
           // OpenWire returns a message by closing the consumer.
-          return { text: got.text, amount, ack, giveBack: () => undefined, reject }
+          return { text: got.text, amount, key, ack, giveBack: () => undefined, reject }
         },
         close: () => consumer.close(got ?? undefined),
       }
@@ -227,6 +234,7 @@ async function amqp10Row(use: Use, peer: Peer): Promise<Row> {
           return {
             text: String(body.content ?? body),
             amount: properties.amount,
+            key: properties[keyHeader],
             ack: settle(() => got.delivery.accept()),
             giveBack: settle(() => got.delivery.modified({ delivery_failed: true })),
             reject: settle(() => got.delivery.reject()),
@@ -271,15 +279,39 @@ async function mqttRow(use: Use, peer: Peer) {
         async poll() {
           const got = await soon(() => client.inbox.find(({ cmd }) => cmd === 'publish'))
           if (got === undefined) return undefined
-          const { amount } = got.properties.userProperties
+          const { amount, [keyHeader]: key } = got.properties.userProperties
           // MQTT returns a message by disconnecting.
-          return { text: String(got.payload), amount, ack: () => client.acknowledge(got), giveBack: () => undefined }
+          return {
+            text: String(got.payload),
+            amount,
+            key,
+            ack: () => client.acknowledge(got),
+            giveBack: () => undefined,
+          }
         },
         close: () => client.disconnect(),
       }
     },
   }
   return { ...row, publish, join }
+}
+
+/** Pulsar only sends, to a log that is bound to the queue. Nothing forwards the messages of a queue to a log. */
+export async function pulsarSender(use: Use, peer: Peer): Promise<Pick<Row, 'send'>> {
+  const { address } = use(await servePulsar({ peer, listen: '127.0.0.1:0' }))
+  const client = await PulsarClient.open(use, address)
+  const producers = new Map<string, Awaited<ReturnType<typeof client.producer>>>()
+  return {
+    async send(queue, value, amount) {
+      if (!producers.has(queue)) {
+        const topic = `log-${queue.replace('$share/g/', '')}`
+        producers.set(queue, await client.producer(topic))
+        await peer.log(topic).bind({ queue: stored(queue), from: 'earliest' })
+      }
+      const properties = [{ key: 'amount', value: String(amount) }]
+      return producers.get(queue).send(batchOf([{ value, key: `key of ${value}`, properties }]))
+    },
+  }
 }
 
 export const rowMakers = {

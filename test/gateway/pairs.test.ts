@@ -9,7 +9,7 @@ import type { Peer } from '../../node/index.ts'
 import { acquainted, meshOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { type Row, rowMakers, stored, type Taken } from './pair-rows.ts'
+import { pulsarSender, type Row, rowMakers, stored, type Taken } from './pair-rows.ts'
 import { queueIn } from './sqs/endpoint.ts'
 
 const test = suite('gateway')
@@ -17,12 +17,14 @@ const test = suite('gateway')
 type Protocol = keyof typeof rowMakers
 type Rows = { [P in Protocol]: Awaited<ReturnType<(typeof rowMakers)[P]>> }
 const protocols = Object.keys(rowMakers) as Protocol[]
+/** `pulsar/messages.test.ts` has the pairs in which Pulsar receives, from Kafka and from the API. */
+const senders = [...protocols, 'pulsar'] as const
 
 interface Table {
   peers: Peer[]
   /** The clients that declare the queues, and the clients of other peers. */
   here: Rows
-  there: Rows
+  there: Rows & { pulsar: Pick<Row, 'send'> }
 }
 
 async function tableOf(use: TestTools['use']): Promise<Table> {
@@ -32,7 +34,8 @@ async function tableOf(use: TestTools['use']): Promise<Table> {
     Object.fromEntries(
       await Promise.all(protocols.map(async (name, at) => [name, await rowMakers[name](use, peerOf(at))])),
     ) as Rows
-  return { peers, here: await rowsOn(() => peers[0]), there: await rowsOn((at) => peers[1 + (at % 2)]) }
+  const [here, there] = [await rowsOn(() => peers[0]), await rowsOn((at) => peers[1 + (at % 2)])]
+  return { peers, here, there: { ...there, pulsar: await pulsarSender(use, peers[1]) } }
 }
 
 /** Receives one message with a consumer of its own, and settles it. */
@@ -65,14 +68,15 @@ function holds({ peers }: Table, queue: string, count: number, kind = 'records')
 async function receiveFromAll(table: Table, receiver: Protocol): Promise<void> {
   const row: Row = table.here[receiver]
   const queue = await row.declare(`to-${receiver}`)
-  for (const name of protocols) {
-    const sender: Row = table.there[name]
+  for (const name of senders) {
+    const sender: Pick<Row, 'send' | 'isTyped'> = table.there[name]
     if (row.selects) await sender.send(queue, 'small', 5)
     await sender.send(queue, `ünï ${name}`, 500)
-    const { text, amount } = await take(row, queue, 'ack', row.selects ? 'amount > 100' : undefined)
+    const { text, amount, key } = await take(row, queue, 'ack', row.selects ? 'amount > 100' : undefined)
     assert.equal([text, amount], [`ünï ${name}`, sender.isTyped && row.isTyped ? 500 : '500'], `${name} to ${receiver}`)
+    assert.is(key, name === 'pulsar' ? `key of ${text}` : undefined, `the key from ${name} to ${receiver}`)
   }
-  await holds(table, queue, row.selects ? protocols.length : 0)
+  await holds(table, queue, row.selects ? senders.length : 0)
 }
 
 /** Each protocol sends to the declarer's queue, acknowledges one message, and turns others into dead letters. */
@@ -93,6 +97,10 @@ async function deadLetterByAll(table: Table, declarer: Protocol): Promise<void> 
       if (how !== 'ack') assert.is((await take(reader, dead, 'ack')).text, message.text, cell)
     }
   }
+  await table.there.pulsar.send(queue, 'pulsar', 1)
+  await take(row, queue, 'giveBack')
+  const { text, key } = await take(row, dead, 'ack')
+  assert.equal([text, key], ['pulsar', 'key of pulsar'], `pulsar uses a queue of ${declarer}`)
   for (const each of [queue, dead]) await holds(table, each, 0)
 }
 
@@ -117,10 +125,10 @@ async function receiveExpired(table: Table, receiver: Protocol): Promise<void> {
   const dead = await row.declare(`expired-${receiver}`)
   const queue = await table.here.amqp091.declare(`short-${receiver}`, { deadLetter: dead, expiresMs: 200 })
   await spread(table, queue, 'expiresMs')
-  await Promise.all(protocols.map((name) => table.there[name].send(queue, name, 1)))
+  await Promise.all(senders.map((name) => table.there[name].send(queue, name, 1)))
   const texts = []
-  for (const _ of protocols) texts.push((await take(row, dead, 'ack')).text)
-  assert.equal(texts.sort(), protocols.toSorted(), `the expired messages for ${receiver}`)
+  for (const _ of senders) texts.push((await take(row, dead, 'ack')).text)
+  assert.equal(texts.sort(), senders.toSorted(), `the expired messages for ${receiver}`)
 }
 
 /** The delay of an SQS queue holds for each sender, and SQS reports the rules that the API has set. */
@@ -128,8 +136,8 @@ async function delayForAll(table: Table): Promise<void> {
   const { peers, here, there } = table
   await queueIn(here.sqs.endpoint, 'later', { DelaySeconds: '600' })
   await spread(table, 'later', 'delayMs')
-  await Promise.all(protocols.map((name) => there[name].send('later', name, 1)))
-  await holds(table, 'later', protocols.length, 'delayed')
+  await Promise.all(senders.map((name) => there[name].send('later', name, 1)))
+  await holds(table, 'later', senders.length, 'delayed')
   const readers = protocols.filter((name) => !(there[name] as Row).readsOnlyItsOwn)
   await Promise.all(readers.map((name) => assertEmpty(there[name], 'later', `${name} reads later`)))
   await peers[1].queue('later').configure({ delayMs: 1_000, expiresMs: 3_600_000 })
