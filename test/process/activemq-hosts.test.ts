@@ -5,16 +5,13 @@
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
-import { Host } from '../../sim/hosts/host.ts'
-import { Networks, whyNoNetworks } from '../../sim/hosts/network.ts'
+import { whyNoNetworks } from '../../sim/hosts/network.ts'
 import { compiled } from '../client/jms/java.ts'
-import { overTls } from '../client/kafka/cluster.ts'
 import { run } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
-import { until } from '../helper/until.ts'
+import { addresses, everyMs, killInTurn, reach, startHosts } from './three-hosts.ts'
 
 const test = suite('process')
 const name = 'clients of the four ActiveMQ protocols on three hosts lose no accepted message, while peers are killed'
@@ -22,9 +19,6 @@ const reason = whyNoNetworks()
 
 const kills = process.env.GRAPEVINE_SOAK ? 30 : 3
 const hasJava = process.env.GRAPEVINE_JAVA === '1'
-const everyMs = 10_000
-const patienceMs = 120_000
-const addresses = ['10.77.0.1', '10.77.0.2', '10.77.0.3']
 const ports = { openwire: 61616, stomp: 61613, mqtt: 1883, amqp: 5672 }
 const lanes = ['mqtt-qos-1', 'mqtt-qos-2', 'stomp-to-amqp10', 'amqp10-to-stomp', ...(hasJava ? ['jms'] : [])]
 
@@ -62,20 +56,9 @@ class Lane {
   }
 }
 
-async function startHosts(tools: TestTools): Promise<Host[]> {
-  const networks = await Networks.on(tools, ['lan'])
-  const users = join(tools.dir(), 'users')
-  writeFileSync(users, 'shop:password of shop\n', { mode: 0o600 })
-  return Promise.all(
-    addresses.map(async (address, at) => {
-      const network = await networks.host()
-      await network.join('lan', `${address}/24`)
-      const host = new Host(`host${at + 1}`, network, tools)
-      const serve = Object.entries(ports).map(([protocol, port]) => `${protocol}=${address}:${port}`)
-      await host.up(['--serve', serve.join(), ...overTls, '--users', users, '--expect-peers', String(addresses.length)])
-      return host
-    }),
-  )
+function serving(address: string): string[] {
+  const gateways = Object.entries(ports).map(([protocol, port]) => `${protocol}=${address}:${port}`)
+  return ['--serve', gateways.join()]
 }
 
 async function programsOf(tools: TestTools): Promise<string[][]> {
@@ -91,37 +74,25 @@ async function programsOf(tools: TestTools): Promise<string[][]> {
 
 async function story(tools: TestTools): Promise<void> {
   const programs = await programsOf(tools)
-  const hosts = await startHosts(tools)
+  const hosts = await startHosts(tools, serving)
   const all = lanes.map((lane) => new Lane(lane))
   const phases = tools.dir()
-  const reach = (condition: (lane: Lane) => boolean, what: string) => {
-    const isReached = () => {
-      for (const host of hosts) host.requireProgram()
-      return all.every(condition)
-    }
-    return until(isReached, patienceMs, what)
-  }
+  const reachInAll = (condition: (lane: Lane) => boolean, what: string) =>
+    reach(hosts, () => all.every(condition), what)
   const summary = () => all.join(', ')
   for (const [at, host] of hosts.entries())
     for (const program of programs)
       host.run([...program, host.name, phases, ...addresses.slice(at), ...addresses.slice(0, at)], (line) =>
         all[lanes.indexOf(line.lane)].add(host.name, line),
       )
-  await reach(({ ready }) => ready.size === hosts.length, 'all clients have subscribed')
+  await reachInAll(({ ready }) => ready.size === hosts.length, 'all clients have subscribed')
   writeFileSync(join(phases, 'send'), '')
 
-  const begun = Date.now()
-  for (let turn = 0; turn < kills; turn++) {
-    await sleep(Math.max(0, begun + (turn + 1) * everyMs - Date.now()))
-    await hosts[turn % hosts.length].kill()
-    const before = new Map(all.map((lane) => [lane, lane.accepted.size]))
-    await reach((lane) => lane.accepted.size > before.get(lane), `messages are accepted after kill ${turn + 1}`)
-    process.stdout.write(`${Math.round((Date.now() - begun) / 1_000)} s: ${summary()}\n`)
-  }
+  await killInTurn(hosts, { kills, counts: () => all.map(({ accepted }) => accepted.size), summary })
 
   writeFileSync(join(phases, 'drain'), '')
   // The missing messages explain a timeout better than the timeout's own message.
-  await reach((lane) => lane.missing().length === 0, 'all accepted messages are received').finally(() =>
+  await reachInAll((lane) => lane.missing().length === 0, 'all accepted messages are received').finally(() =>
     assert.equal(all.flatMap((lane) => lane.missing().slice(0, 10)).join('\n'), ''),
   )
   process.stdout.write(`${summary()}\n`)

@@ -6,15 +6,14 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
-import { Host } from '../../sim/hosts/host.ts'
-import { Networks, whyNoNetworks } from '../../sim/hosts/network.ts'
+import type { Host } from '../../sim/hosts/host.ts'
+import { whyNoNetworks } from '../../sim/hosts/network.ts'
 import { Rng } from '../../sim/world/random.ts'
-import { overTls } from '../client/kafka/cluster.ts'
 import { works } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
-import { suite, type TestTools } from '../helper/suite.ts'
-import { until } from '../helper/until.ts'
+import { suite } from '../helper/suite.ts'
 import { KafkaLedger, type Line } from './kafka-ledger.ts'
+import { addresses, everyMs, login, reach as reachOn, startHosts } from './three-hosts.ts'
 
 const test = suite('process')
 const name = 'Kafka clients on three hosts copy each record exactly once, while hosts are cut off and peers are killed'
@@ -22,46 +21,26 @@ const hasClient = await works(['python3', '-c', 'import confluent_kafka'])
 const reason = whyNoNetworks() ?? (hasClient ? undefined : 'python3 with confluent-kafka is not here')
 
 const faults = process.env.GRAPEVINE_SOAK ? 60 : 3
-const everyMs = 10_000
 /** The longer cuts outlast the session of a group member, which is six seconds. */
 const cutMs = { min: 3_000, max: 8_000 }
-const patienceMs = 120_000
-const addresses = ['10.77.0.1', '10.77.0.2', '10.77.0.3']
 const connection = {
   'bootstrap.servers': addresses.join(','),
   'security.protocol': 'SASL_SSL',
   'sasl.mechanism': 'PLAIN',
-  'sasl.username': 'shop',
-  'sasl.password': 'password of shop',
+  'sasl.username': login.name,
+  'sasl.password': login.password,
   'ssl.ca.location': certificates.old.cert,
   // The certificate does not name the addresses of the hosts.
   'ssl.endpoint.identification.algorithm': 'none',
 }
 
-async function startHosts(tools: TestTools): Promise<Host[]> {
-  const networks = await Networks.on(tools, ['lan'])
-  const users = join(tools.dir(), 'users')
-  writeFileSync(users, `${connection['sasl.username']}:${connection['sasl.password']}\n`, { mode: 0o600 })
-  return Promise.all(
-    addresses.map(async (address, at) => {
-      const network = await networks.host()
-      await network.join('lan', `${address}/24`)
-      const host = new Host(`host${at + 1}`, network, tools)
-      const serve = ['--serve', `kafka=${address}:9092`, '--kafka-advertise', address]
-      await host.up([...serve, ...overTls, '--users', users, '--expect-peers', String(addresses.length)])
-      return host
-    }),
-  )
-}
-
 /** Waits for a condition, and fails as soon as a client has failed. */
 function reach(hosts: readonly Host[], ledger: KafkaLedger, condition: () => boolean, what: string): Promise<boolean> {
   const isReached = () => {
-    for (const host of hosts) host.requireProgram()
     assert.equal(ledger.failures, [])
     return condition()
   }
-  return until(isReached, patienceMs, what)
+  return reachOn(hosts, isReached, what)
 }
 
 /** Returns a condition that is true when, from now on, every host has stored an order and the group has committed. */
@@ -102,7 +81,12 @@ else
   test(
     name,
     async (tools) => {
-      const hosts = await startHosts(tools)
+      const hosts = await startHosts(tools, (address) => [
+        '--serve',
+        `kafka=${address}:9092`,
+        '--kafka-advertise',
+        address,
+      ])
       const ledger = new KafkaLedger()
       const phases = tools.dir()
       const program = join(import.meta.dirname, 'kafka-hosts.py')
