@@ -1,7 +1,7 @@
 /** Pulsar. A queue is a topic with one shared subscription. As in Pulsar's libraries, the client writes dead letters. */
 import { PulsarClient } from '../gateway/pulsar/client.ts'
 import { suite } from '../helper/suite.ts'
-import { until } from '../helper/until.ts'
+import { firstOf } from './adapter-parts.ts'
 import { acceptProtocol, type Client } from './protocol.ts'
 
 const test = suite('accept')
@@ -28,8 +28,11 @@ class SubscribingClient implements Client {
   }
 
   async receive(queue: string, waitMs: number) {
-    const consumer = await this.#open(queue, (client) => client.consumer(queue, 'workers', { permits: this.#credit }))
-    const message = await until(() => consumer.received.shift(), waitMs).catch(() => undefined)
+    const { client, consumer } = await this.#open(queue, async (client) => ({
+      client,
+      consumer: await client.consumer(queue, 'workers', { permits: this.#credit }),
+    }))
+    const message = await firstOf(consumer.received, waitMs, () => client.isClosed)
     if (message === undefined) return undefined
     const { maxReceives, dead } = policies.get(queue) ?? {}
     const acknowledge = async () => {
