@@ -6,6 +6,7 @@ import type { Mutant } from './mutant.ts'
 import { nameMutants } from './names.ts'
 import { queueMutants } from './queue.ts'
 import { registryMutants } from './registry.ts'
+import { sharingMutants } from './sharing.ts'
 import { storeMutants } from './store.ts'
 import { syncMutants } from './sync.ts'
 import { topicMutants } from './topic.ts'
@@ -20,4 +21,5 @@ export const mutants: readonly Mutant[] = [
   ...nameMutants,
   ...gatewayMutants,
   ...kafkaMutants,
+  ...sharingMutants,
 ]

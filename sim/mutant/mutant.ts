@@ -27,6 +27,7 @@ export type RunKind =
   | 'names'
   | 'gateways'
   | 'kafka'
+  | 'sharing'
   | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {

@@ -45,7 +45,8 @@ function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual'>): Wish {
   if (isFocus(runKind)) return { ...small, workload: [runKind === 'loan' ? 'queue' : 'group'], focus: runKind }
   if (runKind === 'deletion' || runKind === 'log') return { peers: 3, seconds: 20, workload: [runKind] }
   if (runKind === 'names') return { ...small, seconds: 20, workload: [runKind] }
-  if (runKind === 'gateways' || runKind === 'kafka') return { seconds: 20, workload: [runKind] }
+  if (runKind === 'gateways' || runKind === 'kafka' || runKind === 'sharing')
+    return { seconds: 20, workload: [runKind] }
   const wish: Wish = { ...small, workload: [runKind] }
   if (seed % 5 === 0) return wish
   if (seed % 5 === 4) return { ...wish, faults: 'none' }

@@ -1,0 +1,59 @@
+import type { Mutant } from './mutant.ts'
+
+const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
+  {
+    name: 'confirm-an-acknowledgement-before-its-commit',
+    file: 'node/log/sharing/sharing.ts',
+    find: 'request.number)\n      await lender.ledger.saved()',
+    replace: 'request.number)\n      lender.ledger.save()',
+    why: 'the next leader delivers a record whose acknowledgement was confirmed',
+  },
+  {
+    name: 'move-a-key-with-open-records',
+    file: 'node/log/sharing/seating.ts',
+    find: 'if (last.seat.held.offsets.overlaps(last.from, last.to)) return undefined',
+    replace: '',
+    why: "a key's new consumer overtakes the previous consumer",
+  },
+  {
+    name: 'lend-while-consumers-are-absent',
+    file: 'node/log/sharing/lender.ts',
+    find: 'this.roster.isComplete && this.#seating.hasRoom',
+    replace: 'this.#seating.hasRoom',
+    why: 'a new leader lends records that other consumers still have',
+  },
+  {
+    name: 'lose-the-first-page-of-gaps',
+    file: 'node/log/sharing/pages.ts',
+    find: '([name, page]) => name === pageNameOf(group, page)',
+    replace: '([name, page]) => page > 0 && name === pageNameOf(group, page)',
+    why: 'a new leader delivers the acknowledged records that follow a gap',
+  },
+  {
+    name: 'resume-after-the-last-acknowledged-record',
+    file: 'node/log/sharing/supply.ts',
+    find: 'this.#unread.add(options.ledger.progress.next,',
+    replace: 'this.#unread.add(options.ledger.progress.done.ranges().at(-1)?.[1] ?? options.ledger.progress.next,',
+    why: 'delayed and returned records are lost when the leader changes',
+  },
+  {
+    name: 'ignore-delays-in-the-mode-keys',
+    file: 'node/log/sharing/lender.ts',
+    find: 'honoursDelays: !hasOneActive(this.#mode)',
+    replace: "honoursDelays: this.#mode === 'shared'",
+    why: 'a delayed record is delivered before its time',
+  },
+  {
+    name: 'keep-the-records-of-a-lost-consumer',
+    file: 'node/log/sharing/lender.ts',
+    find: 'if (seat !== undefined) this.#takeBackAll(seat)',
+    replace: 'if (seat !== undefined && !isLost) this.#takeBackAll(seat)',
+    why: 'the records of a consumer whose peer has failed reach no other consumer',
+  },
+]
+
+export const sharingMutants: readonly Mutant[] = faults.map((fault) => ({
+  ...fault,
+  breaks: 'G7',
+  workload: 'sharing',
+}))
