@@ -1,6 +1,6 @@
 /** Shared groups on logs, through the JavaScript API on three simulated peers. */
 import * as assert from 'uvu/assert'
-import { on, withMesh } from '../claim/mesh.ts'
+import { cutOff, on, withMesh } from '../claim/mesh.ts'
 import { codeOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -117,6 +117,21 @@ withLog('a new leader redelivers nothing that a consumer still has', async (tool
   await on(hosts[here], () => Promise.all(holder.records.map((record) => record.ack())))
   await world.sleep(1_000)
   assert.equal([valuesOf(holder), valuesOf(other), (await status(here)).lag], [upTo(10), [10], 0])
+})
+
+withLog('an acknowledgement that reaches the leader after the lease has expired is not confirmed', async (tools) => {
+  const { fill, consume, until, hosts, leader, world } = tools
+  const here = await leader()
+  const away = (here + 1) % 3
+  const holder = consume(away, 'shared', { act: keep, leaseMs: 3_000 })
+  await fill(here, [0])
+  await until(() => holder.records.length === 1)
+  const other = consume(here, 'shared', { act: keep })
+  cutOff(world, hosts[away])
+  const outcome = on(hosts[away], () => codeOf(holder.records[0].ack()))
+  await until(() => other.records.length === 1)
+  cutOff(world)
+  assert.is(await outcome, 'LeaseLost')
 })
 
 withLog(
