@@ -20,6 +20,9 @@ const clients = [
   'test/client/kafka/streams.test.ts',
   'test/client/kafka/tools.test.ts',
   'test/client/mqtt/programs.test.ts',
+  'test/client/pulsar/manual.test.ts',
+  'test/client/pulsar/programs.test.ts',
+  'test/client/pulsar/python.test.ts',
   'test/client/schema-registry/serializers.test.ts',
   'test/client/sqs/boto3.test.ts',
   'test/client/sqs/celery.test.ts',
@@ -30,7 +33,7 @@ const clients = [
 ]
 
 /** Long runs, which only run when they or their room are named. */
-const long = ['test/process/activemq-hosts.test.ts', 'test/sim/soak.test.ts']
+const long = ['test/process/activemq-hosts.test.ts', 'test/process/pulsar-hosts.test.ts', 'test/sim/soak.test.ts']
 
 /** Started first, so that the end of the run does not wait for them alone. */
 const longest = [

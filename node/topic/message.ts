@@ -116,12 +116,20 @@ const opened = new Map<Batch, RecordBatch>()
 /** The measured memory overhead of a cache entry: its head, hashes and buffers. */
 const openedEntryBytes = 4_000
 let openedBytes = 0
+/**
+ * An uncompressed batch is decoded into views of its body. Holding a large one in `opened` would keep its body in memory
+ * after the store's cache has evicted the batch.
+ */
+const views = new WeakMap<Batch, RecordBatch>()
+const viewedBytesMin = 64 * 1024
 
 export function recordsOf(batch: Batch): RecordBatch | undefined {
-  const known = opened.get(batch)
+  const isView = batch.head.fields.compression === 'none' && batch.body.length >= viewedBytesMin
+  const known = (isView ? views : opened).get(batch)
   if (known !== undefined) return known
   const records = openBatch(batch)
-  if (records !== undefined) remember(batch, records)
+  if (records !== undefined && isView) views.set(batch, records)
+  else if (records !== undefined) remember(batch, records)
   return records
 }
 
