@@ -20,6 +20,7 @@ const clients = [
   'test/client/kafka/streams.test.ts',
   'test/client/kafka/tools.test.ts',
   'test/client/mqtt/programs.test.ts',
+  'test/client/pulsar-admin/java.test.ts',
   'test/client/pulsar/manual.test.ts',
   'test/client/pulsar/programs.test.ts',
   'test/client/pulsar/python.test.ts',
