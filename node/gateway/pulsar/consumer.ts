@@ -39,7 +39,6 @@ export class Consumer implements LoanSink {
   readonly #onClosed: () => void
   /** Keeps the client's acknowledgements, redeliveries and other requests in order. */
   readonly #steps: Steps
-  #opening: Promise<unknown> | undefined
   #open: Open | undefined
   /** Clients drop messages whose epoch is older than their last request to redeliver. */
   #epoch: Long | undefined
@@ -60,7 +59,8 @@ export class Consumer implements LoanSink {
   /** Sends the response. If this rejects, the caller sends the error and closes the consumer. */
   open(): Promise<void> {
     const opening = this.#subscribe()
-    this.#opening = opening.catch(() => undefined)
+    // The C++ client acknowledges the messages of its previous connection without waiting for the response.
+    this.#steps.run(0, () => opening.catch(() => undefined))
     return opening
   }
 
@@ -119,6 +119,11 @@ export class Consumer implements LoanSink {
   }
 
   onRedeliver({ ids, epoch }: Command<'redeliver'>): void {
+    // A consumer that is not open yet has no messages to return.
+    if (this.#open === undefined) {
+      this.#epoch = epoch ?? this.#epoch
+      return
+    }
     const redeliver = async ({ terms, borrower, extents }: Open) => {
       this.#epoch = epoch ?? this.#epoch
       if (!isShared(terms)) return borrower.rewind()
@@ -189,7 +194,6 @@ export class Consumer implements LoanSink {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#onClosed()
-    await this.#opening
     await this.#inTurn(async ({ borrower }) => {
       this.#open = undefined
       await borrower.leave()

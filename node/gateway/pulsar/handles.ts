@@ -4,7 +4,8 @@ import type { Long } from '../../wire/pulsar-fields.ts'
 import { Consumer } from './consumer.ts'
 import { fail, PulsarError } from './errors.ts'
 import type { Command, Frame } from './frames.ts'
-import { Producer } from './producer.ts'
+import { Producer, unrequested } from './producer.ts'
+import { libraryOf } from './refusals.ts'
 import { failureOf, type Session } from './session.ts'
 import { Watchers } from './watchers.ts'
 
@@ -28,8 +29,17 @@ export class Handles {
     return this.#open(this.#producers, request.producerId, (onClosed) => new Producer(this.#session, request, onClosed))
   }
 
-  subscribe(request: Command<'subscribe'>): Promise<void> {
-    return this.#open(this.#consumers, request.consumerId, (onClosed) => new Consumer(this.#session, request, onClosed))
+  async subscribe(request: Command<'subscribe'>): Promise<void> {
+    const { consumerId, requestId } = request
+    const { send, about } = this.#session
+    try {
+      await this.#open(this.#consumers, consumerId, (onClosed) => new Consumer(this.#session, request, onClosed))
+    } catch (error) {
+      send('error', { requestId, ...failureOf(error) })
+      // After the error, the C++ client considers its consumer connected, and would never try again.
+      if (libraryOf(about.software) === 'cpp' && !this.#consumers.has(consumerId))
+        send('closeConsumer', { consumerId, requestId: unrequested })
+    }
   }
 
   /** A client may still send to a producer that this peer has just closed. It sends those entries again later. */

@@ -215,4 +215,28 @@ test(
   patient,
 )
 
+test(
+  'the C++ client may settle messages before its consumer is open, and is told to try again after a refusal',
+  async ({ use }) => {
+    const { servers, clients } = await pulsarMesh(use, 1)
+    const client = await PulsarClient.open(use, servers[0].address, { clientVersion: 'Pulsar-CPP-v4' })
+    const producer = await clients[0].producer('early')
+    const [acknowledged, returned] = [await producer.send('a'), await producer.send('b')]
+    const request = { topic: 'early', subscription: 's', type: 0, initialPosition: 1 }
+    client.socket.cork()
+    const subscribing = client.request('subscribe', { ...request, consumerId: 70 })
+    client.write('redeliver', { consumerId: 70, ids: [returned] })
+    const acknowledging = client.request('ack', { consumerId: 70, type: 0, ids: [acknowledged] })
+    client.socket.uncork()
+    await Promise.all([subscribing, acknowledging])
+    assert.is((await client.request('consumerStats', { consumerId: 70 })).backlog, 1)
+    assert.equal(client.notices, [])
+
+    assert.is(await codeOf(client.request('subscribe', { ...request, consumerId: 71 })), 'ConsumerBusy')
+    await until(() => client.notices.length > 0, 20_000, 'the notice')
+    assert.equal(client.notices, [{ name: 'closeConsumer', consumerId: 71, requestId: -1 }])
+  },
+  patient,
+)
+
 test.run()
