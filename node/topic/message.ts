@@ -117,8 +117,8 @@ const opened = new Map<Batch, RecordBatch>()
 const openedEntryBytes = 4_000
 let openedBytes = 0
 /**
- * An uncompressed batch is decoded into views of its body. Holding a large one in `opened` would keep its body in memory
- * after the store's cache has evicted the batch.
+ * An uncompressed batch is decoded into views of its body. Holding a large batch in `opened` would keep its body in
+ * memory after the store's cache has evicted the batch.
  */
 const views = new WeakMap<Batch, RecordBatch>()
 const viewedBytesMin = 64 * 1024

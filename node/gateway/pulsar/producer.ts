@@ -46,7 +46,7 @@ export class Producer {
   readonly #receipts: Receipts
   readonly #library: Library
   #rules: Rules | undefined
-  /** Set when the client will have to send an entry again. Later entries are not stored, because they come again too. */
+  /** Set when the client must send an entry again. Later entries come again too, so they are not stored. */
   #isStopped = false
   #isClosed = false
 
