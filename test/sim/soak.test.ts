@@ -19,4 +19,10 @@ testSeeds(test, {
 
 testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { seconds: 20, workload: ['selectors'] }))
 
+for (const [seed, what] of [
+  [193, 'a replaced leader resumes after a pause'],
+  [201, 'a consumer joins again while it returns a record'],
+] as const)
+  testPlan(test, `sharing, ${what}`, drawPlan(seed, { seconds: 20, workload: ['sharing'] }))
+
 test.run()

@@ -270,12 +270,13 @@ export class Borrower {
       const request = { ...this.#ref, ...others, returns, generation: this.#generation ?? 0, number }
       const answer = await this.#logs.sharing.ask(this.#topic, settleCall, request).catch((error) => {
         // The leader may still think that the consumer has these records. A new session tells it otherwise.
-        this.#logs.steady.after(0, () => this.#rejoin(request.session))
+        this.#logs.steady.after(0, () => this.#rejoin(this.#session))
         throw error
       })
-      if (!answer.mustJoin) return
+      // A session that began meanwhile has reported these records as held, so it must settle them again.
+      if (!answer.mustJoin && request.session === this.#session) return
       this.#rejoin(request.session)
-      if (request.returns.length === 0) return
+      if (request.returns.length === 0 && request.transaction === undefined) return
       if (this.#isOver) throw new SharingRefused('expired')
     }
   }

@@ -186,7 +186,7 @@ export class Lender {
     this.skipRemoved()
     void this.#decideTransactions()
     // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
-    if (!this.#logs.hearsMajority(this.#partition)) return
+    if (!this.#logs.sharing.authority.holds(this.#partition)) return
     if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
     const token = this.#partition.stored.registers.get(memberPrefix + this.#group)?.version ?? 0
     const [now, { next }] = [this.#logs.steady.now(), this.ledger.progress]

@@ -13,6 +13,7 @@ import { memberIdOf } from '../group/members.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../partition.ts'
 import { peerOf } from '../replica-id.ts'
+import { Authority } from './authority.ts'
 import * as calls from './calls.ts'
 import { type Call, type Extent, refuse, SharingRefused } from './calls.ts'
 import { Leadership } from './leadership.ts'
@@ -28,6 +29,7 @@ type Handler<R, A> = (
 const mustJoin = { mustJoin: true } as const
 
 export class Sharing {
+  readonly authority: Authority
   readonly #logs: Logs
   readonly #leaderships = new Map<TopicName, Leadership>()
   /** The partitions that have a new leader, whose groups may have consumers that must expire. */
@@ -36,6 +38,7 @@ export class Sharing {
 
   constructor(logs: Logs) {
     this.#logs = logs
+    this.authority = new Authority(logs)
     this.#serveConsumers()
     this.#serveGroups()
     this.#serve(registerCall, ({ writers }, { id, isRenewal, ...terms }) => writers.register(id, terms, isRenewal))
@@ -94,6 +97,7 @@ export class Sharing {
     const now = this.#logs.steady.now()
     const pausedMs = now - this.#tickedAt > limits.logGroupReportMs ? now - this.#tickedAt : 0
     this.#tickedAt = now
+    this.authority.look()
     for (const topic of this.#unvisited) {
       const partition = this.#logs.partition(topic)
       if (partition?.isOpeningCommitted) this.#leadershipOf(partition)
@@ -161,7 +165,7 @@ export class Sharing {
   #serve<R extends object, A extends object>(call: Call<R, A>, handler: Handler<R, A>): void {
     this.#logs.calls.serve(call, async (partition, request) => {
       // A new leader does not know which registers are committed until its own first batch is.
-      if (!partition.isOpeningCommitted || !this.#logs.hearsMajority(partition))
+      if (!partition.isOpeningCommitted || !this.authority.holds(partition))
         await new Promise<void>((resolve) => partition.confirm(resolve))
       const leadership = this.#leadershipOf(partition)
       leadership.calls++
