@@ -395,9 +395,9 @@ export class Logs {
   }
 
   /** Whether a majority of the partition's voters has sent a message recently. */
-  hearsMajority({ voters }: Partition): boolean {
+  hearsMajority({ voters }: Partition, withinMs: number = limits.logHeardMs): boolean {
     const silentMs = (voter: ReplicaId) => this.#remotes?.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY
-    return isMajority(voters, (voter) => voter === this.me || silentMs(voter) < limits.logHeardMs)
+    return isMajority(voters, (voter) => voter === this.me || silentMs(voter) < withinMs)
   }
 
   appender(log: string, partition: number, topic: TopicName, { hasBlocks = false } = {}): Appender {

@@ -1,13 +1,16 @@
 /**
- * Decides whether a leader may act without committing a batch first. A leader that was paused reads the old messages of
- * the other voters when it resumes. It then seems to hear a majority, although another leader may have been elected.
+ * Decides whether a leader may act without committing a batch first. Hearing a majority is not enough after a pause or
+ * a network partition, because those voters may have elected another leader meanwhile.
  */
 import { limits } from '../../limits.ts'
 import type { Logs } from '../logs.ts'
+import { isMajority } from '../majority.ts'
 import type { Partition } from '../partition.ts'
 
-/** The numbers of the last pause after which a commit was requested, and after which that commit has succeeded. */
+/** The commits with which a leader has tried to prove that it still leads. */
 interface Proof {
+  /** The number of pauses when the last commit was requested. */
+  pauses: number
   requested: number
   committed: number
 }
@@ -30,19 +33,24 @@ export class Authority {
     this.#lookedAt = now
   }
 
-  /** After a pause, this requests a commit, and returns false until that commit has succeeded. */
+  /** After a pause or a silence, this requests a commit, and returns false until that commit has succeeded. */
   holds(partition: Partition): boolean {
     this.look()
-    const [period, pause] = [partition.leadership, this.#pauses]
+    const period = partition.leadership
     if (period === undefined) return false
-    const proof = this.#proofs.get(period) ?? { requested: 0, committed: 0 }
-    if (proof.requested < pause) {
-      proof.requested = pause
+    const proof = this.#proofs.get(period) ?? { pauses: 0, requested: 0, committed: 0 }
+    // The leader must notice a silence or a lost connection before the other voters replace it.
+    const hears =
+      this.#logs.hearsMajority(partition, limits.logLeaseMs / 2) &&
+      isMajority(partition.voters, (voter) => this.#logs.isThere(voter))
+    if (proof.pauses < this.#pauses || (!hears && proof.committed === proof.requested)) {
+      const number = ++proof.requested
+      proof.pauses = this.#pauses
       this.#proofs.set(period, proof)
       partition.confirm(() => {
-        proof.committed = pause
+        proof.committed = number
       })
     }
-    return proof.committed === pause && this.#logs.hearsMajority(partition)
+    return hears && proof.committed === proof.requested
   }
 }
