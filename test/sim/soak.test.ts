@@ -22,6 +22,7 @@ testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { se
 for (const [seed, what] of [
   [193, 'a replaced leader resumes after a pause'],
   [594, 'a replaced leader hears its voters again after a partition'],
+  [690, 'a consumer that is cut off receives a late record from the previous leader'],
   [201, 'a consumer joins again while it returns a record'],
 ] as const)
   testPlan(test, `sharing, ${what}`, drawPlan(seed, { seconds: 20, workload: ['sharing'] }))

@@ -146,9 +146,6 @@ export class Lender {
   tick(pausedMs: number): void {
     const { roster } = this
     for (const id of roster.expired(this.#logs.steady.now(), pausedMs)) this.remove(id, { isLost: true })
-    // Without an order to keep, the other consumers need not wait for the lease of a peer that has failed.
-    if (this.#mode === 'shared')
-      for (const id of roster.absent) if (this.#logs.hasLost(peerOfMember(id))) this.remove(id, { isLost: true })
     this.#supply?.tick()
     this.#lend()
     this.ledger.save()

@@ -26,10 +26,6 @@ export class Roster {
     return [...this.#seats.keys()]
   }
 
-  get absent(): string[] {
-    return [...this.#absent.keys()]
-  }
-
   get isEmpty(): boolean {
     return this.#seats.size === 0
   }
