@@ -100,7 +100,7 @@ export class Broker {
 
   /**
    * Returns the user's namespace in protocols that cannot name a namespace. Throws `BrokerError` if the user belongs to
-   * several tenants, because one tenant's administrator could otherwise attract the other tenant's messages by a grant.
+   * several tenants, because an administrator could otherwise use a grant to divert another tenant's messages.
    */
   namespaceFor(user: User): string {
     const [first] = user.namespaces

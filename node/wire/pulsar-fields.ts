@@ -185,7 +185,7 @@ const smallScratch = Buffer.allocUnsafeSlow(16 * 1024)
 let scratch = smallScratch
 /** Up to this size, a loop copies faster than a native call. */
 const loopBytesMax = 64
-/** A tag and a number. */
+/** The largest size of a tag together with a number. */
 const scalarBytesMax = 12
 
 function reserve(end: number): void {

@@ -32,7 +32,7 @@ export const messageRoutes: Routes = {
     const number = position.parse(call.query.get('messagePosition') ?? 1)
     const { start, end } = await topic.partition.bounds()
     const isEarliest = side.parse(call.query.get('initialPosition') ?? 'latest') === 'earliest'
-    // Transaction markers take offsets too, so read more offsets than messages.
+    // Transaction markers also occupy offsets, so the range must be wider than the number of messages.
     const from = isEarliest ? start : Math.max(start, end - 2 * number - 100)
     const offsets: number[] = []
     for await (const { offset } of recordsIn(topic, new OffsetSet([[from, end]]), end))

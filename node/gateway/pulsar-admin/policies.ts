@@ -85,7 +85,7 @@ const policies: readonly Policy[] = [
     get: (settings) => pulsarSettingsOf(settings).compactionThreshold,
     set(settings, value, level) {
       const compactionThreshold = count.optional().parse(value)
-      // A topic stays compacted without the policy, because its oldest keys would otherwise be removed.
+      // Removing a topic's threshold leaves compaction on. Retention would otherwise remove the oldest keys.
       const compact = compactionThreshold ? settings.compact || 'bytes' : level === 0 ? undefined : settings.compact
       return withPulsarSettings({ ...settings, compact }, { compactionThreshold })
     },

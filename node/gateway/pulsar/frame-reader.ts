@@ -11,7 +11,7 @@ export interface FrameReceiver {
   onFrame(frame: Frame, size: number): void
 }
 
-/** A frame that spans chunks is collected behind this room, so that its entry can become a block without a copy. */
+/** Reserves space before a frame that spans chunks, so that a block header can be added without copying the entry. */
 const room = new Uint8Array(entryBlockHeaderBytes)
 const sizeBytes = 4
 const frameAt = room.length + sizeBytes

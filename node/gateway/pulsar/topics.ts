@@ -104,7 +104,7 @@ export class Topics {
     return this.known(namespace)
   }
 
-  /** Like `list`, but only with this peer's knowledge. */
+  /** Lists the topics that this peer knows, without checking that the namespace exists. */
   known(namespace: string): string[] {
     const scope = this.#enter(namespace)
     return scope.logs.list().flatMap((log) => topicsIn(scope, log).map(({ name }) => name.full))

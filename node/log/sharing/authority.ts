@@ -17,7 +17,7 @@ interface Proof {
 
 export class Authority {
   readonly #logs: Logs
-  /** The key is the partition's current period of leadership. */
+  /** Keyed by `Partition.leadership`, so that a proof does not outlast the leadership for which it was made. */
   readonly #proofs = new WeakMap<object, Proof>()
   #pauses = 0
   #lookedAt = Number.POSITIVE_INFINITY
