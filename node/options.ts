@@ -24,6 +24,11 @@ export interface PeerOptions {
    */
   listen?: string[]
   /**
+   * The public multiaddrs at which other peers reach this peer, such as a forwarded port or a reverse proxy. Other
+   * peers and invites get these addresses in addition to the listen addresses. Default: none.
+   */
+  announce?: string[]
+  /**
    * The peers to connect to. The peer retries each entry indefinitely. An entry is one of:
    *
    * - A multiaddr.
@@ -69,6 +74,11 @@ export interface PeerOptions {
   carry?: string[]
   /** The display name of this peer, up to 64 bytes. Default: the host name. */
   name?: string
+  /**
+   * The rack or site of this peer, up to 64 bytes. Replicas and voters are spread over zones, so that a cluster with
+   * three zones survives the loss of a whole zone. Default: none.
+   */
+  zone?: string
   /** `guest` marks a short-lived peer, which is never chosen as a replica. Default: `peer`. */
   role?: 'peer' | 'guest'
   /**
@@ -97,6 +107,7 @@ export interface CheckedOptions {
   data: string | null
   syncEveryMs: number
   listen: string[]
+  announce: string[]
   join: string[]
   names: DnsName[]
   mesh: string
@@ -105,6 +116,7 @@ export interface CheckedOptions {
   expectPeers: number
   carry: TopicName[]
   name?: string | undefined
+  zone?: string | undefined
   role: 'peer' | 'guest'
   discover: boolean
   confirmTimeoutMs: number
@@ -117,6 +129,12 @@ const levels = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as
 const flag = (usual: boolean) => z.boolean().default(usual).describe('takes true or false')
 const list = (items: string) =>
   z.array(z.string({ error: `takes ${items} as strings` }), { error: `takes a list of ${items}` }).default([])
+const label = z
+  .string()
+  .regex(/^\P{C}+$/u)
+  .refine((text) => Buffer.byteLength(text) <= limits.peerNameBytesMax)
+  .optional()
+  .describe(`takes a text of 1 to ${limits.peerNameBytesMax} bytes, without control characters`)
 const duration = z.number().positive().max(Number.MAX_SAFE_INTEGER)
 
 const retentionShape = z.strictObject({
@@ -128,6 +146,7 @@ const shape = z.strictObject({
   data: z.string().min(1).nullable().default(null).describe('takes the path of a directory, or null for memory only'),
   syncEveryMs: z.int().min(0).max(3_600_000).default(0).describe('takes whole milliseconds from 0, up to an hour'),
   listen: list('multiaddrs'),
+  announce: list('multiaddrs'),
   join: list('multiaddrs, invites or dns:NAME'),
   mesh: z.string().min(1).optional().describe('takes a secret of at least one character'),
   changeMesh: flag(false),
@@ -140,12 +159,8 @@ const shape = z.strictObject({
     .default(1)
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   carry: list('topics'),
-  name: z
-    .string()
-    .regex(/^\P{C}+$/u)
-    .refine((text) => Buffer.byteLength(text) <= limits.peerNameBytesMax)
-    .optional()
-    .describe(`takes a text of 1 to ${limits.peerNameBytesMax} bytes, without control characters`),
+  name: label,
+  zone: label,
   role: z.enum(['peer', 'guest']).default('peer').describe("takes 'peer' or 'guest'"),
   discover: flag(true),
   confirmTimeoutMs: duration.default(limits.confirmTimeoutMs).describe('takes milliseconds above 0'),
@@ -168,6 +183,7 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   const retention = checkOptions(retentionShape, rest.retention, { parent: 'retention', hidesValues: true })
   const listen = rest.listen.length > 0 || options.listen ? rest.listen : ['/ip4/127.0.0.1/tcp/0']
   for (const address of listen) checkAddress('listen', address)
+  for (const address of rest.announce) checkAddress('announce', address)
 
   const joined = openJoins(rest.join, mesh)
   const exposed = listen.find((address) => !isLoopback(address))

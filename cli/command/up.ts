@@ -37,6 +37,8 @@ interface UpOptions extends PlaceOptions {
   ephemeral?: boolean
   changeMesh?: boolean
   name?: string
+  zone?: string
+  announce?: string[]
   carry?: string[]
   keep?: number
   expectPeers?: number
@@ -87,6 +89,12 @@ export function addUp(program: Command): void {
       ).conflicts('ephemeral'),
     )
     .option('--name <text>', 'the name of this peer in lists and in the web console (default: the host name)')
+    .option('--zone <name>', 'the rack or site of this peer. Replicas and voters are spread over zones')
+    .option(
+      '--announce <multiaddr>',
+      'a public address at which other peers reach this peer, such as a forwarded port or a reverse proxy (repeatable)',
+      each,
+    )
     .option('--carry <topic>', 'store this topic on this peer, even without a subscriber (repeatable)', each)
     .option(
       '--keep <n>',
@@ -248,6 +256,8 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     keep,
     expectPeers,
     name,
+    zone: options.zone,
+    announce: options.announce,
     syncEveryMs: syncEvery,
     retention: { maxAgeMs: maxAge, maxBytes },
     logLevel: log,

@@ -79,6 +79,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     storage: options.data === null ? 'memory' : 'disk',
     version,
     ...(options.name !== undefined && { name: options.name }),
+    zone: options.zone,
     clock,
     random,
     addresses: () => host.addresses(),

@@ -5,7 +5,8 @@
  *   message Card { bytes key = 1; repeated bytes addresses = 2; repeated bytes topics = 3; bool truncated = 4;
  *     bool guest = 5; string version = 6; uint64 issued = 7; uint64 ttl_ms = 8; optional uint64 max_age_ms = 9;
  *     optional uint64 max_bytes = 10; optional uint64 time = 11; optional uint64 relaxed_at = 12;
- *     string name = 13; uint32 storage = 14; bool leaving = 15; uint64 run = 16; }   // storage: 1 memory, 2 disk
+ *     string name = 13; uint32 storage = 14; bool leaving = 15; uint64 run = 16;   // storage: 1 memory, 2 disk
+ *     string zone = 17; }
  *
  * A renewal omits the topics, although its signature covers them. The receiver copies them from the previous card.
  */
@@ -25,6 +26,8 @@ export interface Card {
   version: string
   /** The name of the peer, for display. */
   name?: string
+  /** The rack or site of the peer. */
+  zone?: string
   /** The time of issue in ms, by the peer's clock. The card with the latest `issued` replaces all others. */
   issued: number
   /** The real time of issue. Present only if `issued` had to be moved forward to supersede an earlier card. */
@@ -174,6 +177,7 @@ function readCard(fields: MessageReader): Card {
     ...(fields.has(14) && { storage: fields.int(14) === 1 ? 'memory' : 'disk' }),
     ...(fields.bool(15) && { isLeaving: true }),
     ...(fields.has(16) && { run: fields.int(16) }),
+    ...(fields.has(17) && { zone: openText(fields.bytes(17), limits.peerNameBytesMax) }),
   }
   if (card.addresses.length > limits.addressesPerCardMax) throw new WireError('a card has too many addresses')
   if (card.version.length > versionBytesMax) throw new WireError('a card has too long a version')
@@ -183,6 +187,7 @@ function readCard(fields: MessageReader): Card {
   card.addresses = card.addresses.filter((text) => printable.test(text))
   if (!printable.test(card.version)) card.version = ''
   if (!printable.test(card.name ?? '')) delete card.name
+  if (!printable.test(card.zone ?? '')) delete card.zone
   return card
 }
 
@@ -209,6 +214,7 @@ function encodeBody(card: Card, key: Uint8Array): Uint8Array {
   if (card.storage !== undefined) out.int(14, card.storage === 'memory' ? 1 : 2)
   if (card.isLeaving) out.bool(15, true)
   if (card.run !== undefined) out.int(16, card.run)
+  if (card.zone !== undefined) out.text(17, card.zone)
   return out.finish()
 }
 

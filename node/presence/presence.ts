@@ -3,12 +3,12 @@
  * signed presence card. This class holds the cards of other peers and issues this peer's card. It sends nothing itself:
  * `friends/card-broadcast` forwards the cards. See docs/architecture/topics.md, "Presence cards".
  */
-import { hash } from 'node:crypto'
 import { limits } from '../limits.ts'
 import type { Clock, Random, Timer } from '../ports.ts'
 import type { PeerId, TopicName } from '../types.ts'
 import { peerIdOf, type SigningKey } from '../wire/key.ts'
 import { type Card, openCard, openRenewal, peekCard, renewCard, type SignedCard, signCard } from './card.ts'
+import { rankByHash, rankReplicas } from './ranking.ts'
 
 export interface HeldCard {
   readonly card: Card
@@ -27,6 +27,7 @@ export interface PresenceOptions {
   role: 'peer' | 'guest'
   version: string
   name?: string
+  zone?: string
   storage?: Card['storage']
   clock: Clock
   random: Random
@@ -186,19 +187,16 @@ export class Presence {
   }
 
   #rank(topic: TopicName): PeerId[] {
-    const peers: PeerId[] = this.#role === 'guest' ? [] : [this.#id]
-    for (const { card } of this.#rows.values()) if (card.role === 'peer') peers.push(card.peer)
-    return this.ranked(topic, peers)
+    const self = { peer: this.#id, role: this.#role, zone: this.#options.zone }
+    const peers = [self, ...this.cards()].filter(({ role }) => role === 'peer')
+    return rankReplicas(topic, peers)
   }
 
   /**
    * Sorts peers by rendezvous hashing, highest rank first. All peers that hold the same cards compute the same order.
    */
   ranked(topic: TopicName, peers: readonly PeerId[]): PeerId[] {
-    return peers
-      .map((peer) => ({ peer, rank: hash('sha256', `${peer}\n${topic}`) }))
-      .sort((a, b) => (a.rank < b.rank ? 1 : -1))
-      .map(({ peer }) => peer)
+    return rankByHash(topic, peers)
   }
 
   setTopics(topics: Iterable<TopicName>): void {
@@ -345,7 +343,7 @@ export class Presence {
     // A renewal shares the topic array of the previous card, so the possibly long list need not be indexed again.
     const isListed = before?.card.topics === topics
     if (before !== undefined && !isListed) this.#unlist(before)
-    if (isRanked(before) !== isRanked(row)) this.#invalidateRanking()
+    if (isRanked(before) !== isRanked(row) || before?.card.zone !== row.card.zone) this.#invalidateRanking()
     this.#forgotten.delete(peer)
     // Deleting before setting keeps the map in the order in which the cards arrived.
     this.#rows.delete(peer)
@@ -442,7 +440,7 @@ export class Presence {
   }
 
   #sign(ttlMs: number): SignedCard {
-    const { key, version, name, storage, retention } = this.#options
+    const { key, version, name, zone, storage, retention } = this.#options
     const before = this.#own as SignedCard | undefined
     const time = this.#now()
     const issued = Math.max(time, (before?.card.issued ?? 0) + 1, this.#outbid + 1)
@@ -454,6 +452,7 @@ export class Presence {
     const about = {
       run: this.#run,
       ...(name && { name }),
+      ...(zone && { zone }),
       ...(storage && { storage }),
       ...(this.#isLeaving && { isLeaving: true as const }),
     }
@@ -516,6 +515,7 @@ function contentDiffers(a: Card, b: Card): boolean {
     a.role === b.role &&
     a.version === b.version &&
     a.name === b.name &&
+    a.zone === b.zone &&
     a.storage === b.storage &&
     a.isLeaving === b.isLeaving &&
     a.run === b.run &&
