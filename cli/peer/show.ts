@@ -8,15 +8,27 @@ export async function list(options: PlaceOptions): Promise<void> {
   const members = await withPeer(options, ({ peer }) => peer.peers())
   members.sort((a, b) => (a.name ?? a.id).localeCompare(b.name ?? b.id, 'en', { numeric: true }))
   if (options.json) return writeJson(members)
+  const hasZones = members.some(({ zone }) => zone !== undefined)
+  const zoneColumn = (text: string) => (hasZones ? [text] : [])
   const rows = members.map((member) => [
     peerText(member),
+    ...zoneColumn(member.zone ?? '-'),
     stateOf(member),
     member.isInMemory ? 'memory' : 'disk',
     firstOf(member.topics),
     firstOf([...new Set(member.votes.map(({ log }) => log))]),
     member.isArbiter ? 'yes' : '-',
   ])
-  await write(table(['PEER', 'STATE', 'STORAGE', 'TOPICS AND QUEUES', 'VOTES ON LOGS', 'DECIDES NAMES'], rows))
+  const head = [
+    'PEER',
+    ...zoneColumn('ZONE'),
+    'STATE',
+    'STORAGE',
+    'TOPICS AND QUEUES',
+    'VOTES ON LOGS',
+    'DECIDES NAMES',
+  ]
+  await write(table(head, rows))
 }
 
 export async function show(name: string, options: PlaceOptions): Promise<void> {
@@ -35,6 +47,7 @@ export async function show(name: string, options: PlaceOptions): Promise<void> {
     ]
     const rows = [
       ['id', member.id],
+      ...(member.zone === undefined ? [] : [['zone', member.zone]]),
       ['state', stateOf(member)],
       ['storage', member.isInMemory ? 'memory' : 'disk'],
       ...(liveRows ?? []),

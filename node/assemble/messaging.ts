@@ -15,6 +15,7 @@ import { Subjects } from '../subject/subjects.ts'
 import { ReplicaPlacement } from '../topic/placement.ts'
 import { SchemaGate } from '../topic/schema-gate.ts'
 import { Topics } from '../topic/topics.ts'
+import { ZoneCopy } from '../topic/zone-copy.ts'
 import type { PeerId } from '../types.ts'
 import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../wire/topic.ts'
 
@@ -34,6 +35,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     sync,
     presence,
     friends,
+    zoneCopy: new ZoneCopy({ me: host.id, members }),
     registry,
     clock,
     keep: options.keep,

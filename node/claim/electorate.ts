@@ -53,10 +53,13 @@ function wholeCluster({ known, agreed, isLost, isExcused }: Election): Electorat
  * choose the same members.
  */
 export function topRanked<T extends { peer: PeerId }>(members: readonly T[]): T[] {
+  return rankedByHash(members).slice(0, limits.electorsMax)
+}
+
+export function rankedByHash<T extends { peer: PeerId }>(members: readonly T[]): T[] {
   return members
     .map((member) => ({ member, rank: hash('sha256', `council\n${member.peer}`) }))
     .sort((a, b) => (a.rank < b.rank ? -1 : 1))
-    .slice(0, limits.electorsMax)
     .map(({ member }) => member)
 }
 

@@ -6,7 +6,7 @@ import { limits } from '../limits.ts'
 import type { KnownMember, Members } from '../members/members.ts'
 import { chooseVoters } from '../members/voters.ts'
 import type { PeerId } from '../types.ts'
-import { electorateOf, topRanked } from './electorate.ts'
+import { electorateOf, rankedByHash } from './electorate.ts'
 import { type Ballot, type Council, isHigher, type Proposal, pageOf, type Row, type Verdict } from './message.ts'
 import { hasRefusal, highestRound, type Round, type Rounds } from './rounds.ts'
 
@@ -49,8 +49,9 @@ export class Succession {
     const chosen = chooseVoters({
       voters: arbiters,
       replicas: limits.councilSizeMax,
-      candidates: topRanked(withDisk.length > 0 ? withDisk : staying).map(({ peer }) => peer),
+      candidates: rankedByHash(withDisk.length > 0 ? withDisk : staying).map(({ peer }) => peer),
       isThere: (peer) => members.cardOf(peer) !== undefined && isFit(peer),
+      zoneOf: (peer) => members.zoneOf(peer),
       isGone: (peer) => members.absentMs(peer) > limits.memberAbsentMs || unfit.includes(peer),
       isStopgap: (peer) => withDisk.length > 0 && inMemory.includes(peer),
       departureOf: (peer) => (isLost(peer) ? 'removed' : members.departureOf(peer)),

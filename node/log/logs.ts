@@ -158,7 +158,11 @@ export class Logs {
     }
     const newId = () => Buffer.from(random.bytes(8)).toString('hex')
     this.naming = new Naming({ ...shared, newId, now: () => clock.now() })
-    this.#voterChoice = new VoterChoice({ ...shared, hasDisk: !options.isMemory })
+    this.#voterChoice = new VoterChoice({
+      ...shared,
+      hasDisk: !options.isMemory,
+      reach: (peer) => options.friends.reach(peer),
+    })
     this.#creation = new Creation(this, { ...shared, desiredVoters: (...given) => this.#desiredVoters(...given) })
     this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.open(topic) })
     this.reads = new Reads({

@@ -4,10 +4,11 @@
  */
 import { limits } from '../limits.ts'
 import type { Members } from '../members/members.ts'
+import { evensOut } from '../members/spread.ts'
 import { chooseVoters } from '../members/voters.ts'
 import type { Clock } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
-import type { LogSettings, TopicName } from '../types.ts'
+import type { LogSettings, PeerId, TopicName } from '../types.ts'
 import { isMajority } from './majority.ts'
 import type { Partition } from './partition.ts'
 import type { Remotes } from './remotes.ts'
@@ -21,6 +22,8 @@ export interface VoterChoiceOptions {
   me(): ReplicaId
   remotes(): Remotes | undefined
   isThere(replica: ReplicaId): boolean
+  /** Connects to the peer. */
+  reach(peer: PeerId): void
 }
 
 interface Needs {
@@ -50,17 +53,35 @@ export class VoterChoice {
       .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
     const ranks = presence.ranked(topic, candidates.map(peerOf))
     candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
-    return chooseVoters({
+    const desired = chooseVoters({
       voters,
       replicas,
       candidates,
       isThere,
+      zoneOf: (voter) => members.zoneOf(peerOf(voter)),
       isGone: (voter) => this.#isGone(voter),
       // A voter without a disk should be replaced once a peer with a disk is available. An unreachable voter is not
       // replaced for this reason, because we do not know whether it has a disk.
       isStopgap: (voter) => withDisk.length > 0 && all.some((each) => each.replica === voter && !each.hasDisk),
       departureOf: (voter) => members.departureOf(peerOf(voter)),
     })
+    this.#reachOtherZone(topic, desired.map(peerOf))
+    return desired
+  }
+
+  /** Only connected peers are candidates. In a large cluster, this peer may have no connection into some zone. */
+  #reachOtherZone(topic: TopicName, voters: readonly PeerId[]): void {
+    const { members, presence, reach } = this.#options
+    const zoneOf = (peer: PeerId) => members.zoneOf(peer)
+    if (voters.length < 3 || !evensOut(undefined, voters, zoneOf)) return
+    const able = members.cards().filter(({ zone, storage }) => zone !== undefined && storage === 'disk')
+    const zones = new Set([...new Set(able.map(({ zone }) => zone))].filter((zone) => evensOut(zone, voters, zoneOf)))
+    const wanted = able
+      .filter(({ peer, zone }) => zones.has(zone) && !voters.includes(peer))
+      .map(({ peer }) => peer)
+      .filter((peer) => members.departureOf(peer) === undefined && !members.isUnreachable(peer))
+    const [best] = presence.ranked(topic, wanted)
+    if (best !== undefined) reach(best)
   }
 
   /**

@@ -11,11 +11,10 @@ import type { PeerId } from '../types.ts'
 const memberEntries = 'member/'
 const removalEntries = 'removed/'
 
+const label = z.string().regex(/^\P{C}*$/u)
 const memberRecord = z.object({
-  name: z
-    .string()
-    .regex(/^\P{C}*$/u)
-    .optional(),
+  name: label.optional(),
+  zone: label.optional(),
   /** True if the peer shut down gracefully. It remains false after a crash. */
   isStopped: z.boolean(),
 })

@@ -95,6 +95,11 @@ export class Members {
     )
   }
 
+  /** Returns the peer's zone. For an absent member, that is the zone of its last run. */
+  zoneOf(peer: PeerId): string | undefined {
+    return (this.cardOf(peer) ?? this.entries.recordOf(peer))?.zone
+  }
+
   departureOf(peer: PeerId): Departure | undefined {
     if (this.entries.removalOf(peer) !== undefined) return 'removed'
     const card = this.cardOf(peer)
@@ -169,12 +174,13 @@ export class Members {
   }
 
   async #describe(isStopped: boolean): Promise<void> {
-    const { peer, name, role, storage } = this.#options.presence.self()
+    const { peer, name, zone, role, storage } = this.#options.presence.self()
     const known = this.entries.recordOf(peer)
-    if (role !== 'peer' || storage !== 'disk' || (known?.isStopped === isStopped && known.name === name)) return
+    const isKnown = known?.isStopped === isStopped && known.name === name && known.zone === zone
+    if (role !== 'peer' || storage !== 'disk' || isKnown) return
     // Ignore a failed write, because a peer must be able to start and stop on a full disk. The registry keeps the entry
     // in memory and saves it later.
-    await this.entries.describe(peer, { name, isStopped }).catch(() => undefined)
+    await this.entries.describe(peer, { name, zone, isStopped }).catch(() => undefined)
   }
 
   #onCard(peer: PeerId): void {

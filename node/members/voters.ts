@@ -2,6 +2,7 @@
  * Chooses the voters of a log partition, or the members of the council. This file does no I/O and reads no clock. See
  * docs/architecture/members.md, "Who votes".
  */
+import { type SpreadView, spread } from './spread.ts'
 
 /**
  * `stopped` means that the peer is shutting down gracefully or has done so, and may return. `removed` means that an
@@ -9,13 +10,9 @@
  */
 export type Departure = 'stopped' | 'removed'
 
-export interface VotersView<Id> {
-  readonly voters: readonly Id[]
+export interface VotersView<Id> extends SpreadView<Id> {
   /** The configured number of voters. */
   readonly replicas: number
-  /** The peers that are reachable and are not leaving, including this peer. The most suitable peer comes first. */
-  readonly candidates: readonly Id[]
-  isThere(voter: Id): boolean
   /** Whether a voter has been unreachable for so long that a candidate should replace it. */
   isGone(voter: Id): boolean
   /** Whether a voter should be replaced because it has no disk, and candidates with a disk are available. */
@@ -31,7 +28,7 @@ export function chooseVoters<Id>(view: VotersView<Id>): readonly Id[] {
   const { voters, isGone, isStopgap, departureOf } = view
   const staying = voters.filter((voter) => !isGone(voter) && departureOf(voter) === undefined)
   const lasting = staying.filter((voter) => !isStopgap(voter))
-  return filled(view, lasting) ?? filled(view, staying) ?? withTooFew(view, staying)
+  return spread(view, filled(view, lasting) ?? filled(view, staying) ?? withTooFew(view, staying))
 }
 
 /**

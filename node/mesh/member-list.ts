@@ -83,10 +83,12 @@ export class MemberList {
     const { me, members, holdings, claims, placement } = this.#options
     const [card, record] = [members.cardOf(id), members.entries.recordOf(id)]
     const topics = id === me ? (card?.topics ?? []) : await holdings.of(id)
+    const zone = members.zoneOf(id)
     const isRemoving = members.entries.removalOf(id) !== undefined
     return {
       id,
       name: card?.name ?? record?.name,
+      ...(zone !== undefined && { zone }),
       state: card !== undefined ? 'running' : members.departureOf(id) === 'stopped' ? 'stopped' : 'absent',
       isRemoving,
       isInMemory: card?.storage === 'memory',

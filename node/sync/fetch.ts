@@ -21,17 +21,19 @@ interface Request {
 export interface FetchOptions {
   clock: Clock
   linkOf(peer: PeerId): Link | undefined
+  isNear?: ((peer: PeerId) => boolean) | undefined
   knownHead(topic: TopicName, feed: FeedId, seq: number): SignedHead | undefined
   onBatch(topic: TopicName, batch: Batch, source: PeerId, mayBegin: boolean): void
 }
 
 export class Fetch {
   readonly #options: FetchOptions
-  readonly #scheduler = new FetchScheduler()
+  readonly #scheduler: FetchScheduler
   readonly #requests = new Map<number, Request>()
 
   constructor(options: FetchOptions) {
     this.#options = options
+    this.#scheduler = new FetchScheduler(options.isNear)
   }
 
   targets(topic: TopicName): Map<FeedId, number> {

@@ -21,6 +21,7 @@ export interface ReplicatorOptions {
   holdings: Holdings
   pendingHeads: PendingHeads
   friends: LinkedFriends
+  isNear: ((peer: PeerId) => boolean) | undefined
   /** Returns all peers that store the topic, or undefined while some of them may still be unknown. */
   carriersOf(topic: TopicName): readonly PeerId[] | undefined
   /** Called with the batches of one commit, in order, once they are on disk. */
@@ -67,6 +68,7 @@ export class Replicator {
     this.#fetch = new Fetch({
       clock: new SteadyClock(clock),
       linkOf,
+      isNear: options.isNear,
       knownHead: (topic, feed, seq) => pendingHeads.find(topic, feed, seq),
       onBatch: (topic, batch, source, mayBegin) => {
         const log = holdings.get(topic)?.log

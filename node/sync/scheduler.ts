@@ -114,7 +114,13 @@ export class FetchScheduler {
   readonly #missing = new Map<string, Missing>()
   readonly #wants = new Map<number, Missing>()
   readonly #friends = new Map<PeerId, Friend>()
+  readonly #isNear: (peer: PeerId) => boolean
   #lastId = 0
+
+  /** `isNear` says whether a friend is in this peer's zone. */
+  constructor(isNear = (_peer: PeerId) => false) {
+    this.#isNear = isNear
+  }
 
   get size(): number {
     return this.#missing.size
@@ -397,7 +403,14 @@ export class FetchScheduler {
     const offer = missing.offers.get(peer)
     if (offer === undefined || offer.last < next || offer.base > next) return undefined
     if (this.#isLate(peer, now) && !this.#isLate(this.#choose(missing, next, now)?.peer ?? peer, now)) return undefined
+    if (this.#hasNearer(missing, peer, next, now)) return undefined
     return hasRoom(this.#friendOf(peer), now) ? { peer, from: next, to: offer.last } : undefined
+  }
+
+  /** Whether a friend in our zone can take over the feed from a friend in another zone. */
+  #hasNearer(missing: Missing, peer: PeerId, next: number, now: number): boolean {
+    if (missing.offers.size < 2 || this.#isNear(peer)) return false
+    return this.#isNear(this.#choose(missing, next, now)?.peer ?? peer)
   }
 
   /** Rule 2: chooses the friend to ask. If all have removed `next`, chooses the friend with the oldest batches. */
@@ -414,10 +427,12 @@ export class FetchScheduler {
     return best === undefined || best.from === next || this.#maySkip(missing, next, best.from, now) ? best : undefined
   }
 
-  /** Rule 2: prefers a friend that is not slow, and then the friend with fewer wants. */
+  /** Rule 2: prefers a friend that is not slow, then a friend in our zone, and then the friend with fewer wants. */
   #comesBefore(peer: PeerId, other: PeerId, now: number): boolean {
     const isLate = this.#isLate(peer, now)
     if (isLate !== this.#isLate(other, now)) return !isLate
+    const isNear = this.#isNear(peer)
+    if (isNear !== this.#isNear(other)) return isNear
     return this.#friendOf(peer).wants < this.#friendOf(other).wants
   }
 

@@ -52,6 +52,8 @@ export interface SyncOptions {
   isBusy: () => boolean
   /** Returns the other peers that are known to store the topic. */
   carriersOf(topic: TopicName): readonly PeerId[]
+  /** Whether the peer is in this peer's zone. Such a friend is asked first for missing batches. */
+  isNear?: (peer: PeerId) => boolean
   events: SyncEvents
 }
 
@@ -105,6 +107,7 @@ export class Sync {
       ...shared,
       ...events,
       clock,
+      isNear: options.isNear,
       // Presence cards may omit a topic that a friend holds, so trust them only after all friends have answered.
       carriersOf: (topic) => (this.unanswered(topic).length > 0 ? undefined : options.carriersOf(topic)),
       onStored: (log, feed, arrivals) => this.#onStored(log, feed, arrivals),

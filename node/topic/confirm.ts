@@ -13,6 +13,8 @@ export interface ConfirmOptions {
   readonly confirm: Confirm
   readonly timeoutMs: number
   readonly among?: readonly PeerId[] | undefined
+  /** If set, a copy in another zone is awaited only while a friend in another zone carries the topic. */
+  readonly mayStayInZone?: true | undefined
   /** If set, the record is dropped when its topic has been deleted. By default, publishing recreates the topic. */
   readonly needsTopic?: true
   /**
@@ -20,6 +22,20 @@ export interface ConfirmOptions {
    * `TopicLog.sync` to make it durable. By default, the write is synced.
    */
   readonly onWritten?: () => void
+}
+
+/** Makes one of the copies be outside the publisher's zone. */
+export interface ZoneRule {
+  isNeeded(options: ConfirmOptions): boolean
+  isElsewhere(peer: PeerId): boolean
+}
+
+export interface ConfirmationsOptions {
+  /** True if this peer loses its records when it stops. */
+  readonly isMemory?: boolean
+  readonly zoneRule?: ZoneRule
+  /** Called when the first wait begins and when the last wait ends. */
+  readonly onWaits?: (isWaiting: boolean) => void
 }
 
 interface Waiting extends ConfirmOptions {
@@ -34,24 +50,19 @@ interface Waiting extends ConfirmOptions {
 
 export class Confirmations {
   readonly #clock: Clock
-  readonly #isMemory: boolean
+  readonly #options: ConfirmationsOptions
   readonly #autoNeed: () => number
-  readonly #onWaits: (isWaiting: boolean) => void
   readonly #have = new Map<FeedId, Map<PeerId, number>>()
   readonly #waiting = new Set<Waiting>()
   #closed = false
   #deleted: { time: number; error: GrapevineError } | undefined
   ended = 0
 
-  /**
-   * `autoNeed` returns the number of peers that `auto` currently requires. `isMemory` is true if this peer loses its
-   * records when it stops. `onWaits` is called when the first wait begins and when the last wait ends.
-   */
-  constructor(clock: Clock, autoNeed: () => number, isMemory = false, onWaits = (_isWaiting: boolean) => {}) {
+  /** `autoNeed` returns the number of peers that `auto` currently requires. */
+  constructor(clock: Clock, autoNeed: () => number, options: ConfirmationsOptions = {}) {
     this.#clock = clock
-    this.#isMemory = isMemory
     this.#autoNeed = autoNeed
-    this.#onWaits = onWaits
+    this.#options = options
   }
 
   get waiting(): number {
@@ -80,14 +91,26 @@ export class Confirmations {
     // The topic was deleted while the batch was being written.
     if (this.#deleted !== undefined && time <= this.#deleted.time) return Promise.reject(this.#deleted.error)
     const copies = this.copies(feed, seq, confirmOptions.among)
-    if (copies >= this.#need(confirmOptions.confirm)) return Promise.resolve(copies)
+    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))
+      return Promise.resolve(copies)
     if (this.#closed) return Promise.reject(this.#closedError())
     return new Promise((resolve, reject) => {
-      const { confirm, timeoutMs, among } = confirmOptions
-      const waiting: Waiting = { feed, seq, time, confirm, timeoutMs, among, timer: undefined, resolve, reject }
+      const { confirm, timeoutMs, among, mayStayInZone } = confirmOptions
+      const waiting: Waiting = {
+        feed,
+        seq,
+        time,
+        confirm,
+        timeoutMs,
+        among,
+        mayStayInZone,
+        timer: undefined,
+        resolve,
+        reject,
+      }
       waiting.timer = this.#clock.after(timeoutMs, () => this.#onTimeout(waiting))
       this.#waiting.add(waiting)
-      if (this.#waiting.size === 1) this.#onWaits(true)
+      if (this.#waiting.size === 1) this.#options.onWaits?.(true)
     })
   }
 
@@ -102,7 +125,7 @@ export class Confirmations {
   recheck(): void {
     for (const waiting of this.#waiting) {
       const copies = this.copies(waiting.feed, waiting.seq, waiting.among)
-      if (copies < this.#need(waiting.confirm)) continue
+      if (copies < this.#need(waiting.confirm) || this.#lacksZone(waiting.feed, waiting.seq, waiting)) continue
       this.#end(waiting)
       waiting.resolve(copies)
     }
@@ -140,17 +163,26 @@ export class Confirmations {
     return confirm === 'auto' ? this.#autoNeed() : confirm
   }
 
+  /** A wait for certain peers (`among`) is a vote, in which zones do not matter. */
+  #lacksZone(feed: FeedId, seq: number, wait: ConfirmOptions): boolean {
+    const { zoneRule } = this.#options
+    if (wait.confirm === 0 || wait.among !== undefined || !zoneRule?.isNeeded(wait)) return false
+    for (const [peer, have] of this.#have.get(feed) ?? []) if (have >= seq && zoneRule.isElsewhere(peer)) return false
+    return true
+  }
+
   #onTimeout(waiting: Waiting): void {
     const { feed, seq, timeoutMs, among } = waiting
     const wanted = this.#need(waiting.confirm)
     const copies = this.copies(feed, seq, among)
     this.#end(waiting)
-    const message = `${copies} of ${wanted} other peers have the record on disk after ${timeoutMs} ms. It is stored here and stays on its way to other peers. Run \`grapevine status\` and \`grapevine topic list\` to see which peers store the topic`
+    const found = copies < wanted ? `${copies} of ${wanted} other peers have` : 'no peer in another zone has'
+    const message = `${found} the record on disk after ${timeoutMs} ms. It is stored here and stays on its way to other peers. Run \`grapevine status\` and \`grapevine topic list\` to see which peers store the topic`
     waiting.reject(new GrapevineError('ConfirmTimeout', message, { wanted, copies, timeoutMs, feed, seq }))
   }
 
   #closedError(): GrapevineError {
-    const message = this.#isMemory
+    const message = this.#options.isMemory
       ? 'the peer stopped before the record was confirmed, and had it in memory only: publish it again'
       : 'the peer stopped before the record was confirmed. It is on its disk and stays on its way: others get it when the peer runs again'
     return new GrapevineError('PeerClosed', message, {})
@@ -159,6 +191,6 @@ export class Confirmations {
   #end(waiting: Waiting): void {
     this.ended++
     waiting.timer?.cancel()
-    if (this.#waiting.delete(waiting) && this.#waiting.size === 0) this.#onWaits(false)
+    if (this.#waiting.delete(waiting) && this.#waiting.size === 0) this.#options.onWaits?.(false)
   }
 }

@@ -18,6 +18,7 @@ import { Keepers } from './keepers.ts'
 import { forgetOpened } from './message.ts'
 import { Retention } from './retention.ts'
 import type { OnLimit } from './stall-alerts.ts'
+import type { ZoneCopy } from './zone-copy.ts'
 
 export type CarryReason = TopicStatus['because'][number]
 
@@ -27,6 +28,7 @@ export interface ReplicaPlacementOptions {
   sync: Sync
   presence: Presence
   friends: Friends
+  zoneCopy: ZoneCopy
   registry: Pick<TopicRegistry, 'deletedAt' | 'isDeleted' | 'settings' | 'use'>
   clock: Clock
   keep: number
@@ -72,6 +74,7 @@ const [plainMark, requestedMark] = [new Uint8Array(0), new Uint8Array([1])]
 const offsetsPrefix = 'offsets/'
 
 export class ReplicaPlacement {
+  readonly zoneCopy: ZoneCopy
   readonly #options: ReplicaPlacementOptions
   readonly #keepers: Keepers
   readonly #retention: Retention
@@ -91,6 +94,7 @@ export class ReplicaPlacement {
 
   constructor(options: ReplicaPlacementOptions) {
     this.#options = options
+    this.zoneCopy = options.zoneCopy
     const { clock, store, presence, registry, onLimit } = options
     this.#keepers = new Keepers({ ...options, settings: (topic) => registry.settings(topic) })
     this.#retention = new Retention({
@@ -183,6 +187,7 @@ export class ReplicaPlacement {
     if (!this.#held.has(topic)) return
     this.#wantCopies(topic, count)
     const carriers = this.carriers(topic)
+    this.#seekOtherZone(topic, carriers)
     if (carriers.length >= count) return
     const keep = this.#keepers.countOf(topic)
     // Consider `count + 1` peers, because this peer may be one of them.
@@ -190,6 +195,16 @@ export class ReplicaPlacement {
       if (peer === this.#options.me) void this.carryAsKeeper(topic)
       else if (!carriers.includes(peer)) this.#options.friends.requestCarry(peer, topic, count + 1 > keep)
     }
+  }
+
+  /** Asks the best reachable peer of another zone to carry the topic, unless a friend in another zone carries it. */
+  #seekOtherZone(topic: TopicName, carriers: readonly PeerId[]): void {
+    const { presence, friends, zoneCopy } = this.#options
+    if (zoneCopy.others !== 'running' || carriers.some((peer) => zoneCopy.isElsewhere(peer))) return
+    const elsewhere = presence.keepersOf(topic, requestRankMax).filter((peer) => zoneCopy.isElsewhere(peer))
+    const best = elsewhere.find((peer) => !friends.isUnreachable(peer)) ?? elsewhere[0]
+    // With fewer than two keepers, all keepers can be in our zone, so the other zone needs a permanent extra replica.
+    if (best !== undefined) friends.requestCarry(best, topic, this.#keepers.countOf(topic) < 2)
   }
 
   carriers(topic: TopicName): PeerId[] {

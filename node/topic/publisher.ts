@@ -302,5 +302,8 @@ export class Publisher {
 }
 
 function sameConfirm(a: Sink, b: Sink): boolean {
-  return a === b || (a.confirm === b.confirm && a.timeoutMs === b.timeoutMs && a.among === b.among)
+  if (a === b) return true
+  return (
+    a.confirm === b.confirm && a.timeoutMs === b.timeoutMs && a.among === b.among && a.mayStayInZone === b.mayStayInZone
+  )
 }

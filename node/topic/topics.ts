@@ -34,7 +34,7 @@ import type { SigningKey } from '../wire/key.ts'
 import { isOwn, parseTopic, passingKindOf } from '../wire/topic.ts'
 import type { Codec } from './codec.ts'
 import { Compaction } from './compaction.ts'
-import { type Confirm, Confirmations, type ConfirmOptions } from './confirm.ts'
+import { type Confirm, Confirmations, type ConfirmOptions, type ZoneRule } from './confirm.ts'
 import type { CursorState } from './cursor.ts'
 import { CursorCompaction } from './cursor-compaction.ts'
 import { type SubscriptionSummary, subscriptionsOf } from './cursor-overview.ts'
@@ -306,6 +306,7 @@ export class Topics {
    * or need new carriers.
    */
   recheck(): void {
+    this.#options.placement.zoneCopy.refresh()
     this.#hasHadFriend ||= this.#options.sync.friends().length > 0
     for (const [confirmations, topic] of this.#waiting) {
       confirmations.recheck()
@@ -416,12 +417,20 @@ export class Topics {
   #publisherOf(topic: TopicName): Publishing {
     const known = this.#publishers.get(topic)
     if (known !== undefined) return known
-    const { placement, registry, clock, random, hybrid, key, sync, meter } = this.#options
+    const { placement, registry, clock, random, hybrid, key, sync, meter, isMemory } = this.#options
     const onWaits = (isWaiting: boolean) => {
       if (isWaiting) this.#waiting.set(confirmations, topic)
       else this.#waiting.delete(confirmations)
     }
-    const confirmations = new Confirmations(clock, () => this.#autoNeed(topic), this.#options.isMemory, onWaits)
+    const zoneRule: ZoneRule = {
+      isNeeded: (wait) => this.#needsOtherZone(topic, wait),
+      isElsewhere: (peer) => placement.zoneCopy.isElsewhere(peer),
+    }
+    const confirmations = new Confirmations(clock, () => this.#autoNeed(topic), {
+      isMemory,
+      onWaits,
+      zoneRule,
+    })
     const linger = isOwn(topic) ? undefined : new BatchLinger(clock)
     const openLog = async () => {
       // A group's control topic is marked as used when a member opens the group, not when it publishes. Otherwise a
@@ -479,6 +488,15 @@ export class Topics {
     if (sync.friends().some((peer) => presence.card(peer)?.role !== 'guest')) return 1
     for (const card of presence.cards()) if (card.role !== 'guest') return 1
     return 0
+  }
+
+  /** Like `#autoNeed`, `auto` stops waiting for peers that are absent. A number keeps waiting. */
+  #needsOtherZone(topic: TopicName, { confirm, mayStayInZone }: ConfirmOptions): boolean {
+    const { placement } = this.#options
+    const { zoneCopy } = placement
+    if (zoneCopy.others === 'none') return false
+    if (mayStayInZone) return placement.carriers(topic).some((peer) => zoneCopy.isElsewhere(peer))
+    return zoneCopy.others === 'running' || confirm !== 'auto' || this.#isDiscovering
   }
 
   #subscribe(

@@ -51,6 +51,8 @@ export interface Namespace
 export interface Member {
   id: PeerId
   name: string | undefined
+  /** The peer's rack or site, if it has one. If the peer is not running, this is the zone of its last run. */
+  zone?: string
   /** `stopped` means that the peer shut down gracefully. `absent` means that it crashed or is unreachable. */
   state: 'running' | 'stopped' | 'absent'
   isRemoving: boolean

@@ -470,6 +470,7 @@ export class Cluster {
     const candidates = this.machines.map(({ id }) => id).filter((id) => this.hears(machine, id))
     const isGone = (voter: ReplicaId) => !this.hears(machine, voter)
     return chooseVoters({
+      zoneOf: () => undefined,
       voters,
       replicas: this.replicas,
       candidates,

@@ -8,12 +8,13 @@ import { until } from '../helper/until.ts'
 const test = suite('log')
 
 /** Names in capitals have a disk. */
-function votersOf(voters, candidates, gone = '', { stopped = '', removed = '', replicas = 3 } = {}) {
+function votersOf(voters, candidates, gone = '', { stopped = '', removed = '', replicas = 3, zones = [] } = {}) {
   return chooseVoters({
     voters: [...voters],
     replicas,
     candidates: [...candidates],
     isThere: (voter) => candidates.includes(voter),
+    zoneOf: (voter) => zones.find((zone) => zone.includes(voter)),
     isGone: (voter) => gone.includes(voter),
     isStopgap: (voter) => /[a-z]/.test(voter),
     departureOf: (voter) => (removed.includes(voter) ? 'removed' : stopped.includes(voter) ? 'stopped' : undefined),
@@ -37,6 +38,28 @@ test('the voters do not shrink to one while a crashed voter may still run', () =
 test('a removed voter loses its vote even if nobody can take it', () => {
   assert.is(votersOf('ABC', 'AB', '', { removed: 'C' }), 'A')
   assert.is(votersOf('A', 'B', '', { removed: 'A' }), 'B')
+})
+
+test('voters spread over zones, and then stay where they are', () => {
+  const zones = ['ABC', 'DE', 'FG']
+  assert.is(votersOf('', 'ABCDEFG', '', { zones }), 'ADF')
+  assert.is(votersOf('C', 'ABCDEFG', '', { zones }), 'CDF')
+  assert.is(votersOf('ABD', 'ABCDEFG', '', { zones }), 'ADF')
+  assert.is(votersOf('CEG', 'ABCDEFG', '', { zones }), 'CEG')
+  assert.is(votersOf('ABC', 'ABCDEFG', '', { zones, replicas: 5 }), 'ABDEF')
+  assert.is(votersOf('ABD', 'BDF', '', { zones }), 'BDF', 'an unreachable voter goes first')
+  assert.is(votersOf('ADF', 'ABDG', 'F', { zones }), 'ADG')
+  assert.is(votersOf('ADF', 'ABD', 'F', { zones }), 'ADB', 'a lost zone is replaced from the other zones')
+  assert.is(votersOf('ABD', 'ABDX', '', { zones }), 'ADX', 'a peer without a zone is a zone of its own')
+})
+
+test('three voters are chosen instead of five if one of three zones would have the majority', () => {
+  const options = { zones: ['ABCX', 'D', 'E'], replicas: 5 }
+  assert.is(votersOf('ABCDE', 'ABCDE', '', options), 'ADE')
+  assert.is(votersOf('CDE', 'ABCDE', '', options), 'CDE')
+  assert.is(votersOf('CDE', 'ABCDX', '', options), 'CDE')
+  assert.is(votersOf('ABCDE', 'ABC', '', options), 'ABCDE', 'the three would have no majority')
+  assert.is(votersOf('ABC', 'ABCDX', '', options), 'ABCDX', 'two zones cannot do better')
 })
 
 test('an odd number votes, which never shrinks by itself', () => {

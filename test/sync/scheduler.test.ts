@@ -611,4 +611,16 @@ test('endless feeds do not keep a friend from sending others that only it has', 
   assert.ok(asked.some(({ feed }) => feed === 'other'))
 })
 
+test('a friend in the own zone takes over a feed, and is passed over when it stalls', () => {
+  const scheduler = new FetchScheduler((peer) => peer === cat)
+  const after = (input: FetchInput, now = 0) => told(scheduler.handle(input, now))
+  assert.equal(after(offered(ann, 5)), ['want 1 ann f1 1..5'])
+  assert.equal(after(offered(ben, 5)), [])
+  assert.equal(after(offered(cat, 9)), [])
+  assert.equal(after(offered(ann, 9)), [])
+  after({ type: 'progress', id: 1, seq: 5 })
+  assert.equal(after(ended(1)), ['want 2 cat f1 6..9'])
+  assert.equal(after({ type: 'tick' }, stallMs + 1), ['cancel 2 cat', 'want 3 ann f1 6..9'])
+})
+
 test.run()

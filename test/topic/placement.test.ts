@@ -50,11 +50,12 @@ function placementOver(
       setTopics: () => undefined,
       topics: () => known,
     },
+    zoneCopy: { others: 'none' },
     friends: {
       requestCarry: (peer: PeerId) => asked.push(peer),
       setNeeds: (all: Map<string, number>) => needs.push(all.get(topic) ?? 0),
     },
-  } as unknown as Pick<ReplicaPlacementOptions, 'sync' | 'presence' | 'friends'>
+  } as unknown as Pick<ReplicaPlacementOptions, 'sync' | 'presence' | 'friends' | 'zoneCopy'>
   const placement = new ReplicaPlacement({
     ...others,
     me: 'me' as PeerId,

@@ -190,7 +190,7 @@ export class ControlLog {
     const timeoutMs = isUrgent || this.#isReplicaSlow ? limits.groupConfirmSoonMs : limits.groupConfirmMs
     const sent = this.#isolation.onSend(this.#options.clock.now())
     try {
-      await this.write(message, { confirm, timeoutMs, ...(onWritten && { onWritten }) })
+      await this.write(message, { confirm, timeoutMs, mayStayInZone: true, ...(onWritten && { onWritten }) })
       // A friend has confirmed this message, so the friend also has all earlier messages. Earlier timeouts therefore no
       // longer matter.
       if (confirm > 0) this.#isReplicaSlow = false

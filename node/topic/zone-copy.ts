@@ -1,0 +1,51 @@
+/**
+ * Decides whether a publish must wait for a copy outside the publisher's zone, and which peers can provide that copy.
+ * See docs/architecture/topics.md, "Confirmation across zones".
+ */
+import type { Members } from '../members/members.ts'
+import { knowsZones } from '../presence/ranking.ts'
+import type { PeerId } from '../types.ts'
+
+export interface ZoneCopyOptions {
+  me: PeerId
+  members: Pick<Members, 'cardOf' | 'cards' | 'known' | 'zoneOf'>
+}
+
+/** `absent` means that other zones have members, but that all of those members have crashed or are unreachable. */
+export type OtherZones = 'none' | 'absent' | 'running'
+
+export class ZoneCopy {
+  readonly #options: ZoneCopyOptions
+  #others: OtherZones | undefined
+
+  constructor(options: ZoneCopyOptions) {
+    this.#options = options
+  }
+
+  /** Cached until `refresh`, because each confirmation asks. */
+  get others(): OtherZones {
+    this.#others ??= this.#findOthers()
+    return this.#others
+  }
+
+  refresh(): void {
+    this.#others = undefined
+  }
+
+  /** A member without a zone counts as a zone of its own. A guest without a zone may run anywhere, so it does not. */
+  isElsewhere(peer: PeerId): boolean {
+    const { me, members } = this.#options
+    const zone = members.zoneOf(peer)
+    return zone === undefined ? members.cardOf(peer)?.role === 'peer' : zone !== members.zoneOf(me)
+  }
+
+  #findOthers(): OtherZones {
+    const { me, members } = this.#options
+    const own = members.zoneOf(me)
+    // The keepers are not spread over zones while a peer of an earlier release runs.
+    if (own === undefined || !members.cards().every(knowsZones)) return 'none'
+    const others = members.known().filter(({ peer }) => (members.zoneOf(peer) ?? own) !== own)
+    if (others.length === 0) return 'none'
+    return others.some(({ peer }) => members.cardOf(peer)?.role === 'peer') ? 'running' : 'absent'
+  }
+}
