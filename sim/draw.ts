@@ -5,6 +5,7 @@ import { focusOn } from './focus.ts'
 import type { PeerPlan, Plan, Strain, Wish, WorkloadKind } from './plan.ts'
 import { drawWorkload } from './workload/draw.ts'
 import { Rng } from './world/random.ts'
+import { withZones } from './zones.ts'
 
 const KiB = 1024
 const secondsUsual = 60
@@ -62,7 +63,7 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
           ? subjectStrain
           : drawSegments(new Rng(`${seed}/segments`))
   const plan: Plan = { seed, peers, quality, ...strain, workload, timeline, safetyMs, livenessMs, blackout }
-  return wish.focus === undefined ? plan : focusOn(wish.focus, plan)
+  return wish.focus === undefined ? withZones(plan) : focusOn(wish.focus, plan)
 }
 
 /** Randomly lowers the limits of consumer groups, because a one-minute run would never reach the real limits. */

@@ -19,13 +19,14 @@ export class Fleet {
     this.history = history
     const { amnesic = [], names, kafka } = workload
     const expectPeers = names?.expectsPeers || kafka ? peers.filter(({ role }) => role !== 'guest').length : 1
-    for (const { name, join, role, ephemeral, skewMs, driftPerMille } of peers) {
+    for (const { name, join, role, zone, ephemeral, skewMs, driftPerMille } of peers) {
       const peer = world.addPeer({
         name,
         expectPeers,
         amnesic: amnesic.includes(name),
         join: join.map((other) => ({ address: `/memory/${other}` })),
         ...(role === undefined ? {} : { role }),
+        ...(zone === undefined ? {} : { zone }),
         ...(ephemeral === undefined ? {} : { ephemeral }),
         ...(skewMs === undefined ? {} : { skewMs }),
         ...(driftPerMille === undefined ? {} : { driftPerMille }),

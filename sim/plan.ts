@@ -14,6 +14,7 @@ export interface PeerPlan {
   /** The peers whose addresses this peer is given at startup. It discovers the remaining peers by itself. */
   join: string[]
   role?: 'peer' | 'guest'
+  zone?: string
   ephemeral?: boolean
   skewMs?: number
   driftPerMille?: number

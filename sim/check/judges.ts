@@ -27,6 +27,7 @@ import { Repaired } from './repaired.ts'
 import { Answered } from './request.ts'
 import { Sharing } from './sharing.ts'
 import { Work } from './work.ts'
+import { ZoneLoss } from './zones.ts'
 
 export interface HealedMesh {
   elapsed(): number
@@ -54,6 +55,7 @@ export class Judges {
     this.#deleted = new Deleted(evidence)
     this.#judges = [
       ['G1', this.#confirmedLoss],
+      ['G1', new ZoneLoss(evidence, this.#confirmedLoss)],
       ['G2', new DeliveredOnce(evidence)],
       ['G2', new Latency(evidence)],
       ['G2', new Mqtt(evidence)],

@@ -10,6 +10,7 @@ import { churn } from './churn.ts'
 import { type Drawing, type Entry, type Flags, fault, type SimulatedFault } from './fault.ts'
 import { cutOf, drawPartition, forEachPair, type Partition } from './network.ts'
 import type { End, SimulatedTarget, Target } from './target.ts'
+import { zoneOutage } from './zone.ts'
 
 interface OnePeer {
   peer: string
@@ -170,6 +171,7 @@ export const faults = {
     begin: (target, { peer, ...timing }) => target.slowDisk(peer, timing),
     flags: { losesData: false, hitsAll: false, disturbs: 'disk', real: false },
   }),
+  zone: zoneOutage,
 }
 
 export type FaultKind = keyof typeof faults

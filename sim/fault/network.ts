@@ -48,6 +48,11 @@ export function cutOf(partition: Partition): Cut {
   return (from, to) => (a.has(from) && b.has(to)) || (partition.shape !== 'oneway' && b.has(from) && a.has(to))
 }
 
+/** Separates the peers from all other peers. */
+export function cutOff(peers: readonly string[]): Cut {
+  return (from, to) => peers.includes(from) !== peers.includes(to)
+}
+
 export function drawPartition({ random, peer, names }: Drawing): Partition {
   const shape = random.pick(['halves', 'subset', 'one', 'oneway', 'ring'] as const)
   if (shape === 'ring') return { shape, a: random.sample(names, names.length), b: [] }

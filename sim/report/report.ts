@@ -1,6 +1,6 @@
 /** Builds the report of a run as a single HTML file that works offline. */
 import { readFileSync } from 'node:fs'
-import { cutOf } from '../fault/network.ts'
+import { cutOf, cutOff } from '../fault/network.ts'
 import type { FaultNote } from '../history.ts'
 import type { RunResult } from '../run.ts'
 
@@ -40,8 +40,9 @@ export function reportHtml(result: RunResult, context: ReportContext): string {
 
 /** Returns the links that a network partition cuts, as one [from, to] pair for each direction. */
 function cutsOf({ event }: FaultNote, peers: readonly { name: string }[]): [string, string][] {
-  if (event.kind !== 'partition') return []
-  const cut = cutOf(event)
+  const cut =
+    event.kind === 'partition' ? cutOf(event) : event.kind === 'zone' && event.how === 'cut' && cutOff(event.peers)
+  if (!cut) return []
   return peers.flatMap(({ name: from }) =>
     peers.flatMap(({ name: to }): [string, string][] => (from !== to && cut(from, to) ? [[from, to]] : [])),
   )

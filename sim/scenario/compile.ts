@@ -136,6 +136,7 @@ function peersOf({ peers }: ScenarioText, groups: ReadonlyMap<string, string[]>)
         join,
         ...(options?.ephemeral ? { ephemeral: true } : {}),
         ...(options?.guest ? { role: 'guest' as const } : {}),
+        ...(options?.zone === undefined ? {} : { zone: options.zone }),
         ...(options?.skew === undefined ? {} : { skewMs: options.skew }),
         ...(options?.drift === undefined ? {} : { driftPerMille: options.drift }),
       }

@@ -15,6 +15,7 @@ const peers = z.strictObject({
   count: whole(1, 1_000),
   ephemeral: z.boolean(says('takes true or false')).optional(),
   guest: z.boolean(says('takes true or false')).optional(),
+  zone: name.optional(),
   skew: anyDuration.optional(),
   drift: z.number(says('takes ms a second')).min(-900).max(900).optional(),
 })

@@ -11,6 +11,9 @@ const segmentBytesMax = 16 * 1024
 /** TCP's initial retransmission timeout, as on Linux. The timeout doubles with each retransmission. */
 const resendMs = 200
 
+/** The payload of one TCP packet on Ethernet. */
+const packetBytes = 1_448
+
 export type ConnectionInit = ConstructorParameters<typeof AbstractMultiaddrConnection>[0]
 
 /** One end of a connection, including the data in transit to the other end. */
@@ -70,8 +73,22 @@ export class ConnectionEnd extends AbstractMultiaddrConnection {
     } else {
       const segment = { at: time.now(), pieces: [bytes], bytes: bytes.length }
       this.#segment = segment
-      this.#arrive(() => this.#onSegment(segment.pieces))
+      this.#arrive(() => this.#onSegment(segment.pieces), this.#lossMs(bytes.length))
     }
+  }
+
+  /**
+   * Returns the delay that packet loss adds to a segment, and so to all later data. Each loss costs a retransmission
+   * timeout, which is the worst case: real TCP often retransmits sooner.
+   */
+  #lossMs(bytes: number): number {
+    const { random } = this.#network
+    const { loss = 0, delayMs } = this.#network.qualityOf(this.from, this.to)
+    if (loss === 0 || !random.chance(1 - (1 - loss) ** Math.ceil(bytes / packetBytes))) return 0
+    const timeoutMs = resendMs + delayMs + this.#network.qualityOf(this.to, this.from).delayMs
+    let ms = timeoutMs
+    while (ms < this.#network.resetAfterMs && random.chance(loss)) ms = 2 * ms + timeoutMs
+    return ms
   }
 
   #onSegment(pieces: Uint8Array[]): void {
@@ -144,17 +161,17 @@ export class ConnectionEnd extends AbstractMultiaddrConnection {
   }
 
   /** Runs `act` in the other end's process after the link's delay, preserving the order of calls. */
-  #arrive(act: () => void): void {
+  #arrive(act: () => void, lossMs = 0): void {
     if (this.#silent) return
     this.#underWay.push(act)
-    this.#takeTime()
+    this.#takeTime(lossMs)
   }
 
-  #takeTime(): void {
+  #takeTime(lossMs = 0): void {
     const { time } = this.#network
     const due = Math.max(
       this.#lastArrival,
-      Math.max(this.#sentAt, time.now()) + this.#network.delay(this.from, this.to),
+      Math.max(this.#sentAt, time.now()) + this.#network.delay(this.from, this.to) + lossMs,
     )
     this.#lastArrival = due
     time.set(() => this.#onDue(), due - time.now(), undefined, this.#there)

@@ -21,6 +21,8 @@ export interface LinkQuality {
   delayMs: number
   jitterMs: number
   bytesPerSecond: number
+  /** The fraction of packets that are lost. TCP sends a lost packet again, so a loss only delays the connection. */
+  loss?: number
 }
 
 export interface NetworkOptions {

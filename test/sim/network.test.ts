@@ -87,4 +87,23 @@ test('a link carries no more bytes a second than it has', async () => {
   })
 })
 
+test('a lost packet arrives one retransmission timeout late, and holds back later data', async () => {
+  const world = new World({ seed: 1, quality: { delayMs: 100, jitterMs: 0, loss: 0.1 } })
+  await world.run(async () => {
+    const { connection, got } = await connect(world)
+    let late = 0
+    for (let i = 0; i < 200; i++) {
+      const before = got.length
+      connection.send(Uint8Array.of(1))
+      await world.sleep(1)
+      connection.send(Uint8Array.of(2))
+      await world.sleep(490)
+      if (got.length === before) late++
+      await world.sleep(30_000)
+      assert.equal(got.slice(before), [1, 2])
+    }
+    assert.ok(late >= 10 && late <= 30, `${late} of 200 were late`)
+  })
+})
+
 test.run()
