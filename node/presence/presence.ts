@@ -187,7 +187,7 @@ export class Presence {
   }
 
   #rank(topic: TopicName): PeerId[] {
-    const self = { peer: this.#id, role: this.#role, zone: this.#options.zone }
+    const self = { peer: this.#id, role: this.#role, zone: this.#options.zone, storage: this.#options.storage }
     const peers = [self, ...this.cards()].filter(({ role }) => role === 'peer')
     return rankReplicas(topic, peers)
   }
@@ -343,7 +343,7 @@ export class Presence {
     // A renewal shares the topic array of the previous card, so the possibly long list need not be indexed again.
     const isListed = before?.card.topics === topics
     if (before !== undefined && !isListed) this.#unlist(before)
-    if (isRanked(before) !== isRanked(row) || before?.card.zone !== row.card.zone) this.#invalidateRanking()
+    if (ranksDifferently(before, row)) this.#invalidateRanking()
     this.#forgotten.delete(peer)
     // Deleting before setting keeps the map in the order in which the cards arrived.
     this.#rows.delete(peer)
@@ -508,6 +508,11 @@ export class Presence {
 
 function isRanked(row: Row | undefined): boolean {
   return row?.card.role === 'peer'
+}
+
+function ranksDifferently(before: Row | undefined, row: Row): boolean {
+  if (before === undefined || !isRanked(before) || !isRanked(row)) return isRanked(before) !== isRanked(row)
+  return before.card.zone !== row.card.zone || before.card.storage !== row.card.storage
 }
 
 function contentDiffers(a: Card, b: Card): boolean {

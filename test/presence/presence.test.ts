@@ -413,4 +413,17 @@ test('everybody ranks the keepers of a topic alike, guests are never among them'
   assert.equal(rest.keepersOf(orders, 10), all.slice(1))
 })
 
+test('a peer without a zone spreads replicas over zones as soon as the last peer of an earlier release is upgraded', () => {
+  const clock = handClock()
+  const own = table(clock, ownKey, { storage: 'disk' })
+  const zoned = keys.slice(2).map((key) => signCard(draft(clock, { zone: 'north', storage: 'disk' }), key))
+  for (const { bytes } of [...zoned, signCard(draft(clock), otherKey)]) own.accept(bytes, 0)
+  const topics = Array.from({ length: 20 }, (_, at) => `topic-${at}` as TopicName)
+  const isSpread = (topic: TopicName) => own.keepersOf(topic, 3).includes(own.self().peer)
+  assert.not.ok(topics.every(isSpread))
+  clock.pass(1)
+  own.accept(signCard(draft(clock, { storage: 'disk' }), otherKey).bytes, 0)
+  assert.ok(topics.every(isSpread))
+})
+
 test.run()
