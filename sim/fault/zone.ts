@@ -6,7 +6,7 @@ import { cutOff } from './network.ts'
 
 const ways = ['power', 'cut'] as const
 
-interface ZoneOutage {
+export interface ZoneOutage {
   peers: string[]
   /** After `cut`, the peers keep running and reach only each other. */
   how: (typeof ways)[number]

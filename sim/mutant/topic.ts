@@ -12,7 +12,7 @@ export const topicMutants: Mutant[] = [
   {
     name: 'confirm-without-waiting',
     file: 'node/topic/confirm.ts',
-    find: '    if (copies >= this.#need(confirmOptions.confirm)) return Promise.resolve(copies)\n    if (this.#closed)',
+    find: '    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))\n      return Promise.resolve(copies)\n    if (this.#closed)',
     replace:
       '    if (copies >= 0) return Promise.resolve(Math.max(copies, this.#need(confirmOptions.confirm)))\n    if (this.#closed)',
     breaks: 'G1',
