@@ -246,6 +246,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     tracer,
     isBusy,
     carriersOf: (topic) => presence.carriersOf(topic),
+    isNear: (peer) => options.zone !== undefined && presence.card(peer)?.zone === options.zone,
     events: syncEventsOf(assembly),
   })
   onClose(() => sync.close())

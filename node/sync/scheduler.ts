@@ -109,6 +109,8 @@ const failuresMax = 3
  * take this long.
  */
 const lateMs = limits.stallMs / 3
+/** Fewer batches are probably on their way already, so moving their want would only send them twice (guess). */
+const movedBatchesMin = 8
 
 export class FetchScheduler {
   readonly #missing = new Map<string, Missing>()
@@ -354,6 +356,7 @@ export class FetchScheduler {
   }
 
   #evaluate(missing: Missing, now: number, effects: FetchEffect[]): void {
+    if (this.#shouldMoveNearer(missing, now)) this.#cancel(missing, effects)
     while (missing.wants.length < limits.wantsPerFeed && this.#wants.size < limits.wantsMax) {
       const ahead = missing.wants.at(-1)
       const next = Math.max(missing.arrived, ahead?.to ?? 0) + 1
@@ -405,6 +408,15 @@ export class FetchScheduler {
     if (this.#isLate(peer, now) && !this.#isLate(this.#choose(missing, next, now)?.peer ?? peer, now)) return undefined
     if (this.#hasNearer(missing, peer, next, now)) return undefined
     return hasRoom(this.#friendOf(peer), now) ? { peer, from: next, to: offer.last } : undefined
+  }
+
+  /** Rule 7: the first offer often comes from another zone, and its want can cover the whole feed. */
+  #shouldMoveNearer(missing: Missing, now: number): boolean {
+    const want = missing.wants.at(-1)
+    if (want === undefined || want.to - missing.arrived < movedBatchesMin || this.#isNear(want.peer)) return false
+    const chosen = this.#choose(missing, missing.arrived + 1, now)
+    if (chosen === undefined || !this.#isNear(chosen.peer) || this.#isLate(chosen.peer, now)) return false
+    return chosen.from === missing.arrived + 1 && chosen.to - missing.arrived >= movedBatchesMin
   }
 
   /** Whether a friend in our zone can take over the feed from a friend in another zone. */

@@ -138,4 +138,25 @@ test(
   patient,
 )
 
+test(
+  'a new subscriber fetches a topic from its own zone, although other zones offer the topic first',
+  () =>
+    withZones('aab', async ({ world, hosts: [publisher, , near], add }) => {
+      for (let sent = 0; sent < 40; sent++)
+        await on(publisher, (peer) => peer.topic('orders').publish(world.random.bytes(50_000)))
+      const reader = await add({ zone: 'b', role: 'guest' })
+      await world.sleep(5_000)
+      world.network.setQuality((from) => ({ delayMs: from === near.name ? 10 : 5, jitterMs: 0 }))
+      const bytes = { a: 0, b: 0 }
+      world.network.onArrive = (from, to, { length }) => {
+        if (to === reader.name) bytes[from === near.name ? 'b' : 'a'] += length
+      }
+      await on(reader, async (peer) => {
+        for await (const { offset } of peer.topic('orders').subscribe({ from: 'earliest' })) if (offset === 39) break
+      })
+      assert.ok(bytes.a < bytes.b / 4, JSON.stringify(bytes))
+    }),
+  patient,
+)
+
 test.run()

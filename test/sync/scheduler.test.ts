@@ -623,4 +623,14 @@ test('a friend in the own zone takes over a feed, and is passed over when it sta
   assert.equal(after({ type: 'tick' }, stallMs + 1), ['cancel 2 cat', 'want 3 ann f1 6..9'])
 })
 
+test('a long want moves to a friend in the own zone as soon as that friend offers enough of it', () => {
+  const scheduler = new FetchScheduler((peer) => peer === cat)
+  const after = (input: FetchInput) => told(scheduler.handle(input, 0))
+  assert.equal(after(offered(ann, 100)), ['want 1 ann f1 1..100'])
+  after({ type: 'progress', id: 1, seq: 2 })
+  assert.equal(after(offered(ben, 100)), [])
+  assert.equal(after(offered(cat, 5)), [])
+  assert.equal(after(offered(cat, 50)), ['cancel 1 ann', 'want 2 cat f1 3..50'])
+})
+
 test.run()
