@@ -116,11 +116,12 @@ export const faults = {
   delay: fault<{ from: string[]; to: string[]; quality: Partial<LinkQuality> }>({
     scenario: z
       .strictObject({ from: refs, to: refs, ...linkShape })
-      .transform(({ from, to, delay, jitter, bandwidth }) => (find) => {
+      .transform(({ from, to, delay, jitter, bandwidth, loss }) => (find) => {
         const quality = {
           ...(delay === undefined ? {} : { delayMs: delay }),
           ...(jitter === undefined ? {} : { jitterMs: jitter }),
           ...(bandwidth === undefined ? {} : { bytesPerSecond: bandwidth }),
+          ...(loss === undefined ? {} : { loss }),
         }
         return [{ from: find(from, 'from'), to: find(to, 'to'), quality }]
       }),

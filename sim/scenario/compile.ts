@@ -35,6 +35,7 @@ export function planOf(scenario: ScenarioText): Plan {
       delayMs: network.delay ?? 5,
       jitterMs: network.jitter ?? 20,
       bytesPerSecond: network.bandwidth ?? 10e6,
+      ...(network.loss === undefined ? {} : { loss: network.loss }),
     },
     workload: {
       kinds: [],

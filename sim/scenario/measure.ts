@@ -40,7 +40,20 @@ const bandwidth = z
   .transform((text): string | number => text.slice(0, -2))
   .pipe(size)
 
-export const linkShape = { delay: duration.optional(), jitter: duration.optional(), bandwidth: bandwidth.optional() }
+const takesLoss = says('takes a share of the packets from 0% to 50%, such as 2%')
+/** Parses a percentage into a fraction. */
+const loss = z
+  .string(takesLoss)
+  .regex(/^\d+(\.\d+)?\s*%$/, takesLoss)
+  .transform((text) => Number.parseFloat(text) / 100)
+  .pipe(z.number().max(0.5, takesLoss))
+
+export const linkShape = {
+  delay: duration.optional(),
+  jitter: duration.optional(),
+  bandwidth: bandwidth.optional(),
+  loss: loss.optional(),
+}
 
 /** Parses a size or a range of sizes, such as `100` or `100-64KiB`. */
 export const sizeRange = z

@@ -43,7 +43,7 @@ test('a scenario becomes a plan: groups, quantities, one event for each peer of 
   const { plan } = parseScenario(`
 seed: 4
 lasts: 1m
-network: { delay: 10ms, bandwidth: 2MB/s }
+network: { delay: 10ms, bandwidth: 2MB/s, loss: 2% }
 peers:
   a: 2
   b: { count: 1, skew: -3s, guest: true }
@@ -63,7 +63,7 @@ timeline:
     { name: 'a-1', join: ['a-0'] },
     { name: 'b-0', join: ['a-1', 'a-0'], role: 'guest', skewMs: -3_000 },
   ])
-  assert.equal(plan.quality, { delayMs: 10, jitterMs: 20, bytesPerSecond: 2e6 })
+  assert.equal(plan.quality, { delayMs: 10, jitterMs: 20, bytesPerSecond: 2e6, loss: 0.02 })
   assert.equal(
     plan.workload.publishers.map(({ peer, everyMs, bytesMax, confirm, count }) => [
       peer,
