@@ -11,6 +11,7 @@ import type { Host } from './host/host.ts'
 import { MdnsDiscovery } from './host/mdns.ts'
 import { Rendezvous } from './host/rendezvous.ts'
 import { stopwatch, systemClock, systemIsBusy, systemNetwork, systemRandom, turnBetweenWrites } from './host/system.ts'
+import { systemWideArea } from './host/wide/system.ts'
 import { limits } from './limits.ts'
 import { Metrics } from './metrics/metrics.ts'
 import { type CheckedOptions, checkPeerOptions, type PeerOptions } from './options.ts'
@@ -40,6 +41,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
         : metrics.measured(systemDisk(data, { everyMs: checked.syncEveryMs, clock: systemClock, turn })),
     openState: () => openClaimed(checked),
     network: systemNetwork,
+    wideArea: systemWideArea,
     isBusy: systemIsBusy,
     log,
     meter: metrics,

@@ -19,6 +19,7 @@ import { mqttLimits } from './limits/mqtt.ts'
 import { presenceLimits } from './limits/presence.ts'
 import { pulsarLimits } from './limits/pulsar.ts'
 import { queueLimits } from './limits/queue.ts'
+import { relayLimits } from './limits/relay.ts'
 import { schemaLimits } from './limits/schema.ts'
 import { selectorLimits } from './limits/selector.ts'
 import { stompLimits } from './limits/stomp.ts'
@@ -34,6 +35,7 @@ export const limits = {
   ...friendsLimits,
   ...presenceLimits,
   ...hostLimits,
+  ...relayLimits,
   ...syncLimits,
   ...groupLimits,
   ...queueLimits,

@@ -184,6 +184,12 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   const listen = rest.listen.length > 0 || options.listen ? rest.listen : ['/ip4/127.0.0.1/tcp/0']
   for (const address of listen) checkAddress('listen', address)
   for (const address of rest.announce) checkAddress('announce', address)
+  const secure = listen.find((address) => /\/(wss|tls)(\/|$)/.test(address))
+  if (secure !== undefined)
+    throw invalidOption(
+      'listen',
+      `has ${JSON.stringify(secure)}, but a peer does not serve TLS: listen on /ws behind a proxy, and announce the proxy's address`,
+    )
 
   const joined = openJoins(rest.join, mesh)
   const exposed = listen.find((address) => !isLoopback(address))

@@ -209,6 +209,7 @@ class RunningPeer implements Peer {
       state: this.#draining ? 'draining' : this.#assembly.events.storage,
       settings: { keep, role, discover, confirmTimeoutMs, syncEveryMs, retention },
       joins: [...friends.joins(), ...this.#assembly.discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],
+      reachability: friends.reachability(),
       troubles: [...this.#assembly.events.troubles],
       peersKnown: [...presence.cards()].length,
       friends: friends.list().length,
@@ -362,9 +363,10 @@ class RunningPeer implements Peer {
       friends: friends
         .list()
         .slice(0, limits.meshFriendsMax)
-        .map(({ id: friend, rttMs }) => ({
+        .map(({ id: friend, rttMs, relay }) => ({
           id: friend,
           ...(rttMs === undefined ? {} : { rttMs }),
+          ...(relay === undefined ? {} : { relay }),
           ...sync.origins.brought(friend),
         })),
       topics: topics

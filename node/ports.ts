@@ -2,6 +2,9 @@
  * The interfaces through which a peer reaches the clock, randomness, the disk, the network and its state database.
  * `create.ts` provides the real implementations, and the simulator provides its own.
  */
+import type { Transport } from '@libp2p/interface'
+import type { WebSocketsComponents } from '@libp2p/websockets'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import type { AbstractLevel } from 'abstract-level'
 import type { Libp2pOptions } from 'libp2p'
 import type { Logger } from 'pino'
@@ -97,6 +100,14 @@ export type StateDb = AbstractLevel<string | Buffer | Uint8Array, string, Uint8A
 
 export type NetworkParts = Pick<Libp2pOptions, 'transports' | 'connectionEncrypters' | 'logger'>
 
+/** What a peer needs to reach peers behind routers and proxies. */
+export interface WideArea {
+  relayLibrary(): Promise<typeof import('@libp2p/circuit-relay-v2')>
+  webSockets?(): Promise<(components: WebSocketsComponents) => Transport>
+  /** Resolves if the address accepts a connection. Closes the connection without sending anything. */
+  probe(address: Multiaddr, signal: AbortSignal): Promise<void>
+}
+
 /** Collects metrics. Its methods are called once per batch, and never once per record. */
 export interface Meter {
   /**
@@ -141,6 +152,8 @@ export interface Ports {
    * and a handshake succeeds only if both sides use the same value.
    */
   network(prologue: Uint8Array): NetworkParts
+  /** Without this port, the peer neither uses nor offers relays. */
+  wideArea?: WideArea
   log: Pick<Logger, 'info' | 'warn'>
   /** Whether the CPU has been busy recently, so that incoming messages may have been delayed. Default: always false. */
   isBusy?(): boolean

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { knownFolder } from '../argument.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
-import { agoText, table, write, writeJson } from '../output.ts'
+import { agoText, note, table, write, writeJson } from '../output.ts'
 import { addPlaceOptions } from '../shared-options.ts'
 
 export function addFriends(program: Command): void {
@@ -15,7 +15,7 @@ async function friends(options: PlaceOptions): Promise<void> {
   await withPeer(options, async ({ peer }) => {
     const list = await peer.friends()
     if (options.json) return writeJson(list)
-    const rows = list.map(({ id, name, rttMs, since, sharedTopics, direction, addresses }) => [
+    const rows = list.map(({ id, name, rttMs, since, sharedTopics, direction, addresses, relay }) => [
       id,
       rttMs === undefined ? '-' : `${rttMs.toFixed(1)} ms`,
       agoText(since),
@@ -23,7 +23,12 @@ async function friends(options: PlaceOptions): Promise<void> {
       direction,
       addresses[0] ?? '-',
       name ?? '-',
+      relay === undefined ? 'direct' : 'relayed',
     ])
-    await write(table(['FRIEND', 'RTT', 'FOR', 'SHARED TOPICS', 'DIRECTION', 'ADDRESS', 'NAME'], rows))
+    await write(table(['FRIEND', 'RTT', 'FOR', 'SHARED TOPICS', 'DIRECTION', 'ADDRESS', 'NAME', 'ROUTE'], rows))
+    for (const { id, name, relay, whyRelayed } of list)
+      if (relay !== undefined) note(`The connection to ${name ?? id} is relayed by ${relay}: ${whyRelayed}.`)
+    const { reachability } = await peer.status()
+    for (const { id, name, reason } of reachability?.unreached ?? []) note(`Cannot reach ${name ?? id}: ${reason}.`)
   })
 }

@@ -63,7 +63,15 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     if (!isShared) events.emit({ type: 'identity-shared' })
     isShared = true
   }
-  const host = await createHost({ seed, listen: options.listen, mesh: options.mesh, ports, onRefused, onTwin })
+  const host = await createHost({
+    seed,
+    listen: options.listen,
+    announce: options.announce,
+    mesh: options.mesh,
+    ports,
+    onRefused,
+    onTwin,
+  })
   onClose(() => host.stop())
 
   const { rule, since } = await advertiseRetention(options.retention, {

@@ -8,6 +8,7 @@ import { diskFindings } from './disk.ts'
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
 import { logFindings } from './log.ts'
+import { routerFindings } from './routers.ts'
 import { removalFindings, shortfallFindings, singleReplicaFindings } from './shortfall.ts'
 import { troubleFinding } from './trouble.ts'
 import { workFindings } from './work.ts'
@@ -20,6 +21,7 @@ export function findingsOf(facts: Facts): Finding[] {
     ...diskFindings(facts),
     ...(facts.status?.troubles ?? []).flatMap((trouble) => troubleFinding(trouble) ?? []),
     ...connectionFindings(facts),
+    ...routerFindings(facts),
     ...clusterFindings(facts),
     ...singleReplicaFindings(facts),
     ...workFindings(facts),

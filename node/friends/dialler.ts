@@ -7,7 +7,7 @@ import { TwinError } from '../host/transport.ts'
 import { limits } from '../limits.ts'
 import type { Random } from '../ports.ts'
 import type { Presence } from '../presence/presence.ts'
-import type { JoinStatus, PeerId } from '../types.ts'
+import type { JoinStatus, PeerId, UnreachedPeer } from '../types.ts'
 import { Backoff } from './backoff.ts'
 import type { KnownPeer, KnownPeers } from './known-peers.ts'
 import type { Join, Stranger } from './policy.ts'
@@ -43,6 +43,8 @@ export class Dialler {
   readonly #found = new Map<PeerId, KnownPeer>()
   /** The score of each peer or address (see `triesNeeded`), oldest entry first. */
   readonly #tries = new Map<string, number>()
+  /** Why the last dial of each peer failed, oldest entry first. */
+  readonly #failures = new Map<string, string>()
   #closed = false
 
   constructor(options: DiallerOptions) {
@@ -65,6 +67,7 @@ export class Dialler {
 
   onMet(peer: PeerId): void {
     this.backoff.succeeded(peer)
+    this.#failures.delete(peer)
     this.#countTries(peer, triesNeeded)
   }
 
@@ -176,6 +179,22 @@ export class Dialler {
     })
   }
 
+  /** Returns the live peers that are not connected because the last dial failed. */
+  unreached(): UnreachedPeer[] {
+    const { presence, host } = this.#options
+    return [...this.#failures].flatMap(([peer, reason]) => {
+      const card = presence.card(peer as PeerId)
+      return card === undefined || host.connectionOf(card.peer) ? [] : [{ id: card.peer, name: card.name, reason }]
+    })
+  }
+
+  #noteFailure(target: string, error: unknown): void {
+    this.#failures.delete(target)
+    this.#failures.set(target, error instanceof Error ? error.message : String(error))
+    if (this.#failures.size > limits.unreachedListedMax)
+      this.#failures.delete(this.#failures.keys().next().value as string)
+  }
+
   close(): void {
     this.#closed = true
   }
@@ -190,7 +209,8 @@ export class Dialler {
       // Pause even after success. Otherwise an address whose peer never becomes a friend would be dialled every second.
       if (target.startsWith('/')) this.backoff.hold(target, this.#now(), limits.backoffMsMin)
       return peer
-    } catch {
+    } catch (error) {
+      this.#noteFailure(target, error)
       this.backoff.failed(target, this.#now())
       this.#countTries(target, this.#now() - since < limits.addressDialMs ? triesNeeded : 1)
       return undefined

@@ -4,16 +4,17 @@
  *
  * - Choosing: `view` collects discovered peers, join addresses, remembered peers and presence cards. `policy` decides,
  *   and `dialler` and `friendships` carry out the decisions on the host.
+ * - Routers: `relays` keeps this peer reachable, and `upgrades` replaces relayed connections.
  * - Receiving: `frame` decodes each frame for `card-broadcast`, `friend-table` (pings), `bridge` or `survey`.
  */
 import { everyPaced } from '../feed/paced.ts'
-import { connectedFirst } from '../host/address.ts'
+import { connectedFirst, relayOf } from '../host/address.ts'
 import type { Host } from '../host/host.ts'
 import { type FrameBytes, type Link, type LinkHandler, type Links, links } from '../host/link.ts'
 import { limits } from '../limits.ts'
 import type { Random, StateDb, Timer } from '../ports.ts'
 import type { HeldCard, Presence } from '../presence/presence.ts'
-import type { FriendStatus, JoinStatus, PeerId, TopicName } from '../types.ts'
+import type { FriendStatus, JoinStatus, PeerId, Reachability, TopicName } from '../types.ts'
 import { WireError } from '../wire/error.ts'
 import type { SigningKey } from '../wire/key.ts'
 import { Bridges } from './bridge.ts'
@@ -26,7 +27,9 @@ import { Friendships } from './friendships.ts'
 import { KnownPeers } from './known-peers.ts'
 import { decide, type Effect, type View } from './policy.ts'
 import { Reconnect } from './reconnect.ts'
+import { Relays } from './relays.ts'
 import { type OnAnswer, type OnQuestion, Survey } from './survey.ts'
+import { Upgrades } from './upgrades.ts'
 import { type ViewSources, viewOf } from './view.ts'
 
 export const friendsProtocol = '/grapevine/friends/1'
@@ -75,6 +78,8 @@ export class Friends implements LinkHandler {
   readonly #friendTable: FriendTable
   readonly #dialler: Dialler
   readonly #reconnect: Reconnect
+  readonly #relays: Relays | undefined
+  readonly #upgrades: Upgrades | undefined
   readonly #links: Links
   readonly #cardBroadcast: CardBroadcast
   readonly #survey: Survey
@@ -94,7 +99,7 @@ export class Friends implements LinkHandler {
   constructor(options: FriendsOptions, knownPeers: KnownPeers) {
     const { host, key, cards, random } = options
     this.#options = options
-    const { clock } = host
+    const { clock, wide } = host
     this.#host = host
     this.#cards = cards
     this.#knownPeers = knownPeers
@@ -103,11 +108,13 @@ export class Friends implements LinkHandler {
     this.#friendTable = new FriendTable(host, random)
     const onDialled = () => this.#decideSoon()
     this.#dialler = new Dialler({ host, presence: cards, knownPeers, random, onDialled, isRemoved: options.isRemoved })
-    this.#reconnect = new Reconnect({
-      host,
-      friendTable: this.#friendTable,
-      addressesOf: (peer) => this.#dialler.addressesOf(peer),
-    })
+    const addressesOf = (peer: PeerId) => this.#dialler.addressesOf(peer)
+    const friendTable = this.#friendTable
+    const reach = (peer: PeerId) => this.reach(peer)
+    host.setAddressBook(addressesOf)
+    this.#reconnect = new Reconnect({ host, friendTable, addressesOf })
+    this.#relays = wide && new Relays({ host, wide, cards, friendTable, random, reach, onChange: onDialled })
+    this.#upgrades = wide && new Upgrades({ host, wide, addressesOf })
     this.#friendships = new Friendships({
       host,
       cards,
@@ -126,6 +133,8 @@ export class Friends implements LinkHandler {
       dialler: this.#dialler,
       needs: this.#needs,
       random,
+      isRelaying: (peer) =>
+        wide !== undefined && (wide.isRelaying(peer) || this.#relays?.held().includes(peer) === true),
     }
     const onNew = ({ card, bytes }: HeldCard) => knownPeers.add(card, bytes)
     const all = () => this.#links.all()
@@ -158,7 +167,26 @@ export class Friends implements LinkHandler {
         rttMs,
         since,
         direction,
+        ...this.#routeOf(peer),
       }))
+  }
+
+  #routeOf(peer: PeerId): Pick<FriendStatus, 'relay' | 'whyRelayed'> {
+    const connection = this.#host.connectionOf(peer)
+    const relay = connection && relayOf(connection.remoteAddr.toString())
+    if (connection === undefined || relay === undefined) return {}
+    return { relay, whyRelayed: this.#upgrades?.failureOf(connection) ?? 'a direct connection is being tried' }
+  }
+
+  reachability(): Reachability {
+    const state = this.#relays?.state() ?? 'unknown'
+    const observed = state === 'direct' ? undefined : this.#host.wide?.observed
+    return {
+      state,
+      relays: this.#relays?.held() ?? [],
+      ...(observed !== undefined && { observedAddress: observed }),
+      unreached: this.#dialler.unreached(),
+    }
   }
 
   #addressesOf(peer: PeerId): string[] {
@@ -313,6 +341,8 @@ export class Friends implements LinkHandler {
     }
     this.#friendships.clearPending(peer)
     this.#dialler.onMet(peer)
+    // A new connection is the first sign that this machine's IP address has changed.
+    this.#cards.checkAddresses()
     const isNew = this.#friendTable.onLinkOpen(link, this.#friendships.wasDisconnectedLately(peer))
     this.#cardBroadcast.greet(link)
     for (const [topic, extra] of this.#carryRequests.get(peer) ?? [])
@@ -423,6 +453,8 @@ export class Friends implements LinkHandler {
     const effects = decide(view, now)
     for (const effect of effects) this.#apply(effect)
     this.#bridges.update(effects.filter((effect) => effect.type === 'needs-bridge'))
+    this.#relays?.update()
+    this.#upgrades?.update(this.#host.relayedConnections())
   }
 
   #apply(effect: Effect): void {

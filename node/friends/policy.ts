@@ -14,6 +14,8 @@ export interface FriendView {
   /** True if the friend dialled us soon after we had disconnected it. */
   hasReturned: boolean
   sharedTopics: number
+  /** True if the connection to the friend carries a reservation or the connections of other peers. */
+  isRelaying?: boolean
 }
 
 export interface Need {
@@ -237,8 +239,8 @@ class Plan {
 }
 
 function disconnectSurplus(view: View, needed: ReadonlySet<PeerId>, now: number): Effect[] {
-  const peers = view.friends.filter(({ guest }) => !guest)
-  const guests = view.friends.length - peers.length
+  const peers = view.friends.filter(({ guest, isRelaying }) => !guest && !isRelaying)
+  const guests = view.friends.filter(({ guest }) => guest).length
   const room = limits.returnedMax + Math.max(0, limits.guestsMax - guests)
   const returned = peers.filter((friend) => friend.hasReturned).slice(0, room)
   const friends = peers.filter((friend) => !returned.includes(friend))

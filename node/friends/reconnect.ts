@@ -3,6 +3,7 @@
  * back-off can keep the old connection silent for as long again as the outage lasted. A new connection works
  * immediately.
  */
+import { isRelayed } from '../host/address.ts'
 import type { Host } from '../host/host.ts'
 import { limits } from '../limits.ts'
 import type { Timer } from '../ports.ts'
@@ -56,7 +57,9 @@ export class Reconnect {
 
   async #dial(peer: PeerId): Promise<void> {
     const { host, addressesOf } = this.#options
-    const addresses = addressesOf(peer)
+    const all = addressesOf(peer)
+    // A friend with relays is behind a router, so its own addresses would only cost time.
+    const addresses = all.some(isRelayed) ? all.filter(isRelayed) : all
     this.#dialling.add(peer)
     await host.reconnect(peer, addresses[this.#dials++ % addresses.length]).catch(() => undefined)
     this.#dialling.delete(peer)

@@ -48,6 +48,28 @@ export function isLoopback(text: string): boolean {
   )
 }
 
+/** Unlike `isLoopback`, this is false in the simulator, where every peer has its own machine. */
+export function isOnThisMachine(text: string): boolean {
+  return isLoopback(text) && !text.startsWith('/memory/')
+}
+
+export function isWebSocket(text: string): boolean {
+  return !isRelayed(text) && /\/wss?(\/|$)/.test(text)
+}
+
+export function isRelayed(text: string): boolean {
+  return text.includes('/p2p-circuit')
+}
+
+/** The address leaves out the relay's own addresses, because every peer has them from the relay's presence card. */
+export function relayedAddress(relay: PeerId, peer: PeerId): string {
+  return `/p2p/${relay}/p2p-circuit/p2p/${peer}`
+}
+
+export function relayOf(text: string): PeerId | undefined {
+  return /\/p2p\/(\w+)\/p2p-circuit/.exec(text)?.[1] as PeerId | undefined
+}
+
 export function peerOf(address: Multiaddr): PeerId | undefined {
   return address.getComponents().findLast((part) => part.name === 'p2p')?.value as PeerId | undefined
 }
@@ -66,10 +88,11 @@ export function machineOf(address: string): string {
  * peer's listen port, so in that case the peer's listen address on the same machine comes first.
  */
 export function connectedFirst(peer: PeerId, remote: Multiaddr, addresses: readonly string[]): string[] {
-  const connected = `${withoutPeerId(remote.toString())}/p2p/${peer}`
+  const relay = relayOf(remote.toString())
+  const connected = relay ? relayedAddress(relay, peer) : `${withoutPeerId(remote.toString())}/p2p/${peer}`
   const first =
     addresses.find((address) => address === connected) ??
-    addresses.find((address) => machineOf(address) === machineOf(connected)) ??
+    addresses.find((address) => !relay && machineOf(address) === machineOf(connected)) ??
     connected
   return [first, ...addresses.filter((address) => address !== first)]
 }

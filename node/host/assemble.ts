@@ -21,10 +21,17 @@ import {
   watchTransports,
 } from './transport.ts'
 
-type Parts = Pick<Parameters<ServiceFactoryMap[string]>[0], 'addressManager' | 'transportManager'>
+export type Components = Parameters<ServiceFactoryMap[string]>[0]
+
+interface Parts extends Pick<Components, 'addressManager' | 'transportManager'> {
+  /** For the transports and services that are added after the start. */
+  components: Components
+  watch: ConnectionWatch
+}
 
 const partsUsed = [
   'addressManager.getAddressesWithMetadata',
+  'transportManager.add',
   'transportManager.dial',
   'transportManager.dialTransportForMultiaddr',
 ]
@@ -104,11 +111,12 @@ export async function assemble(options: LibraryOptions): Promise<HostLibp2p> {
     services: {
       identify: identify(),
       pubsub: boundedGossipsub(options.gossipTopics, ports.clock),
-      // Expose two internal components. They are wrapped in a plain object, because libp2p starts every service and
+      // Expose internal components. They are wrapped in a plain object, because libp2p starts every service and
       // would otherwise start the components a second time.
-      parts: ({ addressManager, transportManager }): Parts => {
+      parts: (components): Parts => {
+        const { addressManager, transportManager } = components
         requireParts('libp2p', { addressManager, transportManager }, partsUsed)
-        return { addressManager, transportManager }
+        return { addressManager, transportManager, components, watch }
       },
     },
   }) as Promise<HostLibp2p>

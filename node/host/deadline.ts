@@ -15,3 +15,13 @@ export async function within<T>(clock: Clock, ms: number, act: (signal: AbortSig
     limit.clear()
   }
 }
+
+/** Settles like `work`, but rejects as soon as `signal` is aborted. The work itself goes on. */
+export function raceSignal<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const onAbort = () => reject(signal.reason)
+    if (signal.aborted) onAbort()
+    signal.addEventListener('abort', onAbort, { once: true })
+    work.finally(() => signal.removeEventListener('abort', onAbort)).then(resolve, reject)
+  })
+}

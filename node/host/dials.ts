@@ -9,7 +9,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { limits } from '../limits.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { PeerId } from '../types.ts'
-import { isLoopback, machineOf } from './address.ts'
+import { isLoopback, isRelayed, machineOf } from './address.ts'
 import { within } from './deadline.ts'
 
 /** The delay between two attempts, as RFC 8305 recommends. The delay is shorter if a peer has many addresses. */
@@ -73,6 +73,8 @@ export class DialQueue {
     const last = peer && this.#lastAddresses.get(peer)
     const rank = (address: Multiaddr) => {
       const text = address.toString()
+      // Relays come last, unless the last connection needed a relay. `friends/upgrades` then tries the other addresses.
+      if (isRelayed(text)) return last !== undefined && isRelayed(last) ? 0 : 4
       if (text === last) return 0
       // If the last connection was inbound, its port is not the peer's listen port, so compare only the host.
       if (last !== undefined && machineOf(text) === machineOf(last)) return 1

@@ -6,6 +6,7 @@
  * - Start-up: assemble, gossipsub, muxer, transport, noise. library and self-test check the libp2p internals.
  * - Dialling: dials, address, deadline.
  * - Streams of frames: link, backpressure.
+ * - Routers and proxies: wide.
  * - Finding peers: discovery, implemented by rendezvous, mdns and dns-discovery.
  */
 import type { Connection } from '@libp2p/interface'
@@ -16,15 +17,16 @@ import { SteadyClock } from '../feed/steady.ts'
 import { limits } from '../limits.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { PeerId } from '../types.ts'
-import { dialableAddresses, peerOf, withoutPeerId } from './address.ts'
+import { dialableAddresses, isRelayed, isWebSocket, peerOf, relayOf, withoutPeerId } from './address.ts'
 import { assemble, type HostLibp2p, stopAfterFailure, stopLibp2p } from './assemble.ts'
-import { within } from './deadline.ts'
-import { DialQueue } from './dials.ts'
+import { raceSignal, within } from './deadline.ts'
+import { DialQueue, type DialQueueOptions } from './dials.ts'
 import { GossipTopics } from './gossip-topics.ts'
 import { repairGossipStreams } from './gossipsub.ts'
 import { LibraryError } from './library.ts'
 import type { HostOptions } from './options.ts'
 import type { Traffic, TrafficOf } from './transport.ts'
+import { WideHost } from './wide/wide-host.ts'
 
 export type Direction = 'inbound' | 'outbound'
 export type Off = () => void
@@ -38,8 +40,15 @@ export interface Host {
    * The gossipsub topics that this peer has joined. Modules add their topics here, and all other topics are ignored.
    */
   readonly gossipTopics: Set<string>
+  /** Undefined if the network has no routers to pass, as in most simulations. */
+  readonly wide: WideHost | undefined
+  /** Returns the announced addresses, followed by the listen addresses. */
   addresses(): string[]
+  /** Sets where the host looks up the addresses of a relay that is not connected yet. */
+  setAddressBook(addressesOf: (peer: PeerId) => readonly string[]): void
   connected(): PeerId[]
+  /** Returns the preferred connections that run through a relay. */
+  relayedConnections(): Connection[]
   /** Returns the connection to a peer. If there are several connections, both sides choose the same one. */
   connectionOf(peer: PeerId): Connection | undefined
   /**
@@ -47,9 +56,12 @@ export interface Host {
    * with the peer's id, and does so immediately if the peer is already connected.
    */
   dial(target: PeerId | string, addresses?: readonly string[], timeoutMs?: number): Promise<PeerId>
+  /** Opens a direct connection, even if the peer is already connected through a relay. */
+  dialDirect(peer: PeerId, addresses: readonly string[]): Promise<void>
   /**
    * Opens a new connection to a peer whose current connection has gone silent. If data arrives on the old connection in
-   * the meantime, the old connection is kept instead. `address` is needed only if the old connection is inbound.
+   * the meantime, the old connection is kept instead. `address` is used unless this peer dialled the old connection
+   * directly.
    */
   reconnect(peer: PeerId, address: string | undefined): Promise<void>
   hangUp(peer: PeerId): Promise<void>
@@ -71,8 +83,9 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const trafficOf: TrafficOf = new WeakMap()
   const gossipTopics = new GossipTopics()
   const libp2p = await assemble({ ...options, traffic, trafficOf, gossipTopics })
+  const host = new Libp2pHost(libp2p, options, gossipTopics)
   try {
-    await libp2p.start()
+    await host.start()
   } catch (error) {
     await stopAfterFailure(libp2p)
     if (error instanceof LibraryError) throw error
@@ -81,7 +94,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
     const message = `cannot listen on ${options.listen.join(', ')}: ${why}; choose a free port (or 0) and an address of this machine`
     throw new GrapevineError('ListenFailed', message, { addresses: [...options.listen] }, error)
   }
-  return new Libp2pHost(libp2p, new SteadyClock(options.ports.clock), gossipTopics, traffic, trafficOf)
+  return host
 }
 
 class Libp2pHost implements Host {
@@ -89,45 +102,79 @@ class Libp2pHost implements Host {
   readonly libp2p: HostLibp2p
   readonly clock: Clock
   readonly gossipTopics: Set<string>
+  readonly wide: WideHost | undefined
+  readonly #options: HostOptions
   readonly #traffic: Traffic
   readonly #trafficOf: TrafficOf
   readonly #dials: DialQueue
-  readonly #timers: Timer[]
+  /** A second queue, because dials in the first queue wait for connections to their relays. */
+  readonly #directDials: DialQueue
+  #addressBook: (peer: PeerId) => readonly string[] = () => []
+  #timers: Timer[] = []
   readonly #onOpen: (event: CustomEvent<Connection>) => void
   #stopped: Promise<void> | undefined
 
-  constructor(libp2p: HostLibp2p, clock: Clock, gossipTopics: Set<string>, traffic: Traffic, trafficOf: TrafficOf) {
+  constructor(libp2p: HostLibp2p, options: HostOptions, gossipTopics: Set<string>) {
+    const { traffic, trafficOf } = libp2p.services.parts.watch
+    const { wideArea: area, random } = options.ports
+    const clock = new SteadyClock(options.ports.clock)
+    this.#options = options
     this.id = libp2p.peerId.toString() as PeerId
     this.libp2p = libp2p
     this.clock = clock
     this.gossipTopics = gossipTopics
     this.#traffic = traffic
     this.#trafficOf = trafficOf
-    this.#dials = new DialQueue({
+    const dialling: DialQueueOptions = {
       clock,
-      dial: (address, signal) => dialAddress(libp2p, address, signal),
+      dial: (address, signal) => this.#dialAddress(address, signal),
       receivedFrom: (address) => trafficOf.get(address)?.received,
-    })
-    this.#timers = [
-      repairGossipStreams(libp2p.services.pubsub, clock, () => libp2p.getConnections()),
-      clock.every(limits.peerStoreSweepMs, () => void this.#sweepPeerStore()),
-    ]
+    }
+    this.#dials = new DialQueue(dialling)
+    this.#directDials = new DialQueue(dialling)
+    const most = (addresses: string[]) => addresses.slice(0, limits.addressesPerCardMax)
+    const addresses = () => ({ announce: most(this.#announced()), listen: most(this.#listening()) })
+    const directConnectionOf = (peer: PeerId) => this.#directConnectionOf(peer)
+    this.wide = area && new WideHost({ libp2p, area, clock, random, addresses, directConnectionOf })
     this.#onOpen = ({ detail }) => {
       const peer = detail.remotePeer.toString() as PeerId
       this.#dials.reached(peer, detail.remoteAddr)
       clock.after(limits.duplicateMs, () => this.#closeDuplicates(peer))
     }
+  }
+
+  async start(): Promise<void> {
+    const { libp2p, clock } = this
+    if (this.#options.listen.some(isWebSocket)) await this.wide?.loadWebSockets()
+    await this.wide?.start()
+    await libp2p.start()
+    this.#timers = [
+      repairGossipStreams(libp2p.services.pubsub, clock, () => libp2p.getConnections()),
+      clock.every(limits.peerStoreSweepMs, () => void this.#sweepPeerStore()),
+    ]
     libp2p.addEventListener('connection:open', this.#onOpen)
+  }
+
+  addresses(): string[] {
+    return [...new Set([...this.#announced(), ...this.#listening()])]
+  }
+
+  setAddressBook(addressesOf: (peer: PeerId) => readonly string[]): void {
+    this.#addressBook = addressesOf
+  }
+
+  #announced(): string[] {
+    return (this.#options.announce ?? []).map((address) => `${multiaddr(withoutPeerId(address))}/p2p/${this.id}`)
   }
 
   /**
    * Avoids libp2p's `getMultiaddrs`, which omits public addresses until AutoNAT has confirmed them. Grapevine peers do
    * not run AutoNAT.
    */
-  addresses(): string[] {
+  #listening(): string[] {
     const known = this.libp2p.services.parts.addressManager.getAddressesWithMetadata()
     const ours = known.filter(({ verified, type }) => verified || type === 'transport')
-    return [...new Set(ours.map(({ multiaddr }) => `${multiaddr}/p2p/${this.id}`))]
+    return ours.map(({ multiaddr }) => `${multiaddr}/p2p/${this.id}`)
   }
 
   connected(): PeerId[] {
@@ -137,6 +184,15 @@ class Libp2pHost implements Host {
 
   connectionOf(peer: PeerId): Connection | undefined {
     return this.#preferred(peer)[0]
+  }
+
+  relayedConnections(): Connection[] {
+    const isPreferred = (each: Connection) => this.connectionOf(each.remotePeer.toString() as PeerId) === each
+    return this.libp2p.getConnections().filter((each) => isRelayedConnection(each) && isPreferred(each))
+  }
+
+  #directConnectionOf(peer: PeerId): Connection | undefined {
+    return this.#preferred(peer).find((connection) => !isRelayedConnection(connection))
   }
 
   async dial(
@@ -153,12 +209,42 @@ class Libp2pHost implements Host {
     return connection.remotePeer.toString() as PeerId
   }
 
+  async dialDirect(peer: PeerId, addresses: readonly string[]): Promise<void> {
+    if (this.#directConnectionOf(peer) !== undefined) return
+    const direct = addresses.filter((address) => !isRelayed(address))
+    const wanted = dialableAddresses(peer, direct, this.addresses().map(withoutPeerId))
+    await within(this.clock, limits.dialTimeoutMs, (signal) => this.#directDials.dial(peer, wanted, signal))
+  }
+
+  /** Dials one address directly, bypassing libp2p's dial queue. Only `/dnsaddr` needs that queue, which resolves it. */
+  #dialAddress(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+    const { transportManager } = this.libp2p.services.parts
+    const { wide } = this
+    const text = address.toString()
+    const relay = relayOf(text)
+    if (wide !== undefined && relay !== undefined) return this.#dialRelayed(wide, relay, address, signal)
+    const dial = () => transportManager.dial(address, { signal })
+    if (wide !== undefined && isWebSocket(text)) return wide.loadWebSockets().then(dial)
+    return transportManager.dialTransportForMultiaddr(address) ? dial() : this.libp2p.dial(address, { signal })
+  }
+
+  async #dialRelayed(wide: WideHost, relay: PeerId, address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+    if (relay === this.id) throw new Error('its relay is this peer, to which it is not connected')
+    const given = withoutPeerId(address.toString())
+    const connecting = this.dialDirect(relay, [...(given === '' ? [] : [given]), ...this.#addressBook(relay)])
+    await raceSignal(connecting, signal).catch((cause: unknown) => {
+      throw new Error(`its relay ${relay} cannot be reached`, { cause })
+    })
+    return wide.dialRelayed(address, signal)
+  }
+
   async reconnect(peer: PeerId, given: string | undefined): Promise<void> {
     const old = this.connectionOf(peer)
-    const to = old?.direction === 'outbound' ? old.remoteAddr.toString() : given
+    const isDialled = old?.direction === 'outbound' && this.wide?.hasOwnAddress(old) !== false
+    const to = isDialled ? old.remoteAddr.toString() : given
     if (old === undefined || to === undefined) return
     const before = this.#trafficOf.get(old.timeline)?.received
-    const address = multiaddr(`${withoutPeerId(to)}/p2p/${peer}`)
+    const address = multiaddr(isRelayed(to) ? to : `${withoutPeerId(to)}/p2p/${peer}`)
     const unreached = new AbortController()
     // Abort early only if no transport connection was made. A peer that accepted the connection may just be busy, and
     // it would report an aborted handshake as a refused peer.
@@ -167,7 +253,7 @@ class Libp2pHost implements Host {
     })
     try {
       const connection = await within(this.clock, limits.silentMs, (signal) =>
-        dialAddress(this.libp2p, address, AbortSignal.any([signal, unreached.signal])),
+        this.#dialAddress(address, AbortSignal.any([signal, unreached.signal])),
       )
       const isSilent = this.#trafficOf.get(old.timeline)?.received === before
       const useless = isSilent ? old : connection
@@ -212,7 +298,9 @@ class Libp2pHost implements Host {
   async #stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel()
     this.#dials.close()
+    this.#directDials.close()
     this.libp2p.removeEventListener('connection:open', this.#onOpen)
+    await this.wide?.stop()
     await stopLibp2p(this.libp2p)
   }
 
@@ -225,6 +313,7 @@ class Libp2pHost implements Host {
     return open.toSorted(
       (a, b) =>
         Number(isStale(a, open)) - Number(isStale(b, open)) ||
+        Number(isRelayedConnection(a)) - Number(isRelayedConnection(b)) ||
         Number(b.direction === lower) - Number(a.direction === lower) ||
         a.timeline.open - b.timeline.open,
     )
@@ -254,11 +343,8 @@ class Libp2pHost implements Host {
   }
 }
 
-/** Dials one address directly, bypassing libp2p's dial queue. Only `/dnsaddr` needs that queue, which resolves it. */
-function dialAddress(libp2p: HostLibp2p, address: Multiaddr, signal: AbortSignal): Promise<Connection> {
-  const { transportManager } = libp2p.services.parts
-  const isOne = transportManager.dialTransportForMultiaddr(address) !== undefined
-  return isOne ? transportManager.dial(address, { signal }) : libp2p.dial(address, { signal })
+function isRelayedConnection({ remoteAddr }: Connection): boolean {
+  return isRelayed(remoteAddr.toString())
 }
 
 /** Whether a much newer connection to the same peer exists, which means that the peer has lost `connection`. */

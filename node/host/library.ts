@@ -8,8 +8,10 @@ import { fileURLToPath } from 'node:url'
 /** Repeats the versions in package.json, which a build does not include. `test/host/library` checks that they match. */
 export const supportedVersions = {
   '@chainsafe/libp2p-gossipsub': 'npm:@libp2p/gossipsub@17.1.1',
+  '@libp2p/circuit-relay-v2': '4.2.13',
   '@libp2p/noise': '17.0.3',
   '@libp2p/utils': '7.4.1',
+  '@libp2p/websockets': '10.1.21',
   '@libp2p/yamux': '8.0.3',
   libp2p: '3.3.11',
 }

@@ -6,6 +6,8 @@ export interface HostOptions {
   seed: Uint8Array
   /** The multiaddrs to listen on. May be empty. */
   listen: readonly string[]
+  /** The public multiaddrs that lead to this peer, such as a forwarded port. */
+  announce?: readonly string[]
   mesh: string
   ports: Ports
   /** Called when a handshake fails, at most once per remote host in `limits.refusedEveryMs`. */

@@ -79,10 +79,10 @@ export function watchEncrypters(
 }
 
 export function watchTransports(factories: readonly TransportFactory[], watch: ConnectionWatch): TransportFactory[] {
-  return factories.map((factory) => (components) => watched(factory(components), watch))
+  return factories.map((factory) => (components) => watchTransport(factory(components), watch))
 }
 
-function watched(transport: Transport, watch: ConnectionWatch): Transport {
+export function watchTransport(transport: Transport, watch: ConnectionWatch): Transport {
   const dial = transport.dial.bind(transport)
   const createListener = transport.createListener.bind(transport)
   transport.dial = (address, options) => dial(address, { ...options, upgrader: watchUpgrader(options.upgrader, watch) })
@@ -91,7 +91,7 @@ function watched(transport: Transport, watch: ConnectionWatch): Transport {
   return transport
 }
 
-function watchUpgrader(upgrader: Upgrader, watch: ConnectionWatch): Upgrader {
+export function watchUpgrader(upgrader: Upgrader, watch: ConnectionWatch): Upgrader {
   const outbound = upgrader.upgradeOutbound.bind(upgrader) as (c: MultiaddrConnection, o: object) => Promise<never>
   const inbound = upgrader.upgradeInbound.bind(upgrader) as (c: MultiaddrConnection, o: object) => Promise<never>
   return {

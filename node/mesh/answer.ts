@@ -63,7 +63,15 @@ const aboutPeer = z.object({
   since: time,
   time,
   friends: z
-    .array(z.object({ id: peerId, rttMs: z.number().min(0).optional(), batches: whole, records: whole }))
+    .array(
+      z.object({
+        id: peerId,
+        rttMs: z.number().min(0).optional(),
+        relay: peerId.optional(),
+        batches: whole,
+        records: whole,
+      }),
+    )
     .max(limits.meshFriendsMax),
   topics: z
     .array(

@@ -84,6 +84,7 @@ export class Presence {
   /** The topics and addresses on this peer's card. Undefined if the next card must be built from scratch. */
   #listed: { topics: TopicName[]; addresses: string[] } | undefined
   #unlisted: readonly TopicName[] = []
+  #relayed: readonly string[] = []
   /**
    * The next card must be issued after this time, because other peers hold a card with this time. That card comes from
    * an earlier run, or from before the clock was set back.
@@ -204,6 +205,22 @@ export class Presence {
     if (sorted.length === this.#topics.length && sorted.every((topic, i) => topic === this.#topics[i])) return
     this.#topics = sorted
     this.#issueSoon()
+  }
+
+  /** Sets the addresses at which relays reach this peer. */
+  setRelayed(addresses: readonly string[]): void {
+    if (sameList(addresses, this.#relayed)) return
+    this.#relayed = addresses
+    this.#issueSoon()
+  }
+
+  /** Issues a new card if this peer's addresses have changed. */
+  checkAddresses(): void {
+    if (this.#listed !== undefined && !sameList(this.#listed.addresses, this.#addresses())) this.#issueSoon()
+  }
+
+  #addresses(): string[] {
+    return [...this.#options.addresses().slice(0, limits.addressesPerCardMax - this.#relayed.length), ...this.#relayed]
   }
 
   forget(peer: PeerId): void {
@@ -445,7 +462,7 @@ export class Presence {
     const time = this.#now()
     const issued = Math.max(time, (before?.card.issued ?? 0) + 1, this.#outbid + 1)
     const when = { issued, ...(issued > time && { time }), ttlMs }
-    const addresses = this.#options.addresses()
+    const addresses = this.#addresses()
     const isSame = this.#listed?.topics === this.#topics && sameList(this.#listed.addresses, addresses)
     if (before !== undefined && isSame) return renewCard(before, when, key)
     this.#listed = { topics: this.#topics, addresses }

@@ -14,6 +14,31 @@ export interface FriendStatus {
   /** The number of topics that both this peer and the connected peer store. */
   sharedTopics: number
   direction: 'inbound' | 'outbound'
+  /** The peer that relays the connection. Missing if the connection is direct. */
+  relay?: PeerId
+  /** Why a relayed connection has not been replaced with a direct connection. */
+  whyRelayed?: string
+}
+
+/** A running peer that this peer has failed to connect to. */
+export interface UnreachedPeer {
+  id: PeerId
+  name: string | undefined
+  reason: string
+}
+
+/** Whether other peers can dial this peer, and which peers this peer cannot dial. */
+export interface Reachability {
+  /**
+   * `direct` means that the peers on other machines that this peer has dialled can dial back. If some cannot, the state
+   * is `relayed`, or `unreachable` while no relay has accepted this peer. `unknown` means that none has answered.
+   */
+  state: 'direct' | 'relayed' | 'unreachable' | 'unknown'
+  /** The peers through which other peers reach this peer. */
+  relays: PeerId[]
+  /** The IP address that the relays see, such as `/ip4/203.0.113.7`. It usually belongs to a router. */
+  observedAddress?: string
+  unreached: UnreachedPeer[]
 }
 
 export interface TopicStatus {
@@ -74,6 +99,8 @@ export interface PeerStatus {
   state: 'open' | 'draining' | 'full' | 'failing'
   settings: PeerSettings
   joins: JoinStatus[]
+  /** Missing if the peer runs one of the first two releases. */
+  reachability?: Reachability
   /** The last 50 events that reported a problem since the peer started, oldest first. */
   troubles: PeerEvent[]
   peersKnown: number
@@ -132,9 +159,10 @@ export interface MeshPeer {
   time: number
   /**
    * Up to 100 of the peer's direct connections. `batches` and `records` count the new data that the peer received over
-   * each connection. Data that had already arrived over another connection does not count.
+   * each connection. Data that had already arrived over another connection does not count. `relay` is set
+   * if another peer relays the connection.
    */
-  friends: { id: PeerId; rttMs?: number; batches: number; records: number }[]
+  friends: { id: PeerId; rttMs?: number; relay?: PeerId; batches: number; records: number }[]
   /** The largest topics that the peer stores, up to 100. `topicCount` is the total number of its topics. */
   topics: Pick<TopicStatus, 'name' | 'held' | 'feeds' | 'batches' | 'records' | 'bytes'>[]
   topicCount: number

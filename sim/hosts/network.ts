@@ -74,6 +74,11 @@ export class NetworkHost {
     await inside(this.#bridges, `ip link set ${network}-${this.#number} master ${network}`)
   }
 
+  /** Runs a shell script in this host's network namespace. */
+  run(script: string): Promise<void> {
+    return inside(this.#pid, script)
+  }
+
   /** Starts a process in this host's network namespace. */
   spawn(command: string[], options: SpawnOptions): ChildProcess {
     return start([...into(this.#pid), ...command], options)

@@ -147,6 +147,17 @@ function Connections({ friends }: SeenPeer) {
           keyOf={({ id }) => id}
           columns={[
             { head: 'Peer', cell: ({ id }) => <Peer id={id} /> },
+            {
+              head: 'Route',
+              cell: ({ relay }) =>
+                relay ? (
+                  <>
+                    relayed by <Peer id={relay} />
+                  </>
+                ) : (
+                  'direct'
+                ),
+            },
             { head: 'Round trip', by: ({ rttMs }) => rttMs, cell: ({ rttMs }) => ms(rttMs) },
             { head: 'Records received', by: ({ records }) => records },
           ]}

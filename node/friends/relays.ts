@@ -1,0 +1,139 @@
+/**
+ * Finds out which friends cannot dial this peer, and keeps reservations with two of those friends. Other peers learn
+ * the relays from this peer's presence card. See docs/architecture/internet.md, "Relays".
+ */
+import type { Connection } from '@libp2p/interface'
+import { isRelayed, relayedAddress } from '../host/address.ts'
+import type { Host } from '../host/host.ts'
+import type { WideHost } from '../host/wide/wide-host.ts'
+import { limits } from '../limits.ts'
+import type { Random } from '../ports.ts'
+import type { Presence } from '../presence/presence.ts'
+import type { PeerId, Reachability } from '../types.ts'
+import { randomSample } from './card-broadcast.ts'
+import type { FriendTable } from './friend-table.ts'
+
+export interface RelaysOptions {
+  host: Host
+  wide: WideHost
+  cards: Presence
+  friendTable: FriendTable
+  random: Random
+  reach(peer: PeerId): void
+  onChange(): void
+}
+
+/** What is known about one connection that this peer has dialled. */
+interface Route {
+  readonly connection: Connection
+  /** Undefined until the friend has answered. Released versions never answer. */
+  canDialBack: boolean | undefined
+  isReserved: boolean
+  isBusy: boolean
+  askAt: number
+  reserveAt: number
+}
+
+export class Relays {
+  readonly #options: RelaysOptions
+  readonly #routes = new Map<PeerId, Route>()
+  #searchAt = 0
+
+  constructor(options: RelaysOptions) {
+    this.#options = options
+  }
+
+  held(): PeerId[] {
+    return [...this.#routes].flatMap(([peer, { isReserved }]) => (isReserved ? [peer] : [])).sort()
+  }
+
+  state(): Reachability['state'] {
+    const answers = [...this.#routes.values()].map(({ canDialBack }) => canDialBack)
+    if (this.held().length > 0) return 'relayed'
+    if (answers.includes(false)) return 'unreachable'
+    return answers.includes(true) ? 'direct' : 'unknown'
+  }
+
+  update(): void {
+    const { host, cards } = this.#options
+    if (cards.self().role === 'guest') return
+    const now = host.clock.now()
+    this.#followConnections()
+    for (const route of this.#routes.values()) if (!route.isBusy && route.askAt <= now) this.#ask(route)
+    const chosen = this.#choose(now)
+    for (const [peer, route] of this.#routes) {
+      if (!chosen.includes(peer)) route.isReserved = false
+      else if (!route.isBusy && route.reserveAt <= now) this.#reserve(peer, route)
+    }
+    cards.setRelayed(this.held().map((relay) => relayedAddress(relay, host.id)))
+    const lacksRelays = chosen.filter((peer) => this.#isPublic(peer)).length < limits.relaysWanted
+    if (chosen.length > 0 && lacksRelays && this.#searchAt <= now) this.#search(now)
+  }
+
+  #followConnections(): void {
+    const { host, wide, friendTable } = this.#options
+    for (const [peer, { connection }] of this.#routes) if (connection.status !== 'open') this.#routes.delete(peer)
+    for (const { peer } of friendTable.all()) {
+      const connection = this.#routes.has(peer) ? undefined : host.connectionOf(peer)
+      if (connection === undefined || !wide.isDialledRemotely(connection)) continue
+      const unknown = { canDialBack: undefined, isReserved: false, isBusy: false }
+      this.#routes.set(peer, { connection, ...unknown, askAt: 0, reserveAt: 0 })
+    }
+  }
+
+  /** Prefers relays that need no relay themselves, then the current relays, and then the nearest friends. */
+  #choose(now: number): PeerId[] {
+    const rttOf = (peer: PeerId) => this.#options.friendTable.get(peer)?.rttMs ?? limits.dialTimeoutMs
+    return [...this.#routes]
+      .filter(([, route]) => route.canDialBack === false && (route.isReserved || route.reserveAt <= now))
+      .sort(
+        ([a, routeA], [b, routeB]) =>
+          Number(this.#isPublic(b)) - Number(this.#isPublic(a)) ||
+          Number(routeB.isReserved) - Number(routeA.isReserved) ||
+          rttOf(a) - rttOf(b),
+      )
+      .slice(0, limits.relaysWanted)
+      .map(([peer]) => peer)
+  }
+
+  #isPublic(peer: PeerId): boolean {
+    const card = this.#options.cards.card(peer)
+    return card?.role === 'peer' && card.addresses.length > 0 && !card.addresses.some(isRelayed)
+  }
+
+  /** Dials a possible relay. In a large cluster, the friends may not include two reachable peers by chance. */
+  #search(now: number): void {
+    const { cards, friendTable, random, reach } = this.#options
+    this.#searchAt = now + limits.relayRetryMs
+    const peers = [...cards.cards()].map(({ peer }) => peer)
+    const candidates = peers.filter((peer) => this.#isPublic(peer) && friendTable.get(peer) === undefined)
+    for (const peer of randomSample(candidates, 1, random)) reach(peer)
+  }
+
+  #ask(route: Route): void {
+    const { host, wide, onChange } = this.#options
+    const end = (canDialBack: boolean | undefined, waitMs: number) => {
+      Object.assign(route, { canDialBack, askAt: host.clock.now() + waitMs, isBusy: false })
+      onChange()
+    }
+    route.isBusy = true
+    wide.isReachableFrom(route.connection).then(
+      (canDialBack) => end(canDialBack, limits.dialBackEveryMs),
+      ({ name }: Error) =>
+        end(route.canDialBack, name === 'UnsupportedProtocolError' ? limits.dialBackEveryMs : limits.relayRetryMs),
+    )
+  }
+
+  #reserve(relay: PeerId, route: Route): void {
+    const { host, wide, onChange } = this.#options
+    const end = (isReserved: boolean, waitMs: number) => {
+      Object.assign(route, { isReserved, reserveAt: host.clock.now() + waitMs, isBusy: false })
+      onChange()
+    }
+    route.isBusy = true
+    wide.reserve(relay).then(
+      () => end(true, limits.dialBackEveryMs),
+      () => end(false, limits.relayRetryMs),
+    )
+  }
+}
