@@ -158,6 +158,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   status: ['grapevine status', 'grapevine status --json'],
   friends: ['grapevine friends'],
   peer: ['grapevine peer list', 'grapevine peer show shop-2'],
+  'secret show': ['grapevine secret show'],
+  'secret rotate': ['grapevine secret rotate', 'grapevine secret rotate --without laptop'],
   'peer list': ['grapevine peer list', 'grapevine peer list --json'],
   'peer show': ['grapevine peer show shop-2'],
   'peer create': ['grapevine peer create shop-4'],
@@ -211,7 +213,11 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'group redrive': ['grapevine group redrive orders billing'],
   top: ['grapevine top', 'grapevine top --once --sort records'],
   why: ['grapevine why FEED/INDEX                         # the id of a record, from sub --json'],
-  invite: ['grapevine invite', 'grapevine up --join "$(ssh other grapevine invite)"'],
+  invite: [
+    'grapevine invite',
+    'grapevine invite --once --expires 1h',
+    'grapevine up --join "$(ssh other grapevine invite)"',
+  ],
   demo: ['grapevine demo', 'grapevine demo --peers 4 --seconds 30 --no-open'],
   doctor: ['grapevine doctor', 'grapevine doctor --json'],
   completion: [

@@ -19,6 +19,7 @@ import { queue } from './command/queue.ts'
 import { addRequest, addRespond } from './command/request.ts'
 import { schedule } from './command/schedule.ts'
 import { schema } from './command/schema.ts'
+import { secret } from './command/secret.ts'
 import { addSim } from './command/sim.ts'
 import { addStatus } from './command/status.ts'
 import { addSub } from './command/sub.ts'
@@ -46,7 +47,7 @@ import { suggestionFor } from './suggestion.ts'
  * level of the configuration file, if several commands have an option of that name.
  */
 const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => void))[]>> = {
-  Peers: [addUp, peer, addStatus, addFriends, addInvite, addOpen, addTop, addDoctor, addBackup, addRestore],
+  Peers: [addUp, peer, secret, addStatus, addFriends, addInvite, addOpen, addTop, addDoctor, addBackup, addRestore],
   Topics: [topic, addPub, addSub, addRequest, addRespond, addWhy],
   'Consumer groups': [addConsume, group],
   Queues: [queue, schedule],

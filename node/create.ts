@@ -50,8 +50,9 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   const peer = await startPeer({
     options: checked,
     ports,
-    discovery: (host) => [
-      ...(checked.discover ? nearby(checked, host) : []),
+    onInvited: (mesh) => claim(checked, mesh),
+    discovery: (host, mesh) => [
+      ...(checked.discover ? nearby({ ...checked, mesh }, host) : []),
       ...checked.names.map((name) => new DnsDiscovery(name, host, systemClock, addressesOf)),
     ],
   }).catch((error) => {
@@ -64,17 +65,21 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
  * Opens the state database, and checks that the data directory may be used in this cluster. The check runs before the
  * peer reads any records or connects to any other peer.
  */
-async function openClaimed({ data, mesh, changeMesh }: CheckedOptions): Promise<StateDb> {
-  const state = await openState(data, systemClock)
-  if (data === null) return state
+async function openClaimed(options: CheckedOptions): Promise<StateDb> {
+  const state = await openState(options.data, systemClock)
   try {
-    const place = { folder: data, disk: systemDisk(data), random: systemRandom }
-    await claimFolder({ ...place, mesh, mayChange: changeMesh })
+    // A peer that has only an invite with a ticket learns its cluster later, and runs the check then.
+    if (options.mesh !== '' || options.invitation === undefined) await claim(options, options.mesh)
     return state
   } catch (error) {
     await state.close()
     throw error
   }
+}
+
+async function claim({ data, changeMesh }: CheckedOptions, mesh: string): Promise<void> {
+  if (data === null) return
+  await claimFolder({ folder: data, disk: systemDisk(data), random: systemRandom, mesh, mayChange: changeMesh })
 }
 
 /** Creates a peer that uses the given clock, disk and network, for the simulator. Automatic discovery is off. */

@@ -57,6 +57,13 @@ export interface ErrorData {
   RemovalRefused: { peer: string; topics: string[]; logs: string[] }
   /** The peer has not yet handed over all of its log partitions (`votes`) and topics. The removal continues. */
   RemovalTimeout: { peer: string; votes: number; topics: number }
+  /** The cluster secret is unchanged. `peers` lists the peers that prevented the rotation. */
+  RotationRefused: {
+    reason: 'open' | 'removed' | 'old-version' | 'no-majority' | 'in-progress' | 'full'
+    peers: string[]
+  }
+  /** An invite that expires cannot be used, or cannot be issued. */
+  InviteRefused: { reason: 'unknown' | 'expired' | 'used' | 'unreachable' | 'open' | 'full' }
   /** The topic or queue was deleted while it was being read or written. Using it again creates a new, empty one. */
   TopicDeleted: { topic: string }
   /** The durable subscription was deleted while it was open. Opening it again creates a new subscription. */

@@ -22,7 +22,7 @@ export { parseRecordId } from './wire/record-id.ts'
  * other peers in the background.
  *
  * Rejects with `InvalidOption`, `InvalidTopic`, `MeshOpen`, `FolderInUse`, `FolderTooNew`, `FolderInvalid`,
- * `MeshChanged`, `PeerRemoved`, `ListenFailed`, `StorageFull` or `StorageFailed`.
+ * `MeshChanged`, `PeerRemoved`, `InviteRefused`, `ListenFailed`, `StorageFull` or `StorageFailed`.
  */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   // libp2p needs `Promise.withResolvers`, and would fail with an obscure error on a Node version that lacks it.

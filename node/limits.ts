@@ -21,6 +21,7 @@ import { pulsarLimits } from './limits/pulsar.ts'
 import { queueLimits } from './limits/queue.ts'
 import { relayLimits } from './limits/relay.ts'
 import { schemaLimits } from './limits/schema.ts'
+import { secretLimits } from './limits/secret.ts'
 import { selectorLimits } from './limits/selector.ts'
 import { stompLimits } from './limits/stomp.ts'
 import { storeLimits } from './limits/store.ts'
@@ -41,6 +42,7 @@ export const limits = {
   ...queueLimits,
   ...commitLimits,
   ...membersLimits,
+  ...secretLimits,
   ...logLimits,
   ...coordinatorLimits,
   ...gatewayLimits,

@@ -3,8 +3,9 @@ import { z } from 'zod'
 import { GrapevineError } from './errors.ts'
 import { addressOf, isLoopback } from './host/address.ts'
 import { type DnsName, parseDnsName } from './host/dns-discovery.ts'
-import { decodeInvite } from './invite.ts'
+import { decodeInvite, type Invite } from './invite.ts'
 import { limits } from './limits.ts'
+import { type Credentials, credentialsOf } from './secret/credentials.ts'
 import type { TopicName } from './types.ts'
 import { checkOptions, invalidOption } from './validate.ts'
 import { isOpaque, shown } from './wire/given.ts'
@@ -46,7 +47,8 @@ export interface PeerOptions {
   syncEveryMs?: number
   /**
    * The cluster secret, which all peers of a cluster share. A peer without a secret connects only to other peers that
-   * have no secret. Default: none.
+   * have no secret. After a rotation, a peer with a data directory uses the stored secret instead of an older one.
+   * Default: none.
    */
   mesh?: string
   /**
@@ -103,14 +105,13 @@ export interface PeerOptions {
 }
 
 /** The validated options, with defaults applied. Each invite in `join` has been replaced by its addresses. */
-export interface CheckedOptions {
+export interface CheckedOptions extends Credentials {
   data: string | null
   syncEveryMs: number
   listen: string[]
   announce: string[]
   join: string[]
   names: DnsName[]
-  mesh: string
   changeMesh: boolean
   keep: number
   expectPeers: number
@@ -193,7 +194,8 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
 
   const joined = openJoins(rest.join, mesh)
   const exposed = listen.find((address) => !isLoopback(address))
-  if (exposed !== undefined && joined.mesh === '' && !open) throw meshOpen(exposed, rest.join.some(decodeInvite))
+  if (exposed !== undefined && joined.mesh === '' && !joined.invitation && !open)
+    throw meshOpen(exposed, rest.join.some(decodeInvite))
   return { ...rest, retention, listen, ...joined, carry: rest.carry.map((name) => parseTopic(name)) }
 }
 
@@ -205,10 +207,10 @@ function meshOpen(address: string, hasInvite: boolean): GrapevineError<'MeshOpen
   return new GrapevineError('MeshOpen', sentence, { address })
 }
 
-function openJoins(join: string[], mesh: string | undefined): { join: string[]; names: DnsName[]; mesh: string } {
+function openJoins(join: string[], mesh: string | undefined): { join: string[]; names: DnsName[] } & Credentials {
   const addresses: string[] = []
   const names: DnsName[] = []
-  let secret = mesh
+  const invites: Invite[] = []
   for (const text of join) {
     if (text.startsWith('dns:')) {
       const name = parseDnsName(text)
@@ -225,18 +227,11 @@ function openJoins(join: string[], mesh: string | undefined): { join: string[]; 
       checkAddress('join', address)
       addresses.push(address)
     }
-    if (!invite?.secret) continue
-    if (secret !== undefined && secret !== invite.secret) {
-      throw invalidOption(
-        'join',
-        'has an invite whose cluster secret differs from `mesh` or from another invite: use only one secret',
-      )
-    }
-    secret = invite.secret
+    if (invite !== undefined) invites.push(invite)
   }
   if (new Set(addresses).size > limits.joinsMax)
     throw invalidOption('join', `has more than ${limits.joinsMax} addresses`)
-  return { join: addresses, names, mesh: secret ?? '' }
+  return { join: addresses, names, ...credentialsOf(mesh, invites) }
 }
 
 function checkAddress(option: string, text: string): void {

@@ -26,6 +26,7 @@ import { PublicSubjects } from './subject/public-subjects.ts'
 import { codecOf } from './topic/codec.ts'
 import type { SubscriptionSummary } from './topic/cursor-overview.ts'
 import type {
+  ClusterSecret,
   CodecName,
   CommitWork,
   DrainOptions,
@@ -178,6 +179,10 @@ class RunningPeer implements Peer {
     return this.#running.tenants
   }
 
+  get secret(): ClusterSecret {
+    return this.#running.secret
+  }
+
   get namespaces(): Namespaces {
     return this.#running.namespaces
   }
@@ -197,14 +202,14 @@ class RunningPeer implements Peer {
 
   async status(): Promise<PeerStatus> {
     const { host, store, presence, friends, placement, broker } = this.#running
-    const { data, mesh, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
+    const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     return {
       id: host.id,
       name: presence.self().name,
       version,
       addresses: host.addresses(),
       data,
-      mesh: mesh === '' ? 'open' : 'secret',
+      mesh: this.#running.gate === undefined ? 'open' : 'secret',
       since: this.#since,
       state: this.#draining ? 'draining' : this.#assembly.events.storage,
       settings: { keep, role, discover, confirmTimeoutMs, syncEveryMs, retention },

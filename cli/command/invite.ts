@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { period } from '../argument.ts'
 import { write, writeJson } from '../output.ts'
 import { createInvite, type InviteOptions } from '../peer/invite.ts'
 import { apiDescription } from '../shared-options.ts'
@@ -8,16 +9,22 @@ export function addInvite(program: Command): void {
   program
     .command('invite')
     .description(
-      'Print an invite that lets another peer join the cluster. Pass the invite to --join. It contains the addresses of the running peer and the cluster secret.',
+      'Print an invite that lets another peer join the cluster. Pass the invite to --join. It contains the addresses of the running peer and the cluster secret. With --expires or --once, it contains no secret, and the new peer gets the secret from the running peer.',
     )
     .option('--data <dir>', 'the data directory of the running peer')
     .option('--api <host:port>', apiDescription)
     .addOption(new Option('--mesh <secret>', mesh).env('GRAPEVINE_MESH'))
+    .option(
+      '--expires <duration>',
+      'how long the invite is valid (default: 1d with --once, otherwise until a rotation)',
+      period,
+    )
+    .option('--once', 'admit only one peer')
     .option('--json', 'print the invite and its addresses as JSON')
     .action(printInvite)
 }
 
 async function printInvite(options: InviteOptions): Promise<void> {
-  const { invite, addresses } = await createInvite(options)
-  await (options.json ? writeJson({ invite, addresses }) : write(`${invite}\n`))
+  const { invite, addresses, expiresAt } = await createInvite(options)
+  await (options.json ? writeJson({ invite, addresses, expiresAt }) : write(`${invite}\n`))
 }

@@ -1,15 +1,17 @@
 /** Builds an invite to the cluster of the running peer, for `grapevine invite` and `grapevine peer create`. */
-import { encodeInvite, GrapevineError, type PeerStatus } from '../../node/index.ts'
+import { encodeInvite, GrapevineError, isError, type Peer, type PeerStatus } from '../../node/index.ts'
 import { defaultFolder, secretIn, upIn } from '../folder.ts'
 import { connectedPeer, type PlaceOptions } from '../open.ts'
 import { note } from '../output.ts'
 
-export type InviteOptions = Pick<PlaceOptions, 'data' | 'api' | 'mesh' | 'json'>
+export type InviteOptions = Pick<PlaceOptions, 'data' | 'api' | 'mesh' | 'json'> & { expires?: number; once?: boolean }
 
 export interface Invite {
   invite: string
   addresses: string[]
+  /** Whether the cluster has a secret. */
   hasSecret: boolean
+  expiresAt?: number
   /** False if the peer listens only on loopback. */
   isOnNetwork: boolean
 }
@@ -24,14 +26,23 @@ export async function createInvite(options: InviteOptions): Promise<Invite> {
     const message = `no peer runs in ${options.data ?? defaultFolder()}: start one with ${upIn(options.data)}, adding ${onNetwork}`
     throw new GrapevineError('ApiFailed', message, { status: 0 })
   }
-  const status = await peer.status().finally(() => peer.close())
+  return inviteOf(peer, options).finally(() => peer.close())
+}
+
+async function inviteOf(peer: Peer, { mesh, expires, once }: InviteOptions): Promise<Invite> {
+  const status = await peer.status()
   if (status.addresses.length === 0) {
     const message = `the peer does not listen on any address, so no peer can join it: start it with ${onNetwork}`
     throw new GrapevineError('ApiFailed', message, { status: 0 })
   }
-  const secret = await secretOf(status, options.mesh)
   const outside = status.addresses.filter((address) => !/^\/(ip4\/127\.|ip6\/::1\/)/.test(address))
   const isOnNetwork = outside.length > 0
+  if (expires !== undefined || once) {
+    const issued = await peer.secret.invite({ expiresMs: expires, once })
+    explainLimits(status, isOnNetwork)
+    return { ...issued, hasSecret: true, isOnNetwork }
+  }
+  const secret = (await rotatedSecretOf(peer)) ?? (await secretOf(status, mesh))
   explainLimits(status, isOnNetwork)
   const addresses = isOnNetwork ? outside : status.addresses
   return { invite: encodeInvite({ addresses, secret }), addresses, hasSecret: secret !== '', isOnNetwork }
@@ -46,13 +57,24 @@ function explainLimits({ data, mesh }: PeerStatus, isOnNetwork: boolean): void {
   else if (mesh === 'open') note('Peers on other machines that join with this invite also need --open.')
 }
 
-/** Returns the secret that the peer runs with, or '' for none. `given` is the fallback, because it may be outdated. */
+async function rotatedSecretOf(peer: Peer): Promise<string | undefined> {
+  try {
+    return (await peer.secret.status()).secret
+  } catch (error) {
+    // A peer of an earlier release lacks the route, and cannot have a rotated secret.
+    if (isError(error, 'ApiFailed') && error.data.status === 404) return undefined
+    throw error
+  }
+}
+
+/** Returns the peer's secret at its start, or '' for none. `given` is the fallback, because it may be outdated. */
 async function secretOf({ data, mesh }: PeerStatus, given: string | undefined): Promise<string> {
   if (mesh === 'open') return ''
   // Reads the directory that the peer reports, because `--api` may name another peer than `--data`.
   const stored = data === null ? undefined : await secretIn(data).catch(() => undefined)
   const secret = stored ?? given
   if (secret) return secret
-  const message = 'this command cannot read the cluster secret of the peer: give it with --mesh or GRAPEVINE_MESH'
+  const message =
+    'this command cannot read the cluster secret of the peer: give it with --mesh or GRAPEVINE_MESH, or create an invite with --expires'
   throw new GrapevineError('InvalidOption', message, { option: 'mesh' })
 }

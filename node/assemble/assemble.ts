@@ -9,12 +9,12 @@ import { MeshTenants } from '../broker/tenants.ts'
 import { Usage } from '../broker/usage.ts'
 import { MeshUsers } from '../broker/users.ts'
 import { isError } from '../errors.ts'
-import type { Friends } from '../friends/friends.ts'
-import type { Host } from '../host/host.ts'
 import { Membership } from '../mesh/membership.ts'
 import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
+import { findPeer } from '../mesh/removal.ts'
 import type { Entry } from '../registry/entry.ts'
+import { MeshSecret } from '../secret/secret.ts'
 import type { PeerId } from '../types.ts'
 import { schedulesTopic } from '../wire/topic.ts'
 import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
@@ -95,13 +95,23 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     application,
     namespaces,
     tenants: new MeshTenants(users, namespaces),
+    secret: new MeshSecret({
+      ...rooms,
+      me: host.id,
+      clock: host.clock,
+      wallClock: clock,
+      random,
+      addresses: () => host.addresses(),
+      caughtUp: () => exchange.current(),
+      find: findPeer,
+    }),
   }
 }
 
 /** Resumes the work that the peer was doing before it last stopped, and starts to look for other peers. */
 async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   const { options, ports, events, onClose } = assembly
-  const { store, host, members, friends, placement, routing, temporary, queues, logs, membership } = rooms
+  const { store, members, friends, placement, routing, temporary, queues, logs, membership } = rooms
   await placement.resume(store.state)
   for (const [topic] of placement.held()) rooms.subjects.onHeld(topic)
   await logs.start()
@@ -123,13 +133,13 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
     })
   }
   for (const address of options.join) friends.join(address)
-  await discover(assembly, host, friends)
+  await discover(assembly, rooms)
   const forgetting = ports.clock.after(earlyEventsMs, () => events.stream.forget())
   onClose(() => forgetting.cancel())
 }
 
-async function discover(assembly: Assembly, host: Host, friends: Friends): Promise<void> {
-  assembly.discoveries = assembly.discovery(host)
+async function discover(assembly: Assembly, { host, friends, gate }: Rooms): Promise<void> {
+  assembly.discoveries = assembly.discovery(host, gate?.keyring.mesh ?? '')
   for (const discovery of assembly.discoveries) {
     const self = { id: host.id, addresses: host.addresses() }
     await discovery.start(self, (peer, addresses) => friends.found(peer, addresses))

@@ -34,19 +34,22 @@ import type { QueueRegistry } from '../registry/queues.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { TopicRegistry } from '../registry/topics.ts'
 import type { Routing } from '../routing/routing.ts'
+import type { Gate } from '../secret/gate.ts'
 import type { Store } from '../store/store.ts'
 import type { Subjects } from '../subject/subjects.ts'
 import type { Sync } from '../sync/sync.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { MeshPeer, Namespaces, Peer, Tenants } from '../types.ts'
+import type { ClusterSecret, MeshPeer, Namespaces, Peer, Tenants } from '../types.ts'
 import type { SigningKey } from '../wire/key.ts'
 
 export interface PeerParts {
   options: CheckedOptions
   ports: Ports
   /** Returns the mechanisms that find peers in addition to the addresses in `join`. */
-  discovery(host: Host): readonly Discovery[]
+  discovery(host: Host, mesh: string): readonly Discovery[]
+  /** Called with the founding secret that an invite has led to. Rejects if the peer may not join that cluster. */
+  onInvited?(mesh: string): Promise<void>
 }
 
 export interface Assembly extends PeerParts {
@@ -70,6 +73,8 @@ export interface NetworkRooms {
   /** The time since which the peer's retention limits have not been relaxed, in ms since 1970. */
   retainsSince: Awaited<ReturnType<typeof advertiseRetention>>['since']
   host: Host
+  /** Undefined if the cluster has no secret. */
+  gate: Gate | undefined
   presence: Presence
   absences: Absences
   entries: Registry
@@ -108,6 +113,7 @@ export interface Rooms extends NetworkRooms, MessagingRooms {
   application: Application
   namespaces: Namespaces
   tenants: Tenants
+  secret: ClusterSecret
 }
 
 export function roomsOf({ rooms }: Assembly): Rooms {

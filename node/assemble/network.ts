@@ -29,6 +29,7 @@ import { QueueRegistry, queueKind } from '../registry/queues.ts'
 import { Registry } from '../registry/registry.ts'
 import { TopicRegistry, topicKinds } from '../registry/topics.ts'
 import { routingKinds } from '../routing/entries.ts'
+import { createGate } from '../secret/start.ts'
 import { identityOf } from '../store/identity.ts'
 import { openStore } from '../store/store.ts'
 import { subjectBindingKind } from '../subject/bindings.ts'
@@ -63,12 +64,20 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     if (!isShared) events.emit({ type: 'identity-shared' })
     isShared = true
   }
+  const gate = await createGate({
+    credentials: options,
+    ports,
+    state: store.state,
+    seed,
+    onInvited: assembly.onInvited,
+  })
+  const mesh = gate?.keyring.mesh ?? ''
   const host = await createHost({
     seed,
     listen: options.listen,
     announce: options.announce,
-    mesh: options.mesh,
-    ports,
+    mesh,
+    ports: gate?.ports ?? ports,
     onRefused,
     onTwin,
   })
@@ -185,6 +194,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
   })
   assembly.members = members
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
+  await gate?.open(host, (peer) => members.entries.removalOf(peer) !== undefined)
   const claims = await Claims.open(
     {
       me: host.id,
@@ -246,7 +256,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
   const isBusy = ports.isBusy ?? (() => false)
   const sync = new Sync({
     host,
-    mesh: options.mesh,
+    mesh,
     clock,
     random,
     hybrid,
@@ -265,6 +275,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     hybrid,
     retainsSince: since,
     host,
+    gate,
     presence,
     absences,
     entries,

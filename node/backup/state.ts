@@ -25,6 +25,8 @@ const dropped = [
  * so the keys are restored with an empty value.
  */
 const promises = 'log/promised/'
+/** Backups omit these rows: the rotated secrets, and the invites, which may be used after the backup. */
+const secrets = 'secret/'
 const noPromise = Buffer.from('{}')
 
 /**
@@ -36,6 +38,7 @@ export async function* piecesOf(rows: AsyncIterable<Row>): AsyncGenerator<Uint8A
   let piece = new MessageWriter()
   let size = 0
   for await (const [key, value] of rows) {
+    if (key.startsWith(secrets)) continue
     piece.bytes(1, new MessageWriter().text(1, key).bytes(2, value).finish())
     size += key.length + value.length
     if (size < limits.backupPieceBytes) continue

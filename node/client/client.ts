@@ -72,6 +72,7 @@ import type { OpenResource, RemoteOwner } from './owner.ts'
 import { remoteProducerParts } from './producer.ts'
 import { RemoteQueue } from './queue.ts'
 import { remoteSchemas } from './schemas.ts'
+import { remoteSecret } from './secret.ts'
 import { RemoteSender } from './sender.ts'
 import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
@@ -123,6 +124,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   readonly schedules: Schedules = remoteSchedules(this)
   readonly namespaces: Namespaces = remoteNamespaces(this)
   readonly tenants: Tenants = remoteTenants(this)
+  readonly secret: Peer['secret'] = remoteSecret(this)
   readonly producerParts = remoteProducerParts(this)
   readonly #work = new Map<Promise<unknown>, (() => void) | undefined>()
   readonly #open = new Set<OpenResource>()

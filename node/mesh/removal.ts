@@ -60,7 +60,7 @@ export class Removal {
     const { force, timeoutMs } = checkOptions(removeOptions, options)
     const { members, memberList, clock, logs, isClosed } = this.#options
     await members.met()
-    const member = find(name, await memberList.list(await logs()))
+    const member = findPeer(name, await memberList.list(await logs()))
     const { id } = member
     if (members.entries.removalOf(id) === undefined || member.state !== 'running') await this.#begin(member, force)
     const endsAt = clock.now() + timeoutMs
@@ -178,8 +178,11 @@ export class Removal {
 }
 
 /** Finds a member by its id, by its name, or by the end of its id, which is the form that commands print. */
-function find(name: string, all: readonly Member[]): Member {
-  const matching = (fits: (member: Member) => boolean) => (all.some(fits) ? all.filter(fits) : undefined)
+export function findPeer<M extends Pick<Member, 'id' | 'name'> & { state: string }>(
+  name: string,
+  all: readonly M[],
+): M {
+  const matching = (fits: (member: M) => boolean) => (all.some(fits) ? all.filter(fits) : undefined)
   const [member, ...more] =
     matching(({ id }) => id === name) ??
     matching((each) => each.name === name) ??

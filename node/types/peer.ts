@@ -8,6 +8,7 @@ import type { Log, LogOptions, LogSummary } from './log.ts'
 import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
 import type { Schemas, SchemasOptions } from './schema.ts'
+import type { ClusterSecret } from './secret.ts'
 import type { FriendStatus, MeshPeer, PeerEvent, PeerStatus, RecordSight, TopicStatus } from './status.ts'
 import type { Subjects, SubjectsOptions } from './subject.ts'
 import type { Tenants } from './tenant.ts'
@@ -220,6 +221,8 @@ export interface Peer extends AsyncDisposable {
   readonly namespaces: Namespaces
   /** Lists, creates, configures and deletes tenants, which are groups of namespaces. */
   readonly tenants: Tenants
+  /** Rotates the cluster secret, and issues invites that expire. */
+  readonly secret: ClusterSecret
   /** Manages the users that AMQP and SQS clients log in as, and the permissions of those users. */
   readonly users: Users
   /** Lists everything that is under-replicated, which means that it has too few running replicas or voters. */

@@ -354,6 +354,12 @@ export class SimulatedPeer implements Peer {
     decode: (...given) => this.#ask((peer) => peer.schemas(options).decode(...given)),
   })
 
+  readonly secret: Peer['secret'] = {
+    status: () => this.#ask((peer) => peer.secret.status()),
+    rotate: (options) => this.#ask((peer) => peer.secret.rotate(options)),
+    invite: (options) => this.#ask((peer) => peer.secret.invite(options)),
+  }
+
   readonly tenants: Peer['tenants'] = {
     list: () => this.#ask((peer) => peer.tenants.list()),
     get: (name) => this.#ask((peer) => peer.tenants.get(name)),

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { Peer } from '../../types.ts'
 import { type Route, route } from './route.ts'
+import { secretRoutes } from './secret.ts'
 
 export function peerRoutes(peer: Peer): Route[] {
   return [
@@ -28,5 +29,6 @@ export function peerRoutes(peer: Peer): Route[] {
       answers: 'Shortfall[]',
       handle: () => peer.shortfalls(),
     }),
+    ...secretRoutes(peer),
   ]
 }

@@ -1,0 +1,46 @@
+/** `grapevine secret show` and `grapevine secret rotate`. */
+import type { Noun } from '../noun.ts'
+import { type PlaceOptions, withPeer } from '../open.ts'
+import { countOf, note, peerText, table, write, writeJson } from '../output.ts'
+
+export const secret: Noun = {
+  name: 'secret',
+  description: 'Replace the cluster secret while the cluster keeps running, for example to lock out a lost machine.',
+  verbs: {
+    show: {
+      description: 'Print the cluster secret that the last rotation created. A new peer takes the secret in --mesh.',
+      define: (command) => command.action(show),
+    },
+    rotate: {
+      description:
+        'Replace the cluster secret with a random secret, and cancel all invites. Members get the new secret automatically, even if they are not running now. Removed peers do not get it, and lose their connections.',
+      define: (command) =>
+        command
+          .option('--without <peer>', 'the name or id of another peer to lock out (repeatable)', appended)
+          .action(rotate),
+    },
+  },
+}
+
+function appended(value: string, earlier: string[] = []): string[] {
+  return [...earlier, value]
+}
+
+async function show(options: PlaceOptions): Promise<void> {
+  const status = await withPeer(options, ({ peer }) => peer.secret.status())
+  if (options.json) return writeJson(status)
+  if (status.secret !== undefined) return write(`${status.secret}\n`)
+  note('The cluster secret has never been rotated. This command prints only a rotated secret.')
+  process.exitCode = 1
+}
+
+async function rotate(options: PlaceOptions & { without?: string[] }): Promise<void> {
+  const rotation = await withPeer(options, ({ peer }) => peer.secret.rotate({ without: options.without }))
+  if (options.json) return writeJson(rotation)
+  const rows = rotation.peers.map((each) => [peerText(each), each.state])
+  await write(table(['PEER', 'SECRET'], rows))
+  note(`Rotated the cluster secret to generation ${rotation.generation}. \`grapevine secret show\` prints it.`)
+  note('If the list has a peer that you do not know, rotate again and name that peer in --without.')
+  const pending = rotation.peers.filter(({ state }) => state === 'pending').length
+  if (pending > 0) note(`${countOf(pending, 'peer')} will accept the old secret until reconnected to the cluster.`)
+}
