@@ -44,7 +44,7 @@ export class Dialler {
   /** The score of each peer or address (see `triesNeeded`), oldest entry first. */
   readonly #tries = new Map<string, number>()
   /** Why the last dial of each peer failed, oldest entry first. */
-  readonly #failures = new Map<string, string>()
+  readonly #failures = new Map<PeerId, { reason: string; run: number | undefined }>()
   #closed = false
 
   constructor(options: DiallerOptions) {
@@ -182,17 +182,20 @@ export class Dialler {
   /** Returns the live peers that are not connected because the last dial failed. */
   unreached(): UnreachedPeer[] {
     const { presence, host } = this.#options
-    return [...this.#failures].flatMap(([peer, reason]) => {
-      const card = presence.card(peer as PeerId)
-      return card === undefined || host.connectionOf(card.peer) ? [] : [{ id: card.peer, name: card.name, reason }]
+    return [...this.#failures].flatMap(([id, { reason, run }]) => {
+      const card = presence.card(id)
+      // A failure says nothing about a peer that has restarted since.
+      return card === undefined || card.run !== run || host.connectionOf(id) ? [] : [{ id, name: card.name, reason }]
     })
   }
 
-  #noteFailure(target: string, error: unknown): void {
-    this.#failures.delete(target)
-    this.#failures.set(target, error instanceof Error ? error.message : String(error))
+  #noteFailure(peer: PeerId, error: unknown): void {
+    const card = this.#options.presence.card(peer)
+    this.#failures.delete(peer)
+    if (card === undefined) return
+    this.#failures.set(peer, { reason: error instanceof Error ? error.message : String(error), run: card.run })
     if (this.#failures.size > limits.unreachedListedMax)
-      this.#failures.delete(this.#failures.keys().next().value as string)
+      this.#failures.delete(this.#failures.keys().next().value as PeerId)
   }
 
   close(): void {
@@ -210,7 +213,7 @@ export class Dialler {
       if (target.startsWith('/')) this.backoff.hold(target, this.#now(), limits.backoffMsMin)
       return peer
     } catch (error) {
-      this.#noteFailure(target, error)
+      if (!target.startsWith('/')) this.#noteFailure(target as PeerId, error)
       this.backoff.failed(target, this.#now())
       this.#countTries(target, this.#now() - since < limits.addressDialMs ? triesNeeded : 1)
       return undefined
