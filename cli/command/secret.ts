@@ -1,4 +1,5 @@
 /** `grapevine secret show` and `grapevine secret rotate`. */
+import { each } from '../argument.ts'
 import type { Noun } from '../noun.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, note, peerText, table, write, writeJson } from '../output.ts'
@@ -16,14 +17,10 @@ export const secret: Noun = {
         'Replace the cluster secret with a random secret, and cancel all invites. Members get the new secret automatically, even if they are not running now. Removed peers do not get it, and lose their connections.',
       define: (command) =>
         command
-          .option('--without <peer>', 'the name or id of another peer to lock out (repeatable)', appended)
+          .option('--without <peer>', 'the name or id of another peer to lock out (repeatable)', each)
           .action(rotate),
     },
   },
-}
-
-function appended(value: string, earlier: string[] = []): string[] {
-  return [...earlier, value]
 }
 
 async function show(options: PlaceOptions): Promise<void> {
@@ -37,7 +34,7 @@ async function show(options: PlaceOptions): Promise<void> {
 async function rotate(options: PlaceOptions & { without?: string[] }): Promise<void> {
   const rotation = await withPeer(options, ({ peer }) => peer.secret.rotate({ without: options.without }))
   if (options.json) return writeJson(rotation)
-  const rows = rotation.peers.map((each) => [peerText(each), each.state])
+  const rows = rotation.peers.map((peer) => [peerText(peer), peer.state])
   await write(table(['PEER', 'SECRET'], rows))
   note(`Rotated the cluster secret to generation ${rotation.generation}. \`grapevine secret show\` prints it.`)
   note('If the list has a peer that you do not know, rotate again and name that peer in --without.')

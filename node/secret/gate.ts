@@ -1,5 +1,5 @@
 /**
- * Holds this peer's keyring, and keeps every connection on the current secret. When the secret changes, each connected
+ * Holds this peer's keyring, and checks that every connected peer has the current secret. When the secret changes, each
  * peer either gets the new secret over its existing connection, or is disconnected at once.
  */
 import type { Connection, MessageStream, MultiaddrConnection, Stream } from '@libp2p/interface'
@@ -95,7 +95,7 @@ export class Gate {
     if (secret.generation >= this.#provedOn(timeline).generation) this.#proved.set(timeline, secret)
   }
 
-  /** A connection without an admission has proved the founding secret in its Noise prologue. */
+  /** If a connection skipped the admission, its Noise handshake has already checked the founding secret. */
   #provedOn(timeline: object): Secret {
     return this.#proved.get(timeline) ?? foundingSecretOf(this.#keyring.mesh)
   }

@@ -31,7 +31,7 @@ export interface UnreachedPeer {
 export interface Reachability {
   /**
    * `direct` means that the peers on other machines that this peer has dialled can dial back. If some cannot, the state
-   * is `relayed`, or `unreachable` while no relay has accepted this peer. `unknown` means that none has answered.
+   * is `relayed`, or `unreachable` while no relay has accepted this peer. `unknown` means that no peer has answered.
    */
   state: 'direct' | 'relayed' | 'unreachable' | 'unknown'
   /** The peers through which other peers reach this peer. */
