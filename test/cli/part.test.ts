@@ -60,6 +60,7 @@ test('every command has help, with --json', () => {
       'status',
       'friends',
       'invite',
+      'secret',
       'open',
       'top',
       'doctor',

@@ -11,8 +11,14 @@ interface Stored {
 /** A transaction is `open` until its producer tries to commit or has aborted it. */
 type Outcome = 'open' | 'unknown' | 'committed' | 'aborted'
 
+/**
+ * librdkafka reports no offset for a batch whose response was lost, if it concludes from the success of a later batch
+ * that the earlier batch is stored.
+ */
+type Acknowledged = Omit<Stored, 'offset'> & { readonly offset: number | null }
+
 export type Line =
-  | ({ type: 'acknowledged' } & Stored)
+  | ({ type: 'acknowledged' } & Acknowledged)
   | ({ type: 'read'; reader: string } & Stored)
   | { type: 'begun'; transaction: string; orders: string[] }
   | { type: 'ended'; transaction: string; outcome: Outcome }
@@ -26,7 +32,7 @@ export class KafkaLedger {
   /** The errors from which a client could not recover. */
   readonly failures: string[] = []
   readonly #counts = new Map<string, number>()
-  readonly #acknowledged: Stored[] = []
+  readonly #acknowledged: Acknowledged[] = []
   readonly #readings = new Map<string, Stored[]>()
   readonly #transactions = new Map<string, { orders: string[]; outcome: Outcome }>()
 
@@ -64,7 +70,8 @@ export class KafkaLedger {
         (violation) => `${reader}: ${violation}`,
       ),
     )
-    return [...this.failures, ...moved([this.#acknowledged, ...this.#readings.values()].flat()), ...ofReaders]
+    const placed = this.#acknowledged.filter((record): record is Stored => record.offset !== null)
+    return [...this.failures, ...moved([placed, ...this.#readings.values()].flat()), ...ofReaders]
   }
 
   *#lostOrDoubled(records: readonly Stored[]): Iterable<string> {
