@@ -3,6 +3,7 @@ import { drawFaults, drawLapses } from './fault/draw.ts'
 import type { FaultEvent } from './fault/kinds.ts'
 import { focusOn } from './focus.ts'
 import type { PeerPlan, Plan, Strain, Wish, WorkloadKind } from './plan.ts'
+import { withRouters } from './routers.ts'
 import { drawWorkload } from './workload/draw.ts'
 import { Rng } from './world/random.ts'
 import { withZones } from './zones.ts'
@@ -63,7 +64,7 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
           ? subjectStrain
           : drawSegments(new Rng(`${seed}/segments`))
   const plan: Plan = { seed, peers, quality, ...strain, workload, timeline, safetyMs, livenessMs, blackout }
-  return wish.focus === undefined ? withZones(plan) : focusOn(wish.focus, plan)
+  return wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)
 }
 
 /** Randomly lowers the limits of consumer groups, because a one-minute run would never reach the real limits. */

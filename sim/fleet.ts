@@ -19,7 +19,8 @@ export class Fleet {
     this.history = history
     const { amnesic = [], names, kafka } = workload
     const expectPeers = names?.expectsPeers || kafka ? peers.filter(({ role }) => role !== 'guest').length : 1
-    for (const { name, join, role, zone, ephemeral, skewMs, driftPerMille } of peers) {
+    for (const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } of peers) {
+      if (router) world.network.behindRouters.add(name)
       const peer = world.addPeer({
         name,
         expectPeers,

@@ -15,6 +15,8 @@ export interface PeerPlan {
   join: string[]
   role?: 'peer' | 'guest'
   zone?: string
+  /** If true, the peer is behind a router of its own, and no other peer can dial it. */
+  router?: boolean
   ephemeral?: boolean
   skewMs?: number
   driftPerMille?: number

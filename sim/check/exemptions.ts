@@ -7,7 +7,7 @@
 import { flagsOf } from '../fault/kinds.ts'
 import type { GroupPlan } from '../plan.ts'
 import { deletionsOf } from './deletions.ts'
-import { type Evidence, isHonest, isPause } from './judge.ts'
+import { type Evidence, isHonest, isPause, relayStopsOf } from './judge.ts'
 
 interface Window {
   from: number
@@ -43,6 +43,8 @@ export class Exemptions {
       .map(({ event, at, endedAt }) => ({ from: at, to: end(endedAt) + settleMs, why: event.kind }))
     for (const { what, peer, at } of peerNotes)
       if (what === 'power') this.#disturbed.push({ from: at, to: at + settleMs, why: `${peer} lost power`, peer })
+    for (const { from, to, peer } of relayStopsOf(evidence))
+      this.#disturbed.push({ from, to: to + settleMs, why: `the relay ${peer} stopped` })
     const skews = faults.flatMap(({ event, at, endedAt }): Window[] => {
       if (!('skewMs' in event)) return []
       return [

@@ -118,6 +118,22 @@ export function pausesOf({ faults }: History, peer: string): FaultNote[] {
   return faults.filter(({ event }) => isPause(event) && event.peer === peer)
 }
 
+/** Returns the periods in which a possible relay was down or paused. Relayed links fail in those periods. */
+export function relayStopsOf({ plan, history }: Evidence): { peer: string; from: number; to: number }[] {
+  if (!plan.peers.some(({ router }) => router)) return []
+  const never = Number.POSITIVE_INFINITY
+  return plan.peers.flatMap(({ name: peer, router }) => {
+    if (router) return []
+    const notes = history.peerNotes.filter((note) => note.peer === peer)
+    const startAfter = (from: number) => notes.find(({ what, at }) => what === 'started' && at >= from)?.at ?? never
+    const stops = notes.filter(({ what }) => what === 'killed' || what === 'power')
+    return [
+      ...stops.map(({ at }) => ({ peer, from: at, to: startAfter(at) })),
+      ...pausesOf(history, peer).map(({ at, endedAt = never }) => ({ peer, from: at, to: endedAt })),
+    ]
+  })
+}
+
 export function isPause(event: FaultEvent): event is Extract<FaultEvent, { peer: string }> {
   return flagsOf(event).disturbs === 'process' && 'peer' in event
 }

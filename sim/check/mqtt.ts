@@ -6,7 +6,7 @@ import { flagsOf } from '../fault/kinds.ts'
 import { calmAfterMs } from '../gateway/machine.ts'
 import { calmFrom } from '../kafka/client.ts'
 import type { MqttClientNotes, MqttMessage } from '../mqtt/history.ts'
-import { type Evidence, type Judge, some, type Violation } from './judge.ts'
+import { type Evidence, type Judge, relayStopsOf, some, type Violation } from './judge.ts'
 
 /** The time that peers need to find each other after their first start. */
 const startMs = 3_000
@@ -76,6 +76,7 @@ export class Mqtt implements Judge {
     const active = faults.filter(({ at, endedAt = Number.POSITIVE_INFINITY }) => at <= to && endedAt >= since)
     if (from < startMs || active.some(({ event }) => ['links', 'process', 'disk'].includes(flagsOf(event).disturbs)))
       return true
+    if (relayStopsOf(this.#evidence).some((stop) => stop.from <= to && stop.to >= since)) return true
     const notes = peerNotes.filter(({ at }) => at <= to)
     const wasDown = (peer: string) => {
       const own = notes.filter((note) => note.peer === peer).slice(1)

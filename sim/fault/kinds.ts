@@ -9,6 +9,7 @@ import type { LinkQuality } from '../world/network.ts'
 import { churn } from './churn.ts'
 import { type Drawing, type Entry, type Flags, fault, type SimulatedFault } from './fault.ts'
 import { cutOf, drawPartition, forEachPair, type Partition } from './network.ts'
+import { routerRestart } from './router.ts'
 import type { End, SimulatedTarget, Target } from './target.ts'
 import { zoneOutage } from './zone.ts'
 
@@ -173,6 +174,7 @@ export const faults = {
     flags: { losesData: false, hitsAll: false, disturbs: 'disk', real: false },
   }),
   zone: zoneOutage,
+  router: routerRestart,
 }
 
 export type FaultKind = keyof typeof faults

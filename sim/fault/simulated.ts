@@ -40,6 +40,10 @@ export class SimulatedPeers implements SimulatedTarget {
     this.#fleet.world.network.silence(a, b)
   }
 
+  silenceAll(peer: string): void {
+    for (const { name } of this.#fleet.peers) this.silence(peer, name)
+  }
+
   slowLinks(from: readonly string[], to: readonly string[], quality: Partial<LinkQuality>): End {
     const [senders, receivers] = [new Set(from), new Set(to)]
     const slowed = (a: string, b: string) => (senders.has(a) && receivers.has(b) ? quality : undefined)

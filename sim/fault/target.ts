@@ -32,6 +32,8 @@ export interface Target {
 
 export interface SimulatedTarget extends Target {
   slowLinks(from: readonly string[], to: readonly string[], quality: Partial<LinkQuality>): End
+  /** Silences all connections of the peer (see `silence`). */
+  silenceAll(peer: string): void
   cutPower(peer: string): End
   /** Takes a snapshot of the peer's disk now. After `copyAgeMs`, kills the peer and restores the snapshot. */
   rollBack(peer: string, copyAgeMs: number): End

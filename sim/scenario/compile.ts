@@ -138,6 +138,7 @@ function peersOf({ peers }: ScenarioText, groups: ReadonlyMap<string, string[]>)
         ...(options?.ephemeral ? { ephemeral: true } : {}),
         ...(options?.guest ? { role: 'guest' as const } : {}),
         ...(options?.zone === undefined ? {} : { zone: options.zone }),
+        ...(options?.router ? { router: true } : {}),
         ...(options?.skew === undefined ? {} : { skewMs: options.skew }),
         ...(options?.drift === undefined ? {} : { driftPerMille: options.drift }),
       }

@@ -16,6 +16,7 @@ const peers = z.strictObject({
   ephemeral: z.boolean(says('takes true or false')).optional(),
   guest: z.boolean(says('takes true or false')).optional(),
   zone: name.optional(),
+  router: z.boolean(says('takes true or false')).optional(),
   skew: anyDuration.optional(),
   drift: z.number(says('takes ms a second')).min(-900).max(900).optional(),
 })

@@ -53,6 +53,8 @@ export class SimNetwork {
   onArrive: ((from: string, to: string, bytes: Uint8Array) => void) | undefined
   /** A hook that can modify outgoing bytes in place, to simulate a hostile peer. */
   onSend: ((from: string, to: string, bytes: Uint8Array) => void) | undefined
+  /** The hosts that can dial, but cannot be dialled. Their routers change ports, so hole punching fails. */
+  readonly behindRouters = new Set<string>()
   readonly #listening = new Map<string, Listening>()
   readonly #ends = new Set<ConnectionEnd>()
   #cut: (from: string, to: string) => boolean = () => false
@@ -134,6 +136,11 @@ export class SimNetwork {
     }
   }
 
+  /** Resolves if the address accepts a connection from the host. */
+  async probe(host: SimHost, address: Multiaddr, signal: AbortSignal): Promise<void> {
+    await this.#handshake(host, nameOf(address) ?? '', signal)
+  }
+
   async #dial(
     host: SimHost,
     address: Multiaddr,
@@ -167,7 +174,7 @@ export class SimNetwork {
 
   /**
    * Simulates the TCP handshake, which takes one round trip. The connection is refused if the host is not listening.
-   * While the link is cut in either direction, the handshake is retried with TCP's back-off.
+   * While the link is cut in either direction, or a router drops it, the handshake is retried with TCP's back-off.
    */
   #handshake(host: SimHost, name: string, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -181,7 +188,7 @@ export class SimNetwork {
         else reject(new Error(`connection refused by ${name}`))
       }
       const call = (pauseMs: number): VirtualTimer => {
-        if (!this.isCut(host.name, name) && !this.isCut(name, host.name))
+        if (!this.behindRouters.has(name) && !this.isCut(host.name, name) && !this.isCut(name, host.name))
           return this.time.set(end, this.delay(host.name, name) + this.delay(name, host.name))
         return this.time.set(() => {
           timer = call(2 * pauseMs)

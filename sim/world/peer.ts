@@ -1,11 +1,12 @@
 /** A simulated machine. It has a disk and an identity, and runs a peer with the production code. */
+import * as relayLibrary from '@libp2p/circuit-relay-v2'
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
 import { MemoryLevel } from 'memory-level'
 import { pino } from 'pino'
 import { createPeerOn } from '../../node/create.ts'
 import type { Peer, PeerEvent, PeerOptions } from '../../node/index.ts'
-import type { Clock, Ports, StateDb, Tracer } from '../../node/ports.ts'
+import type { Clock, Ports, StateDb, Tracer, WideArea } from '../../node/ports.ts'
 import { type Entry, openEntry } from '../../node/registry/entry.ts'
 import { SimDisk } from './disk.ts'
 import { Rng } from './random.ts'
@@ -226,9 +227,18 @@ export class SimPeer {
         connectionEncrypters: [plaintext()],
         ...(process.env.DEBUG === undefined ? { logger: silent } : {}),
       }),
+      ...(this.world.network.behindRouters.size > 0 && { wideArea: this.#wideArea(run) }),
       log,
       isBusy: () => this.world.strain.pauses !== undefined,
       tracer: { arrived: (batch) => this.onBatch?.(batch) },
+    }
+  }
+
+  /** The relay library is imported in advance, because loading a module takes real time, which differs between runs. */
+  #wideArea(run: Run): WideArea {
+    return {
+      relayLibrary: async () => relayLibrary,
+      probe: (address, signal) => this.world.network.probe(run, address, signal),
     }
   }
 

@@ -13,7 +13,7 @@ export async function withMesh(count, story, { seed = 1, options = {}, strain } 
       return host
     }
     for (let at = 0; at < count; at++) await add()
-    await until(world, async () => (await world.peers[0].peer.peers()).length === count)
+    await until(world, async () => count === 0 || (await world.peers[0].peer.peers()).length === count)
     await world.sleep(1_000)
     await story({ world, hosts: [...world.peers], add, until: (...asked) => until(world, ...asked) })
   })

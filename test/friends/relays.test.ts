@@ -1,0 +1,104 @@
+/** Simulated peers behind routers. `test/process/routers.test.ts` has real routers and hole punching. */
+import * as assert from 'uvu/assert'
+import { limitRelayBuffers } from '../../node/host/wide/relay-buffers.ts'
+import { limits } from '../../node/limits.ts'
+import { drawPlan, runPlan } from '../../sim/index.ts'
+import { on, withMesh } from '../claim/mesh.ts'
+import { suite } from '../helper/suite.ts'
+
+const test = suite('relays')
+const patient = { deadlineMs: 120_000 }
+
+const friendOf = async (host, other) =>
+  (await on(host, (peer) => peer.friends())).find(({ id }) => id === other.peer.id)
+
+function withRouters({ reachable, hidden, strain = undefined }, story) {
+  const begin = async ({ world, add, until }) => {
+    const names = Array.from({ length: hidden }, (_, at) => `site${at}`)
+    for (const name of names) world.network.behindRouters.add(name)
+    const [relays, sites] = [[], []]
+    for (let at = 0; at < reachable; at++) relays.push(await add({ join: relays.slice(0, 1) }))
+    for (const name of names) sites.push(await add({ name, join: relays.slice(0, 1) }))
+    await story({ world, relays, sites, until })
+  }
+  return withMesh(0, begin, { strain })
+}
+
+test(
+  'a log goes on within 15 seconds when a relay loses power',
+  () =>
+    withRouters({ reachable: 2, hidden: 3 }, async ({ world, relays, sites: [a, b, c], until }) => {
+      await until(async () => (await friendOf(a, b))?.relay && (await friendOf(b, c))?.relay)
+      await on(a, (peer) => peer.log('ledger').create())
+      await on(b, (peer) => peer.log('ledger').append('first'))
+      await world.sleep(15_000)
+      const { relay } = await friendOf(a, b)
+      relays.find(({ peer }) => peer.id === relay).crash('power')
+      const since = world.time.now()
+      const appended = await Promise.all([a, b, c].map((host) => on(host, (peer) => peer.log('ledger').append('next'))))
+      assert.equal(appended.map(({ offset }) => offset).sort(), [1, 2, 3])
+      await until(async () => ![relay, undefined].includes((await friendOf(a, b))?.relay))
+      assert.ok(world.time.now() - since < 15_000, `took ${world.time.now() - since} ms`)
+    }),
+  patient,
+)
+
+test('a relay pauses a sender while the receiver is behind, and passes on a reset', async () => {
+  const stream = () =>
+    Object.assign(new EventTarget(), {
+      readStatus: 'readable',
+      send: () => true,
+      pause() {
+        this.readStatus = 'paused'
+      },
+      resume() {
+        this.readStatus = 'readable'
+      },
+      abort(error) {
+        this.error = error
+      },
+    })
+  const [source, destination] = [stream(), stream()]
+  const server = {
+    stopHop: async () => destination,
+    async handleConnect(hop) {
+      await this.stopHop()
+      hop.stream.unwrap()
+    },
+  }
+  limitRelayBuffers(server)
+  await server.handleConnect({ stream: { unwrap: () => source } })
+  const data = new Uint8Array(limits.relayBufferBytesMax / 2)
+  const receive = () => source.dispatchEvent(Object.assign(new Event('message'), { data })) && source.readStatus
+  assert.equal([receive(), receive(), receive()], ['readable', 'readable', 'paused'])
+  const forward = () => destination.send(data) && source.readStatus
+  assert.equal([forward(), forward(), forward()], ['paused', 'paused', 'readable'])
+  const error = new Error('reset')
+  source.dispatchEvent(Object.assign(new Event('close'), { error }))
+  assert.is(destination.error, error)
+})
+
+test(
+  'a relay refuses reservations above its limit',
+  () =>
+    withRouters({ reachable: 1, hidden: 3, strain: { bounds: { reservationsMax: 2 } } }, async ({ world, sites }) => {
+      await world.sleep(15_000)
+      const statuses = await Promise.all(sites.map((host) => on(host, (peer) => peer.status())))
+      assert.equal(statuses.map(({ reachability }) => reachability.state).sort(), ['relayed', 'relayed', 'unreachable'])
+    }),
+  patient,
+)
+
+test(
+  'a run with routers has no violation, and is the same each time',
+  async () => {
+    const plan = drawPlan(2, { peers: 4, seconds: 15, workload: ['pubsub', 'log'], faults: ['router', 'kill'] })
+    assert.ok(plan.peers.filter(({ router }) => router).length >= 2)
+    const [first, second] = [await runPlan(plan), await runPlan(plan)]
+    assert.equal(first.violations, [])
+    assert.is(second.trace, first.trace)
+  },
+  patient,
+)
+
+test.run()
