@@ -57,10 +57,10 @@ test('every command has help, with --json', () => {
     [
       'up',
       'peer',
+      'secret',
       'status',
       'friends',
       'invite',
-      'secret',
       'open',
       'top',
       'doctor',
