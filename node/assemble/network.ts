@@ -161,6 +161,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     registry: entries,
     clock,
     random,
+    isLarge: () => presence.isLarge,
     links: () => friends.links(),
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })

@@ -1,14 +1,25 @@
 /**
  * Floods new presence cards to all friends, and recovers lost cards by exchanging digests (lists of peers with the
- * times of their newest cards). See docs/architecture/peers.md, "Choosing friends".
+ * times of their newest cards). In a large mesh, `card-prints` narrows the digests down to the cards that differ.
+ * See docs/architecture/peers.md, "How cards spread".
  */
 import type { Link } from '../host/link.ts'
 import { limits } from '../limits.ts'
 import type { Clock, Random, Timer } from '../ports.ts'
 import { peekCard, renewalOf } from '../presence/card.ts'
 import type { HeldCard, Presence } from '../presence/presence.ts'
+import { knowsZones } from '../presence/ranking.ts'
 import type { PeerId } from '../types.ts'
-import { type CardItem, cardFrames, type DigestEntry, encodeFriendFrame, type FriendFrame } from './frame.ts'
+import { answerList, answerPrints, firstPrints } from './card-prints.ts'
+import {
+  type CardItem,
+  cardFrames,
+  type DigestEntry,
+  digestFrames,
+  encodeFriendFrame,
+  type FriendFrame,
+  suspectFrames,
+} from './frame.ts'
 
 export interface CardBroadcastOptions {
   cards: Presence
@@ -19,7 +30,8 @@ export interface CardBroadcastOptions {
 }
 
 interface PendingCard {
-  from?: PeerId
+  /** The friends that have sent us the card, and so do not need it. */
+  holders: PeerId[]
   /** True if the card only renews an earlier card, whose content the receivers already have. */
   isRenewal: boolean
 }
@@ -34,27 +46,29 @@ export class CardBroadcast {
   constructor(options: CardBroadcastOptions) {
     this.#options = options
     options.cards.onIssue(({ card }, isRenewal) => {
-      this.#queue(card.peer, { isRenewal })
+      this.#queue(card.peer, { holders: [], isRenewal })
       this.flush()
     })
     this.#compareTimer = options.clock.every(limits.shuffleMs, () => this.#compare())
   }
 
-  /** Sends a new friend all cards if there are only a few. Otherwise sends our own card and a digest of all cards. */
+  /** Sends a new friend all cards if there are only a few. Otherwise sends our own card, and starts a comparison. */
   greet(link: Link): void {
-    const all = [...this.#options.cards.heldCards()]
-    link.sendMany(cardFrames((all.length <= limits.meetingCards ? all : all.slice(0, 1)).map(itemOf)))
-    if (all.length <= limits.meetingCards) return
-    for (let i = 0; i < all.length; i += limits.digestEntriesMax) {
-      const entries = all.slice(i, i + limits.digestEntriesMax).map(entryOf)
-      link.send(encodeFriendFrame({ type: 'digest', entries, answer: true }))
-    }
+    const { cards, links } = this.#options
+    if (links().every(({ peer }) => peer === link.peer)) cards.withdrawSuspicions()
+    const isFew = cards.size < limits.meetingCards
+    const sent = isFew ? [...cards.heldCards()] : [cards.held(cards.self().peer) as HeldCard]
+    link.sendMany(cardFrames(sent.map(itemOf)))
+    if (isFew) return
+    for (const frame of this.#usesPrints(link) ? [firstPrints(this.#all())] : digestFrames(this.#all()))
+      link.send(frame)
   }
 
   /** Stores received cards and queues them for forwarding. Throws `WireError` at the first invalid card. */
   onCards(link: Link, { type, items }: FriendFrame & { type: 'cards' | 'renewals' }): void {
     const { cards, clock, onNew } = this.#options
     const wanted: PeerId[] = []
+    const dropped: DigestEntry[] = []
     let hasMisfit = false
     for (const item of items) {
       if (hasMisfit) {
@@ -68,6 +82,8 @@ export class CardBroadcast {
       const { outcome, peer } = accepted
       if (outcome === 'old' && peer === link.peer)
         link.send(encodeFriendFrame({ type: 'digest', entries: [{ peer, issued: accepted.newest }], answer: true }))
+      if ((outcome === 'known' || outcome === 'old') && cards.hasDropped(peer, 0)) dropped.push(peekCard(item.bytes))
+      if (outcome === 'known' && cards.isLarge) this.#onDuplicate(peer, link)
       if (outcome === 'partial') {
         wanted.push(peer)
         hasMisfit = cards.held(peer) !== undefined
@@ -80,11 +96,12 @@ export class CardBroadcast {
         continue
       }
       onNew(held)
-      this.#queue(peer, { from: link.peer, isRenewal: outcome === 'renewed' })
+      this.#queue(peer, { holders: [link.peer], isRenewal: outcome === 'renewed' })
       if (outcome === 'new') this.#soonTimer ??= clock.after(limits.cardSpreadMs, () => this.flush())
       else this.#renewalTimer ??= clock.after(limits.renewalSpreadMs, () => this.flush())
     }
     if (wanted.length > 0) link.send(encodeFriendFrame({ type: 'want', peers: wanted }))
+    sendUntilFull(link, suspectFrames(dropped))
   }
 
   onDigest(link: Link, frame: FriendFrame & { type: 'digest' }): void {
@@ -99,10 +116,16 @@ export class CardBroadcast {
         if (held !== undefined && held.card.issued > issued) newer.push(itemOf(held))
       }
     }
-    const frames = cardFrames(newer)
+    // The friend has missed a suspicion, or we have missed its answer. A new suspicion settles both cases.
+    const dropped = frame.entries.filter(({ peer, issued }) => cards.hasDropped(peer, issued))
+    const frames = [...cardFrames(newer), ...suspectFrames(dropped)]
     if (wanted.length > 0) frames.push(encodeFriendFrame({ type: 'want', peers: wanted }))
     if (!frame.answer) frames.push(this.#digest(true))
     sendUntilFull(link, frames)
+  }
+
+  onRange(link: Link, frame: FriendFrame & { type: 'prints' | 'list' }): void {
+    sendUntilFull(link, frame.type === 'prints' ? answerPrints(this.#all(), frame) : answerList(this.#all(), frame))
   }
 
   onWant(link: Link, peers: readonly PeerId[]): void {
@@ -114,14 +137,16 @@ export class CardBroadcast {
     this.#soonTimer?.cancel()
     this.#renewalTimer?.cancel()
     this.#soonTimer = this.#renewalTimer = undefined
-    const cards = [...this.#pending].flatMap(([peer, { from, isRenewal }]) => {
+    const cards = [...this.#pending].flatMap(([peer, { holders, isRenewal }]) => {
       const held = this.#options.cards.held(peer)
-      return held === undefined ? [] : { from, isRenewal, item: isRenewal ? renewalItemOf(held) : itemOf(held) }
+      return held === undefined ? [] : { holders, isRenewal, item: isRenewal ? renewalItemOf(held) : itemOf(held) }
     })
     this.#pending.clear()
     for (const link of this.#options.links()) {
       const items = (ofRenewals: boolean) =>
-        cards.filter(({ from, isRenewal }) => from !== link.peer && isRenewal === ofRenewals).map(({ item }) => item)
+        cards
+          .filter(({ holders, isRenewal }) => !holders.includes(link.peer) && isRenewal === ofRenewals)
+          .map(({ item }) => item)
       sendUntilFull(link, [...cardFrames(items(false)), ...cardFrames(items(true), 'renewals')])
     }
   }
@@ -138,6 +163,11 @@ export class CardBroadcast {
     this.#pending.set(peer, { ...card, isRenewal })
   }
 
+  #onDuplicate(peer: PeerId, link: Link): void {
+    const holders = this.#pending.get(peer)?.holders
+    if (holders?.includes(link.peer) === false) holders.push(link.peer)
+  }
+
   #send(frames: readonly Uint8Array[], except: PeerId): void {
     for (const link of this.#options.links()) if (link.peer !== except) sendUntilFull(link, frames)
   }
@@ -145,12 +175,21 @@ export class CardBroadcast {
   #compare(): void {
     const links = this.#options.links()
     const link = links[Math.floor(this.#options.random.float() * links.length)]
-    link?.send(this.#digest(false))
+    link?.send(this.#usesPrints(link) ? firstPrints(this.#all()) : this.#digest(false))
+  }
+
+  /** The earlier releases, whose cards fail `knowsZones`, ignore fingerprints. */
+  #usesPrints({ peer }: Link): boolean {
+    const card = this.#options.cards.card(peer)
+    return this.#options.cards.isLarge && card !== undefined && knowsZones(card)
+  }
+
+  #all(): DigestEntry[] {
+    return [this.#options.cards.self(), ...this.#options.cards.cards()]
   }
 
   #digest(answer: boolean): Uint8Array {
-    const all = [...this.#options.cards.heldCards()]
-    const entries = randomSample(all, limits.shuffleCards, this.#options.random).map(entryOf)
+    const entries = randomSample(this.#all(), limits.shuffleCards, this.#options.random)
     return encodeFriendFrame({ type: 'digest', entries, answer })
   }
 }
@@ -178,8 +217,4 @@ function itemOf({ bytes, ageMs }: HeldCard): CardItem {
 
 function renewalItemOf(held: HeldCard): CardItem {
   return { bytes: renewalOf(held.bytes), ageMs: held.ageMs }
-}
-
-function entryOf({ card }: HeldCard): DigestEntry {
-  return { peer: card.peer, issued: card.issued }
 }

@@ -4,12 +4,14 @@
  *   Frame { oneof { Cards cards = 1; Digest digest = 2; Want want = 3; Carry carry = 4; Ping ping = 5; Ping pong = 6;
  *                   Bye bye = 7; Ask ask = 8; Answer answer = 9; Cards renewals = 10; Want reach = 11;
  *                   Want reached = 12; Bridge bridge = 13; Bridge seek = 14; Exchange registry = 15;
- *                   Pulse pulse = 16; bytes call = 17; } }
+ *                   Pulse pulse = 16; bytes call = 17; Digest suspect = 18; Prints prints = 19; List list = 20; } }
  *   Cards  { repeated { bytes card = 1; uint64 age_ms = 2; } items = 1; }     Want  { repeated bytes keys = 1; }
  *   Digest { repeated { bytes key = 1; uint64 issued = 2; } entries = 1; bool answer = 2; }
  *   Bridge { string topic = 1; repeated bytes keys = 2; bytes key = 3; }   Carry { string topic = 1; bool extra = 2; }
  *   Ask    { bytes id = 1; uint32 hops = 2; bytes question = 3; }             Ping  { uint64 nonce = 1; }
  *   Pulse  { uint64 run = 1; bool is_wanted = 2; }
+ *   Prints { uint32 depth = 1; uint32 prefix = 2; bytes prints = 3; }   // 16 prints of 4 bytes, big-endian
+ *   List   { uint32 depth = 1; uint32 prefix = 2; uint32 parts = 3; }
  *   Answer { bytes id = 1; bytes key = 2; bytes answer = 3; bytes signature = 4; }     Bye { string reason = 1; }
  *
  * Decoding throws `WireError` for a malformed frame, and returns `undefined` for a frame of an unknown kind.
@@ -31,11 +33,25 @@ export interface DigestEntry {
   issued: number
 }
 
+/** The peers whose `shortHash` begins with the `depth` hex digits of `prefix`. The next digit selects a part. */
+export interface CardRange {
+  depth: number
+  prefix: number
+}
+
+export const rangeParts = 16
+export const rangeDepthMax = 7
+const printBytes = 4
+
 export type ByeReason = 'enough' | 'leaving' | 'misbehaved'
 
 export type FriendFrame =
   | { type: 'cards' | 'renewals'; items: CardItem[] }
   | { type: 'digest'; entries: DigestEntry[]; answer: boolean }
+  | { type: 'suspect'; entries: DigestEntry[] }
+  | { type: 'prints'; range: CardRange; prints: number[] }
+  /** Asks for a digest of some parts of the range. `parts` has one bit for each part. */
+  | { type: 'list'; range: CardRange; parts: number }
   | { type: 'want' | 'reach' | 'reached'; peers: PeerId[] }
   | { type: 'carry'; topic: TopicName; extra: boolean }
   /**
@@ -74,6 +90,9 @@ const kinds = {
   registry: 15,
   pulse: 16,
   call: 17,
+  suspect: 18,
+  prints: 19,
+  list: 20,
 } as const
 
 const newestKind = Math.max(...Object.values(kinds))
@@ -99,6 +118,20 @@ export function cardFrames(items: Iterable<CardItem>, type: 'cards' | 'renewals'
   return frames
 }
 
+/** Returns digests that the receiver does not answer with a digest of its own. */
+export function digestFrames(all: readonly DigestEntry[]): Uint8Array[] {
+  return inFrames(all).map((entries) => encodeFriendFrame({ type: 'digest', entries, answer: true }))
+}
+
+export function suspectFrames(all: readonly DigestEntry[]): Uint8Array[] {
+  return inFrames(all).map((entries) => encodeFriendFrame({ type: 'suspect', entries }))
+}
+
+function inFrames(entries: readonly DigestEntry[]): DigestEntry[][] {
+  const most = limits.digestEntriesMax
+  return Array.from({ length: Math.ceil(entries.length / most) }, (_, i) => entries.slice(i * most, (i + 1) * most))
+}
+
 function bodyOf(frame: FriendFrame): Uint8Array {
   if (frame.type === 'registry' || frame.type === 'call') return frame.message
   const out = new MessageWriter()
@@ -110,10 +143,17 @@ function bodyOf(frame: FriendFrame): Uint8Array {
       }
       break
     case 'digest':
+    case 'suspect':
       for (const { peer, issued } of frame.entries) {
         out.bytes(1, new MessageWriter().bytes(1, publicKeyOf(peer)).int(2, issued).finish())
       }
-      out.bool(2, frame.answer)
+      if (frame.type === 'digest') out.bool(2, frame.answer)
+      break
+    case 'prints':
+      out.int(1, frame.range.depth).int(2, frame.range.prefix).bytes(3, printsBytes(frame.prints))
+      break
+    case 'list':
+      out.int(1, frame.range.depth).int(2, frame.range.prefix).int(3, frame.parts)
       break
     case 'want':
     case 'reach':
@@ -168,6 +208,12 @@ export function decodeFriendFrame(bytes: Uint8Array): FriendFrame | undefined {
       return { type: 'renewals', items: withinLimit(fields.all(1)).map(openItem) }
     case kinds.digest:
       return { type: 'digest', entries: withinLimit(fields.all(1)).map(openEntry), answer: fields.bool(2) }
+    case kinds.suspect:
+      return { type: 'suspect', entries: withinLimit(fields.all(1)).map(openEntry) }
+    case kinds.prints:
+      return { type: 'prints', range: rangeOf(fields), prints: openPrints(fields.bytes(3, rangeParts * printBytes)) }
+    case kinds.list:
+      return { type: 'list', range: rangeOf(fields), parts: fields.int(3) }
     case kinds.want:
       return { type: 'want', peers: withinLimit(fields.all(1)).map(openKey) }
     case kinds.reach:
@@ -216,6 +262,23 @@ export function decodeFriendFrame(bytes: Uint8Array): FriendFrame | undefined {
 function withinLimit<T>(items: T[]): T[] {
   if (items.length > limits.digestEntriesMax) throw new WireError('a friends frame has too many entries')
   return items
+}
+
+function rangeOf(fields: MessageReader): CardRange {
+  const [depth, prefix] = [fields.int(1), fields.int(2)]
+  if (depth > rangeDepthMax || prefix >= rangeParts ** depth) throw new WireError('a range of cards does not exist')
+  return { depth, prefix }
+}
+
+function printsBytes(prints: readonly number[]): Uint8Array {
+  const bytes = Buffer.alloc(prints.length * printBytes)
+  for (const [i, print] of prints.entries()) bytes.writeUInt32BE(print, i * printBytes)
+  return bytes
+}
+
+function openPrints(bytes: Uint8Array): number[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  return Array.from({ length: rangeParts }, (_, i) => view.getUint32(i * printBytes))
 }
 
 function pathOf(fields: MessageReader): PeerId[] {

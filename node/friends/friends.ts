@@ -5,7 +5,8 @@
  * - Choosing: `view` collects discovered peers, join addresses, remembered peers and presence cards. `policy` decides,
  *   and `dialler` and `friendships` carry out the decisions on the host.
  * - Routers: `relays` keeps this peer reachable, and `upgrades` replaces relayed connections.
- * - Receiving: `frame` decodes each frame for `card-broadcast`, `friend-table` (pings), `bridge` or `survey`.
+ * - Receiving: `frame` decodes each frame for `card-broadcast`, `suspicions`, `friend-table` (pings), `bridge` or
+ *   `survey`.
  */
 import { everyPaced } from '../feed/paced.ts'
 import { connectedFirst, relayOf } from '../host/address.ts'
@@ -29,6 +30,7 @@ import { decide, type Effect, type View } from './policy.ts'
 import { Reconnect } from './reconnect.ts'
 import { Relays } from './relays.ts'
 import { type OnAnswer, type OnQuestion, Survey } from './survey.ts'
+import { Suspicions } from './suspicions.ts'
 import { Upgrades } from './upgrades.ts'
 import { type ViewSources, viewOf } from './view.ts'
 
@@ -82,6 +84,7 @@ export class Friends implements LinkHandler {
   readonly #upgrades: Upgrades | undefined
   readonly #links: Links
   readonly #cardBroadcast: CardBroadcast
+  readonly #suspicions: Suspicions
   readonly #survey: Survey
   readonly #bridges: Bridges
   readonly #capacityAlerts: CapacityAlerts
@@ -120,6 +123,7 @@ export class Friends implements LinkHandler {
       cards,
       friendTable: this.#friendTable,
       dialler: this.#dialler,
+      onDead: (peer) => this.#suspicions.onFriendDead(peer),
       onLost: (peer, reason) => {
         this.#survey.onLost(peer)
         options.onLost(peer, reason)
@@ -139,6 +143,7 @@ export class Friends implements LinkHandler {
     const onNew = ({ card, bytes }: HeldCard) => knownPeers.add(card, bytes)
     const all = () => this.#links.all()
     this.#cardBroadcast = new CardBroadcast({ cards, links: all, clock, random, onNew })
+    this.#suspicions = new Suspicions({ cards, links: all, clock })
     this.#survey = new Survey({ key, links: all, clock, random, onQuestion: options.onQuestion })
     this.#capacityAlerts = new CapacityAlerts(clock, options.onLimit)
     const onTooFar = (topic: TopicName) => this.#capacityAlerts.reached('bridgeHopsMax', topic)
@@ -262,13 +267,17 @@ export class Friends implements LinkHandler {
     this.#carryRequests.set(peer, (this.#carryRequests.get(peer) ?? new Map()).set(topic, extra))
     if (this.#carryRequests.size > limits.carryRequestsMax)
       this.#carryRequests.delete(this.#carryRequests.keys().next().value as PeerId)
-    void this.#dialler.dial(peer)
+    void this.#dial(peer)
   }
 
   /** Connects to the peer regardless of the policy, unless a recent dial failed. */
   reach(peer: PeerId): void {
     if (this.#closed || this.#host.connectionOf(peer) !== undefined) return
-    if (this.#dialler.backoff.ready(peer, this.#host.clock.now())) void this.#dialler.dial(peer)
+    if (this.#dialler.backoff.ready(peer, this.#host.clock.now())) void this.#dial(peer)
+  }
+
+  async #dial(peer: PeerId): Promise<void> {
+    if (!(await this.#dialler.dial(peer)) && this.isUnreachable(peer)) this.#suspicions.onDialFailed(peer)
   }
 
   ask(question: Uint8Array, onAnswer: OnAnswer): void {
@@ -327,6 +336,7 @@ export class Friends implements LinkHandler {
     this.#reconnect.close()
     this.#friendTable.close()
     this.#cardBroadcast.close()
+    this.#suspicions.close()
     this.#bridges.close()
     this.#cards.close()
     await this.#links.close()
@@ -378,6 +388,13 @@ export class Friends implements LinkHandler {
         return
       case 'digest':
         this.#cardBroadcast.onDigest(link, frame)
+        return
+      case 'prints':
+      case 'list':
+        this.#cardBroadcast.onRange(link, frame)
+        return
+      case 'suspect':
+        this.#suspicions.onSuspect(link, frame.entries)
         return
       case 'want':
         this.#cardBroadcast.onWant(link, frame.peers)
@@ -447,6 +464,7 @@ export class Friends implements LinkHandler {
       dialling: new Set([...this.#dialler.dialling, ...this.#friendships.pendingPeers()]),
       trialDue,
       lostTrialDue,
+      probes: this.#suspicions.probes,
     }
     if (view.connections >= limits.connectionsMax) this.#capacityAlerts.reached('connectionsMax')
     this.#capacityAlerts.endPast()
@@ -460,7 +478,8 @@ export class Friends implements LinkHandler {
   #apply(effect: Effect): void {
     switch (effect.type) {
       case 'dial':
-        void this.#dialler.dial(effect.peer)
+        if (effect.why === 'probe') this.#suspicions.onProbed()
+        void this.#dial(effect.peer)
         return
       case 'join':
         void this.#dialler.dialJoin(effect.address)

@@ -17,6 +17,8 @@ export interface FriendshipsOptions {
   cards: Presence
   friendTable: FriendTable
   dialler: Dialler
+  /** The friend is considered dead, and its card is about to be dropped. */
+  onDead: (peer: PeerId) => void
   onLost: (peer: PeerId, reason: string) => void
 }
 
@@ -25,6 +27,7 @@ export class Friendships {
   readonly #cards: Presence
   readonly #friendTable: FriendTable
   readonly #dialler: Dialler
+  readonly #onDead: (peer: PeerId) => void
   readonly #onLost: (peer: PeerId, reason: string) => void
   readonly #offences = new Offences()
   readonly #pending = new Map<PeerId, Timer>()
@@ -32,11 +35,12 @@ export class Friendships {
   readonly #hangUpTimers = new Set<Timer>()
   #closed = false
 
-  constructor({ host, cards, friendTable, dialler, onLost }: FriendshipsOptions) {
+  constructor({ host, cards, friendTable, dialler, onDead, onLost }: FriendshipsOptions) {
     this.#host = host
     this.#cards = cards
     this.#friendTable = friendTable
     this.#dialler = dialler
+    this.#onDead = onDead
     this.#onLost = onLost
   }
 
@@ -150,6 +154,7 @@ export class Friendships {
     }
     // The friend may have dialled us in the meantime.
     if (this.#host.connectionOf(friend.peer) !== undefined) return
+    this.#onDead(friend.peer)
     this.#cards.forget(friend.peer)
     if (isFlapping) this.#dialler.backoff.failed(friend.peer, now)
     this.#remove(friend, 'the connection was lost')

@@ -2,9 +2,9 @@
  * Decides which peers to dial and which friends to disconnect. `decide` is a pure function that runs after every change
  * and once a second. The rules are in docs/architecture/peers.md, "Choosing friends".
  */
-import { hash } from 'node:crypto'
 import { limits } from '../limits.ts'
 import type { PeerId, TopicName } from '../types.ts'
+import { shortHash } from './short-hash.ts'
 
 export interface FriendView {
   peer: PeerId
@@ -44,6 +44,8 @@ export interface View {
   hasFailed: (peer: PeerId) => boolean
   trialDue: boolean
   lostTrialDue: boolean
+  /** The number of further random candidates to dial, because peers were found dead. */
+  probes?: number
 }
 
 export interface Stranger {
@@ -59,7 +61,7 @@ export interface Join {
 }
 
 export type Effect =
-  | { type: 'dial'; peer: PeerId; why: 'topic' | 'few' | 'found' | 'trial' | 'lost' }
+  | { type: 'dial'; peer: PeerId; why: 'topic' | 'few' | 'found' | 'trial' | 'lost' | 'probe' }
   | { type: 'join'; address: string }
   | { type: 'disconnect'; peer: PeerId }
   /** Reports that guests are being disconnected although there is no other peer that they could use. */
@@ -83,6 +85,7 @@ export function decide(view: View, now: number): Effect[] {
   plan.dialFound(now)
   plan.dialUntilEnough()
   plan.dialTrials()
+  plan.dialProbes()
   return [...plan.effects, ...disconnectSurplus(view, needed, now), ...disconnectSurplusGuests(view, now)]
 }
 
@@ -162,6 +165,12 @@ class Plan {
     if (one !== undefined) this.#dial(one, 'trial')
     const lost = lostTrialDue ? strangers.find(({ peer }) => this.#dialable(peer)) : undefined
     if (lost !== undefined) this.#dial(lost.peer, 'lost')
+  }
+
+  dialProbes(): void {
+    const { candidates, probes = 0 } = this.#view
+    if (probes === 0) return
+    for (const peer of candidates.filter((peer) => this.#dialable(peer)).slice(0, probes)) this.#dial(peer, 'probe')
   }
 
   #findBridgeNeed({ topic, carriers, hasNoCarrier }: Need, friends: readonly PeerId[], next: PeerId | undefined): void {
@@ -309,15 +318,4 @@ function distancesFrom(self: PeerId, topic: TopicName): (peer: PeerId) => number
     // Peers at the same position are ordered by id. A peer with a lower id is just before us, and so is the farthest.
     return distance === 0 && peer < self ? 2 ** 32 : distance
   }
-}
-
-const hashes = new Map<string, number>()
-
-function shortHash(name: string): number {
-  const known = hashes.get(name)
-  if (known !== undefined) return known
-  const value = hash('sha256', name, 'buffer').readUInt32BE(0)
-  if (hashes.size >= limits.ringHashesMax) hashes.clear()
-  hashes.set(name, value)
-  return value
 }

@@ -2,6 +2,7 @@
 import type { Host } from '../host/host.ts'
 import { limits } from '../limits.ts'
 import type { Random } from '../ports.ts'
+import type { Card } from '../presence/card.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { PeerId, TopicName } from '../types.ts'
 import { randomSample } from './card-broadcast.ts'
@@ -54,10 +55,22 @@ function friendsOf(sources: ViewSources): FriendView[] {
   }))
 }
 
-function candidatesOf({ cards, friendTable }: ViewSources, shuffled: (peers: PeerId[]) => PeerId[]): PeerId[] {
+/** Returns the carriers of our topics and some random members, because the policy runs too often to shuffle all. */
+function sampledCards({ cards, needs, random }: ViewSources): Set<Card> {
+  const members = [...cards.cards()].filter(({ role }) => role === 'peer')
+  const carriers = [...needs.keys()].flatMap((topic) => cards.carriersOf(topic))
+  const sample = randomSample(members, limits.candidatesSampled, random)
+  return new Set([...sample, ...carriers.flatMap((peer) => cards.card(peer) ?? [])])
+}
+
+function candidatesOf(sources: ViewSources, shuffled: (peers: PeerId[]) => PeerId[]): PeerId[] {
+  const { cards, friendTable } = sources
+  // A peer with few friends may be able to reach only a few peers, so it considers all peers.
+  const isSampled =
+    cards.isLarge && cards.size > 4 * limits.candidatesSampled && friendTable.all().length >= limits.friendsMin
   const peers: PeerId[] = []
   const guests: PeerId[] = []
-  for (const { peer, role, addresses } of cards.cards()) {
+  for (const { peer, role, addresses } of isSampled ? sampledCards(sources) : cards.cards()) {
     if (friendTable.get(peer) === undefined && addresses.length > 0) (role === 'guest' ? guests : peers).push(peer)
   }
   const lonely = peers.length + friendTable.all().length < limits.friendsMin

@@ -55,6 +55,12 @@ export const friendsLimits = {
   renewalSpreadMs: 2 * second,
   /** A new friend is sent all presence cards if there are at most this many. Otherwise it is sent a digest first. */
   meetingCards: 32,
+  /** When cards are compared by fingerprints, a range with at most this many cards is listed instead of divided. */
+  rangeListedMax: 16,
+  /** In a large mesh, the policy chooses among the carriers of its topics and about this many random peers. */
+  candidatesSampled: 32,
+  /** The random dials that a peer may have waiting after it has found dead peers. Further dials are not made. */
+  probesMax: 16,
   /** A peer that violates a protocol `misbehavioursMax` times within `misbehaviourMs` is banned for `banMs`. */
   misbehavioursMax: 5,
   misbehaviourMs: 60 * second,

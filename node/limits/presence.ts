@@ -8,6 +8,24 @@ export const presenceLimits = {
    */
   cardRenewMs: 10 * second,
   cardRenewPerPeerMs: 100,
+  /**
+   * A peer that knows more than this many other members issues long-lived cards. A long-lived card is renewed
+   * `longCardRenewPerPeerMs` later for each further member, so that the mesh renews about one card per second.
+   */
+  smallMeshPeersMax: 32,
+  longCardRenewPerPeerMs: 1 * second,
+  /** The longest lifetime of a long-lived card, which covers three renewals in a cluster of `cardsMax` peers. */
+  longCardTtlMsMax: 36_000 * second,
+  /**
+   * A suspected card is dropped after `suspicionMs`, plus `suspicionPerPeerMs` for each peer in the cluster, unless its
+   * issuer replaces it. A guess: the answer normally takes under three seconds.
+   */
+  suspicionMs: 10 * second,
+  suspicionPerPeerMs: 10,
+  /** A suspected peer replaces its card once the card is this old, which limits the traffic of false suspicions. */
+  suspectedCardMsMin: 2 * second,
+  /** The changes of peers that are remembered to update cached rankings. Above the limit, the cache is cleared. */
+  rankingChangesMax: 2_000,
   /** The maximum size of a signed card. Topics that do not fit are left out, and the card is marked as truncated. */
   cardBytesMax: 64 * KiB,
   /** The number of cards that a peer stores. Above the limit, the least recently renewed card is dropped. */
@@ -47,6 +65,8 @@ export const presenceLimits = {
    * The maximum length of a routing key in a message or binding, as in AMQP. A longer key fails with `InvalidOption`.
    */
   routeBytesMax: 255,
+  /** In a large mesh, entries that arrive within this time of other entries are forwarded together. */
+  registrySpreadMs: 100,
   /** How long `delete` and `configure` wait for friends to confirm that they have the change. */
   registryTellMs: 1 * second,
   /**

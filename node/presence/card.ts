@@ -6,7 +6,7 @@
  *     bool guest = 5; string version = 6; uint64 issued = 7; uint64 ttl_ms = 8; optional uint64 max_age_ms = 9;
  *     optional uint64 max_bytes = 10; optional uint64 time = 11; optional uint64 relaxed_at = 12;
  *     string name = 13; uint32 storage = 14; bool leaving = 15; uint64 run = 16;   // storage: 1 memory, 2 disk
- *     string zone = 17; }
+ *     string zone = 17; optional uint64 long_ttl_ms = 18; }
  *
  * A renewal omits the topics, although its signature covers them. The receiver copies them from the previous card.
  */
@@ -34,6 +34,8 @@ export interface Card {
   time?: number
   /** How long the card is valid without renewal. A card with 0 announces that the peer has stopped. */
   ttlMs: number
+  /** Marks a long-lived card, and replaces `ttlMs`. Earlier releases reject a `ttlMs` above `limits.cardTtlMsMax`. */
+  longTtlMs?: number
   maxAgeMs?: number
   maxBytes?: number
   /** The time at which the peer relaxed its retention. The peer may lack records from before that time. */
@@ -86,10 +88,10 @@ export function signCard(draft: Omit<Card, 'peer' | 'truncated'>, key: SigningKe
 /** Signs this peer's card again with new times. Reuses the encoded topics, because there may be thousands. */
 export function renewCard(
   before: SignedCard,
-  when: Pick<Card, 'issued' | 'time' | 'ttlMs'>,
+  when: Pick<Card, 'issued' | 'time' | 'ttlMs' | 'longTtlMs'>,
   key: SigningKey,
 ): SignedCard {
-  const { time: _, ...same } = before.card
+  const { time: _, longTtlMs: __, ...same } = before.card
   const card: Card = { ...same, ...when }
   const body = encodeBody({ ...card, topics: [] }, key.publicKey)
   return { card, bytes: signBody(withTopics(body, topicBytesOf(before.bytes)), key) }
@@ -178,6 +180,8 @@ function readCard(fields: MessageReader): Card {
     ...(fields.bool(15) && { isLeaving: true }),
     ...(fields.has(16) && { run: fields.int(16) }),
     ...(fields.has(17) && { zone: openText(fields.bytes(17), limits.peerNameBytesMax) }),
+    // Shortened instead of rejected, because earlier releases forward the field without checking it.
+    ...(fields.has(18) && { longTtlMs: Math.min(fields.int(18), limits.longCardTtlMsMax) }),
   }
   if (card.addresses.length > limits.addressesPerCardMax) throw new WireError('a card has too many addresses')
   if (card.version.length > versionBytesMax) throw new WireError('a card has too long a version')
@@ -215,6 +219,7 @@ function encodeBody(card: Card, key: Uint8Array): Uint8Array {
   if (card.isLeaving) out.bool(15, true)
   if (card.run !== undefined) out.int(16, card.run)
   if (card.zone !== undefined) out.text(17, card.zone)
+  if (card.longTtlMs !== undefined) out.int(18, card.longTtlMs)
   return out.finish()
 }
 

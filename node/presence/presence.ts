@@ -8,7 +8,17 @@ import type { Clock, Random, Timer } from '../ports.ts'
 import type { PeerId, TopicName } from '../types.ts'
 import { peerIdOf, type SigningKey } from '../wire/key.ts'
 import { type Card, openCard, openRenewal, peekCard, renewCard, type SignedCard, signCard } from './card.ts'
-import { rankByHash, rankReplicas } from './ranking.ts'
+import {
+  isLongLived,
+  type Lifetime,
+  lifetimeOf,
+  longRenewMsOf,
+  renewMsOf,
+  suspicionMsOf,
+  validMsOf,
+} from './lifetime.ts'
+import { knowsZones, type Placed, rankByHash } from './ranking.ts'
+import { RankingCache } from './ranking-cache.ts'
 
 export interface HeldCard {
   readonly card: Card
@@ -62,6 +72,7 @@ interface Forgotten extends Pick<Row, 'behindMs' | 'frozenAt'> {
   readonly until: number
   /** The last card of the peer announced a clean shutdown. */
   readonly hasLeft: boolean
+  readonly wasLongLived: boolean
 }
 
 export class Presence {
@@ -73,13 +84,21 @@ export class Presence {
   #topicCount = 0
   /** Peers that were dropped from the table. Only a card that is newer than `issued` adds such a peer again. */
   readonly #forgotten = new Map<PeerId, Forgotten>()
-  /** The replica ranking of each topic. Cached until a peer joins or leaves, because ranking hashes every peer. */
-  readonly #rankings = new Map<TopicName, { count: number; peers: PeerId[] }>()
+  /** The time left for each suspected peer. Counted in sweeps, so that a pause of this process does not use it up. */
+  readonly #suspected = new Map<PeerId, number>()
+  /** The number of rows that are not guests, and how many of those run an earlier release. */
+  readonly #members = { all: 0, earlier: 0 }
+  readonly #rankings = new RankingCache({
+    all: () => [this.#id, ...this.#rows.keys()].flatMap((peer) => this.#placed(peer) ?? []),
+    get: (peer) => this.#placed(peer),
+  })
   readonly #changeListeners = new Set<(peer: PeerId) => void>()
   readonly #issueListeners = new Set<OnIssue>()
   readonly #sweep: Timer
   #renewal: Timer | undefined
   #issueTimer: Timer | undefined
+  #earlyRenewal: Timer | undefined
+  #answer: Timer | undefined
   #topics: TopicName[] = []
   /** The topics and addresses on this peer's card. Undefined if the next card must be built from scratch. */
   #listed: { topics: TopicName[]; addresses: string[] } | undefined
@@ -106,8 +125,8 @@ export class Presence {
     this.#role = options.role
     this.#lookedAt = options.clock.now()
     this.#run = Math.floor(this.#lookedAt)
-    this.#own = this.#sign(this.#ttlMs())
-    this.#scheduleRenewal()
+    this.#own = this.#sign(lifetimeOf(this.#renewMs(), false))
+    this.#scheduleRenewal(false)
     this.#sweep = options.clock.every(limits.cardSweepMs, () => this.#expire())
   }
 
@@ -132,6 +151,16 @@ export class Presence {
     return this.#rows.get(peer)?.card
   }
 
+  /** The number of cards of other peers. */
+  get size(): number {
+    return this.#rows.size
+  }
+
+  /** Whether the mesh is large, and all of its members understand suspicions. */
+  get isLarge(): boolean {
+    return this.#members.all > limits.smallMeshPeersMax && this.#members.earlier === 0
+  }
+
   /** Whether the peer announced a clean shutdown and has not returned since. */
   hasLeft(peer: PeerId): boolean {
     return this.#forgotten.get(peer)?.hasLeft === true
@@ -142,7 +171,7 @@ export class Presence {
     if (this.#isLeaving && (!isForGood || this.#role === 'guest')) return
     this.#isLeaving = true
     if (isForGood) this.#role = 'guest'
-    this.#invalidateRanking()
+    this.#invalidateRanking(this.#id)
     this.#issue()
   }
 
@@ -177,20 +206,16 @@ export class Presence {
    * Returns the `count` live peers that rank highest for the topic, which can include this peer. Guests are not ranked.
    */
   keepersOf(topic: TopicName, count: number): PeerId[] {
-    const known = this.#rankings.get(topic)
-    if (known !== undefined && known.count >= count) return known.peers.slice(0, count)
-    const peers = this.#rank(topic).slice(0, count)
     // Clearing the cache is what drops the rankings of deleted topics.
     const rankingsMax = Math.min(limits.topicsMax, 2 * (this.#carriers.size + this.#topics.length) + 100)
-    if (this.#rankings.size >= rankingsMax) this.#rankings.clear()
-    this.#rankings.set(topic, { count, peers })
-    return [...peers]
+    if (this.#rankings.size > rankingsMax) this.#rankings.clear()
+    return this.#rankings.top(topic, count)
   }
 
-  #rank(topic: TopicName): PeerId[] {
-    const self = { peer: this.#id, role: this.#role, zone: this.#options.zone, storage: this.#options.storage }
-    const peers = [self, ...this.cards()].filter(({ role }) => role === 'peer')
-    return rankReplicas(topic, peers)
+  #placed(peer: PeerId): Placed | undefined {
+    const { zone, storage } = this.#options
+    const card = peer === this.#id ? { peer, role: this.#role, zone, storage } : this.card(peer)
+    return card?.role === 'peer' ? card : undefined
   }
 
   /**
@@ -226,6 +251,39 @@ export class Presence {
   forget(peer: PeerId): void {
     const row = this.#rows.get(peer)
     if (row !== undefined) this.#drop(row)
+  }
+
+  /**
+   * Notes that the peer may have died since the card `issued`. Returns the card that is now suspected, or undefined if
+   * the suspicion is known or outdated. If the suspect is this peer, it answers with a new card.
+   */
+  suspect(peer: PeerId, issued: number): Card | undefined {
+    const held = this.held(peer)
+    if (held === undefined || !isLongLived(held.card) || held.card.issued > issued) return undefined
+    if (this.#isClosed || this.#suspected.has(peer)) return undefined
+    if (peer === this.#id) {
+      const waitMs = Math.max(0, limits.suspectedCardMsMin - held.ageMs)
+      this.#answer ??= this.#options.clock.after(waitMs, () => this.#issue())
+      return undefined
+    }
+    this.#suspected.set(peer, suspicionMsOf(this.size))
+    return held.card
+  }
+
+  /** Whether this peer has dropped a long-lived card of the peer, and refuses the card `issued` for that reason. */
+  hasDropped(peer: PeerId, issued: number): boolean {
+    const forgotten = this.#forgotten.get(peer)
+    return forgotten?.wasLongLived === true && forgotten.issued >= issued
+  }
+
+  /**
+   * Call this when this peer was cut off from all peers. Its failed dials then said nothing about the other peers, so
+   * it accepts their long-lived cards again.
+   */
+  withdrawSuspicions(): void {
+    this.#suspected.clear()
+    for (const [peer, { wasLongLived, hasLeft }] of this.#forgotten)
+      if (wasLongLived && !hasLeft) this.#forgotten.delete(peer)
   }
 
   /** Calls `act` when the card of another peer is added, changed or dropped. Returns a function that unsubscribes. */
@@ -285,7 +343,7 @@ export class Presence {
 
   accept(given: Uint8Array, ageMs: number, isRenewal = false, from?: PeerId): Accepted {
     const { peer, issued, time } = peekCard(given)
-    const issuedAt = this.#now() - Math.min(Math.max(0, ageMs), limits.cardTtlMsMax)
+    const issuedAt = this.#now() - Math.min(Math.max(0, ageMs), limits.longCardTtlMsMax)
     const behindMs = Math.max(0, issuedAt - time)
     if (!this.wants(peer, issued)) {
       const newest = this.#newestOf(peer)
@@ -318,7 +376,8 @@ export class Presence {
       const reason = `The peers of the cluster store more than ${limits.cardTopicsMax} topics in total, so this peer cannot track where further topics are stored. Use fewer topics, for example by using keys within one topic.`
       this.#warn('cardTopicsMax', reason)
     }
-    const isSame = before !== undefined && card.ttlMs > 0 && !contentDiffers(before, card)
+    // The answer to a suspicion counts as new, because it must reach all peers quickly.
+    const isSame = before !== undefined && card.ttlMs > 0 && !contentDiffers(before, card) && !this.#suspected.has(peer)
     // After a clock is set back, `issued` stands still until the clock has caught up, and so do the times of records.
     const frozenAt = card.time === undefined ? undefined : issued
     // Of the last two cards, the less delayed card gives the better estimate, unless the clock was set back.
@@ -338,7 +397,7 @@ export class Presence {
 
   /** Issues the last card of this peer, which tells all other peers to forget this peer. */
   farewell(): SignedCard {
-    this.#own = this.#sign(0)
+    this.#own = this.#sign({ ttlMs: 0 })
     this.close()
     return this.#own
   }
@@ -346,8 +405,12 @@ export class Presence {
   close(): void {
     this.#isClosed = true
     this.#sweep.cancel()
-    this.#renewal?.cancel()
-    this.#issueTimer?.cancel()
+    this.#cancelIssues()
+  }
+
+  #cancelIssues(): void {
+    for (const timer of [this.#renewal, this.#issueTimer, this.#earlyRenewal, this.#answer]) timer?.cancel()
+    this.#issueTimer = this.#earlyRenewal = this.#answer = undefined
   }
 
   #now(): number {
@@ -360,13 +423,16 @@ export class Presence {
     // A renewal shares the topic array of the previous card, so the possibly long list need not be indexed again.
     const isListed = before?.card.topics === topics
     if (before !== undefined && !isListed) this.#unlist(before)
-    if (ranksDifferently(before, row)) this.#invalidateRanking()
+    this.#count(row, 1)
+    if (ranksDifferently(before, row)) this.#invalidateRanking(peer)
+    this.#count(before, -1)
+    this.#suspected.delete(peer)
     this.#forgotten.delete(peer)
     // Deleting before setting keeps the map in the order in which the cards arrived.
     this.#rows.delete(peer)
     this.#rows.set(peer, row)
     if (!isListed) this.#list(row)
-    if (ttlMs === 0 || row.issuedAt + ttlMs <= this.#now()) this.#drop(row)
+    if (ttlMs === 0 || row.issuedAt + validMsOf(row.card) <= this.#now()) this.#drop(row, before?.card)
     else if (before === undefined || contentDiffers(before.card, row.card)) this.#notify(peer)
     if (this.#rows.size > limits.cardsMax) {
       this.#drop(this.#rows.values().next().value as Row)
@@ -381,20 +447,33 @@ export class Presence {
     this.#options.onLimit?.(limit, reason)
   }
 
-  #drop(row: Row): void {
+  /** `last` is the last valid card of the peer. Other peers may hold that card until it expires. */
+  #drop(row: Row, last: Card = row.card): void {
     const { peer, issued, ttlMs } = row.card
     this.#rows.delete(peer)
-    if (isRanked(row)) this.#invalidateRanking()
+    this.#suspected.delete(peer)
+    if (isRanked(row)) this.#invalidateRanking(peer)
+    this.#count(row, -1)
     this.#unlist(row)
     this.#forgotten.delete(peer)
-    const until = this.#now() + limits.cardTtlMsMax
-    this.#forgotten.set(peer, { issued, behindMs: row.behindMs, frozenAt: row.frozenAt, until, hasLeft: ttlMs === 0 })
+    const { behindMs, frozenAt } = row
+    const until = this.#now() + Math.max(limits.cardTtlMsMax, validMsOf(last))
+    const wasLongLived = isLongLived(last)
+    this.#forgotten.set(peer, { issued, behindMs, frozenAt, until, hasLeft: ttlMs === 0, wasLongLived })
     if (this.#forgotten.size > limits.cardsMax) this.#forgotten.delete(this.#forgotten.keys().next().value as PeerId)
     this.#notify(peer)
   }
 
-  #invalidateRanking(): void {
-    this.#rankings.clear()
+  #count(row: Row | undefined, step: 1 | -1): void {
+    if (row === undefined || !isRanked(row)) return
+    this.#members.all += step
+    if (!knowsZones(row.card)) this.#members.earlier += step
+  }
+
+  #invalidateRanking(peer: PeerId): void {
+    // A single peer of an earlier release changes the order of all peers. See `knowsZones`.
+    if (this.#members.earlier > 0 || !knowsZones(this.self())) this.#rankings.clear()
+    else this.#rankings.onChange(peer)
     // A truncated card gives priority to the topics for which this peer ranks first, so the card must be rebuilt.
     this.#listed = undefined
   }
@@ -439,8 +518,16 @@ export class Presence {
   #expire(): void {
     this.look()
     const now = this.#now()
-    for (const row of [...this.#rows.values()]) if (row.issuedAt + row.card.ttlMs <= now) this.#drop(row)
+    for (const row of [...this.#rows.values()]) if (row.issuedAt + validMsOf(row.card) <= now) this.#drop(row)
+    for (const [peer, leftMs] of this.#suspected) {
+      if (leftMs > 0) this.#suspected.set(peer, leftMs - limits.cardSweepMs)
+      else this.forget(peer)
+    }
     for (const [peer, { until }] of this.#forgotten) if (until <= now) this.#forgotten.delete(peer)
+    if (!isLongLived(this.#own.card) || this.isLarge) return
+    // The mesh has shrunk, or a peer of an earlier release has joined. That peer notices a death only by expiry.
+    const { clock, random } = this.#options
+    this.#earlyRenewal ??= clock.after(renewMsOf(this.size) * random.float(), () => this.#issue())
   }
 
   /**
@@ -456,12 +543,12 @@ export class Presence {
     }
   }
 
-  #sign(ttlMs: number): SignedCard {
+  #sign(lifetime: Lifetime): SignedCard {
     const { key, version, name, zone, storage, retention } = this.#options
     const before = this.#own as SignedCard | undefined
     const time = this.#now()
     const issued = Math.max(time, (before?.card.issued ?? 0) + 1, this.#outbid + 1)
-    const when = { issued, ...(issued > time && { time }), ttlMs }
+    const when = { issued, ...(issued > time && { time }), ...lifetime }
     const addresses = this.#addresses()
     const isSame = this.#listed?.topics === this.#topics && sameList(this.#listed.addresses, addresses)
     if (before !== undefined && isSame) return renewCard(before, when, key)
@@ -494,32 +581,36 @@ export class Presence {
     this.#issueTimer ??= this.#options.clock.after(wait, () => this.#issue())
   }
 
-  #issue(): void {
+  /** `isInRhythm` is true for the periodic renewal of a long-lived card. */
+  #issue(isInRhythm = false): void {
     if (this.#isClosed) return
-    this.#issueTimer?.cancel()
-    this.#issueTimer = undefined
+    this.#cancelIssues()
     const before = this.#own.card
-    this.#own = this.#sign(this.#ttlMs())
-    this.#scheduleRenewal()
+    this.#own = this.#sign(lifetimeOf(this.#renewMs(), this.#issuesLongLived()))
+    this.#scheduleRenewal(isLongLived(this.#own.card) && !isInRhythm)
     for (const act of this.#issueListeners) act(this.#own, !contentDiffers(before, this.#own.card))
     if (!this.#isSetBack) return
     this.#isSetBack = false
     this.#options.onSetBack?.()
   }
 
-  #scheduleRenewal(): void {
-    this.#renewal?.cancel()
-    // The renewal is spread over the last tenth of the period, so that the peers do not all renew at once.
-    const wait = this.#renewMs() * (0.9 + this.#options.random.float() / 10)
-    this.#renewal = this.#options.clock.after(wait, () => this.#issue())
+  /**
+   * Spreads the renewal over the last tenth of the period, so that the peers do not all renew at once. An event can
+   * make all peers issue a long-lived card together, so the renewal of such a card is spread over the whole period.
+   */
+  #scheduleRenewal(isAnyTime: boolean): void {
+    const { clock, random } = this.#options
+    const share = isAnyTime ? random.float() : 0.9 + random.float() / 10
+    this.#renewal = clock.after(this.#renewMs() * share, () => this.#issue(isLongLived(this.#own.card)))
   }
 
   #renewMs(): number {
-    return limits.cardRenewMs + limits.cardRenewPerPeerMs * this.#rows.size
+    return this.#issuesLongLived() ? longRenewMsOf(this.size, this.#members.all) : renewMsOf(this.size)
   }
 
-  #ttlMs(): number {
-    return Math.min(limits.cardTtlMsMax, this.#renewMs() * 3)
+  /** No peer dials a guest or a peer without addresses. If its friends die with it, only expiry removes its card. */
+  #issuesLongLived(): boolean {
+    return this.isLarge && this.#role === 'peer' && this.#addresses().length > 0
   }
 }
 

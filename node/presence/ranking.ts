@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import type { PeerId, TopicName } from '../types.ts'
 import type { Card } from './card.ts'
 
-type Placed = Pick<Card, 'peer' | 'zone' | 'storage'>
+export type Placed = Pick<Card, 'peer' | 'zone' | 'storage'>
 
 /**
  * Sorts peers by rendezvous hashing, highest rank first. All peers that hold the same cards compute the same order.

@@ -19,6 +19,7 @@ import { MessageReader, MessageWriter } from '../wire/protobuf.ts'
 import { bucketCount, differingBuckets, printBytes } from './buckets.ts'
 import { Difference } from './difference.ts'
 import type { Entry } from './entry.ts'
+import { Forwarding } from './forwarding.ts'
 import { horizonEntry } from './horizon.ts'
 import type { Registry } from './registry.ts'
 
@@ -27,6 +28,7 @@ export interface ExchangeOptions {
   clock: Clock
   random: Random
   links(): readonly Link[]
+  isLarge?(): boolean
   onMisbehaved(peer: PeerId, reason: string): void
 }
 
@@ -52,6 +54,7 @@ export class RegistryExchange {
   readonly #options: ExchangeOptions
   readonly #friends = new WeakMap<Link, Friend>()
   readonly #timer: Timer
+  readonly #forwarding: Forwarding
   readonly #waiters = new Set<{ isDone(): boolean; resolve(): void }>()
   #pings = 0
   #wasEverLevel = false
@@ -59,6 +62,7 @@ export class RegistryExchange {
 
   constructor(options: ExchangeOptions) {
     this.#options = options
+    this.#forwarding = new Forwarding({ ...options, send: (link, entries) => this.#offer(link, entries) })
     this.#timer = options.clock.every(limits.shuffleMs, () => {
       this.#tidy()
       const links = options.links()
@@ -89,7 +93,7 @@ export class RegistryExchange {
   async current(): Promise<void> {
     const links = this.#options.links()
     if (!links.some((link) => this.#friendAt(link).wasLevel)) await this.level()
-    // A friend forwards each entry immediately, so its pong arrives after all entries that it had before the ping.
+    // A friend forwards its entries before it answers, so its pong arrives after all entries that it had at the ping.
     const hasAnswered = this.#ping()
     await this.#until(() => links.every((link) => !link.open || !this.#answersPings(link) || hasAnswered(link)))
   }
@@ -127,6 +131,7 @@ export class RegistryExchange {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer.cancel()
+    this.#forwarding.close()
     for (const { resolve } of this.#waiters) resolve()
     await this.#options.registry.contact.save().catch(() => undefined)
   }
@@ -135,6 +140,7 @@ export class RegistryExchange {
     const message = new MessageReader(bytes)
     const friend = this.#friendAt(link)
     if (message.has(7) || message.has(8)) await earlier
+    if (message.has(7)) this.#forwarding.flush()
     if (message.has(7)) this.#send(link, new MessageWriter().int(8, message.int(7)))
     if (message.has(8)) friend.pong = Math.max(friend.pong, message.int(8))
     const [entries, asks] = [message.all(4), message.bool(2)]
@@ -157,7 +163,8 @@ export class RegistryExchange {
   async #onEntries(link: Link, entries: readonly Uint8Array[], areEnded: boolean): Promise<void> {
     const origin = this.#friendAt(link).contactTime === undefined ? 'unsure' : areEnded ? 'ended' : 'live'
     const { news, fault } = await this.#options.registry.accept(entries, origin)
-    if (news.length > 0) this.#spread(news, link)
+    if (this.#options.isLarge?.() && !this.#isClosed) this.#forwarding.add(news, link)
+    else if (news.length > 0) this.#spread(news, link)
     if (news.some(({ name }) => name === horizonEntry)) this.#tidy()
     if (fault !== undefined) throw fault
     this.#tell(link)
@@ -225,8 +232,11 @@ export class RegistryExchange {
    * get the entries in a later comparison.
    */
   #spread(entries: readonly Entry[], except?: Link): void {
-    for (const link of this.#options.links())
-      if (link !== except && (entries.length === 1 || link.hasRoom)) this.#sendEntries(link, entries, false)
+    for (const link of this.#options.links()) if (link !== except) this.#offer(link, entries)
+  }
+
+  #offer(link: Link, entries: readonly Entry[]): void {
+    if (entries.length === 1 || link.hasRoom) this.#sendEntries(link, entries, false)
   }
 
   async #sendDifference(link: Link, theirs: Uint8Array): Promise<void> {
