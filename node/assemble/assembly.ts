@@ -14,6 +14,7 @@ import type { Pulses } from '../group/membership/pulses.ts'
 import type { PatternGroups } from '../group/pattern/pattern-groups.ts'
 import type { Discovery } from '../host/discovery.ts'
 import type { Host } from '../host/host.ts'
+import type { RoundTrips } from '../host/round-trips.ts'
 import type { Logs } from '../log/logs.ts'
 import type { Calls } from '../members/calls.ts'
 import type { Members } from '../members/members.ts'
@@ -85,6 +86,7 @@ export interface NetworkRooms {
   calls: Calls
   members: Members
   claims: Claims
+  roundTrips: RoundTrips
   friends: Friends
   sync: Sync
 }

@@ -196,6 +196,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     presence,
     members,
     claims,
+    roundTrips: network.roundTrips,
     calls,
     friends,
     hybrid,

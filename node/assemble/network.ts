@@ -11,6 +11,7 @@ import { encodeFriendFrame } from '../friends/frame.ts'
 import { createFriends, type Friends } from '../friends/friends.ts'
 import { Pulses } from '../group/membership/pulses.ts'
 import { createHost } from '../host/host.ts'
+import { RoundTrips } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import { logBindingKind } from '../log/binding/entries.ts'
 import { growthKind, logKind } from '../log/entries.ts'
@@ -196,6 +197,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
   assembly.members = members
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
   await gate?.open(host, (peer) => members.entries.removalOf(peer) !== undefined)
+  const roundTrips: RoundTrips = new RoundTrips(host.clock, () => friends.list())
   const claims = await Claims.open(
     {
       me: host.id,
@@ -204,6 +206,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       clock: host.clock,
       random,
       expectPeers: options.expectPeers,
+      roundTrips,
       links: () => friends.links(),
     },
     store.state,
@@ -287,6 +290,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     calls,
     members,
     claims,
+    roundTrips,
     friends,
     sync,
   }

@@ -4,6 +4,7 @@
  * this class then does no work.
  */
 import type { Link } from '../host/link.ts'
+import { type RoundTrips, stretchedMs } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import type { Calls } from '../members/calls.ts'
 import type { Members } from '../members/members.ts'
@@ -23,6 +24,7 @@ export interface CouncilOptions {
   readonly clock: Clock
   readonly random: Random
   readonly expectPeers: number
+  readonly roundTrips: RoundTrips
   links(): readonly Link[]
 }
 
@@ -140,11 +142,22 @@ export class CouncilKeeper {
     for (const link of this.#options.links()) this.onLink(link)
   }
 
+  /** The longest measured round trip to the arbiters, or to the members before the first council exists. */
+  get roundTripMs(): number {
+    const { arbiters } = this.council
+    const peers = arbiters.length > 0 ? arbiters : this.#succession.known().map(({ peer }) => peer)
+    return this.#options.roundTrips.longestMs(peers)
+  }
+
+  /** Returns the timeout of an attempt. It doubles with each attempt, because busy peers can be slow to respond. */
+  attemptMs(tries: number): number {
+    const ms = Math.min(limits.claimAttemptMsMax, limits.claimAttemptMsMin * 2 ** tries)
+    return stretchedMs(ms, limits.claimAttemptTrips, this.roundTripMs)
+  }
+
   #share(act: (council: Council, signal: AbortSignal) => Promise<void>): Promise<void> {
-    // The timeout doubles with each attempt, because busy peers can be slow to respond.
-    const ms = Math.min(limits.claimAttemptMsMax, limits.claimAttemptMsMin * 2 ** this.#tries)
     this.#electing ??= this.rounds
-      .within(ms, [this.term], (signal) => {
+      .within(this.attemptMs(this.#tries), [this.term], (signal) => {
         this.#tries++
         return act(this.council, signal)
       })

@@ -2,6 +2,7 @@
  * The Paxos proposer: changes the owner of one name with a compare-and-set on the council. Comments cite the rules in
  * docs/architecture/claims.md.
  */
+import { stretchedMs } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import type { Random } from '../ports.ts'
 import type { CouncilKeeper } from './council.ts'
@@ -53,7 +54,7 @@ export class Proposer {
         await Promise.race([keeper.elect(), stopped])
         this.missing = keeper.missing
       } else {
-        const ms = Math.min(limits.claimAttemptMsMax, limits.claimAttemptMsMin * 2 ** tries)
+        const ms = keeper.attemptMs(tries)
         const decided = await rounds.within(ms, [signal, term], (over) => this.#attempt(council, over))
         if (decided !== undefined) return decided
       }
@@ -103,7 +104,8 @@ export class Proposer {
     const { arbiters } = council
     const ballot = { round: 0, by: this.#keeper.newId() }
     const question: Question = { type: 'accept', name: this.#change.name, ballot, ownership }
-    const round = await rounds.within(limits.claimFastMs, [signal], (quick) =>
+    const fastMs = stretchedMs(limits.claimFastMs, limits.claimFastTrips, this.#keeper.roundTripMs)
+    const round = await rounds.within(fastMs, [signal], (quick) =>
       rounds.run({
         signal: quick,
         ask: (peer, over) => rounds.ask(peer, council, question, over),

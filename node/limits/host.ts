@@ -31,6 +31,11 @@ export const hostLimits = {
   linkRetryMsMax: 2 * second,
   /** After a stream ends, the time allowed for handling the frames that had already arrived. */
   lastWordsMs: 500,
+  /** The longest round trip that timeouts follow, so that a slow peer cannot delay a failover without limit. */
+  roundTripMsMax: 1 * second,
+  /** How often timeouts read the measured round trips, and how long the measurement of a lost peer is kept. */
+  roundTripReadMs: 1 * second,
+  roundTripKeptMs: 60 * second,
 
   /**
    * Concurrent incoming handshakes, and new handshakes per second from one address. Further connections are closed

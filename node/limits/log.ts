@@ -94,12 +94,20 @@ export const logLimits = {
   logLeaseMs: 5 * second,
   logReturnMs: 1 * second,
   /**
+   * The same timeouts in round trips, which apply if they are longer. The lease covers a packet that is lost three
+   * times in a row. A reconnect takes about five round trips without loss.
+   */
+  logLeaseTrips: 12,
+  logReturnTrips: 10,
+  /**
    * How often a replica checks its timeouts. It is also the delay between voters, which stand for election one after
    * another.
    */
   logTickMs: 200,
   /** How long a candidate waits for votes before it tries again. */
   logVoteMs: 1 * second,
+  /** The same timeout in round trips: one to vote, three to fetch a voter's batches, and two for a lost packet. */
+  logVoteTrips: 6,
   /**
    * Followers learn the commit index from the next batch. If no record arrives within this time, the leader sends an
    * empty batch.

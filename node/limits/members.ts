@@ -27,9 +27,13 @@ export const membersLimits = {
    * trips (guess).
    */
   claimFastMs: 100,
+  /** The same timeout in round trips, which applies if it is longer. */
+  claimFastTrips: 1.5,
   /** The timeout for one attempt at a claim or an election. It doubles with each attempt, up to the maximum. */
   claimAttemptMsMin: 3 * second,
   claimAttemptMsMax: 20 * second,
+  /** The shortest attempt in round trips. An election takes four round trips without loss. */
+  claimAttemptTrips: 8,
   /** The range of the back-off between attempts, with jitter. */
   claimRetryMsMin: 20,
   claimRetryMsMax: 2 * second,

@@ -4,6 +4,7 @@
  * appended twice. See docs/architecture/logs.md, "Appending".
  */
 import { GrapevineError } from '../errors.ts'
+import { stretchedMs } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { PeerId } from '../types.ts'
@@ -32,6 +33,8 @@ export interface AppenderOptions {
   send(append: Append): boolean
   /** Whether records are still being transmitted to the leader. */
   isSending(): boolean
+  /** Returns the longest measured round trip to the partition's voters. */
+  roundTripMs(): number
   noMajority(): Error
   /** Called when the leader's response shows that all records before offset `end` are committed. */
   onCommitted(end: number): void
@@ -79,6 +82,11 @@ export class Appender {
     return this.#pending.size
   }
 
+  /** Whether records are pending, and all of them were sent to the current leader. */
+  get hasSentAll(): boolean {
+    return this.#pending.size > 0 && this.#unsent >= this.#next
+  }
+
   /** Appends one record and resolves with its offset. Throws `RecordTooLarge` or `QueueFull`. */
   append(record: Omit<RecordInput, 'time'>, expect: Expect, timeoutMs: number): Promise<number> {
     recordSize(record)
@@ -124,7 +132,9 @@ export class Appender {
   }
 
   onOutcomes(outcomes: readonly AppendOutcome[]): void {
-    this.#answeredAt = this.#options.clock.now()
+    // Responses to later records do not postpone the resend, because the oldest record may have been lost.
+    const oldest = this.#pending.keys().next().value ?? this.#next
+    if (outcomes.some(({ number }) => number <= oldest)) this.#answeredAt = this.#options.clock.now()
     let last = -1
     for (const outcome of outcomes) {
       if ('offset' in outcome || 'conflict' in outcome)
@@ -182,7 +192,7 @@ export class Appender {
     this.#onRoom()
     if (this.#options.isSending()) this.#answeredAt = now
     // Resend everything after a long silence, because a message may have been lost when a link closed.
-    if (now - this.#answeredAt > limits.logLeaseMs) {
+    if (now - this.#answeredAt > this.#leaseMs()) {
       this.#answeredAt = now
       this.#unsent = 1
     }
@@ -250,7 +260,13 @@ export class Appender {
 
   /** Whether no leader has been reachable for longer than a normal failover takes. */
   #isLeaderless(now: number): boolean {
-    return this.#leaderlessSince !== undefined && now - this.#leaderlessSince > limits.logLeaseMs + limits.logVoteMs
+    if (this.#leaderlessSince === undefined) return false
+    const voteMs = stretchedMs(limits.logVoteMs, limits.logVoteTrips, this.#options.roundTripMs())
+    return now - this.#leaderlessSince > this.#leaseMs() + voteMs
+  }
+
+  #leaseMs(): number {
+    return stretchedMs(limits.logLeaseMs, limits.logLeaseTrips, this.#options.roundTripMs())
   }
 
   #conflict({ record: { key }, expect }: Pending, offset: number | null): GrapevineError<'Conflict'> {

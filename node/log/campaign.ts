@@ -2,6 +2,7 @@
  * Runs the elections of one replica, including the pre-vote. This class also sends a follower's acknowledgements to its
  * leader. See docs/architecture/logs.md, "Electing a leader".
  */
+import { stretchedMs } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import { type Ballot, Election } from './election.ts'
 import { isMajority } from './majority.ts'
@@ -232,7 +233,11 @@ export class Campaign {
     // If two replicas run a pre-vote at the same time, only the higher-ranked replica continues. Otherwise they would
     // split the votes.
     const preVote = isPreVote ? this.#preVote : undefined
-    if (preVote !== undefined && now - preVote.askedAt < limits.logVoteMs && ranked([me, from])[0] === me) {
+    if (
+      preVote !== undefined &&
+      now - preVote.askedAt < this.#roundMs(limits.logVoteMs) &&
+      ranked([me, from])[0] === me
+    ) {
       // Ask the other candidate for its pre-vote again. It may have ignored our first request while it still followed
       // the old leader.
       this.#requestPreVote(from, preVote.term)
@@ -335,7 +340,12 @@ export class Campaign {
    * respond.
    */
   #electionTimeoutMs(): number {
-    return limits.logVoteMs * 2 ** Math.min(this.#tries, 3) * (1 + this.#options.random.float())
+    return this.#roundMs(limits.logVoteMs * 2 ** Math.min(this.#tries, 3)) * (1 + this.#options.random.float())
+  }
+
+  /** Returns the time that one round of an election may take. */
+  #roundMs(minimumMs: number): number {
+    return stretchedMs(minimumMs, limits.logVoteTrips, this.#options.roundTripMs(this.#replica.electors()))
   }
 
   #startElectionIfPreVoteWon(): void {

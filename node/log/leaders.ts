@@ -82,6 +82,16 @@ export class Leaders {
     }
   }
 
+  /** Looks for a leader that this peer cannot reach. */
+  seek(topic: TopicName): void {
+    const { partition, me, isThere, friends } = this.#options
+    const here = partition(topic)
+    if (here === undefined) this.ask(topic)
+    // A replica that does not vote can get its batches from other replicas, and may have no link to the leader.
+    const leader = here?.isVoter === false ? here.stored.chain.newest?.leader : undefined
+    if (leader !== undefined && leader !== me() && !isThere(leader)) friends.reach(peerOf(leader))
+  }
+
   sendView(to: ReplicaId, topic: TopicName): void {
     const partition = this.#options.partition(topic)
     if (partition === undefined) return

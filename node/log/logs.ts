@@ -12,6 +12,7 @@ import { closedError, GrapevineError } from '../errors.ts'
 import type { HybridClock } from '../feed/hlc.ts'
 import type { Friends } from '../friends/friends.ts'
 import type { Host } from '../host/host.ts'
+import type { RoundTrips } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import type { Calls } from '../members/calls.ts'
 import type { Members } from '../members/members.ts'
@@ -87,7 +88,8 @@ export interface LogsOptions {
   members: Members
   claims: Claims
   calls: Calls
-  friends: Pick<Friends, 'reach'>
+  friends: Pick<Friends, 'reach' | 'isUnreachable'>
+  roundTrips: RoundTrips
   hybrid: HybridClock
   clock: Clock
   random: Random
@@ -199,19 +201,22 @@ export class Logs {
     this.#registers = new RegisterService(this, {
       ...shared,
       leaders: this.#leaders,
+      roundTripMs: (topic) => this.#roundTripMs(this.votersOf(topic)),
       lateError: (topic) => this.#noMajority(topic),
     })
   }
 
   /** Starts the log protocol, and reopens every partition for which this peer has saved election state. */
   async start(): Promise<void> {
-    const { host, store, isMemory, random, onMisbehaved } = this.#options
+    const { host, store, isMemory, random, friends, roundTrips, onMisbehaved } = this.#options
     this.#folder = await folderIdOf(store.state, random)
     await this.#ageClock.resume(store.state)
     this.#remotes = new Remotes({
       host,
       folder: this.#folder,
       hasDisk: !isMemory,
+      roundTrips,
+      isUnreachable: (peer) => friends.isUnreachable(peer),
       onMessage: (from, topic, message) => this.#onMessage(from, topic, message),
       onReachable: (replica) => this.#onReachable(replica),
       onMisbehaved,
@@ -422,6 +427,7 @@ export class Logs {
         const leader = this.#leaders.leaderOf(topic)
         return leader !== undefined && this.#remotes?.isSending(leader) === true
       },
+      roundTripMs: () => this.#roundTripMs(this.votersOf(topic)),
       noMajority: () => this.#noMajority(topic, log),
       onCommitted: (end) => this.reads.onCommitted(topic, end),
     })
@@ -594,6 +600,7 @@ export class Logs {
       stamp: () => hybrid.stamp(),
       send: (to, message) => void this.#remotes?.send(to, topic, message),
       isAlive: (replica) => this.isThere(replica),
+      roundTripMs: (replicas) => this.#roundTripMs(replicas),
       readsBlocks: (replica) => this.#remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
       // Moving the coordinator gains nothing, and repeats the requests that are in progress.
@@ -642,9 +649,11 @@ export class Logs {
       if (!partition.isVoter) continue
       for (const voter of partition.voters) if (voter !== this.me && !this.isThere(voter)) friends.reach(peerOf(voter))
     }
-    for (const [publisher, { appender }] of this.#appenders) {
+    for (const [publisher, { topic, appender }] of this.#appenders) {
       if (appender.pending === 0) this.#appenders.delete(publisher)
       else appender.tick()
+      // A peer without a replica learns of a new leader only by asking.
+      if (appender.hasSentAll) this.#findLeader(topic)
     }
     this.#registers.tick()
     this.calls.tick()
@@ -697,6 +706,10 @@ export class Logs {
     return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks })
   }
 
+  #roundTripMs(replicas: readonly ReplicaId[]): number {
+    return this.#options.roundTrips.longestMs(replicas.map(peerOf))
+  }
+
   #noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
     return noMajority(log, partitionOf(topic), [...this.#leaders.missing(topic)], this.votersOf(topic).length)
   }
@@ -707,7 +720,7 @@ export class Logs {
     if (this.#partitions.get(topic)?.isLeading) return this.me
     const leader = this.#leaders.leaderOf(topic)
     if (leader !== undefined && leader !== this.me && this.isThere(leader)) return leader
-    if (!this.#partitions.has(topic)) this.#leaders.ask(topic)
+    this.#leaders.seek(topic)
     return undefined
   }
 
@@ -723,7 +736,7 @@ export class Logs {
         this.#remotes?.send(leader, topic, { type: append.hasBlocks ? 'blocks' : 'append', request: requestOf(append) })
       )
         return true
-    if (partition === undefined) this.#leaders.ask(topic)
+    this.#leaders.seek(topic)
     return false
   }
 
@@ -733,6 +746,8 @@ export class Logs {
       partition.onReachable(replica)
       if (partition.leader === replica) this.#changed(topic, true)
     }
+    for (const [topic, { leader }] of this.#leaders.remoteViews)
+      if (leader === replica && !this.#partitions.has(topic)) this.#changed(topic, true)
   }
 
   #onMessage(from: ReplicaId, topic: TopicName, message: LogMessage): void {

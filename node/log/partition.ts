@@ -65,6 +65,8 @@ export interface PartitionOptions {
   others(): readonly ReplicaId[]
   /** Whether a message from the replica has arrived recently. */
   isAlive(replica: ReplicaId): boolean
+  /** Returns the longest measured round trip to any of the replicas. */
+  roundTripMs(replicas: readonly ReplicaId[]): number
   /** False if the replica is known to run a version that cannot store blocks. */
   readsBlocks(replica: ReplicaId): boolean
   /** Whether the replica's peer is shutting down or is being removed from the cluster. */

@@ -2,6 +2,7 @@
  * Sends register requests to a partition's current leader, and retries them until a response arrives. A register is a
  * small named value that the partition stores, and a request either reads or changes it.
  */
+import { stretchedMs } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { TopicName } from '../types.ts'
@@ -19,6 +20,8 @@ export interface RegisterRequestsOptions {
   readonly clock: Pick<Clock, 'now'>
   /** Sends a request to the leader, if a leader is known. */
   send(topic: TopicName, id: number, request: RegisterRequest): void
+  /** Returns the longest measured round trip to the partition's voters. */
+  roundTripMs(topic: TopicName): number
   /** Creates the error for a request that timed out. */
   lateError(topic: TopicName): Error
 }
@@ -77,13 +80,17 @@ export class RegisterRequests {
       if (now >= pending.endsAt) {
         this.#pending.delete(id)
         pending.reject(this.#options.lateError(pending.topic))
-      } else if (now - pending.sentAt >= limits.logVoteMs) this.#send(id, pending)
+      } else if (now - pending.sentAt >= this.#resendMs(pending)) this.#send(id, pending)
     }
   }
 
   close(error: unknown): void {
     for (const { reject } of this.#pending.values()) reject(error)
     this.#pending.clear()
+  }
+
+  #resendMs({ topic }: Pending): number {
+    return stretchedMs(limits.logVoteMs, limits.logVoteTrips, this.#options.roundTripMs(topic))
   }
 
   #send(id: number, pending: Pending): void {

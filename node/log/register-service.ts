@@ -16,6 +16,7 @@ import type { ReplicaId } from './replica-id.ts'
 export interface RegisterServiceOptions {
   readonly leaders: Leaders
   remotes(): Remotes | undefined
+  roundTripMs(topic: TopicName): number
   lateError(topic: TopicName): Error
 }
 
@@ -37,6 +38,7 @@ export class RegisterService {
     this.requests = new RegisterRequests({
       clock: logs.clock,
       send: (topic, id, request) => this.#sendRegister(topic, id, request),
+      roundTripMs: options.roundTripMs,
       lateError: options.lateError,
     })
     this.#coordinator = new Coordinator({

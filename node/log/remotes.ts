@@ -5,6 +5,7 @@
  */
 import type { Host } from '../host/host.ts'
 import { type FrameBytes, type Link, type Links, links } from '../host/link.ts'
+import { type RoundTrips, stretchedMs } from '../host/round-trips.ts'
 import { limits } from '../limits.ts'
 import type { Clock } from '../ports.ts'
 import type { PeerId, TopicName } from '../types.ts'
@@ -17,6 +18,9 @@ export interface RemotesOptions {
   host: Host
   folder: string
   hasDisk: boolean
+  roundTrips: RoundTrips
+  /** Whether the last attempt to dial the peer has failed. */
+  isUnreachable(peer: PeerId): boolean
   onMessage(from: ReplicaId, partition: TopicName, message: LogMessage): void
   /** Called when a link to a replica opens, for the first time or after a disconnect. */
   onReachable(replica: ReplicaId): void
@@ -32,6 +36,8 @@ interface Remote {
   replica: ReplicaId | undefined
   heardAt: number
   closedAt: number | undefined
+  /** The state of the previous link. It decides whether the peer is alive until this link's first heartbeat. */
+  earlier: Remote | undefined
 }
 
 const heartbeatMs = 1_000
@@ -79,6 +85,8 @@ export class Remotes {
   send(to: ReplicaId, partition: TopicName, message: LogMessage): boolean {
     const remote = this.#remotes.get(peerOf(to))
     if (remote === undefined || !remote.link.open) return false
+    // A new append must not overtake the appends that the previous link lost. `onReachable` resends those first.
+    if (remote.beat === undefined && queuedTypes.has(message.type)) return false
     const frame = encodeLogFrame({ type: 'message', partition, message })
     const isLargeCall = (message.type === 'call' || message.type === 'called') && frame.length > limits.chunkBytes
     if (queuedTypes.has(message.type) || isLargeCall) remote.outbox.send(frame)
@@ -106,14 +114,26 @@ export class Remotes {
 
   /**
    * Whether the replica has sent a message recently. After a disconnect, the replica still counts as alive for
-   * `limits.logReturnMs`, which gives it time to reconnect.
+   * `limits.logReturnMs`, which gives it time to reconnect. A distant replica gets more time, unless a dial has failed.
    */
   isAlive(replica: ReplicaId): boolean {
-    const remote = this.#remotes.get(peerOf(replica))
-    if (remote === undefined || remote.replica !== replica) return false
+    const peer = peerOf(replica)
+    const remote = this.#identified(peer)
+    if (remote?.replica !== replica) return false
     const now = this.#clock.now()
-    if (remote.closedAt !== undefined) return now - remote.closedAt < limits.logReturnMs
-    return now - remote.heardAt < limits.logLeaseMs
+    const roundTripMs = this.#options.roundTrips.longestMs([peer])
+    const leaseEndsAt = remote.heardAt + stretchedMs(limits.logLeaseMs, limits.logLeaseTrips, roundTripMs)
+    if (remote.closedAt === undefined) return now < leaseEndsAt
+    // Closing a silent link must not revive the replica, because the voters would then abandon their pre-votes.
+    if (remote.closedAt >= leaseEndsAt) return false
+    const mayReturn = now < leaseEndsAt && !this.#options.isUnreachable(peer)
+    return now - remote.closedAt < stretchedMs(limits.logReturnMs, limits.logReturnTrips, mayReturn ? roundTripMs : 0)
+  }
+
+  /** Returns the state of the latest link on which the peer has sent a heartbeat. */
+  #identified(peer: PeerId): Remote | undefined {
+    const remote = this.#remotes.get(peer)
+    return remote?.beat === undefined ? remote?.earlier : remote
   }
 
   /** Returns the milliseconds since a peer's last message, or since its link closed. Undefined for an unknown peer. */
@@ -163,6 +183,7 @@ export class Remotes {
       replica: undefined,
       heardAt: this.#clock.now(),
       closedAt: undefined,
+      earlier: this.#identified(link.peer),
     })
     this.#sendHeartbeat(link)
   }
@@ -181,6 +202,7 @@ export class Remotes {
       if (frame.type === 'beat') {
         const isNew = remote.beat === undefined
         remote.beat = frame
+        remote.earlier = undefined
         remote.replica = replicaIdOf(link.peer, frame.folder)
         if (isNew) this.#options.onReachable(remote.replica)
         return

@@ -36,6 +36,20 @@ test(
 )
 
 test(
+  'a new name costs one round trip between distant peers too',
+  () =>
+    withMesh(3, async ({ world, hosts }) => {
+      await claim(hosts[0], 'first')
+      world.network.setQuality(() => ({ delayMs: 200, jitterMs: 0 }))
+      await world.sleep(30_000)
+      const before = world.time.elapsed()
+      assert.is((await claim(hosts[1], 'second')).outcome, 'won')
+      assert.ok(world.time.elapsed() - before < 600)
+    }),
+  slow,
+)
+
+test(
   'the minority side of a partition gets no answer, and the majority goes on',
   () =>
     withMesh(3, async ({ world, hosts: [a, b, c] }) => {

@@ -17,6 +17,7 @@ function appenderTo(leader: (append: Append) => boolean) {
     clock,
     send: leader,
     isSending: () => false,
+    roundTripMs: () => 0,
     noMajority: () => noMajority('orders', 0, [], 3),
   }
   const appender = new Appender({ ...parts, onCommitted: () => {} })
@@ -55,6 +56,21 @@ test('a record that a leader may have is not called refused', async () => {
   hasLeader = false
   await pass(30)
   assert.is(await appended, 'ConfirmTimeout')
+})
+
+test('a lost record is resent although the leader answers later records', async () => {
+  let isLost = true
+  const { appender, append, pass } = appenderTo(({ items }) => {
+    if (!isLost) queueMicrotask(() => appender.onOutcomes(items.map(({ number }) => ({ number, offset: number }))))
+    isLost = false
+    return true
+  })
+  void append()
+  for (let second = 0; second < 6; second++) {
+    await pass(1)
+    await append()
+  }
+  assert.is(appender.pending, 0)
 })
 
 test('recovery is advised only if a majority of the voters is missing', () => {

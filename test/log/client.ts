@@ -19,6 +19,7 @@ export class Client {
     this.#machine = machine
     this.#publisher = Buffer.from(cluster.random.bytes(8)).toString('hex')
     this.#appender = new Appender({
+      roundTripMs: () => 0,
       onCommitted: () => {},
       log: 'test',
       partition: 0,

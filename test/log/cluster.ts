@@ -242,6 +242,7 @@ export class Machine {
       creator: cluster.creator,
       hasKeyIndex: true,
       readsBlocks: () => true,
+      roundTripMs: () => 0,
       foundingVoters: () => [this.id],
       mayTransfer: () => true,
       key: this.key,

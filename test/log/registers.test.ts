@@ -30,7 +30,12 @@ test('a request is repeated until the leader answers, and says whether it was th
   const clock = handClock()
   const sent: number[] = []
   const lateError = () => new Error('nobody leads')
-  const requests = new RegisterRequests({ clock, send: (_topic, id) => void sent.push(id), lateError })
+  const requests = new RegisterRequests({
+    clock,
+    send: (_topic, id) => void sent.push(id),
+    roundTripMs: () => 0,
+    lateError,
+  })
   const answer = requests.ask(topic, { name: 'a', expect: 0, value: bytes('mine') }, 10_000)
   clock.pass(1_000)
   requests.tick()
