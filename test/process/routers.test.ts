@@ -68,10 +68,18 @@ testOnHosts(
     await work(a, c, [4])
     process.stdout.write(`work went on ${Date.now() - killedAt} ms after the relay was killed\n`)
     await hasReceived(c, [1, 2, 3, 4])
+    assert.is(await a.call('callRpc', 'again'), 'hello again')
+    await b.call('produce', ['z'])
+    await until(async () => (await c.call('received')).kafka.includes('z'), patienceMs, 'the group has read on')
+    process.stdout.write(`AMQP and Kafka went on after ${Date.now() - killedAt} ms\n`)
     await until(
       async () => (await connectionsBetween(sites)).every((each) => each?.relay && each.relay !== relay),
       patienceMs,
     )
+
+    const rotated = await a.call('rotate', [relay])
+    assert.equal(rotated.peers.map(({ state }) => state).sort(), ['excluded', ...Array(4).fill('rotated')])
+    await work(b, c, [5])
   },
 )
 

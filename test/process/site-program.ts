@@ -22,6 +22,7 @@ const calls = {
   friends: () => peer.friends(),
   received: () => received,
   createLog: async (replicas?: number) => void (await peer.log('ledger', { replicas }).create()),
+  rotate: (without: string[]) => peer.secret.rotate({ without }),
   async consume() {
     void collect('topic', peer.topic('news').subscribe({ from: 'earliest' }))
     void collect('queue', peer.queue('jobs').consume())

@@ -52,6 +52,7 @@ export function PeerDetails({ id, peers }: { id: string; peers: KnownPeer[] | un
 
 function Facts({ peer }: { peer: KnownPeer }) {
   const { id, member, seen } = peer
+  const unreached = useStatus()?.reachability?.unreached.find((each) => each.id === id)
   const votes = [...Map.groupBy(member?.votes ?? [], ({ log }) => log)]
   return (
     <dl>
@@ -59,6 +60,7 @@ function Facts({ peer }: { peer: KnownPeer }) {
         <PeerState {...peer} />
         {member?.state === 'absent' && ' (crashed or unreachable)'}
       </Fact>
+      {unreached && <Fact name="Not reachable from here">{unreached.reason}</Fact>}
       {member?.left && (
         <Fact name="Left to move">
           {many(member.left.votes, 'vote')} and {many(member.left.topics, 'topic')}
