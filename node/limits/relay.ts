@@ -6,7 +6,7 @@ export const relayLimits = {
   relaysWanted: 2,
   /** The reservations that a relay accepts. A refused peer asks another relay. */
   reservationsMax: 128,
-  /** A reservation ends unless it is renewed within this time. The relay then closes the peer's relayed connections. */
+  /** A reservation ends unless it is renewed within this time. */
   reservationMs: 600 * second,
   /**
    * The relayed connections that one peer may open, and accept, through one relay. Further connections are refused. The

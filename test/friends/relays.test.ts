@@ -43,6 +43,21 @@ test(
   patient,
 )
 
+test(
+  'a relayed connection outlasts many renewals of its reservation',
+  () => {
+    const strain = { bounds: { reservationMs: 10_000, dialBackEveryMs: 1_000 } }
+    return withRouters({ reachable: 1, hidden: 2, strain }, async ({ world, sites: [a, b], until }) => {
+      await until(async () => (await friendOf(a, b))?.relay)
+      await world.sleep(5_000)
+      const before = a.events.length
+      await world.sleep(40_000)
+      assert.equal(a.events.slice(before), [])
+    })
+  },
+  patient,
+)
+
 test('a relay pauses a sender while the receiver is behind, and passes on a reset', async () => {
   const stream = () =>
     Object.assign(new EventTarget(), {

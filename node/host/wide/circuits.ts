@@ -17,11 +17,12 @@ import {
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { limits } from '../../limits.ts'
-import type { WideArea } from '../../ports.ts'
+import type { Clock, WideArea } from '../../ports.ts'
 import type { PeerId } from '../../types.ts'
 import type { Components } from '../assemble.ts'
 import { requireParts } from '../library.ts'
 import { limitRelayBuffers } from './relay-buffers.ts'
+import { takeOverExpiry } from './reservation-expiry.ts'
 
 const library = '@libp2p/circuit-relay-v2'
 const relayProtocols = '/libp2p/circuit/relay/'
@@ -36,6 +37,7 @@ interface RelayTransport extends Transport {
 
 export interface CircuitsOptions {
   components: Components
+  clock: Clock
   /** The upgrader that counts bytes and reports failed handshakes, as for every other transport. */
   upgrader: Upgrader
   load: WideArea['relayLibrary']
@@ -82,7 +84,6 @@ export class Circuits {
 
   /** Frees the reservation of a disconnected peer, which the library would keep until the reservation expires. */
   onDisconnect(peer: LibPeerId): void {
-    this.#server?.reservations.get(peer)?.signal.clear()
     this.#server?.reservations.delete(peer)
   }
 
@@ -110,8 +111,9 @@ export class Circuits {
         reservationTtl: limits.reservationMs,
       },
     })(this.#components())
-    requireParts(library, server, ['handleConnect', 'stopHop'])
+    requireParts(library, server, ['handleConnect', 'stopHop', 'reservationStore.reserve'])
     limitRelayBuffers(server)
+    takeOverExpiry(server, this.#options.clock)
     await start(server)
     this.#server = server
     return server

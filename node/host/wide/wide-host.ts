@@ -38,7 +38,7 @@ export class WideHost {
     const { components, transportManager, watch } = libp2p.services.parts
     this.#options = options
     const upgrader = watchUpgrader(components.upgrader, watch)
-    this.#circuits = new Circuits({ components, upgrader, load: area.relayLibrary, directConnectionOf })
+    this.#circuits = new Circuits({ components, clock, upgrader, load: area.relayLibrary, directConnectionOf })
     this.#holePunch = new HolePunch({
       clock,
       random,
