@@ -217,7 +217,10 @@ export async function confirmationsFor(
 ): Promise<number | undefined> {
   if (opened.kind !== 'memory') return confirm
   if (await findsOthers(opened, signal)) return Math.max(1, confirm ?? 1)
-  throw noPeerFound()
+  const failed = (await opened.peer.status()).joins.find(({ failure }) => failure !== undefined)
+  if (failed === undefined) throw noPeerFound()
+  const message = `no other peer was found: cannot connect to ${failed.address}: ${failed.failure}`
+  throw new GrapevineError('ApiFailed', message, { status: 0 })
 }
 
 function noPeerFound(): GrapevineError<'ApiFailed'> {

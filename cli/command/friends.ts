@@ -26,8 +26,9 @@ async function friends(options: PlaceOptions): Promise<void> {
       relay === undefined ? 'direct' : 'relayed',
     ])
     await write(table(['FRIEND', 'RTT', 'FOR', 'SHARED TOPICS', 'DIRECTION', 'ADDRESS', 'NAME', 'ROUTE'], rows))
-    for (const { id, name, relay, whyRelayed } of list)
-      if (relay !== undefined) note(`The connection to ${name ?? id} is relayed by ${relay}: ${whyRelayed}.`)
+    const nameOf = (peer: string) => list.find(({ id }) => id === peer)?.name ?? peer
+    for (const { id, relay, whyRelayed } of list)
+      if (relay !== undefined) note(`The connection to ${nameOf(id)} is relayed by ${nameOf(relay)}: ${whyRelayed}.`)
     const { reachability } = await peer.status()
     for (const { id, name, reason } of reachability?.unreached ?? []) note(`Cannot reach ${name ?? id}: ${reason}.`)
   })

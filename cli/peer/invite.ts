@@ -48,10 +48,12 @@ async function inviteOf(peer: Peer, { mesh, expires, once }: InviteOptions): Pro
   return { invite: encodeInvite({ addresses, secret }), addresses, hasSecret: secret !== '', isOnNetwork }
 }
 
-function explainLimits({ data, mesh }: PeerStatus, isOnNetwork: boolean): void {
+function explainLimits({ data, mesh, reachability }: PeerStatus, isOnNetwork: boolean): void {
   if (mesh === 'open') note('This peer was started without a cluster secret, so the invite contains no secret.')
   // A data directory that was used without a secret accepts a secret only with `--change-mesh`.
   const change = mesh === 'open' && data !== null ? '--change-mesh, ' : ''
+  if (reachability?.state === 'relayed' || reachability?.state === 'unreachable')
+    note('This peer is behind a router. For a machine at another site, create the invite on a reachable peer.')
   if (!isOnNetwork)
     note(`The invite works on this machine only. To invite other machines, start the peer with ${change}${onNetwork}.`)
   else if (mesh === 'open') note('Peers on other machines that join with this invite also need --open.')

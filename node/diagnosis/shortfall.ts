@@ -71,5 +71,8 @@ function adviceOf(members: readonly Member[], shortfalls: readonly Shortfall[]):
     return 'All members are running, so the missing voters will not return. Run `grapevine log recover`.'
   if (down.length === 0)
     return 'All members are running and should catch up by themselves. If the problem persists, run `grapevine doctor` on each peer.'
-  return `Not running: ${down.join(', ')}. Restart ${down.length === 1 ? 'that peer' : 'those peers'}. If a peer is permanently lost, remove it with \`grapevine peer delete\`.`
+  const network = members.some(({ state }) => state === 'absent')
+    ? ' A peer that still runs is cut off from this peer: check the network and the relays.'
+    : ''
+  return `Not running: ${down.join(', ')}. Restart ${down.length === 1 ? 'that peer' : 'those peers'}.${network} If a peer is permanently lost, remove it with \`grapevine peer delete\`.`
 }

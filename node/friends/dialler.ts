@@ -6,6 +6,7 @@ import type { Host } from '../host/host.ts'
 import { TwinError } from '../host/transport.ts'
 import { limits } from '../limits.ts'
 import type { Random } from '../ports.ts'
+import type { Card } from '../presence/card.ts'
 import type { Presence } from '../presence/presence.ts'
 import type { JoinStatus, PeerId, UnreachedPeer } from '../types.ts'
 import { Backoff } from './backoff.ts'
@@ -44,7 +45,7 @@ export class Dialler {
   /** The score of each peer or address (see `triesNeeded`), oldest entry first. */
   readonly #tries = new Map<string, number>()
   /** Why the last dial of each peer failed, oldest entry first. */
-  readonly #failures = new Map<PeerId, { reason: string; run: number | undefined }>()
+  readonly #failures = new Map<PeerId, { reason: string; at: number; card: Card }>()
   #closed = false
 
   constructor(options: DiallerOptions) {
@@ -182,10 +183,13 @@ export class Dialler {
   /** Returns the live peers that are not connected because the last dial failed. */
   unreached(): UnreachedPeer[] {
     const { presence, host } = this.#options
-    return [...this.#failures].flatMap(([id, { reason, run }]) => {
+    return [...this.#failures].flatMap(([id, { reason, at, card: before }]) => {
       const card = presence.card(id)
-      // A failure says nothing about a peer that has restarted since.
-      return card === undefined || card.run !== run || host.connectionOf(id) ? [] : [{ id, name: card.name, reason }]
+      if (card === undefined || host.connectionOf(id)) return []
+      // A failure says nothing about a peer that has since restarted or found a relay. A peer that is still wanted is
+      // dialled again within the longest back-off.
+      const isSame = card.run === before.run && String(card.addresses) === String(before.addresses)
+      return isSame && this.#now() - at < 2 * limits.backoffMsMax ? [{ id, name: card.name, reason }] : []
     })
   }
 
@@ -193,7 +197,8 @@ export class Dialler {
     const card = this.#options.presence.card(peer)
     this.#failures.delete(peer)
     if (card === undefined) return
-    this.#failures.set(peer, { reason: error instanceof Error ? error.message : String(error), run: card.run })
+    const reason = error instanceof Error ? error.message : String(error)
+    this.#failures.set(peer, { reason, at: this.#now(), card })
     if (this.#failures.size > limits.unreachedListedMax)
       this.#failures.delete(this.#failures.keys().next().value as PeerId)
   }
