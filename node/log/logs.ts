@@ -647,7 +647,9 @@ export class Logs {
     for (const partition of this.#pacing.due([...this.#partitions.values()], cluster.join())) {
       partition.tick()
       if (!partition.isVoter) continue
-      for (const voter of partition.voters) if (voter !== this.me && !this.isThere(voter)) friends.reach(peerOf(voter))
+      // While the voters change, an election also needs the new voters, which may not be friends of this peer.
+      for (const voter of partition.electors)
+        if (voter !== this.me && !this.isThere(voter)) friends.reach(peerOf(voter))
     }
     for (const [publisher, { topic, appender }] of this.#appenders) {
       if (appender.pending === 0) this.#appenders.delete(publisher)
