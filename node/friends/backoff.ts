@@ -5,8 +5,15 @@
  */
 import { limits } from '../limits.ts'
 
+interface Wait {
+  since: number
+  until: number
+  times: number
+  isHeld: boolean
+}
+
 export class Backoff<K> {
-  readonly #waits = new Map<K, { since: number; until: number; times: number }>()
+  readonly #waits = new Map<K, Wait>()
   readonly #chance: () => number
 
   constructor(chance: () => number) {
@@ -28,20 +35,26 @@ export class Backoff<K> {
   failed(key: K, now: number): void {
     const times = (this.#waits.get(key)?.times ?? 0) + 1
     const full = Math.min(limits.backoffMsMax, limits.backoffMsMin * 2 ** (times - 1))
-    this.#set(key, now, full / 2 + (full / 2) * this.#chance(), times)
+    this.#set(key, { since: now, until: now + (full / 2 + (full / 2) * this.#chance()), times, isHeld: false })
   }
 
   hold(key: K, now: number, ms: number): void {
-    this.#set(key, now, ms, this.#waits.get(key)?.times ?? 0)
+    this.#set(key, { since: now, until: now + ms, times: this.#waits.get(key)?.times ?? 0, isHeld: true })
+  }
+
+  /** Ends the delay after a failure, because its cause may be gone. A delay from `hold` continues. */
+  retrySoon(key: K): void {
+    const wait = this.#waits.get(key)
+    if (wait !== undefined && !wait.isHeld) this.#waits.set(key, { ...wait, until: wait.since, times: 1 })
   }
 
   succeeded(key: K): void {
     this.#waits.delete(key)
   }
 
-  #set(key: K, since: number, ms: number, times: number): void {
+  #set(key: K, wait: Wait): void {
     this.#waits.delete(key)
-    this.#waits.set(key, { since, until: since + ms, times })
+    this.#waits.set(key, wait)
     if (this.#waits.size > limits.backoffsMax) this.#waits.delete(this.#waits.keys().next().value as K)
   }
 }

@@ -1,6 +1,6 @@
 /** Dials peers and join addresses with back-off, and tracks the addresses at which each peer can be reached. */
 import { multiaddr } from '@multiformats/multiaddr'
-import { peerOf } from '../host/address.ts'
+import { isRelayed, peerOf, relayOf } from '../host/address.ts'
 import { leadsToOurselves } from '../host/dns-discovery.ts'
 import type { Host } from '../host/host.ts'
 import { TwinError } from '../host/transport.ts'
@@ -70,6 +70,13 @@ export class Dialler {
     this.backoff.succeeded(peer)
     this.#failures.delete(peer)
     this.#countTries(peer, triesNeeded)
+    for (const [other, { card }] of this.#failures)
+      if (card.addresses.some((address) => relayOf(address) === peer)) this.backoff.retrySoon(other)
+  }
+
+  /** A new card with relays shows that its peer has a reservation, which an earlier dial may have lacked. */
+  onCard({ peer, addresses }: Card): void {
+    if (addresses.some(isRelayed)) this.backoff.retrySoon(peer)
   }
 
   /**

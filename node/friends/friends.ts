@@ -140,7 +140,10 @@ export class Friends implements LinkHandler {
       isRelaying: (peer) =>
         wide !== undefined && (wide.isRelaying(peer) || this.#relays?.held().includes(peer) === true),
     }
-    const onNew = ({ card, bytes }: HeldCard) => knownPeers.add(card, bytes)
+    const onNew = ({ card, bytes }: HeldCard) => {
+      knownPeers.add(card, bytes)
+      this.#dialler.onCard(card)
+    }
     const all = () => this.#links.all()
     this.#cardBroadcast = new CardBroadcast({ cards, links: all, clock, random, onNew })
     this.#suspicions = new Suspicions({ cards, links: all, clock })

@@ -58,6 +58,21 @@ test(
   patient,
 )
 
+test(
+  'peers reconnect as soon as they can after a long outage of their only relay',
+  () =>
+    withRouters({ reachable: 1, hidden: 3 }, async ({ world, relays: [relay], sites: [a, b, c], until }) => {
+      const areConnected = async () => (await friendOf(a, b)) && (await friendOf(b, c)) && (await friendOf(a, c))
+      await until(areConnected)
+      relay.crash('killed')
+      await world.sleep(60_000)
+      await relay.start()
+      await until(async () => (await on(relay, (peer) => peer.friends())).length === 3, 60_000)
+      await until(areConnected, 8_000)
+    }),
+  patient,
+)
+
 test('a relay pauses a sender while the receiver is behind, and passes on a reset', async () => {
   const stream = () =>
     Object.assign(new EventTarget(), {
