@@ -136,7 +136,10 @@ export class SimNetwork {
     }
   }
 
-  /** Resolves if the address accepts a connection from the host. */
+  /**
+   * Resolves if the address accepts a connection from the host.
+   * @internal
+   */
   async probe(host: SimHost, address: Multiaddr, signal: AbortSignal): Promise<void> {
     await this.#handshake(host, nameOf(address) ?? '', signal)
   }
