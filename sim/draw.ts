@@ -45,7 +45,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const names = peers.map(({ name }) => name)
   const workload = drawWorkload(seed, kinds, peers, safetyMs)
   const span = { names, safetyMs }
-  const faults = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
+  const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
+  const faults = drawn.filter(({ kind }) => !wish.without?.includes(kind))
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
   const isAllowed = ({ kind }: FaultEvent) =>
     kind !== 'rollback' ||

@@ -300,6 +300,8 @@ export interface Wish {
   peers?: number
   seconds?: number
   faults?: readonly FaultKind[] | 'none'
+  /** Fault kinds to leave out. A seed then gives the plan that it gave before those kinds existed. */
+  without?: readonly FaultKind[]
   workload?: readonly WorkloadKind[]
   /** Replaces the random faults with faults that provoke one specific situation. See `focus.ts`. */
   focus?: Focus

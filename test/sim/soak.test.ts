@@ -17,7 +17,10 @@ testSeeds(test, {
   sharing: [3, 7],
 })
 
-testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { seconds: 20, workload: ['selectors'] }))
+/** These seeds were found before zones and routers existed, which would give the seeds other stories. */
+const asFound = { seconds: 20, without: ['zone', 'router'] } as const
+
+testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { ...asFound, workload: ['selectors'] }))
 
 for (const [seed, what] of [
   [193, 'a replaced leader resumes after a pause'],
@@ -25,6 +28,6 @@ for (const [seed, what] of [
   [690, 'a consumer that is cut off receives a late record from the previous leader'],
   [201, 'a consumer joins again while it returns a record'],
 ] as const)
-  testPlan(test, `sharing, ${what}`, drawPlan(seed, { seconds: 20, workload: ['sharing'] }))
+  testPlan(test, `sharing, ${what}`, drawPlan(seed, { ...asFound, workload: ['sharing'] }))
 
 test.run()
