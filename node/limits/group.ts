@@ -101,6 +101,8 @@ export const groupLimits = {
   groupLoanGraceMs: 2 * second,
   /** How long a borrower waits for one member to lend records before it asks another member. */
   groupLoanWaitMs: 2 * second,
+  /** If a feed has not advanced for this long, a borrower returns its missing records with this delay (guess). */
+  groupLoanStalledMs: 30 * second,
   /** Outstanding loans of one member. At the limit, the member does not answer requests to borrow. */
   groupLoansMax: 1_000,
   /** The records that a consumer with a selector requests by name in one round. */

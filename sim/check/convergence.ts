@@ -83,7 +83,7 @@ export class Convergence implements Judge {
 
   /**
    * The counterpart of `unverifiable` for the queues of orders. A carrier may have additional records only if a lost
-   * batch has left a gap in its log, and at most one for each unconfirmed order that it sent before the damage.
+   * batch has left a gap in its log, and at most one for each order without a copy that it sent before the damage.
    */
   #differsByGap(topic: string): boolean {
     const { work, peerNotes } = this.#evidence.history
@@ -93,11 +93,11 @@ export class Convergence implements Judge {
     const fewest = Math.min(...carriers.map(({ status }) => status.records))
     return carriers.every(({ peer, status }) => {
       const damagedAt = peerNotes.findLast((note) => note.peer === peer && note.what === 'lost')?.at ?? -1
-      const unconfirmed = work.orders.filter(
-        (order) => order.peer === peer && queueOf(order) === topic && !order.isConfirmed && order.at <= damagedAt,
+      const uncopied = work.orders.filter(
+        (order) => order.peer === peer && queueOf(order) === topic && order.copies === 0 && order.at <= damagedAt,
       )
       const hasGap = status.records < status.endOffset - status.startOffset
-      return status.records - fewest <= (hasGap ? unconfirmed.length : 0)
+      return status.records - fewest <= (hasGap ? uncopied.length : 0)
     })
   }
 

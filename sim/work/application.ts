@@ -76,11 +76,12 @@ export class Application {
     const { orders } = this.history
     const [region, amount] = [this.random.pick(regions), this.random.int(0, 200)]
     const sent = { id: orders.length, peer: this.name, at: this.now, region, amount, group, isLate }
-    const order: Order = { ...sent, isConfirmed: false, isDone: false }
+    const order: Order = { ...sent, isConfirmed: false, copies: 0, isDone: false }
     orders.push(order)
     const options = { headers: { region, amount: String(amount) }, stickyGroup: group }
     const receipt = await this.attempt(() => this.queue(queueOf(order)).send(order.id, options))
     order.isConfirmed = receipt !== undefined
+    order.copies = receipt?.copies ?? 0
     this.#stage.world.trace.text(`${order.id} ${order.isConfirmed}`)
   }
 }

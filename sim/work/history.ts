@@ -12,6 +12,8 @@ export interface Order {
   /** True if the message was sent after the cluster had recovered from the faults. */
   readonly isLate: boolean
   isConfirmed: boolean
+  /** The number of other peers that had stored the message when it was confirmed. */
+  copies: number
   isDone: boolean
 }
 

@@ -147,7 +147,7 @@ for (const isLate of [false, true])
     const told: unknown[] = []
     const borrowing = new BorrowedRecords({
       clock,
-      log: { read: async () => undefined, onChange: () => () => {} },
+      log: { feeds: new Map(), read: async () => undefined, onChange: () => () => {} },
       send: async ({ type }: GroupMessage) => told.push(type),
       onUnused: (records: UnusedAttempt[]) => told.push(records.map(({ index }) => index)),
     } as unknown as BorrowedRecordsOptions)

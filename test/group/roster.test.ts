@@ -618,6 +618,35 @@ test('a term that a member could not publish is published when its heartbeats ar
   assert.is(beatAt(++now, true).passed, undefined)
 })
 
+test('of two holders with the same term, the survivor counts even if it has the lower rank', () => {
+  const [me, b, c] = ['a', 'b', 'c'] as [PeerId, PeerId, PeerId]
+  const leases = new Leases(me, 64, 1_000)
+  const state = { held: [[0, 2]] as SlotTerm[], claims: [] }
+  for (const peer of [b, c]) leases.onBeat(peer, state, () => true)
+  const loser = leases.holderOf(0) === b ? c : b
+  leases.onBeat(loser, state, () => true)
+  assert.is.not(leases.holderOf(0), loser)
+  leases.onBeat(loser, state, (peer) => peer === loser)
+  assert.is(leases.holderOf(0), loser)
+})
+
+test('a member announces a term that the holder of the slot has missed for a whole lease', () => {
+  const [me, other] = ['a', 'b'] as [PeerId, PeerId]
+  const roster = new Roster({ me, run: 0, settings })
+  roster.onTerms([7])
+  const passedAt = (now: number, term: number) => {
+    roster.onBeat(other, { run: 0, n: now + 1, leaving: false, held: [[0, term]], claims: [] }, now)
+    const { beat } = roster.tick(now, () => false)
+    roster.onBeatWritten(beat.n, now)
+    return beat.passed
+  }
+  for (let now = 0; now < settings.leaseMs; now += 1_000) assert.is(passedAt(now, 3), undefined)
+  assert.is(roster.holderOf(0), undefined)
+  assert.equal(passedAt(settings.leaseMs, 3), [[0, 7, me]])
+  assert.is(passedAt(settings.leaseMs + 1_000, 8), undefined)
+  assert.is(roster.holderOf(0), other)
+})
+
 test('no member gets a slot under a term that another one had for less than a beat', () => {
   const [a, b, c] = ['a', 'b', 'c'] as PeerId[] as [PeerId, PeerId, PeerId]
   for (const claims of [[], [[1, 5]]] as SlotTerm[][]) {

@@ -266,8 +266,8 @@ test('G4 lets the carriers of a queue differ only by acknowledged messages that 
   assert.equal([isApart(2, 1), isApart(2, 0), isApart(1, 1)], [false, true, true])
 })
 
-test('G4 lets a carrier keep unconfirmed orders only behind a batch that it has lost', () => {
-  const isApart = ({ endOffset = 4, isConfirmed = false, isDamaged = true, records = 3 }) => {
+test('G4 lets a carrier keep orders without copies only behind a batch that it has lost', () => {
+  const isApart = ({ endOffset = 4, copies = 0, isDamaged = true, records = 3 }) => {
     const made = new Made()
     const viewWith = (peer: string, status: object) => {
       const view = viewOf(peer, 2)
@@ -276,12 +276,12 @@ test('G4 lets a carrier keep unconfirmed orders only behind a batch that it has 
     }
     viewWith('a', { records, endOffset })
     viewWith('b', { records: 2, endOffset: 2 })
-    made.history.work.orders.push({ peer: 'a', at: 0, group: 'g', isConfirmed } as never)
+    made.history.work.orders.push({ peer: 'a', at: 0, group: 'g', copies } as never)
     if (isDamaged) made.history.note('a', 'lost')
     return new Convergence(made.evidence).pending().length > 0
   }
   assert.not.ok(isApart({}))
-  for (const other of [{ endOffset: 3 }, { isConfirmed: true }, { isDamaged: false }, { records: 4, endOffset: 5 }])
+  for (const other of [{ endOffset: 3 }, { copies: 1 }, { isDamaged: false }, { records: 4, endOffset: 5 }])
     assert.ok(isApart(other), JSON.stringify(other))
 })
 

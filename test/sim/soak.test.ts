@@ -22,6 +22,8 @@ const asFound = { seconds: 20, without: ['zone', 'router'] } as const
 
 testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { ...asFound, workload: ['selectors'] }))
 
+testPlan(test, 'a queue goes on after a permanent gap', drawPlan(234, { seconds: 20, workload: ['selectors'] }))
+
 for (const [seed, what] of [
   [193, 'a replaced leader resumes after a pause'],
   [594, 'a replaced leader hears its voters again after a partition'],

@@ -17,6 +17,7 @@ import type { GroupMessage } from '../journal/message.ts'
 import type { NamedRecord } from '../picking/candidate.ts'
 import { receivesMaxOf } from '../settings.ts'
 import type { Ask, Lend, PickMessage, Returned } from './loans.ts'
+import { StalledFeeds } from './stalled-feeds.ts'
 
 /**
  * How long a loan is extended while its record is moved to the dead letters. This is somewhat longer than the move can
@@ -74,10 +75,12 @@ export class BorrowedRecords implements AckHandler {
   readonly #asks = new Map<number, (lend: { from: PeerId; message: Lend }) => void>()
   #lastAsk = 0
   readonly #timer: WakeTimer
+  readonly #stalled: StalledFeeds
 
   constructor(options: BorrowedRecordsOptions) {
     this.#options = options
     this.#timer = new WakeTimer(options.clock, () => this.#onTime())
+    this.#stalled = new StalledFeeds((feed) => options.log.feeds.get(feed)?.last ?? 0)
   }
 
   get topic(): TopicName {
@@ -271,7 +274,9 @@ export class BorrowedRecords implements AckHandler {
   async #load(record: LentRecord, { from, asked, until, late }: LoanRequest): Promise<LoadedRecord | undefined> {
     const { log, clock, attributesOf, deliveryLog } = this.#options
     const [slot, feed, seq, index, start, attempt, term] = record
-    const batch = await awaitBatch(log, clock, { feed, seq, until: clock.now() + limits.groupLoanWaitMs })
+    const waitMs = this.#stalled.delayMsOf(feed, seq, clock.now()) > 0 ? 0 : limits.groupLoanWaitMs
+    const batch = await awaitBatch(log, clock, { feed, seq, until: clock.now() + waitMs })
+    if (batch === undefined) this.#stalled.onMissed(feed, seq, clock.now())
     const at = index - (batch?.head.fields.firstIndex ?? 0)
     const records = batch && at >= 0 && at < batch.head.fields.count ? recordsOf(batch) : undefined
     if (batch === undefined || records === undefined) {
@@ -311,7 +316,11 @@ export class BorrowedRecords implements AckHandler {
 
   #returnUndelivered(from: PeerId, records: readonly LentRecord[]): void {
     this.#options.onUnused(records.map(([slot, feed, , index, , attempt]) => ({ slot, feed, index, attempt })))
-    const nacks = records.map(([, feed, , index, , attempt, term]): Return => [feed, index, attempt, term, 0])
+    const now = this.#options.clock.now()
+    const nacks = records.map(([, feed, seq, index, , attempt, term]): Return => {
+      const delayMs = this.#stalled.delayMsOf(feed, seq, now)
+      return [feed, index, attempt, term, delayMs]
+    })
     void this.#return(from, { nacks, extensions: [], keepPlace: true })
   }
 

@@ -212,6 +212,17 @@ export class Leases {
     )
   }
 
+  /** Returns our terms of the slots that a member holds under lower terms, unless a live member announces our term. */
+  termsMissedBy({ held }: LeaseState, isLive: IsLive): SlotTerm[] {
+    const missed: SlotTerm[] = []
+    for (const [number, term] of held) {
+      const slot = this.#slots[number]
+      if (slot === undefined || slot.term <= term || slot.holder === this.#me) continue
+      if (slot.holder === undefined || !isLive(slot.holder)) missed.push([number, slot.term])
+    }
+    return missed
+  }
+
   nextClaimDueAt(): number | undefined {
     const times = this.#slots.flatMap(({ claim }) => claim?.madeAt ?? [])
     return times.length === 0 ? undefined : Math.min(...times) + this.#claimMs
@@ -412,12 +423,22 @@ export class Leases {
   #onAnnounced(number: number, claim: Announced, isLive: IsLive, isSecondHand = false): LeaseEffect[] {
     const slot = this.#slots[number] as Slot
     const { term, peer, stage } = claim
-    if (!outranks(number, slot, claim) || (stage === 'claimed' && !this.#mayVote(slot, claim, isLive))) return []
+    const wins = outranks(number, slot, claim) || this.#outlives(slot, claim, isLive)
+    if (!wins || (stage === 'claimed' && !this.#mayVote(slot, claim, isLive))) return []
     if (slot.holder !== this.#me && slot.holder !== peer && slot.stage !== 'claimed')
       slot.previousHolder = slot.holder ?? slot.previousHolder
     const effects = slot.holder === this.#me ? this.#lose(number, peer) : []
     Object.assign(slot, { term, holder: peer, stage, claim: undefined, isSecondHand })
     return effects
+  }
+
+  /**
+   * Whether a live member holds the slot under the same term as the dead holder that we know. The two members were
+   * separated, and the live member may never read the heartbeats that outrank it.
+   */
+  #outlives({ holder, term }: Slot, claim: Announced, isLive: IsLive): boolean {
+    if (this.#hasQuorum || holder === undefined || holder === this.#me) return false
+    return claim.stage === 'held' && claim.term === term && isLive(claim.peer) && !isLive(holder)
   }
 
   /**

@@ -68,7 +68,7 @@ export class Roster {
   readonly #assignment: Assignment
   readonly #leases: Leases
   readonly #acks: BeatAcks
-  readonly #unannounced = new UnannouncedTerms()
+  readonly #unannounced: UnannouncedTerms
   readonly #quorum: Quorum | undefined
   /**
    * The number of slots for records. A group with a quorum has one extra slot, which is not counted here. Holding the
@@ -111,6 +111,7 @@ export class Roster {
     })
     this.#quorum = quorum ? new Quorum(me) : undefined
     this.#acks = new BeatAcks(me)
+    this.#unannounced = new UnannouncedTerms(leaseMs)
   }
 
   termOf(slot: number, now: number): number | undefined {
@@ -315,6 +316,9 @@ export class Roster {
     const isUpToDate = !isBehind && now >= this.#staleUntil
     const mayTake = !this.#isLeaving && isUpToDate && this.#listening.isOver(now) && this.isLeaseValid(now)
     const effects = this.#leases.onBeat(peer, beat, isLive, mayTake)
+    if (isUpToDate)
+      for (const missed of this.#leases.termsMissedBy(beat, isLive))
+        this.#unannounced.onMissed(missed, now, this.nextBeat)
     const { known, heard = {}, tails = {} } = beat
     if (known !== undefined) effects.push(...this.#leases.onReportedSlots(peer, known, { heard, tails }, isLive))
     return this.#ofRecords(effects)
