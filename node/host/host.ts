@@ -4,7 +4,7 @@
  * encryption".
  *
  * - Start-up: assemble, gossipsub, muxer, transport, noise. library and self-test check the libp2p internals.
- * - Dialling: dials, address, deadline.
+ * - Dialling: dials, address, deadline, preference.
  * - Streams of frames: link, backpressure.
  * - Routers and proxies: wide.
  * - Finding peers: discovery, implemented by rendezvous, mdns and dns-discovery.
@@ -25,6 +25,7 @@ import { GossipTopics } from './gossip-topics.ts'
 import { repairGossipStreams } from './gossipsub.ts'
 import { LibraryError } from './library.ts'
 import type { HostOptions } from './options.ts'
+import { isRelayedConnection, isStale, preferredFirst } from './preference.ts'
 import type { Traffic, TrafficOf } from './transport.ts'
 import { WideHost } from './wide/wide-host.ts'
 
@@ -304,19 +305,8 @@ class Libp2pHost implements Host {
     await stopLibp2p(this.libp2p)
   }
 
-  /** Returns the open connections to a peer, the preferred connection first. Both sides compute the same order. */
   #preferred(peer: PeerId): Connection[] {
-    const lower = this.id < peer ? 'outbound' : 'inbound'
-    const open = this.libp2p
-      .getConnections()
-      .filter(({ status, remotePeer }) => status === 'open' && remotePeer.toString() === peer)
-    return open.toSorted(
-      (a, b) =>
-        Number(isStale(a, open)) - Number(isStale(b, open)) ||
-        Number(isRelayedConnection(a)) - Number(isRelayedConnection(b)) ||
-        Number(b.direction === lower) - Number(a.direction === lower) ||
-        a.timeline.open - b.timeline.open,
-    )
+    return preferredFirst(this.libp2p.getConnections(), this.id, peer)
   }
 
   #closeDuplicates(peer: PeerId): void {
@@ -341,15 +331,6 @@ class Libp2pHost implements Host {
       // A peer record that is in use now is deleted by the next sweep.
     }
   }
-}
-
-function isRelayedConnection({ remoteAddr }: Connection): boolean {
-  return isRelayed(remoteAddr.toString())
-}
-
-/** Whether a much newer connection to the same peer exists, which means that the peer has lost `connection`. */
-function isStale(connection: Connection, others: readonly Connection[]): boolean {
-  return others.some(({ timeline }) => timeline.open - connection.timeline.open > limits.staleMs)
 }
 
 function textOf(error: unknown): string {

@@ -244,3 +244,26 @@ function openText(bytes: Uint8Array, most: number): string {
     throw new WireError('a text on a card is not UTF-8', { cause: error })
   }
 }
+
+export function contentDiffers(a: Card, b: Card): boolean {
+  const same =
+    a.role === b.role &&
+    a.version === b.version &&
+    a.name === b.name &&
+    a.zone === b.zone &&
+    a.storage === b.storage &&
+    a.isLeaving === b.isLeaving &&
+    a.run === b.run &&
+    a.truncated === b.truncated &&
+    a.maxAgeMs === b.maxAgeMs &&
+    a.maxBytes === b.maxBytes &&
+    a.relaxedAt === b.relaxedAt &&
+    (a.time === undefined) === (b.time === undefined) &&
+    sameList(a.topics, b.topics) &&
+    sameList(a.addresses, b.addresses)
+  return !same
+}
+
+export function sameList(a: readonly string[], b: readonly string[]): boolean {
+  return a === b || (a.length === b.length && a.every((text, i) => text === b[i]))
+}

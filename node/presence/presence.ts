@@ -1,22 +1,15 @@
 /**
  * Tracks the peers of the cluster and the topics that each peer stores. Every peer periodically announces itself with a
- * signed presence card. This class holds the cards of other peers and issues this peer's card. It sends nothing itself:
+ * signed presence card. This class holds the cards of other peers, `own-card` issues this peer's card, and
  * `friends/card-broadcast` forwards the cards. See docs/architecture/topics.md, "Presence cards".
  */
 import { limits } from '../limits.ts'
-import type { Clock, Random, Timer } from '../ports.ts'
+import type { Timer } from '../ports.ts'
 import type { PeerId, TopicName } from '../types.ts'
-import { peerIdOf, type SigningKey } from '../wire/key.ts'
-import { type Card, openCard, openRenewal, peekCard, renewCard, type SignedCard, signCard } from './card.ts'
-import {
-  isLongLived,
-  type Lifetime,
-  lifetimeOf,
-  longRenewMsOf,
-  renewMsOf,
-  suspicionMsOf,
-  validMsOf,
-} from './lifetime.ts'
+import { peerIdOf } from '../wire/key.ts'
+import { type Card, contentDiffers, openCard, openRenewal, peekCard, type SignedCard } from './card.ts'
+import { isLongLived, suspicionMsOf, validMsOf } from './lifetime.ts'
+import { type OnIssue, OwnCard, type OwnCardOptions } from './own-card.ts'
 import { knowsZones, type Placed, rankByHash } from './ranking.ts'
 import { RankingCache } from './ranking-cache.ts'
 
@@ -32,24 +25,9 @@ export type Accepted =
   | { outcome: 'new' | 'renewed' | 'known' | 'partial'; peer: PeerId }
   | { outcome: 'old'; peer: PeerId; newest: number }
 
-export interface PresenceOptions {
-  key: SigningKey
-  role: 'peer' | 'guest'
-  version: string
-  name?: string
-  zone?: string
-  storage?: Card['storage']
-  clock: Clock
-  random: Random
-  addresses: () => string[]
-  retention?: Pick<Card, 'maxAgeMs' | 'maxBytes' | 'relaxedAt'>
-  onTwin?(): void
-  onSetBack?(): void
+export interface PresenceOptions extends OwnCardOptions {
   onLimit?(limit: 'cardsMax' | 'cardTopicsMax', reason: string): void
 }
-
-/** Receives each new card of this peer. `isRenewal` is true if the content equals that of the previous card. */
-type OnIssue = (card: SignedCard, isRenewal: boolean) => void
 
 interface Row {
   readonly card: Card
@@ -78,7 +56,6 @@ interface Forgotten extends Pick<Row, 'behindMs' | 'frozenAt'> {
 export class Presence {
   readonly #options: PresenceOptions
   readonly #id: PeerId
-  readonly #run: number
   readonly #rows = new Map<PeerId, Row>()
   readonly #carriers = new Map<TopicName, Set<PeerId>>()
   #topicCount = 0
@@ -93,54 +70,37 @@ export class Presence {
     get: (peer) => this.#placed(peer),
   })
   readonly #changeListeners = new Set<(peer: PeerId) => void>()
-  readonly #issueListeners = new Set<OnIssue>()
   readonly #sweep: Timer
-  #renewal: Timer | undefined
-  #issueTimer: Timer | undefined
-  #earlyRenewal: Timer | undefined
-  #answer: Timer | undefined
-  #topics: TopicName[] = []
-  /** The topics and addresses on this peer's card. Undefined if the next card must be built from scratch. */
-  #listed: { topics: TopicName[]; addresses: string[] } | undefined
-  #unlisted: readonly TopicName[] = []
-  #relayed: readonly string[] = []
-  /**
-   * The next card must be issued after this time, because other peers hold a card with this time. That card comes from
-   * an earlier run, or from before the clock was set back.
-   */
-  #outbid = 0
-  #lookedAt: number
-  #isSetBack = false
-  #outbids = 0
-  #hasTwin = false
+  readonly #own: OwnCard
   readonly #reachedLimits = new Set<string>()
-  #own: SignedCard
+  #lookedAt: number
   #isClosed = false
-  #role: Card['role']
-  #isLeaving = false
 
   constructor(options: PresenceOptions) {
     this.#options = options
     this.#id = peerIdOf(options.key.publicKey)
-    this.#role = options.role
     this.#lookedAt = options.clock.now()
-    this.#run = Math.floor(this.#lookedAt)
-    this.#own = this.#sign(lifetimeOf(this.#renewMs(), false))
-    this.#scheduleRenewal(false)
+    this.#own = new OwnCard(options, {
+      cards: () => this.size,
+      members: () => this.#members.all,
+      isLarge: () => this.isLarge,
+      ranksFirst: (topic) => this.keepersOf(topic, 1)[0] === this.#id,
+      onLeaving: () => this.#invalidateRanking(this.#id),
+    })
     this.#sweep = options.clock.every(limits.cardSweepMs, () => this.#expire())
   }
 
   self(): Card {
-    return this.#own.card
+    return this.#own.signed.card
   }
 
   signed(): SignedCard {
-    return this.#own
+    return this.#own.signed
   }
 
   /** Returns the topics that did not fit on this peer's card. */
   unlisted(): readonly TopicName[] {
-    return this.#unlisted
+    return this.#own.unlisted
   }
 
   *cards(): Iterable<Card> {
@@ -168,11 +128,7 @@ export class Presence {
 
   /** Announces that this peer is about to stop. A peer that leaves permanently becomes a guest. */
   announceLeaving({ isForGood }: { isForGood: boolean }): void {
-    if (this.#isLeaving && (!isForGood || this.#role === 'guest')) return
-    this.#isLeaving = true
-    if (isForGood) this.#role = 'guest'
-    this.#invalidateRanking(this.#id)
-    this.#issue()
+    this.#own.announceLeaving(isForGood)
   }
 
   /** Returns the connected peer that delivered the newest card of `peer`, and that therefore has a route to `peer`. */
@@ -199,7 +155,7 @@ export class Presence {
   }
 
   topics(): Set<TopicName> {
-    return new Set([...this.#topics, ...this.#carriers.keys()])
+    return new Set([...this.#own.topics, ...this.#carriers.keys()])
   }
 
   /**
@@ -207,14 +163,14 @@ export class Presence {
    */
   keepersOf(topic: TopicName, count: number): PeerId[] {
     // Clearing the cache is what drops the rankings of deleted topics.
-    const rankingsMax = Math.min(limits.topicsMax, 2 * (this.#carriers.size + this.#topics.length) + 100)
+    const rankingsMax = Math.min(limits.topicsMax, 2 * (this.#carriers.size + this.#own.topics.length) + 100)
     if (this.#rankings.size > rankingsMax) this.#rankings.clear()
     return this.#rankings.top(topic, count)
   }
 
   #placed(peer: PeerId): Placed | undefined {
     const { zone, storage } = this.#options
-    const card = peer === this.#id ? { peer, role: this.#role, zone, storage } : this.card(peer)
+    const card = peer === this.#id ? { peer, role: this.#own.role, zone, storage } : this.card(peer)
     return card?.role === 'peer' ? card : undefined
   }
 
@@ -226,26 +182,15 @@ export class Presence {
   }
 
   setTopics(topics: Iterable<TopicName>): void {
-    const sorted = [...new Set(topics)].sort()
-    if (sorted.length === this.#topics.length && sorted.every((topic, i) => topic === this.#topics[i])) return
-    this.#topics = sorted
-    this.#issueSoon()
+    this.#own.setTopics(topics)
   }
 
-  /** Sets the addresses at which relays reach this peer. */
   setRelayed(addresses: readonly string[]): void {
-    if (sameList(addresses, this.#relayed)) return
-    this.#relayed = addresses
-    this.#issueSoon()
+    this.#own.setRelayed(addresses)
   }
 
-  /** Issues a new card if this peer's addresses have changed. */
   checkAddresses(): void {
-    if (this.#listed !== undefined && !sameList(this.#listed.addresses, this.#addresses())) this.#issueSoon()
-  }
-
-  #addresses(): string[] {
-    return [...this.#options.addresses().slice(0, limits.addressesPerCardMax - this.#relayed.length), ...this.#relayed]
+    this.#own.checkAddresses()
   }
 
   forget(peer: PeerId): void {
@@ -262,8 +207,7 @@ export class Presence {
     if (held === undefined || !isLongLived(held.card) || held.card.issued > issued) return undefined
     if (this.#isClosed || this.#suspected.has(peer)) return undefined
     if (peer === this.#id) {
-      const waitMs = Math.max(0, limits.suspectedCardMsMin - held.ageMs)
-      this.#answer ??= this.#options.clock.after(waitMs, () => this.#issue())
+      this.#own.onSuspected(held.ageMs)
       return undefined
     }
     this.#suspected.set(peer, suspicionMsOf(this.size))
@@ -293,14 +237,13 @@ export class Presence {
   }
 
   onIssue(act: OnIssue): () => void {
-    this.#issueListeners.add(act)
-    return () => this.#issueListeners.delete(act)
+    return this.#own.onIssue(act)
   }
 
   held(peer: PeerId): HeldCard | undefined {
     if (peer === this.#id) {
-      const { issued, time = issued } = this.#own.card
-      return { ...this.#own, ageMs: Math.max(0, this.#now() - time) }
+      const { issued, time = issued } = this.#own.signed.card
+      return { ...this.#own.signed, ageMs: Math.max(0, this.#now() - time) }
     }
     const row = this.#rows.get(peer)
     return row && { card: row.card, bytes: row.bytes, ageMs: Math.max(0, this.#now() - row.issuedAt) }
@@ -314,7 +257,7 @@ export class Presence {
   }
 
   wants(peer: PeerId, issued: number): boolean {
-    if (peer === this.#id) return issued > this.#own.card.issued
+    if (peer === this.#id) return issued > this.#own.signed.card.issued
     return issued > this.#newestOf(peer)
   }
 
@@ -326,19 +269,8 @@ export class Presence {
     return this.#rows.get(peer) ?? this.#forgotten.get(peer)
   }
 
-  /**
-   * Call this when another peer holds a newer card of this peer, for example from a run whose clock was ahead. The next
-   * card is then issued with an even later time.
-   */
   outbid(issued: number): void {
-    // The other peer does not show the card, so its claim may be false. The upper bound keeps a false claim from
-    // exhausting the range of times. That bound grows with the clock, faster than the issue times of our cards, so a
-    // restarted peer can still supersede its last card.
-    if (issued <= this.#own.card.issued || issued > this.#now() + limits.timeMsMax / 2) return
-    if (this.#outbid <= this.#own.card.issued) this.#outbids++
-    this.#outbid = Math.max(this.#outbid, issued)
-    // The number of attempts is limited, because two processes with the same key would outbid each other for ever.
-    if (this.#outbids <= limits.outbidsMax) this.#issueSoon()
+    this.#own.outbid(issued)
   }
 
   accept(given: Uint8Array, ageMs: number, isRenewal = false, from?: PeerId): Accepted {
@@ -360,11 +292,7 @@ export class Presence {
     if (opened === undefined) return { outcome: 'partial', peer }
     const { card: whole, bytes } = opened
     if (peer === this.#id) {
-      this.outbid(issued)
-      if (this.#outbids > limits.outbidsMax && !this.#hasTwin) {
-        this.#hasTwin = true
-        this.#options.onTwin?.()
-      }
+      this.#own.onNewerCard(issued)
       return { outcome: 'known', peer }
     }
     const before = row?.card
@@ -397,20 +325,14 @@ export class Presence {
 
   /** Issues the last card of this peer, which tells all other peers to forget this peer. */
   farewell(): SignedCard {
-    this.#own = this.#sign({ ttlMs: 0 })
     this.close()
-    return this.#own
+    return this.#own.farewell()
   }
 
   close(): void {
     this.#isClosed = true
     this.#sweep.cancel()
-    this.#cancelIssues()
-  }
-
-  #cancelIssues(): void {
-    for (const timer of [this.#renewal, this.#issueTimer, this.#earlyRenewal, this.#answer]) timer?.cancel()
-    this.#issueTimer = this.#earlyRenewal = this.#answer = undefined
+    this.#own.close()
   }
 
   #now(): number {
@@ -474,8 +396,7 @@ export class Presence {
     // A single peer of an earlier release changes the order of all peers. See `knowsZones`.
     if (this.#members.earlier > 0 || !knowsZones(this.self())) this.#rankings.clear()
     else this.#rankings.onChange(peer)
-    // A truncated card gives priority to the topics for which this peer ranks first, so the card must be rebuilt.
-    this.#listed = undefined
+    this.#own.onRankingChanged()
   }
 
   #list({ card }: Row): void {
@@ -506,10 +427,7 @@ export class Presence {
   look(): void {
     const now = this.#now()
     if (now < this.#lookedAt) {
-      // Issue a card at once. Until other peers learn of the change, they treat our time-limited messages as expired.
-      this.#outbid = Math.max(this.#outbid, this.#lookedAt)
-      this.#isSetBack = true
-      this.#issueSoon()
+      this.#own.onClockSetBack(this.#lookedAt)
       this.#setBack(this.#lookedAt - now)
     }
     this.#lookedAt = now
@@ -524,10 +442,7 @@ export class Presence {
       else this.forget(peer)
     }
     for (const [peer, { until }] of this.#forgotten) if (until <= now) this.#forgotten.delete(peer)
-    if (!isLongLived(this.#own.card) || this.isLarge) return
-    // The mesh has shrunk, or a peer of an earlier release has joined. That peer notices a death only by expiry.
-    const { clock, random } = this.#options
-    this.#earlyRenewal ??= clock.after(renewMsOf(this.size) * random.float(), () => this.#issue())
+    this.#own.checkLifetime()
   }
 
   /**
@@ -542,76 +457,6 @@ export class Presence {
       this.#rows.set(peer, { ...row, issuedAt: Math.min(now, row.issuedAt - byMs), behindMs, cardBehindMs })
     }
   }
-
-  #sign(lifetime: Lifetime): SignedCard {
-    const { key, version, name, zone, storage, retention } = this.#options
-    const before = this.#own as SignedCard | undefined
-    const time = this.#now()
-    const issued = Math.max(time, (before?.card.issued ?? 0) + 1, this.#outbid + 1)
-    const when = { issued, ...(issued > time && { time }), ...lifetime }
-    const addresses = this.#addresses()
-    const isSame = this.#listed?.topics === this.#topics && sameList(this.#listed.addresses, addresses)
-    if (before !== undefined && isSame) return renewCard(before, when, key)
-    this.#listed = { topics: this.#topics, addresses }
-    const about = {
-      run: this.#run,
-      ...(name && { name }),
-      ...(zone && { zone }),
-      ...(storage && { storage }),
-      ...(this.#isLeaving && { isLeaving: true as const }),
-    }
-    const draft = { addresses, role: this.#role, version, ...about, ...when, ...retention }
-    const whole = signCard({ ...draft, topics: this.#topics }, key)
-    this.#unlisted = []
-    if (!whole.card.truncated) return whole
-    // If all peers truncated the same sorted list, they would omit the same topics. Each peer therefore starts with the
-    // topics for which it ranks first, so that every topic appears on some card.
-    const { ours = [], theirs = [] } = Object.groupBy(this.#topics, (topic) =>
-      this.keepersOf(topic, 1)[0] === this.#id ? 'ours' : 'theirs',
-    )
-    const topics = [...ours, ...theirs]
-    const signed = signCard({ ...draft, topics }, key)
-    this.#unlisted = topics.slice(signed.card.topics.length)
-    return signed
-  }
-
-  /** Coalesces many changes into one card. A large card is expensive to broadcast, so it waits for up to a second. */
-  #issueSoon(): void {
-    const wait = limits.cardCoalesceMs + this.#own.bytes.length / 64
-    this.#issueTimer ??= this.#options.clock.after(wait, () => this.#issue())
-  }
-
-  /** `isInRhythm` is true for the periodic renewal of a long-lived card. */
-  #issue(isInRhythm = false): void {
-    if (this.#isClosed) return
-    this.#cancelIssues()
-    const before = this.#own.card
-    this.#own = this.#sign(lifetimeOf(this.#renewMs(), this.#issuesLongLived()))
-    this.#scheduleRenewal(isLongLived(this.#own.card) && !isInRhythm)
-    for (const act of this.#issueListeners) act(this.#own, !contentDiffers(before, this.#own.card))
-    if (!this.#isSetBack) return
-    this.#isSetBack = false
-    this.#options.onSetBack?.()
-  }
-
-  /**
-   * Spreads the renewal over the last tenth of the period, so that the peers do not all renew at once. An event can
-   * make all peers issue a long-lived card together, so the renewal of such a card is spread over the whole period.
-   */
-  #scheduleRenewal(isAnyTime: boolean): void {
-    const { clock, random } = this.#options
-    const share = isAnyTime ? random.float() : 0.9 + random.float() / 10
-    this.#renewal = clock.after(this.#renewMs() * share, () => this.#issue(isLongLived(this.#own.card)))
-  }
-
-  #renewMs(): number {
-    return this.#issuesLongLived() ? longRenewMsOf(this.size, this.#members.all) : renewMsOf(this.size)
-  }
-
-  /** No peer dials a guest or a peer without addresses. If its friends die with it, only expiry removes its card. */
-  #issuesLongLived(): boolean {
-    return this.isLarge && this.#role === 'peer' && this.#addresses().length > 0
-  }
 }
 
 function isRanked(row: Row | undefined): boolean {
@@ -621,27 +466,4 @@ function isRanked(row: Row | undefined): boolean {
 function ranksDifferently(before: Row | undefined, row: Row): boolean {
   if (before === undefined || !isRanked(before) || !isRanked(row)) return isRanked(before) !== isRanked(row)
   return before.card.zone !== row.card.zone || before.card.storage !== row.card.storage
-}
-
-function contentDiffers(a: Card, b: Card): boolean {
-  const same =
-    a.role === b.role &&
-    a.version === b.version &&
-    a.name === b.name &&
-    a.zone === b.zone &&
-    a.storage === b.storage &&
-    a.isLeaving === b.isLeaving &&
-    a.run === b.run &&
-    a.truncated === b.truncated &&
-    a.maxAgeMs === b.maxAgeMs &&
-    a.maxBytes === b.maxBytes &&
-    a.relaxedAt === b.relaxedAt &&
-    (a.time === undefined) === (b.time === undefined) &&
-    sameList(a.topics, b.topics) &&
-    sameList(a.addresses, b.addresses)
-  return !same
-}
-
-function sameList(a: readonly string[], b: readonly string[]): boolean {
-  return a === b || (a.length === b.length && a.every((text, i) => text === b[i]))
 }

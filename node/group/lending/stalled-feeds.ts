@@ -21,7 +21,7 @@ export class StalledFeeds {
     if (this.#misses.size > limits.feedsPerTopicMax) this.#misses.delete(this.#misses.keys().next().value as FeedId)
   }
 
-  /** Returns how long the lender should hold back a record of batch `seq`. The result is 0 unless the feed is stalled. */
+  /** Returns how long the lender should hold back a record of batch `seq`. Only a stalled feed has a delay. */
   delayMsOf(feed: FeedId, seq: number, now: number): number {
     const miss = this.#misses.get(feed)
     if (miss === undefined || miss.last !== this.#lastOf(feed) || seq <= miss.last) return 0
