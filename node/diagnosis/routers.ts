@@ -8,7 +8,13 @@ export function routerFindings({ status, mesh = [] }: Facts): Finding[] {
   const { id, reachability } = status
   const found: Finding[] = []
   if (reachability.state === 'unreachable')
-    found.push(risk('no-relay', 'Other peers cannot dial this peer, and no peer has agreed to relay for it.', openPort))
+    found.push(
+      risk(
+        'no-relay',
+        'Other peers cannot dial this peer, and it has no relay.',
+        'Check that a reachable peer is running. Or forward a port to this peer, and restart it with --announce.',
+      ),
+    )
   const relayed = mesh.find((peer) => peer.id === id)?.friends.filter(({ relay }) => relay !== undefined) ?? []
   if (relayed.length > 0 && reachability.relays.length === 1)
     found.push(

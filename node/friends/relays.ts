@@ -3,6 +3,7 @@
  * the relays from this peer's presence card. See docs/architecture/internet.md, "Relays".
  */
 import type { Connection } from '@libp2p/interface'
+import { isPrivate } from '@libp2p/utils'
 import { isRelayed, relayedAddress } from '../host/address.ts'
 import type { Host } from '../host/host.ts'
 import type { WideHost } from '../host/wide/wide-host.ts'
@@ -38,6 +39,11 @@ export class Relays {
   readonly #options: RelaysOptions
   readonly #routes = new Map<PeerId, Route>()
   #searchAt = 0
+  /**
+   * Where the last friend that could not dial back was. This outlasts the connection, so that a peer whose relays are
+   * all down still knows that it needs a relay.
+   */
+  #hiddenFrom: 'internet' | 'private network' | undefined
 
   constructor(options: RelaysOptions) {
     this.#options = options
@@ -50,7 +56,7 @@ export class Relays {
   state(): Reachability['state'] {
     const answers = [...this.#routes.values()].map(({ canDialBack }) => canDialBack)
     if (this.held().length > 0) return 'relayed'
-    if (answers.includes(false)) return 'unreachable'
+    if (answers.includes(false) || this.#hiddenFrom !== undefined) return 'unreachable'
     return answers.includes(true) ? 'direct' : 'unknown'
   }
 
@@ -118,10 +124,19 @@ export class Relays {
     }
     route.isBusy = true
     wide.isReachableFrom(route.connection).then(
-      (canDialBack) => end(canDialBack, limits.dialBackEveryMs),
+      (canDialBack) => {
+        this.#onAnswer(route.connection, canDialBack)
+        end(canDialBack, limits.dialBackEveryMs)
+      },
       ({ name }: Error) =>
         end(route.canDialBack, name === 'UnsupportedProtocolError' ? limits.dialBackEveryMs : limits.relayRetryMs),
     )
+  }
+
+  /** An answer from a private network, such as this peer's own site, says nothing about the internet. */
+  #onAnswer({ remoteAddr }: Connection, canDialBack: boolean): void {
+    const from = isPrivate(remoteAddr) ? 'private network' : 'internet'
+    if (from === 'internet' || this.#hiddenFrom !== 'internet') this.#hiddenFrom = canDialBack ? undefined : from
   }
 
   #reserve(relay: PeerId, route: Route): void {

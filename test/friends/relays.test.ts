@@ -66,6 +66,7 @@ test(
       await until(areConnected)
       relay.crash('killed')
       await world.sleep(60_000)
+      assert.is((await on(a, (peer) => peer.status())).reachability.state, 'unreachable')
       await relay.start()
       await until(async () => (await on(relay, (peer) => peer.friends())).length === 3, 60_000)
       await until(areConnected, 8_000)

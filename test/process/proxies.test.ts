@@ -42,7 +42,10 @@ testOnHosts('a peer that may only reach port 443 joins over WebSocket', whyNoRou
   const ended = once(nginx, 'close')
   tools.use(() => nginx.kill('SIGKILL') && ended)
   const address = '/ip4/203.0.113.1/tcp/443/tls/ws'
-  const server = await startOn(tools, host, { listen: ['/ip4/127.0.0.1/tcp/4002/ws'], announce: [address] })
+  const server = await startOn(tools, host, {
+    listen: ['/ip4/127.0.0.1/tcp/4002/ws', '/ip4/203.0.113.1/tcp/4001'],
+    announce: [address],
+  })
   const [announced] = (await server.call('status')).addresses
   assert.is(announced, `${address}/p2p/${server.id}`)
 
@@ -52,6 +55,11 @@ testOnHosts('a peer that may only reach port 443 joins over WebSocket', whyNoRou
   await shop.call('createLog')
   await server.call('consume')
   assert.is(await shop.call('work', 7), 49)
+
+  const laptop = await startOn(tools, (await internet.site(2, 'keep')).host, { join: ['/ip4/203.0.113.1/tcp/4001'] })
+  const [first, second] = shop.id < laptop.id ? [shop, laptop] : [laptop, shop]
+  const why = `needs a TCP connection to a relay, and ${first === shop ? 'this' : 'the other'} peer has none`
+  await until(async () => (await friendOf(first, second))?.whyRelayed?.endsWith(why), patienceMs, why)
 
   const stranger = await startOn(tools, site.host, { join: [announced], listen: [], mesh: 'another secret' }, env)
   await until(async () => /cluster secret/.test((await stranger.call('status')).joins[0].failure), patienceMs)

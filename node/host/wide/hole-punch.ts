@@ -19,6 +19,9 @@ const endpointShape = z.object({
   machine: z.string().regex(/^\/ip[46]\/[0-9a-f.:]+$/),
   port: z.int().min(1).max(65_535),
 })
+/** A peer that does not know its router's address declines. */
+const answerShape = z.union([endpointShape, z.object({ declined: z.literal(true) })])
+const needsTcp = 'hole punching needs a TCP connection to a relay'
 const startShape = z.object({ start: z.literal(true) })
 
 type Endpoint = z.infer<typeof endpointShape>
@@ -49,18 +52,20 @@ export class HolePunch {
   async start(relayed: Connection): Promise<void> {
     const { clock } = this.#options
     const own = this.#newEndpoint()
+    if (own === undefined) throw new Error(`${needsTcp}, and this peer has none`)
     const { remote, rttMs } = await within(clock, limits.dialTimeoutMs, async (signal) => {
       const stream = await relayed.newStream(holePunchProtocol, { signal })
       return converse(stream, signal, async ({ send, receive }) => {
         const sentAt = clock.now()
         await send(own)
-        const answer = await receive(endpointShape)
-        await send({ start: true })
+        const answer = await receive(answerShape)
+        if ('port' in answer) await send({ start: true })
         return { remote: answer, rttMs: clock.now() - sentAt }
       })
     }).catch((cause: unknown) => {
-      throw new Error('the other peer did not agree to hole punching', { cause })
+      throw new Error('the other peer did not answer the request for hole punching', { cause })
     })
+    if ('declined' in remote) throw new Error(`${needsTcp}, and the other peer has none`)
     // The other peer dials when `start` arrives, which takes half a round trip.
     await new Promise<void>((resolve) => {
       clock.after(Math.min(rttMs / 2, limits.hangUpMs), resolve)
@@ -75,18 +80,17 @@ export class HolePunch {
     await within(this.#options.clock, limits.dialTimeoutMs + limits.holePunchMs, (signal) =>
       converse(stream, signal, async ({ send, receive }) => {
         const remote = await receive(endpointShape)
-        await send(own)
+        await send(own ?? { declined: true })
+        if (own === undefined) return
         await receive(startShape)
         await this.#dial(relayed, own, remote, 'inbound')
       }),
     )
   }
 
-  #newEndpoint(): Endpoint {
+  #newEndpoint(): Endpoint | undefined {
     const port = ports.first + Math.floor(this.#options.random.float() * ports.count)
-    const { data } = endpointShape.safeParse({ machine: this.#options.observed(), port })
-    if (data === undefined) throw new Error('hole punching needs a TCP connection to a relay, and this peer has none')
-    return data
+    return endpointShape.safeParse({ machine: this.#options.observed(), port }).data
   }
 
   /** Both peers dial, so one of the two peers must take the part of the listener in the handshake. */
