@@ -490,13 +490,13 @@ export class Topics {
     return 0
   }
 
-  /** Like `#autoNeed`, `auto` stops waiting for peers that are absent. A number keeps waiting. */
+  /** `auto` stops waiting if the only other zone is absent. A number keeps waiting. */
   #needsOtherZone(topic: TopicName, { confirm, mayStayInZone }: ConfirmOptions): boolean {
     const { placement } = this.#options
     const { zoneCopy } = placement
     if (zoneCopy.others === 'none') return false
     if (mayStayInZone) return placement.carriers(topic).some((peer) => zoneCopy.isElsewhere(peer))
-    return zoneCopy.others === 'running' || confirm !== 'auto' || this.#isDiscovering
+    return zoneCopy.others !== 'absent' || confirm !== 'auto' || this.#isDiscovering
   }
 
   #subscribe(

@@ -11,8 +11,11 @@ export interface ZoneCopyOptions {
   members: Pick<Members, 'cardOf' | 'cards' | 'known' | 'zoneOf'>
 }
 
-/** `absent` means that other zones have members, but that all of those members have crashed or are unreachable. */
-export type OtherZones = 'none' | 'absent' | 'running'
+/**
+ * `absent` means that the only other zone has crashed or is unreachable. If that is true of several other zones, this
+ * zone is probably the one that is failing, and the state is `cut-off`.
+ */
+export type OtherZones = 'none' | 'absent' | 'cut-off' | 'running'
 
 export class ZoneCopy {
   readonly #options: ZoneCopyOptions
@@ -46,6 +49,7 @@ export class ZoneCopy {
     if (own === undefined || !members.cards().every(knowsZones)) return 'none'
     const others = members.known().filter(({ peer }) => (members.zoneOf(peer) ?? own) !== own)
     if (others.length === 0) return 'none'
-    return others.some(({ peer }) => members.cardOf(peer)?.role === 'peer') ? 'running' : 'absent'
+    if (others.some(({ peer }) => members.cardOf(peer)?.role === 'peer')) return 'running'
+    return new Set(others.map(({ peer }) => members.zoneOf(peer))).size > 1 ? 'cut-off' : 'absent'
   }
 }

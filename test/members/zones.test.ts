@@ -78,6 +78,37 @@ test(
   patient,
 )
 
+for (const zones of ['aabc', 'abc'])
+  test(
+    `a zone that is cut off from two other zones confirms nothing (${zones})`,
+    () =>
+      withZones(zones, async ({ world, hosts }) => {
+        const [publisher] = hosts
+        await publish(publisher)
+        cutOff(world, ...hosts.slice(0, -2))
+        await world.sleep(90_000)
+        assert.is((await failureOf(publish(publisher))).code, 'ConfirmTimeout')
+        await publisher.stop()
+        await publisher.start()
+        assert.is((await failureOf(publish(publisher))).code, 'ConfirmTimeout')
+        await publish(publisher, { confirm: 0 })
+        const waiting = publish(publisher, { timeoutMs: 60_000 })
+        cutOff(world)
+        assert.ok((await waiting).copies > 0)
+      }),
+    patient,
+  )
+
+test('a zone confirms by itself once the peers of the other zones are removed', () =>
+  withZones('abc', async ({ world, hosts: [publisher, ...others] }) => {
+    const ids = others.map(({ peer }) => peer.id)
+    for (const host of others) host.crash('power')
+    await world.sleep(60_000)
+    await failureOf(publish(publisher, { timeoutMs: 1_000 }))
+    for (const id of ids) await on(publisher, (peer) => peer.removePeer(id, { force: true }))
+    assert.is((await publish(publisher)).copies, 0)
+  }))
+
 test(
   'a publish finds a copy in another zone when the topic has only one keeper',
   () =>
