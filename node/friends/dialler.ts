@@ -1,9 +1,9 @@
 /** Dials peers and join addresses with back-off, and tracks the addresses at which each peer can be reached. */
 import { multiaddr } from '@multiformats/multiaddr'
-import { isRelayed, peerOf, relayOf } from '../host/address.ts'
+import { isRelayed, peerOf, relayOf, withoutPeerId } from '../host/address.ts'
 import { leadsToOurselves } from '../host/dns-discovery.ts'
 import type { Host } from '../host/host.ts'
-import { TwinError } from '../host/transport.ts'
+import { TwinError, takenAddressesIn } from '../host/transport.ts'
 import { limits } from '../limits.ts'
 import type { Random } from '../ports.ts'
 import type { Card } from '../presence/card.ts'
@@ -132,7 +132,10 @@ export class Dialler {
     const joins: Join[] = []
     for (const [address, { peer, reached }] of [...this.#joins].sort(([, a], [, b]) => a.failedAt - b.failedAt)) {
       // A new machine may inherit a removed peer's address, so skip the address only if it contains that peer's id.
-      if (peer !== undefined && address.includes(peer) && this.#options.isRemoved(peer)) continue
+      if (peer !== undefined && address.includes(peer) && this.#options.isRemoved(peer)) {
+        this.#acceptAnyPeerAt(withoutPeerId(address), peer)
+        continue
+      }
       if (peer !== undefined && (isFriend(peer) || !this.backoff.ready(peer, this.#now()))) continue
       const live = peer !== undefined && this.#options.presence.card(peer) !== undefined
       joins.push({ address, reached, live })
@@ -174,6 +177,21 @@ export class Dialler {
     if (target !== address && !(failure instanceof TwinError)) this.#joins.delete(address)
     else if (peer === undefined) Object.assign(join, { failure: failure ?? join.failure, failedAt: this.#now() })
     else this.#joins.set(address, { peer, reached: true, failure: undefined, failedAt: 0 })
+  }
+
+  /**
+   * Takes the peer id out of a join address whose machine may have been rebuilt. The new peer there cannot dial a peer
+   * behind a router, so it would form a cluster of its own. The cluster secret still keeps strangers out.
+   */
+  #acceptAnyPeerAt(bare: string, removed?: PeerId): void {
+    if (!this.#options.host.hasSecret) return
+    for (const address of [...this.#joins.keys()]) {
+      if (address === bare || withoutPeerId(address) !== bare || isRelayed(address)) continue
+      if (removed !== undefined && !address.includes(removed)) continue
+      this.#joins.delete(address)
+      if (!this.#joins.has(bare))
+        this.#joins.set(bare, { peer: removed, reached: false, failure: undefined, failedAt: 0 })
+    }
   }
 
   joinStatus(isFriend: (peer: PeerId) => boolean): JoinStatus[] {
@@ -226,6 +244,7 @@ export class Dialler {
       return peer
     } catch (error) {
       if (!target.startsWith('/')) this.#noteFailure(target as PeerId, error)
+      for (const address of takenAddressesIn(error)) this.#acceptAnyPeerAt(address)
       this.backoff.failed(target, this.#now())
       this.#countTries(target, this.#now() - since < limits.addressDialMs ? triesNeeded : 1)
       return undefined

@@ -43,6 +43,9 @@ export interface Host {
   readonly gossipTopics: Set<string>
   /** Undefined if the network has no routers to pass, as in most simulations. */
   readonly wide: WideHost | undefined
+  /** Whether a peer needs a cluster secret to connect. */
+  readonly hasSecret: boolean
+  announced(): string[]
   /** Returns the announced addresses, followed by the listen addresses. */
   addresses(): string[]
   /** Sets where the host looks up the addresses of a relay that is not connected yet. */
@@ -134,7 +137,7 @@ class Libp2pHost implements Host {
     this.#dials = new DialQueue(dialling)
     this.#directDials = new DialQueue(dialling)
     const most = (addresses: string[]) => addresses.slice(0, limits.addressesPerCardMax)
-    const addresses = () => ({ announce: most(this.#announced()), listen: most(this.#listening()) })
+    const addresses = () => ({ announce: most(this.announced()), listen: most(this.#listening()) })
     const directConnectionOf = (peer: PeerId) => this.#directConnectionOf(peer)
     this.wide = area && new WideHost({ libp2p, area, clock, random, addresses, directConnectionOf })
     this.#onOpen = ({ detail }) => {
@@ -156,15 +159,19 @@ class Libp2pHost implements Host {
     libp2p.addEventListener('connection:open', this.#onOpen)
   }
 
+  get hasSecret(): boolean {
+    return this.#options.mesh !== ''
+  }
+
   addresses(): string[] {
-    return [...new Set([...this.#announced(), ...this.#listening()])]
+    return [...new Set([...this.announced(), ...this.#listening()])]
   }
 
   setAddressBook(addressesOf: (peer: PeerId) => readonly string[]): void {
     this.#addressBook = addressesOf
   }
 
-  #announced(): string[] {
+  announced(): string[] {
     return (this.#options.announce ?? []).map((address) => `${multiaddr(withoutPeerId(address))}/p2p/${this.id}`)
   }
 

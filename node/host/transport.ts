@@ -9,6 +9,7 @@ import { Socket } from 'node:net'
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import { limits } from '../limits.ts'
 import type { Clock, NetworkParts } from '../ports.ts'
+import { isRelayed, withoutPeerId } from './address.ts'
 import { onWritten } from './frame-memory.ts'
 
 export interface Traffic {
@@ -52,6 +53,21 @@ export class TwinError extends Error {
   constructor() {
     super('it has the same identity as this peer, because it runs on a copy of this data directory')
   }
+}
+
+class WrongPeerError extends Error {
+  readonly address: string
+
+  constructor(address: string, cause: unknown) {
+    super(`it ${reasons.identity}`, { cause })
+    this.address = withoutPeerId(address)
+  }
+}
+
+/** Returns the addresses, without their peer ids, at which a failed dial met another peer than it expected. */
+export function takenAddressesIn(failure: unknown): string[] {
+  if (failure instanceof AggregateError) return failure.errors.flatMap(takenAddressesIn)
+  return failure instanceof WrongPeerError ? [failure.address] : []
 }
 
 export function watchEncrypters(
@@ -123,8 +139,12 @@ async function upgrade<T>(
     // that timed out may be a slow peer of our own cluster.
     const failed = error instanceof Error && error.name === 'EncryptionFailedError'
     if (!failed || own.received === 0 || options.signal?.aborted) throw error
+    const address = connection.remoteAddr.toString()
+    // The relay has checked the secret of both sides, so a relayed handshake fails only because the circuit broke.
+    if (isRelayed(address)) throw new Error('the relayed connection broke off', { cause: error })
     const reason = reasonOf(connection, watch)
-    watch.onRefused(connection.remoteAddr.toString(), reason)
+    watch.onRefused(address, reason)
+    if (watch.wrongPeers.has(connection)) throw new WrongPeerError(address, error)
     throw new Error(`it ${reason}`, { cause: error })
   }
 }
