@@ -72,8 +72,8 @@ export class Relays {
       else if (!route.isBusy && route.reserveAt <= now) this.#reserve(peer, route)
     }
     cards.setRelayed(this.held().map((relay) => relayedAddress(relay, host.id)))
-    const lacksRelays = chosen.filter((peer) => this.#isPublic(peer)).length < limits.relaysWanted
-    if (chosen.length > 0 && lacksRelays && this.#searchAt <= now) this.#search(now)
+    const lacksRelays = this.#independent(chosen).length < limits.relaysWanted
+    if (chosen.length > 0 && lacksRelays && this.#searchAt <= now) this.#search(now, chosen)
   }
 
   #followConnections(): void {
@@ -87,10 +87,10 @@ export class Relays {
     }
   }
 
-  /** Prefers relays that need no relay themselves, then the current relays, and then the nearest friends. */
+  /** Prefers public relays in different zones, then the current relays, and then the nearest friends. */
   #choose(now: number): PeerId[] {
     const rttOf = (peer: PeerId) => this.#options.friendTable.get(peer)?.rttMs ?? limits.dialTimeoutMs
-    return [...this.#routes]
+    const ranked = [...this.#routes]
       .filter(([, route]) => route.canDialBack === false && (route.isReserved || route.reserveAt <= now))
       .sort(
         ([a, routeA], [b, routeB]) =>
@@ -98,8 +98,18 @@ export class Relays {
           Number(routeB.isReserved) - Number(routeA.isReserved) ||
           rttOf(a) - rttOf(b),
       )
-      .slice(0, limits.relaysWanted)
       .map(([peer]) => peer)
+    return [...new Set([...this.#independent(ranked), ...ranked])].slice(0, limits.relaysWanted)
+  }
+
+  /** Returns the first public peer of each zone. A peer without a zone counts as a zone of its own. */
+  #independent(peers: readonly PeerId[]): PeerId[] {
+    const publics = peers.filter((peer) => this.#isPublic(peer))
+    return [...Map.groupBy(publics, (peer) => this.#zoneOf(peer)).values()].flatMap((zone) => zone.slice(0, 1))
+  }
+
+  #zoneOf(peer: PeerId): string {
+    return this.#options.cards.card(peer)?.zone ?? peer
   }
 
   #isPublic(peer: PeerId): boolean {
@@ -108,10 +118,13 @@ export class Relays {
   }
 
   /** Dials a possible relay. In a large cluster, the friends may not include two reachable peers by chance. */
-  #search(now: number): void {
+  #search(now: number, chosen: readonly PeerId[]): void {
     const { cards, friendTable, random, reach } = this.#options
     this.#searchAt = now + limits.relayRetryMs
-    const peers = [...cards.cards()].map(({ peer }) => peer)
+    const publics = chosen.filter((peer) => this.#isPublic(peer))
+    // With enough public relays, only a relay in another zone is an improvement.
+    const covered = publics.length < limits.relaysWanted ? [] : publics.map((peer) => this.#zoneOf(peer))
+    const peers = [...cards.cards()].map(({ peer }) => peer).filter((peer) => !covered.includes(this.#zoneOf(peer)))
     const candidates = peers.filter((peer) => this.#isPublic(peer) && friendTable.get(peer) === undefined)
     for (const peer of randomSample(candidates, 1, random)) reach(peer)
   }

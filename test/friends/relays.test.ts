@@ -74,6 +74,17 @@ test(
   patient,
 )
 
+test('a peer moves one of its two reservations to a relay in another zone', () =>
+  withMesh(0, async ({ world, add, until }) => {
+    world.network.behindRouters.add('shop')
+    const near = [await add({ zone: 'a' }), await add({ zone: 'a' })]
+    const shop = await add({ name: 'shop', zone: 'shop' })
+    const relays = async () => (await on(shop, (peer) => peer.status())).reachability.relays
+    await until(async () => (await relays()).length === 2)
+    const far = await add({ zone: 'b', join: near })
+    await until(async () => (await relays()).includes(far.peer.id), 60_000)
+  }))
+
 test('a relay pauses a sender while the receiver is behind, and passes on a reset', async () => {
   const stream = () =>
     Object.assign(new EventTarget(), {
