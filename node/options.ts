@@ -1,7 +1,7 @@
 /** Defines and validates the options of `createPeer`. */
 import { z } from 'zod'
 import { GrapevineError } from './errors.ts'
-import { addressOf, isLoopback } from './host/address.ts'
+import { addressOf, isLoopback, machineOf, withoutPeerId } from './host/address.ts'
 import { type DnsName, parseDnsName } from './host/dns-discovery.ts'
 import { decodeInvite, type Invite } from './invite.ts'
 import { limits } from './limits.ts'
@@ -184,7 +184,7 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   const retention = checkOptions(retentionShape, rest.retention, { parent: 'retention', hidesValues: true })
   const listen = rest.listen.length > 0 || options.listen ? rest.listen : ['/ip4/127.0.0.1/tcp/0']
   for (const address of listen) checkAddress('listen', address)
-  for (const address of rest.announce) checkAddress('announce', address)
+  for (const address of rest.announce) checkAnnounced(address)
   const secure = listen.find((address) => /\/(wss|tls)(\/|$)/.test(address))
   if (secure !== undefined)
     throw invalidOption(
@@ -239,6 +239,19 @@ function checkAddress(option: string, text: string): void {
   throw invalidOption(
     option,
     `has ${JSON.stringify(text)}, which is not a multiaddr such as /ip4/192.168.1.20/tcp/4001`,
+  )
+}
+
+const announceable =
+  /^\/(dnsaddr\/[^/]+|(ip[46]|dns[46]?)\/[^/]+\/tcp\/[1-9]\d*((\/tls(\/sni\/[^/]+)?)?(\/http-path\/[^/]+)?\/wss?(\/http-path\/[^/]+)?)?)$/
+
+function checkAnnounced(text: string): void {
+  checkAddress('announce', text)
+  const address = withoutPeerId(String(addressOf(text)))
+  if (announceable.test(address) && !['/ip4/0.0.0.0', '/ip6/::'].includes(machineOf(address))) return
+  throw invalidOption(
+    'announce',
+    `has ${JSON.stringify(text)}, which other peers cannot dial: name a host and a TCP port, as in /dns4/example.org/tcp/4001 or /dns4/example.org/tcp/443/tls/ws`,
   )
 }
 

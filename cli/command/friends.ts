@@ -29,7 +29,9 @@ async function friends(options: PlaceOptions): Promise<void> {
     const nameOf = (peer: string) => list.find(({ id }) => id === peer)?.name ?? peer
     for (const { id, relay, whyRelayed } of list)
       if (relay !== undefined) note(`The connection to ${nameOf(id)} is relayed by ${nameOf(relay)}: ${whyRelayed}.`)
-    const { reachability } = await peer.status()
+    const { reachability, joins } = await peer.status()
+    if (list.length === 0)
+      for (const { address, failure } of joins) if (failure !== undefined) note(`Cannot join ${address}: ${failure}.`)
     for (const { id, name, reason } of reachability?.unreached ?? []) note(`Cannot reach ${name ?? id}: ${reason}.`)
   })
 }

@@ -75,8 +75,8 @@ function findMember(name: string, members: readonly Member[]): Member {
   })
 }
 
-function stateOf({ state, isRemoving }: Member): string {
-  return `${state}${isRemoving ? ', being removed' : ''}`
+function stateOf({ state, isRemoving, isExcluded }: Member): string {
+  return `${state}${isExcluded ? ', excluded' : ''}${isRemoving ? ', being removed' : ''}`
 }
 
 function firstOf(names: readonly string[]): string {

@@ -56,6 +56,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     logs,
     state: store.state,
     clock: host.clock,
+    isExcluded: (id) => rooms.gate?.keyring.excluded.includes(id) === true,
     drain: () => peer.drain(),
     onRemoved: () => {
       events.emit({ type: 'removed' })
@@ -103,7 +104,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
       random,
       addresses: () => host.addresses(),
       caughtUp: () => exchange.current(),
-      find: findPeer,
+      find: (name, among) => findPeer(name, among, 'without'),
     }),
   }
 }

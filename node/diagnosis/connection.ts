@@ -40,7 +40,7 @@ function secretFindings({ troubles }: PeerStatus, at: number): Finding[] {
     finding(
       'other-mesh-secret',
       `The peer at ${refused.address} ${refused.reason}.`,
-      'Start both peers with the same cluster secret (--mesh or GRAPEVINE_MESH), or join with an invite from `grapevine invite`.',
+      'This is expected if a rotation of the secret has locked out one of the two peers. Otherwise, start both peers with the same cluster secret (--mesh or GRAPEVINE_MESH), or join with an invite from `grapevine invite`.',
     ),
   ]
 }

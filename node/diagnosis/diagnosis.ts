@@ -7,9 +7,9 @@ import { connectionFindings } from './connection.ts'
 import { diskFindings } from './disk.ts'
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
-import { logFindings } from './log.ts'
+import { logFindings, supersededFindings } from './log.ts'
 import { routerFindings } from './routers.ts'
-import { removalFindings, shortfallFindings, singleReplicaFindings } from './shortfall.ts'
+import { exclusionFindings, removalFindings, shortfallFindings, singleReplicaFindings } from './shortfall.ts'
 import { troubleFinding } from './trouble.ts'
 import { workFindings } from './work.ts'
 
@@ -28,5 +28,7 @@ export function findingsOf(facts: Facts): Finding[] {
     ...logFindings(facts),
     ...shortfallFindings(facts),
     ...removalFindings(facts),
+    ...exclusionFindings(facts),
+    ...supersededFindings(facts),
   ]
 }

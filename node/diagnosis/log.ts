@@ -25,6 +25,18 @@ export function logFindings({ logs = [], mesh = [], members = [] }: Facts): Find
   })
 }
 
+export function supersededFindings({ logs = [] }: Facts): Finding[] {
+  return logs
+    .filter(({ isReadOnly }) => isReadOnly)
+    .map(({ name }) =>
+      wrong(
+        'log-superseded',
+        `Two separate clusters each created log ${name.split('@')[0]}. The records of the newer log are now in ${name}, where consumers do not see them.`,
+        `Copy the records that you need from \`grapevine log read ${name} --from earliest\`, and then run \`grapevine log delete ${name}\`.`,
+      ),
+    )
+}
+
 function lacksQuorum({ voters }: LogPartition): boolean {
   return voters.length > 0 && 2 * voters.filter(({ isThere }) => isThere).length <= voters.length
 }

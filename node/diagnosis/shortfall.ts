@@ -52,6 +52,18 @@ export function removalFindings({ members = [] }: Facts): Finding[] {
     )
 }
 
+export function exclusionFindings({ members = [] }: Facts): Finding[] {
+  return members
+    .filter(({ isExcluded, isRemoving }) => isExcluded && !isRemoving)
+    .map((member) =>
+      risk(
+        'excluded',
+        `Peer ${peerText(member)} is still a member, but every rotation of the cluster secret locks it out.`,
+        'Remove the peer with `grapevine peer delete`. To use its machine again, invite it with an empty data directory.',
+      ),
+    )
+}
+
 function listOf(names: readonly string[]): string {
   return `${names.slice(0, namedMax).join(', ')}${names.length > namedMax ? ` and ${names.length - namedMax} more` : ''}`
 }
@@ -66,7 +78,10 @@ function textOf({ kind, name, partition, has, wanted }: Shortfall, queues: Reado
 }
 
 function adviceOf(members: readonly Member[], shortfalls: readonly Shortfall[]): string {
-  const down = members.filter(({ state }) => state !== 'running').map(peerText)
+  const missing = members.filter(({ state }) => state !== 'running')
+  const down = missing.filter(({ isExcluded }) => !isExcluded).map(peerText)
+  if (down.length === 0 && missing.length > 0)
+    return `Locked out: ${missing.map(peerText).join(', ')}. Remove each with \`grapevine peer delete\`.`
   if (down.length === 0 && shortfalls.some(({ kind, has, wanted }) => kind === 'log' && 2 * has < wanted))
     return 'All members are running, so the missing voters will not return. Run `grapevine log recover`.'
   if (down.length === 0)

@@ -189,10 +189,12 @@ export class Friends implements LinkHandler {
   reachability(): Reachability {
     const state = this.#relays?.state() ?? 'unknown'
     const observed = state === 'direct' ? undefined : this.#host.wide?.observed
+    const failingAddresses = state === 'relayed' || state === 'unreachable' ? this.#host.announced() : []
     return {
       state,
       relays: this.#relays?.held() ?? [],
       ...(observed !== undefined && { observedAddress: observed }),
+      ...(failingAddresses.length > 0 && { failingAddresses }),
       unreached: this.#dialler.unreached(),
     }
   }

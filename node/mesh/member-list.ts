@@ -16,6 +16,7 @@ export interface MemberListOptions {
   /** With `isLocal`, no other peer is asked, and partitions without a replica on this peer are omitted. */
   logs(isLocal: boolean): Promise<LogStatus[]>
   readonly presence: Presence
+  isExcluded(peer: PeerId): boolean
 }
 
 export class MemberList {
@@ -91,6 +92,7 @@ export class MemberList {
       ...(zone !== undefined && { zone }),
       state: card !== undefined ? 'running' : members.departureOf(id) === 'stopped' ? 'stopped' : 'absent',
       isRemoving,
+      ...(this.#options.isExcluded(id) && { isExcluded: true }),
       isInMemory: card?.storage === 'memory',
       isArbiter: claims.arbiters.includes(id),
       topics: topics.filter((topic) => !isOwn(topic) && !placement.isDeleted(topic)),

@@ -26,6 +26,7 @@ export interface MembershipOptions {
   readonly claims: Claims
   readonly calls: Calls
   readonly presence: Presence
+  isExcluded(peer: PeerId): boolean
   readonly placement: ReplicaPlacement
   readonly sync: Sync
   readonly friends: Pick<Friends, 'requestCarry' | 'forget'>

@@ -181,6 +181,7 @@ export class Removal {
 export function findPeer<M extends Pick<Member, 'id' | 'name'> & { state: string }>(
   name: string,
   all: readonly M[],
+  option = 'peer',
 ): M {
   const matching = (fits: (member: M) => boolean) => (all.some(fits) ? all.filter(fits) : undefined)
   const [member, ...more] =
@@ -190,13 +191,13 @@ export function findPeer<M extends Pick<Member, 'id' | 'name'> & { state: string
     []
   if (member === undefined)
     throw invalidOption(
-      'peer',
+      option,
       `is ${JSON.stringify(name)}, which is not a member of this cluster: \`grapevine peer list\` shows the members`,
     )
   if (more.length === 0) return member
   const ids = [member, ...more].map(({ id, state }) => `${id.slice(-6)} (${state})`).join(', ')
   throw invalidOption(
-    'peer',
+    option,
     `is ${JSON.stringify(name)}, which is the name of several members: use one of the ids ${ids}`,
   )
 }

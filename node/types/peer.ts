@@ -57,6 +57,8 @@ export interface Member {
   /** `stopped` means that the peer shut down gracefully. `absent` means that it crashed or is unreachable. */
   state: 'running' | 'stopped' | 'absent'
   isRemoving: boolean
+  /** Set if a rotation of the cluster secret has left the peer out. */
+  isExcluded?: true
   isInMemory: boolean
   /** Whether the peer is in the council: the members that decide by majority who owns a name, such as a log's name. */
   isArbiter: boolean

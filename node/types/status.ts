@@ -38,6 +38,8 @@ export interface Reachability {
   relays: PeerId[]
   /** The IP address that the relays see, such as `/ip4/203.0.113.7`. It usually belongs to a router. */
   observedAddress?: string
+  /** The addresses of the option `announce`, if another peer could dial none of them. */
+  failingAddresses?: string[]
   unreached: UnreachedPeer[]
 }
 

@@ -1,6 +1,7 @@
 /** Which log a name stands for. */
 import { randomUUID } from 'node:crypto'
 import * as assert from 'uvu/assert'
+import { findingsOf, logStatusesOf } from '../../node/diagnosis/diagnosis.ts'
 import { createPeer } from '../../node/index.ts'
 import { cutOff, on, withMesh } from '../claim/mesh.ts'
 import { codeOf } from '../helper/mesh.ts'
@@ -107,8 +108,15 @@ test(
         assert.equal({ code, data }, { code: 'LogSuperseded', data: { log: 'names', readableAs } })
         assert.match(message, readableAs)
       }
+      const findings = findingsOf({ logs: await on(newer, logStatusesOf), at: 0 })
+      assert.match(findings.find(({ cause }) => cause === 'log-superseded').advice, readableAs)
       assert.is((await on(newer, (peer) => peer.log(readableAs).latest('admin'))).value, newer.peer.id)
       await newer.within(() => log.create())
+      await on(newer, (peer) => peer.log(readableAs).delete())
+      assert.equal(
+        (await on(newer, (peer) => peer.logs())).map(({ name }) => name),
+        ['names'],
+      )
       assert.is((await newer.within(() => log.latest('admin'))).value, older.peer.id)
     }),
   slow,

@@ -130,4 +130,17 @@ test('an invite brings addresses and secret, and no second secret beside it', ()
   assert.is(refusal({ join: [text.slice(0, -9)] }).option, 'join')
 })
 
+test('an announced address must be one that other peers can dial', () => {
+  const host = '/ip4/203.0.113.40'
+  for (const address of [host, `${host}/udp/5001`, `${host}/tcp/0`, `${host}/tcp/443/https`, '/ip4/0.0.0.0/tcp/5001'])
+    assert.is(refusal({ announce: [address] }).option, 'announce')
+  const announce = [
+    `${host}/tcp/5001`,
+    '/ip6/2001:db8::1/tcp/80/ws',
+    '/dns4/example.org/tcp/443/tls/ws',
+    '/dns/example.org/tcp/443/wss',
+  ]
+  assert.equal(checkPeerOptions({ announce }).announce, announce)
+})
+
 test.run()

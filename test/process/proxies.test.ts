@@ -93,6 +93,7 @@ testOnHosts(
     await until(hasNewAddress, patienceMs)
     // The forwarded port now leads nowhere, so the peer falls back on a relay.
     await until(async () => (await shop.call('status')).reachability.state === 'relayed', patienceMs)
+    assert.match((await shop.call('status')).reachability.failingAddresses[0], options.announce[0])
   },
 )
 

@@ -1,5 +1,6 @@
 /** Rotations and invites with whole peers on loopback TCP. */
 import * as assert from 'uvu/assert'
+import { findingsOf } from '../../node/diagnosis/diagnosis.ts'
 import { createPeer, encodeInvite, type Peer, type PeerOptions } from '../../node/index.ts'
 import { acquainted, addressesOf, codeOf, friendly, meshOf, peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
@@ -177,5 +178,28 @@ test('wrong calls and incomplete secrets are refused', async ({ use }) => {
   for (const options of [{ mesh: secret.slice(0, -1) }, { join: [invite.slice(0, -9)] }, { join: [invite, invite] }])
     assert.is(await codeOf(createPeer(options)), 'InvalidOption')
 })
+
+test('the members and the doctor name a peer that a rotation has excluded', async (tools) => {
+  const { peer: shop } = await memberOf(tools, {})
+  const { peer: laptop } = await memberOf(tools, { join: await addressesOf(shop), name: 'laptop' })
+  await acquainted([shop, laptop])
+  assert.is((await shop.secret.rotate({ without: ['typo'] }).catch((error) => error)).data.option, 'without')
+  await shop.secret.rotate({ without: ['laptop'] })
+  const [finding, ...others] = findingsOf({ members: await shop.peers(), at: 0 })
+  assert.match(finding.says, /^Peer laptop .* locks it out/)
+  assert.equal(others, [])
+})
+
+for (const isRemoved of [false, true])
+  test(`a peer that nobody can dial joins the successor of its ${isRemoved ? 'removed' : 'lost'} inviter`, async (tools) => {
+    const { peer: old } = await memberOf(tools, {})
+    const { invite, addresses } = await old.secret.invite({ once: true })
+    const site = await peerOf(tools.use, { join: [invite], listen: [], data: tools.dir() })
+    await acquainted([old, site])
+    await old.close()
+    if (isRemoved) await site.removePeer(old.id, { force: true })
+    const { peer: rebuilt } = await memberOf(tools, { listen: [addresses[0].split('/p2p/')[0]] })
+    await until(async () => (await friendIdsOf(site)).includes(rebuilt.id), 20_000, 'the site has joined')
+  })
 
 test.run()

@@ -2,14 +2,14 @@
  * This page of the web console shows the state, replicas and connections of one peer. It also lets the user remove the
  * peer from the cluster.
  */
-import type { Member } from '../../types.ts'
+import type { FriendStatus, Member } from '../../types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'
 import { type KnownPeer, peerLabel, type SeenPeer } from './cluster.ts'
 import { Ask, Check } from './forms.tsx'
 import { commaList, Empty, Fact, Loading, Named, Peer, Title } from './parts.tsx'
-import { refresh, say, useStatus } from './state.ts'
+import { refresh, say, usePolled, useStatus } from './state.ts'
 import { Table } from './table.tsx'
 import { bytes, duration, many, messageOf, ms } from './text.ts'
 
@@ -18,6 +18,7 @@ const removalWaitMs = 8_000
 
 export function PeerState({ member, seen }: KnownPeer) {
   if (member?.isRemoving) return <span class="state risk">being removed</span>
+  if (member?.isExcluded) return <span class="state risk">excluded</span>
   if (member?.state === 'absent') return <span class="state wrong">absent</span>
   if (member?.state === 'stopped') return <span class="state wrong">stopped</span>
   if (seen?.missed !== undefined) return <span class="state risk">not responding</span>
@@ -53,19 +54,24 @@ export function PeerDetails({ id, peers }: { id: string; peers: KnownPeer[] | un
 function Facts({ peer }: { peer: KnownPeer }) {
   const { id, member, seen } = peer
   const unreached = useStatus()?.reachability?.unreached.find((each) => each.id === id)
+  const whyRelayed = usePolled<FriendStatus[]>('/v1/friends')?.find((each) => each.id === id)?.whyRelayed
   const votes = [...Map.groupBy(member?.votes ?? [], ({ log }) => log)]
   return (
     <dl>
       <Fact name="State">
         <PeerState {...peer} />
-        {member?.state === 'absent' && ' (crashed or unreachable)'}
+        {member?.isExcluded
+          ? ' (left out when the cluster secret was rotated)'
+          : member?.state === 'absent' && ' (crashed or unreachable)'}
       </Fact>
       {unreached && <Fact name="Not reachable from here">{unreached.reason}</Fact>}
+      {whyRelayed && <Fact name="Relayed from here">{whyRelayed}</Fact>}
       {member?.left && (
         <Fact name="Left to move">
           {many(member.left.votes, 'vote')} and {many(member.left.topics, 'topic')}
         </Fact>
       )}
+      {member?.zone !== undefined && <Fact name="Zone">{member.zone}</Fact>}
       <Fact name="Id">{id}</Fact>
       {seen !== undefined && (
         <>

@@ -47,6 +47,9 @@ export function PeerTable({ peers, isMain = false }: { peers: KnownPeer[]; isMai
           ),
         },
         { head: 'State', cell: (peer) => <PeerState {...peer} /> },
+        ...(peers.some(({ member }) => member?.zone !== undefined)
+          ? [{ head: 'Zone', cell: ({ member }: KnownPeer) => member?.zone ?? '–' }]
+          : []),
         { head: 'Version', cell: ({ seen }) => seen?.version ?? '–' },
         reported('Uptime', ({ time, since }) => time - since, duration),
         { head: 'Topics and queues', by: ({ member, seen }) => member?.topics.length ?? seen?.topicCount },
