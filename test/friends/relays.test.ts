@@ -1,5 +1,7 @@
 /** Simulated peers behind routers. `test/process/routers.test.ts` has real routers and hole punching. */
+import { multiaddr } from '@multiformats/multiaddr'
 import * as assert from 'uvu/assert'
+import { Relays } from '../../node/friends/relays.ts'
 import { limitRelayBuffers } from '../../node/host/wide/relay-buffers.ts'
 import { limits } from '../../node/limits.ts'
 import { drawPlan, runPlan } from '../../sim/index.ts'
@@ -84,6 +86,26 @@ test('a peer moves one of its two reservations to a relay in another zone', () =
     const far = await add({ zone: 'b', join: near })
     await until(async () => (await relays()).includes(far.peer.id), 60_000)
   }))
+
+test('a neighbour at the same site does not make a peer without relays count as reachable', async () => {
+  const connections = {
+    cloud: { status: 'open', remoteAddr: multiaddr('/dns4/cloud.example.org/tcp/4001') },
+    neighbour: { status: 'open', remoteAddr: multiaddr('/ip4/192.168.1.3/tcp/4001') },
+  }
+  const relays = new Relays({
+    host: { clock: { now: () => 0 }, connectionOf: (peer) => connections[peer] },
+    wide: { isDialledRemotely: () => true, isReachableFrom: async (from) => from === connections.neighbour },
+    cards: { self: () => ({ role: 'peer' }), setRelayed: () => undefined },
+    friendTable: { all: () => Object.keys(connections).map((peer) => ({ peer })) },
+    onChange: () => undefined,
+  })
+  relays.update()
+  await Promise.resolve()
+  connections.cloud.status = 'closed'
+  connections.cloud = undefined
+  relays.update()
+  assert.is(relays.state(), 'unreachable')
+})
 
 test('a relay pauses a sender while the receiver is behind, and passes on a reset', async () => {
   const stream = () =>
