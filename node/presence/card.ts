@@ -118,7 +118,8 @@ export function openRenewal(renewal: Uint8Array, before: Uint8Array, topics?: To
     const fields = bodyOf(renewal)
     if (topics === undefined || fields.has(3) || bytes.length > limits.cardBytesMax) return openCard(bytes)
     checkSignature(bytes, fields.bytes(1, 32))
-    return { card: { ...readCard(fields), topics }, bytes }
+    // Copied, because a card is kept for long, and would keep Node's whole buffer pool of 64 KiB alive.
+    return { card: { ...readCard(fields), topics }, bytes: new Uint8Array(bytes) }
   } catch (error) {
     if (error instanceof WireError) return undefined
     throw error

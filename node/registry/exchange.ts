@@ -144,7 +144,7 @@ export class RegistryExchange {
     if (message.has(7)) this.#send(link, new MessageWriter().int(8, message.int(7)))
     if (message.has(8)) friend.pong = Math.max(friend.pong, message.int(8))
     const [entries, asks] = [message.all(4), message.bool(2)]
-    if (message.has(1)) friend.print = message.bytes(1, printBytes).slice()
+    if (message.has(1)) friend.print = new Uint8Array(message.bytes(1, printBytes))
     if (message.has(5)) friend.contactTime = message.int(5) - 1
     if (friend.wasLevel) this.#options.registry.contact.renew()
     if (entries.length > 0) await this.#onEntries(link, entries, message.bool(6))
