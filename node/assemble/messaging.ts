@@ -173,6 +173,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     isHere,
     tell,
     met: () => topics.joined().then(() => exchange.current()),
+    firstSync: exchange.firstSync,
     onDead: (...dead) => deadLetters.send(...dead),
     onForwarding: () => deadLetters.forward(),
   })

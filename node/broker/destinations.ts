@@ -76,6 +76,7 @@ export class Destinations {
   async lookUp(envelope: Envelope): Promise<Destination> {
     const { queues, subjects } = this.#parts
     await (envelope.subject === undefined ? queues.rules.catalog.refresh() : subjects.whenReady())
+    await queues.rules.catalog.loading
     return this.require(envelope)
   }
 

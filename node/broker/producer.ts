@@ -68,6 +68,8 @@ export class Producer {
    * `body` until `flush` has been called and any returned promise has resolved. Throws or rejects with `BrokerError`.
    */
   send(envelope: Envelope, body: Uint8Array, onUnroutable?: () => void): void | Promise<void> {
+    const { loading } = this.#parts.queues.rules.catalog
+    if (loading !== undefined) return loading.then(() => this.send(envelope, body, onUnroutable))
     const destination = this.#destinationOf(envelope)
     const { guarded, isFound } = destination
     const checking = guarded && isFound ? this.#parts.topics.gate.check(guarded, body, envelope.headers) : undefined
@@ -86,6 +88,7 @@ export class Producer {
 
   /** Whether messages with this envelope can use `sendAlike` in the current turn. Throws `BrokerError`. */
   takesAlike(envelope: Envelope): boolean {
+    if (this.#parts.queues.rules.catalog.loading !== undefined) return false
     const { targets, sendToOthers, guarded } = this.#destinationOf(envelope)
     const [target] = targets
     const isPlain = target?.mustAdmit === false && (target.key ?? target.prefix ?? sendToOthers) === undefined

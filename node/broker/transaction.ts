@@ -46,6 +46,7 @@ export async function commit(
 type Routed = TransactionSend & { destination: Destination }
 
 async function route(parts: BrokerParts, guard: Guard, sends: readonly TransactionSend[]): Promise<Routed[]> {
+  await parts.queues.rules.catalog.loading
   const usual = new Destinations(parts, guard)
   const routed: Routed[] = []
   let isFresh = false

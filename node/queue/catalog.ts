@@ -8,6 +8,7 @@ import { placeOf } from '../group/control-topic.ts'
 import { queueGroup } from '../group/settings.ts'
 import type { Clock } from '../ports.ts'
 import type { Entry } from '../registry/entry.ts'
+import type { FirstSync } from '../registry/first-sync.ts'
 import { parseValue } from '../registry/kind.ts'
 import type { QueueRegistry } from '../registry/queues.ts'
 import type { TopicName } from '../types.ts'
@@ -26,6 +27,7 @@ export interface CatalogOptions {
   known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
   /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
   met(): Promise<void>
+  firstSync: FirstSync
   onRules(queue: TopicName): void
 }
 
@@ -70,6 +72,11 @@ export class Catalog {
     })
     this.#refreshing = refreshing
     return refreshing
+  }
+
+  /** Resolves when a new peer has the rules and bindings of the cluster. Undefined if there is nothing to wait for. */
+  get loading(): Promise<void> | undefined {
+    return this.#options.firstSync.pending
   }
 
   has(queue: TopicName): boolean {

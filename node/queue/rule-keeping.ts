@@ -16,6 +16,7 @@ import type { Calls } from '../members/calls.ts'
 import type { Members } from '../members/members.ts'
 import type { Clock, Random } from '../ports.ts'
 import type { Entry } from '../registry/entry.ts'
+import type { FirstSync } from '../registry/first-sync.ts'
 import { type QueueRegistry, queueSettingOf } from '../registry/queues.ts'
 import type { Registry } from '../registry/registry.ts'
 import { deletionOf } from '../registry/topics.ts'
@@ -52,6 +53,7 @@ export interface RuleKeepingOptions {
   isHere(peer: PeerId): boolean
   tell(entry: Entry): Promise<void>
   met(): Promise<void>
+  firstSync: FirstSync
   onDead: IntakeOptions['onDead']
   /**
    * Called when this peer has messages in the forwarding queue. These messages are dead letters from peers of version
@@ -79,6 +81,7 @@ export class RuleKeeping {
       isOpened: (queue) => this.isOpened(queue),
       known: () => ({ topics: placement.known(), open: queues.openNames() }),
       met: options.met,
+      firstSync: options.firstSync,
       onRules: (queue) => this.#onRules(queue),
     })
     const usage = new Usage({

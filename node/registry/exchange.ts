@@ -19,6 +19,7 @@ import { MessageReader, MessageWriter } from '../wire/protobuf.ts'
 import { bucketCount, differingBuckets, printBytes } from './buckets.ts'
 import { Difference } from './difference.ts'
 import type { Entry } from './entry.ts'
+import { FirstSync } from './first-sync.ts'
 import { Forwarding } from './forwarding.ts'
 import { horizonEntry } from './horizon.ts'
 import type { Registry } from './registry.ts'
@@ -51,6 +52,7 @@ interface Friend {
 }
 
 export class RegistryExchange {
+  readonly firstSync: FirstSync
   readonly #options: ExchangeOptions
   readonly #friends = new WeakMap<Link, Friend>()
   readonly #timer: Timer
@@ -62,6 +64,7 @@ export class RegistryExchange {
 
   constructor(options: ExchangeOptions) {
     this.#options = options
+    this.firstSync = new FirstSync(options.clock)
     this.#forwarding = new Forwarding({ ...options, send: (link, entries) => this.#offer(link, entries) })
     this.#timer = options.clock.every(limits.shuffleMs, () => {
       this.#tidy()
@@ -130,6 +133,7 @@ export class RegistryExchange {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.firstSync.end()
     this.#timer.cancel()
     this.#forwarding.close()
     for (const { resolve } of this.#waiters) resolve()
@@ -154,6 +158,7 @@ export class RegistryExchange {
       if (asks) this.#sendBuckets(link, false)
     }
     if (this.#isLevel(link)) this.#onLevel(friend)
+    else if (this.#options.registry.contact.time === 0) this.firstSync.onDifference()
     for (const { isDone, resolve } of this.#waiters) if (isDone()) resolve()
     if (!asks || !message.has(1)) return
     if (this.#isLevel(link)) this.#tell(link)
@@ -172,6 +177,7 @@ export class RegistryExchange {
 
   #onLevel(friend: Friend): void {
     this.#wasEverLevel = true
+    this.firstSync.end()
     const { registry, links } = this.#options
     const isCurrent = ({ contactTime = 0 }: Friend) => registry.contact.isCurrent(contactTime)
     if (isCurrent(friend)) registry.contact.onLevel('current')

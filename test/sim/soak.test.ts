@@ -24,6 +24,8 @@ testPlan(test, 'a selector finds a record that was repaired', drawPlan(234, { ..
 
 testPlan(test, 'a queue goes on after a permanent gap', drawPlan(234, { seconds: 20, workload: ['selectors'] }))
 
+testPlan(test, 'a new peer applies the rules of a queue', drawPlan(964, { seconds: 20, workload: ['gateways'] }))
+
 for (const [seed, what] of [
   [193, 'a replaced leader resumes after a pause'],
   [594, 'a replaced leader hears its voters again after a partition'],
