@@ -218,6 +218,7 @@ async function handleBadRange(scan: SegmentScan, bad: BadRange): Promise<DamageF
   // intact frames or a completely written frame. The bytes are saved in that case.
   const isMore = isTorn && !lostNothing && (bad.hasFrames || (await isWholeFrame(file, bad)))
   const isSkipped = !endsSegment && (await isUnsyncedWrite(scan, bad))
+  const isUnfinished = isSkipped || (!endsSegment && (await isInTornWrite(scan, bad)))
   const nothingToSave = bad.length === 0 || (isTorn && !lostNothing && bad.position > 0 && !isMore)
   const isSaved = nothingToSave || (await saveDamaged(disk, folder, { segment, ...bad }, file))
   if (isTorn && isSaved) {
@@ -249,7 +250,7 @@ async function handleBadRange(scan: SegmentScan, bad: BadRange): Promise<DamageF
   // A segment that was truncated has a region of length 0, so that its batches are restored to that position.
   if ((length > 0 || endsSegment) && !lostNothing && !(isSkipped && isSaved)) logIndex.addRegion(region)
   else if (length > 0 && isSaved) await writeSkipFrame(file, region)
-  return isSkipped ? { ...found('torn-end'), isUnsure: true } : found('damaged')
+  return isUnfinished ? { ...found('torn-end'), isUnsure: true } : found('damaged')
 }
 
 /**
@@ -263,6 +264,16 @@ async function isUnsyncedWrite(scan: SegmentScan, bad: BadRange): Promise<boolea
 }
 
 /**
+ * Whether a power cut may have lost a sector of the last write, but kept a later batch of that write. The range is
+ * repaired like damage, because the sync mark may be behind, but it is no reason to distrust the disk.
+ */
+async function isInTornWrite(scan: SegmentScan, { offset, position, length }: BadRange): Promise<boolean> {
+  const { file, segment, nextSegmentOffset, syncedTo = 0 } = scan
+  const isInTail = nextSegmentOffset === undefined && offset >= syncedTo && position > 0
+  return isInTail && segment.bytes - position <= limits.commitBytesMax && hasEmptySector(file, position, length)
+}
+
+/**
  * Whether the frame was written completely, which means that it was corrupted later. An unfinished write either ends
  * early or leaves a sector of zeros.
  */
@@ -272,13 +283,17 @@ async function isWholeFrame(file: DiskFile, { position, length }: BadRange): Pro
   await file.read(start, position)
   const frameLength = readFrameHeader(start)?.length ?? Math.min(length, limits.commitBytesMax)
   if (frameLength > length) return false
-  const frame = Buffer.alloc(frameLength)
-  await file.read(frame, position)
-  for (let at = 0, end = 0; at < frame.length; at = end) {
+  return !(await hasEmptySector(file, position, frameLength))
+}
+
+async function hasEmptySector(file: DiskFile, position: number, length: number): Promise<boolean> {
+  const bytes = Buffer.alloc(length)
+  await file.read(bytes, position)
+  for (let at = 0, end = 0; at < length; at = end) {
     end = at + sectorBytes - ((position + at) % sectorBytes)
-    if (frame.subarray(at, end).every((byte) => byte === 0)) return false
+    if (bytes.subarray(at, end).every((byte) => byte === 0)) return true
   }
-  return true
+  return false
 }
 
 async function skipRegion({ logIndex, files }: Recovery, region: DamagedRegion): Promise<void> {

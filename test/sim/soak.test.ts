@@ -26,6 +26,12 @@ testPlan(test, 'a queue goes on after a permanent gap', drawPlan(234, { seconds:
 
 testPlan(test, 'a new peer applies the rules of a queue', drawPlan(964, { seconds: 20, workload: ['gateways'] }))
 
+testPlan(
+  test,
+  'a torn write of several batches is not damage',
+  drawPlan(1257, { seconds: 20, workload: ['selectors'] }),
+)
+
 for (const [seed, what] of [
   [193, 'a replaced leader resumes after a pause'],
   [594, 'a replaced leader hears its voters again after a partition'],
