@@ -32,6 +32,12 @@ testPlan(
   drawPlan(1257, { seconds: 20, workload: ['selectors'] }),
 )
 
+testPlan(
+  test,
+  'a peer does not answer its own expired request',
+  drawPlan(1179, { seconds: 20, workload: ['queue', 'fifo', 'request'] }),
+)
+
 for (const [seed, what] of [
   [193, 'a replaced leader resumes after a pause'],
   [594, 'a replaced leader hears its voters again after a partition'],

@@ -290,7 +290,9 @@ export class BorrowedRecords implements AckHandler {
     const { expires = Number.POSITIVE_INFINITY } = attributesOf?.(records, at) ?? {}
     // Drop the record only if it expired after we requested the loan (at the time `asked`). The lender never lends an
     // expired record. So if the expiry time is before `asked`, the sender's clock is merely behind ours.
-    if (clock.of(expires) > asked && clock.of(expires) <= clock.now()) {
+    // The exception is a record that we sent ourselves. A delayed presence card has then misled the lender.
+    const isOwnClock = batch.head.author === this.#options.me && !this.#options.settings.keepDropped
+    if ((isOwnClock || clock.of(expires) > asked) && clock.of(expires) <= clock.now()) {
       // If the group keeps expired records as dead letters (`keepDropped`), add the record to `late`. The records in
       // `late` go back to the lender, which creates the dead letters.
       if (this.#options.settings.keepDropped) late.push(record)
