@@ -86,7 +86,7 @@ export const queueMutants: Mutant[] = [
   {
     name: 'borrow-what-has-expired',
     file: 'node/group/lending/borrowed-records.ts',
-    find: '    if (clock.of(expires) > asked && clock.of(expires) <= clock.now()) {\n',
+    find: '    if ((isOwnClock || clock.of(expires) > asked) && clock.of(expires) <= clock.now()) {\n',
     replace: '    if (expires < 0) {\n',
     breaks: 'G7',
     why: 'a record that expires on its way to its borrower is handed out',

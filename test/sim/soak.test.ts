@@ -38,6 +38,12 @@ testPlan(
   drawPlan(1179, { seconds: 20, workload: ['queue', 'fifo', 'request'] }),
 )
 
+testPlan(
+  test,
+  'a voter does not leave its vote to an overdue voter',
+  drawPlan(2247, { seconds: 20, workload: ['queue', 'fifo', 'request'] }),
+)
+
 for (const [seed, what] of [
   [193, 'a replaced leader resumes after a pause'],
   [594, 'a replaced leader hears its voters again after a partition'],

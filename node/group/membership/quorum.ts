@@ -28,7 +28,6 @@ export interface QuorumView {
   holdsSlots: boolean
   isLeaseValid: boolean
   isGone(peer: PeerId): boolean
-  isLive(peer: PeerId): boolean
   isOnTime(peer: PeerId): boolean
 }
 
@@ -109,8 +108,9 @@ export class Quorum {
     }
     if (view.editorTerm !== term || !view.isLeaseValid || this.majorityHeardBeat() < this.#firstBeatWithList) return
     const without = (gone: PeerId) => peers.filter((peer) => peer !== gone)
-    // Remove a departing voter only if more than half of the remaining voters are alive.
-    const hasLiveMajority = (voters: PeerId[]) => 2 * voters.filter(view.isLive).length > voters.length
+    // Remove a departing voter only if more than half of the remaining voters are on time. An overdue voter may be
+    // dead, and a list without a majority can never be changed again.
+    const hasLiveMajority = (voters: PeerId[]) => 2 * voters.filter(view.isOnTime).length > voters.length
     const isGone = (peer: PeerId) => (peer === this.#me ? view.isLeaving : view.isGone(peer))
     const [gone] = [...without(this.#me), this.#me].filter((peer) => isGone(peer) && hasLiveMajority(without(peer)))
     const newcomer = view.active.find((peer) => !peers.includes(peer) && view.isOnTime(peer))

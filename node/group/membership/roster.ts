@@ -483,7 +483,6 @@ export class Roster {
       editorTerm: this.#editorTerm(voters),
       holdsSlots: this.#leases.state().held.some(([slot]) => slot < this.#slotCount),
       isLeaseValid,
-      isLive: (peer) => peer === me || this.#liveness.isLive(peer, now),
       isOnTime: (peer) => peer === me || this.#liveness.isOnTime(peer, now),
       isGone: (peer) => this.#liveness.isLeaving(peer) || this.silentFor(peer, now) > limits.groupVoterMs,
     }
