@@ -9,7 +9,8 @@ interface Wait {
   since: number
   until: number
   times: number
-  isHeld: boolean
+  /** `surplus` means that one of the two peers had enough friends. */
+  cause: 'failure' | 'hold' | 'surplus'
 }
 
 export class Backoff<K> {
@@ -28,6 +29,10 @@ export class Backoff<K> {
     return wait === undefined || wait.until <= now || now < wait.since
   }
 
+  isSurplus(key: K): boolean {
+    return this.#waits.get(key)?.cause === 'surplus'
+  }
+
   hasFailed(key: K): boolean {
     return (this.#waits.get(key)?.times ?? 0) > 0
   }
@@ -35,17 +40,17 @@ export class Backoff<K> {
   failed(key: K, now: number): void {
     const times = (this.#waits.get(key)?.times ?? 0) + 1
     const full = Math.min(limits.backoffMsMax, limits.backoffMsMin * 2 ** (times - 1))
-    this.#set(key, { since: now, until: now + (full / 2 + (full / 2) * this.#chance()), times, isHeld: false })
+    this.#set(key, { since: now, until: now + (full / 2 + (full / 2) * this.#chance()), times, cause: 'failure' })
   }
 
-  hold(key: K, now: number, ms: number): void {
-    this.#set(key, { since: now, until: now + ms, times: this.#waits.get(key)?.times ?? 0, isHeld: true })
+  hold(key: K, now: number, ms: number, cause: 'hold' | 'surplus' = 'hold'): void {
+    this.#set(key, { since: now, until: now + ms, times: this.#waits.get(key)?.times ?? 0, cause })
   }
 
   /** Ends the delay after a failure, because its cause may be gone. A delay from `hold` continues. */
   retrySoon(key: K): void {
     const wait = this.#waits.get(key)
-    if (wait !== undefined && !wait.isHeld) this.#waits.set(key, { ...wait, until: wait.since, times: 1 })
+    if (wait?.cause === 'failure') this.#waits.set(key, { ...wait, until: wait.since, times: 1 })
   }
 
   succeeded(key: K): void {

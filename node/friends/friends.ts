@@ -25,6 +25,7 @@ import { Dialler } from './dialler.ts'
 import { decodeFriendFrame, encodeFriendFrame, type FriendFrame } from './frame.ts'
 import { FriendTable } from './friend-table.ts'
 import { Friendships } from './friendships.ts'
+import { KeptFriends } from './kept-friends.ts'
 import { KnownPeers } from './known-peers.ts'
 import { decide, type Effect, type View } from './policy.ts'
 import { Reconnect } from './reconnect.ts'
@@ -89,6 +90,7 @@ export class Friends implements LinkHandler {
   readonly #bridges: Bridges
   readonly #capacityAlerts: CapacityAlerts
   readonly #viewSources: ViewSources
+  readonly #kept = new KeptFriends()
   readonly #needs = new Map<TopicName, number>()
   readonly #carryRequests = new Map<PeerId, Map<TopicName, boolean>>()
   readonly #removeListeners: Off[]
@@ -137,8 +139,7 @@ export class Friends implements LinkHandler {
       dialler: this.#dialler,
       needs: this.#needs,
       random,
-      isRelaying: (peer) =>
-        wide !== undefined && (wide.isRelaying(peer) || this.#relays?.held().includes(peer) === true),
+      isInUse: (peer) => this.#kept.has(peer) || wide?.isRelaying(peer) || this.#relays?.held().includes(peer) === true,
     }
     const onNew = ({ card, bytes }: HeldCard) => {
       knownPeers.add(card, bytes)
@@ -278,7 +279,13 @@ export class Friends implements LinkHandler {
   /** Connects to the peer regardless of the policy, unless a recent dial failed. */
   reach(peer: PeerId): void {
     if (this.#closed || this.#host.connectionOf(peer) !== undefined) return
-    if (this.#dialler.backoff.ready(peer, this.#host.clock.now())) void this.#dial(peer)
+    const { backoff } = this.#dialler
+    if (backoff.isSurplus(peer) || backoff.ready(peer, this.#host.clock.now())) void this.#dial(peer)
+  }
+
+  /** Keeps the connection to the peer for `limits.keptFriendMs`, even if this peer has enough friends. */
+  keep(peer: PeerId): void {
+    this.#kept.keep(peer, this.#host.clock.now())
   }
 
   async #dial(peer: PeerId): Promise<void> {
@@ -460,6 +467,7 @@ export class Friends implements LinkHandler {
     this.#decideTimer = undefined
     if (this.#left !== undefined) return
     const now = this.#host.clock.now()
+    this.#kept.expire(now)
     const trialDue = now - this.#trialAt >= limits.trialMs
     const lostTrialDue = now - this.#lostTrialAt >= limits.lostTrialMs
     if (trialDue) this.#trialAt = now

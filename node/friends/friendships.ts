@@ -73,7 +73,7 @@ export class Friendships {
     // If we have few friends, redial soon, because this peer may be the only one that we can reach. It will keep us
     // when we return, unless we are a guest.
     const holdMs = reason === 'enough' && this.#hasFew() ? limits.byeFewMs : limits.byeMs
-    this.#dialler.backoff.hold(peer, this.#now(), reason === 'misbehaved' ? limits.banMs : holdMs)
+    this.#dialler.backoff.hold(peer, this.#now(), reason === 'misbehaved' ? limits.banMs : holdMs, causeOf(reason))
     this.#later(limits.farewellMs * 5, () => {
       if (this.#friendTable.get(peer)?.leavingReason !== undefined) void this.hangUp(peer)
     })
@@ -91,7 +91,7 @@ export class Friendships {
   }
 
   end(peer: PeerId, reason: ByeReason, holdMs: number): void {
-    this.#dialler.backoff.hold(peer, this.#now(), holdMs)
+    this.#dialler.backoff.hold(peer, this.#now(), holdMs, causeOf(reason))
     if (reason === 'enough') {
       this.#disconnectedAt.delete(peer)
       this.#disconnectedAt.set(peer, this.#now())
@@ -178,4 +178,8 @@ export class Friendships {
   #now(): number {
     return this.#host.clock.now()
   }
+}
+
+function causeOf(reason: ByeReason): 'hold' | 'surplus' {
+  return reason === 'enough' ? 'surplus' : 'hold'
 }

@@ -14,8 +14,8 @@ export interface FriendView {
   /** True if the friend dialled us soon after we had disconnected it. */
   hasReturned: boolean
   sharedTopics: number
-  /** True if the connection to the friend carries a reservation or the connections of other peers. */
-  isRelaying?: boolean
+  /** True if a log uses the connection, or if it carries a reservation or the connections of other peers. */
+  isInUse?: boolean
 }
 
 export interface Need {
@@ -248,7 +248,7 @@ class Plan {
 }
 
 function disconnectSurplus(view: View, needed: ReadonlySet<PeerId>, now: number): Effect[] {
-  const peers = view.friends.filter(({ guest, isRelaying }) => !guest && !isRelaying)
+  const peers = view.friends.filter(({ guest, isInUse }) => !guest && !isInUse)
   const guests = view.friends.filter(({ guest }) => guest).length
   const room = limits.returnedMax + Math.max(0, limits.guestsMax - guests)
   const returned = peers.filter((friend) => friend.hasReturned).slice(0, room)

@@ -17,7 +17,7 @@ export interface ViewSources {
   dialler: Dialler
   needs: ReadonlyMap<TopicName, number>
   random: Random
-  isRelaying(peer: PeerId): boolean
+  isInUse(peer: PeerId): boolean
 }
 
 export function viewOf(sources: ViewSources): Omit<View, 'dialling' | 'trialDue' | 'lostTrialDue'> {
@@ -51,7 +51,7 @@ function friendsOf(sources: ViewSources): FriendView[] {
     hasReturned,
     guest: sources.cards.card(peer)?.role === 'guest',
     sharedTopics: sharedTopics(sources, peer),
-    isRelaying: sources.isRelaying(peer),
+    isInUse: sources.isInUse(peer),
   }))
 }
 

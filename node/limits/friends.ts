@@ -9,6 +9,10 @@ export const friendsLimits = {
   friendshipMsMin: 10 * second,
   /** This many friends with the shortest round-trip times are never disconnected as surplus. */
   friendsNear: 3,
+  /** A friend is not surplus for this long after a log has used the connection (guess). */
+  keptFriendMs: 60 * second,
+  /** Logs keep at most half of `connectionsMax`. Further friends may be disconnected, and are redialled on demand. */
+  keptFriendsMax: 128,
   /** The connections reserved for peers that dial this peer. */
   connectionsSpare: 16,
   /** How often a random live peer is dialled (`trialMs`), and how often a lost peer is dialled (`lostTrialMs`). */

@@ -88,7 +88,7 @@ export interface LogsOptions {
   members: Members
   claims: Claims
   calls: Calls
-  friends: Pick<Friends, 'reach' | 'isUnreachable'>
+  friends: Pick<Friends, 'reach' | 'keep' | 'isUnreachable'>
   roundTrips: RoundTrips
   hybrid: HybridClock
   clock: Clock
@@ -648,8 +648,11 @@ export class Logs {
       partition.tick()
       if (!partition.isVoter) continue
       // While the voters change, an election also needs the new voters, which may not be friends of this peer.
-      for (const voter of partition.electors)
-        if (voter !== this.me && !this.isThere(voter)) friends.reach(peerOf(voter))
+      for (const voter of partition.electors) {
+        if (voter === this.me) continue
+        if (this.isThere(voter)) friends.keep(peerOf(voter))
+        else friends.reach(peerOf(voter))
+      }
     }
     for (const [publisher, { topic, appender }] of this.#appenders) {
       if (appender.pending === 0) this.#appenders.delete(publisher)
@@ -754,6 +757,7 @@ export class Logs {
 
   #onMessage(from: ReplicaId, topic: TopicName, message: LogMessage): void {
     if (!isLogTopic(topic)) throw new WireError('not a partition of a log')
+    this.#options.friends.keep(peerOf(from))
     const partition = this.#partitions.get(topic)
     if (partition !== undefined && message.type !== 'ask' && message.type !== 'call') this.#pacing.onNews(partition)
     switch (message.type) {

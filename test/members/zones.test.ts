@@ -190,4 +190,20 @@ test(
   patient,
 )
 
+test(
+  'every peer keeps appending while a cluster of twenty disconnects its surplus friends',
+  () =>
+    withZones('abcabcabcabcabcabcab', async ({ world, hosts }) => {
+      await on(hosts[0], (peer) => peer.log('ledger').create())
+      for (let round = 0; round < 10; round++) {
+        const appended = await Promise.all(
+          hosts.map((host) => on(host, (peer) => peer.log('ledger').append(round, { timeoutMs: 3_000 }))),
+        )
+        assert.is(Math.max(...appended.map(({ offset }) => offset)), 20 * round + 19)
+        await world.sleep(3_000)
+      }
+    }),
+  patient,
+)
+
 test.run()
