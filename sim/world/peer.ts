@@ -220,7 +220,9 @@ export class SimPeer {
     return {
       clock: this.#clock(run),
       random: { float: () => run.random.float(), bytes: (count) => this.#bytes(run, count) },
-      disk: this.options.ephemeral ? new SimDisk(this.world.time, run.random) : this.disk,
+      disk: this.options.ephemeral
+        ? Object.assign(new SimDisk(this.world.time, run.random), { isMemory: true })
+        : this.disk,
       openState: () => this.#openState(),
       network: () => ({
         transports: [this.world.network.transport(run) as never],
