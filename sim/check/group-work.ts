@@ -210,7 +210,7 @@ export class GroupWork implements Judge {
         continue
       const other = acks.get(recordOf(delivery))
       if (other !== undefined && wasDeleted(this.#evidence.history, part, other.at, delivery.at)) continue
-      if (other === undefined) acks.set(recordOf(delivery), delivery)
+      if (other === undefined || isRedeliveryOf(other, delivery)) acks.set(recordOf(delivery), delivery)
       else if (other.session.peer !== delivery.session.peer && !reported.has(recordOf(delivery))) twice.push(delivery)
     }
     // Skip the check after any data loss, because the only peer that could report a duplicate may have lost its disk.
@@ -226,6 +226,12 @@ export class GroupWork implements Judge {
 /** Returns whether the peer has a new id after this event, because it lost its whole disk or has no disk. */
 function isAnother(what: string, text: string): boolean {
   return what === 'lost' && (text === noDisk || text === wiped)
+}
+
+/** A receipt outlasts its visibility timeout, so a late acknowledgement can cross the ordinary redelivery. */
+function isRedeliveryOf({ settled, until, attempt }: GroupDelivery, next: GroupDelivery): boolean {
+  if (settled === undefined || settled.at <= until) return false
+  return next.attempt > attempt && next.at >= until && next.at <= (settled.endedAt ?? next.at)
 }
 
 const lost = new Set(['settled', 'expired', 'taken'])
