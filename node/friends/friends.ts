@@ -9,7 +9,6 @@
  *   `survey`.
  */
 import { everyPaced } from '../feed/paced.ts'
-import { connectedFirst, relayOf } from '../host/address.ts'
 import type { Host } from '../host/host.ts'
 import { type FrameBytes, type Link, type LinkHandler, type Links, links } from '../host/link.ts'
 import { limits } from '../limits.ts'
@@ -30,6 +29,7 @@ import { KnownPeers } from './known-peers.ts'
 import { decide, type Effect, type View } from './policy.ts'
 import { Reconnect } from './reconnect.ts'
 import { Relays } from './relays.ts'
+import { listFriends, reachabilityOf, type StatusSources } from './status.ts'
 import { type OnAnswer, type OnQuestion, Survey } from './survey.ts'
 import { Suspicions } from './suspicions.ts'
 import { Upgrades } from './upgrades.ts'
@@ -89,7 +89,7 @@ export class Friends implements LinkHandler {
   readonly #survey: Survey
   readonly #bridges: Bridges
   readonly #capacityAlerts: CapacityAlerts
-  readonly #viewSources: ViewSources
+  readonly #sources: ViewSources & StatusSources
   readonly #kept = new KeptFriends()
   readonly #needs = new Map<TopicName, number>()
   readonly #carryRequests = new Map<PeerId, Map<TopicName, boolean>>()
@@ -132,11 +132,13 @@ export class Friends implements LinkHandler {
         this.#decideSoon()
       },
     })
-    this.#viewSources = {
+    this.#sources = {
       host,
       cards,
       friendTable: this.#friendTable,
       dialler: this.#dialler,
+      relays: this.#relays,
+      upgrades: this.#upgrades,
       needs: this.#needs,
       random,
       isInUse: (peer) => this.#kept.has(peer) || wide?.isRelaying(peer) || this.#relays?.held().includes(peer) === true,
@@ -166,44 +168,11 @@ export class Friends implements LinkHandler {
   }
 
   list(): Omit<FriendStatus, 'sharedTopics'>[] {
-    return this.#friendTable
-      .all()
-      .filter(({ isRedialled }) => !isRedialled)
-      .map(({ peer, since, rttMs, direction }) => ({
-        id: peer,
-        name: this.#cards.card(peer)?.name,
-        addresses: this.#addressesOf(peer),
-        rttMs,
-        since,
-        direction,
-        ...this.#routeOf(peer),
-      }))
-  }
-
-  #routeOf(peer: PeerId): Pick<FriendStatus, 'relay' | 'whyRelayed'> {
-    const connection = this.#host.connectionOf(peer)
-    const relay = connection && relayOf(connection.remoteAddr.toString())
-    if (connection === undefined || relay === undefined) return {}
-    return { relay, whyRelayed: this.#upgrades?.failureOf(connection) ?? 'a direct connection is being tried' }
+    return listFriends(this.#sources)
   }
 
   reachability(): Reachability {
-    const state = this.#relays?.state() ?? 'unknown'
-    const observed = state === 'direct' ? undefined : this.#host.wide?.observed
-    const failingAddresses = state === 'relayed' || state === 'unreachable' ? this.#host.announced() : []
-    return {
-      state,
-      relays: this.#relays?.held() ?? [],
-      ...(observed !== undefined && { observedAddress: observed }),
-      ...(failingAddresses.length > 0 && { failingAddresses }),
-      unreached: this.#dialler.unreached(),
-    }
-  }
-
-  #addressesOf(peer: PeerId): string[] {
-    const connection = this.#host.connectionOf(peer)
-    const addresses = this.#dialler.addressesOf(peer)
-    return connection === undefined ? addresses : connectedFirst(peer, connection.remoteAddr, addresses)
+    return reachabilityOf(this.#sources)
   }
 
   links(): Link[] {
@@ -473,7 +442,7 @@ export class Friends implements LinkHandler {
     if (trialDue) this.#trialAt = now
     if (lostTrialDue) this.#lostTrialAt = now
     const view: View = {
-      ...viewOf(this.#viewSources),
+      ...viewOf(this.#sources),
       dialling: new Set([...this.#dialler.dialling, ...this.#friendships.pendingPeers()]),
       trialDue,
       lostTrialDue,

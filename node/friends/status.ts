@@ -1,0 +1,59 @@
+/** Describes this peer's connections for `friends`, `doctor` and the web console. */
+import { connectedFirst, relayOf } from '../host/address.ts'
+import type { Host } from '../host/host.ts'
+import type { Presence } from '../presence/presence.ts'
+import type { FriendStatus, PeerId, Reachability } from '../types.ts'
+import type { Dialler } from './dialler.ts'
+import type { FriendTable } from './friend-table.ts'
+import type { Relays } from './relays.ts'
+import type { Upgrades } from './upgrades.ts'
+
+export interface StatusSources {
+  host: Host
+  cards: Presence
+  friendTable: FriendTable
+  dialler: Dialler
+  relays: Relays | undefined
+  upgrades: Upgrades | undefined
+}
+
+export function listFriends(sources: StatusSources): Omit<FriendStatus, 'sharedTopics'>[] {
+  return sources.friendTable
+    .all()
+    .filter(({ isRedialled }) => !isRedialled)
+    .map(({ peer, since, rttMs, direction }) => ({
+      id: peer,
+      name: sources.cards.card(peer)?.name,
+      addresses: addressesOf(sources, peer),
+      rttMs,
+      since,
+      direction,
+      ...routeOf(sources, peer),
+    }))
+}
+
+export function reachabilityOf({ host, relays, dialler }: StatusSources): Reachability {
+  const state = relays?.state() ?? 'unknown'
+  const observed = state === 'direct' ? undefined : host.wide?.observed
+  const failingAddresses = state === 'relayed' || state === 'unreachable' ? host.announced() : []
+  return {
+    state,
+    relays: relays?.held() ?? [],
+    ...(observed !== undefined && { observedAddress: observed }),
+    ...(failingAddresses.length > 0 && { failingAddresses }),
+    unreached: dialler.unreached(),
+  }
+}
+
+function routeOf({ host, upgrades }: StatusSources, peer: PeerId): Pick<FriendStatus, 'relay' | 'whyRelayed'> {
+  const connection = host.connectionOf(peer)
+  const relay = connection && relayOf(connection.remoteAddr.toString())
+  if (connection === undefined || relay === undefined) return {}
+  return { relay, whyRelayed: upgrades?.failureOf(connection) ?? 'a direct connection is being tried' }
+}
+
+function addressesOf({ host, dialler }: StatusSources, peer: PeerId): string[] {
+  const connection = host.connectionOf(peer)
+  const addresses = dialler.addressesOf(peer)
+  return connection === undefined ? addresses : connectedFirst(peer, connection.remoteAddr, addresses)
+}
