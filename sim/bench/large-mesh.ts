@@ -1,7 +1,10 @@
 /**
  * Measures what one peer costs in simulated meshes of growing size. See docs/performance.md, "Large meshes".
  *
- *   node --expose-gc --max-old-space-size=10000 sim/bench/large-mesh.ts [PEERS...]
+ *   node --expose-gc --max-old-space-size=9000 --max-semi-space-size=128 \
+ *     --external-memory-accounted-in-global-limit sim/bench/large-mesh.ts [PEERS...]
+ *
+ * Without the last option, the buffers of 1,000 peers make V8 spend most of its time on garbage collection.
  */
 import { World } from '../world/world.ts'
 import { Crowd } from './large-mesh/crowd.ts'
