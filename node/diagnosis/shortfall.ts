@@ -83,7 +83,7 @@ function adviceOf(members: readonly Member[], shortfalls: readonly Shortfall[]):
   if (down.length === 0 && missing.length > 0)
     return `Locked out: ${missing.map(peerText).join(', ')}. Remove each with \`grapevine peer delete\`.`
   if (down.length === 0 && shortfalls.some(({ kind, has, wanted }) => kind === 'log' && 2 * has < wanted))
-    return 'All members are running, so the missing voters will not return. Run `grapevine log recover`.'
+    return 'All members are running. Check with `grapevine friends` on each peer that they can reach each other. If they can, the missing voters will not return: run `grapevine log recover`.'
   if (down.length === 0)
     return 'All members are running and should catch up by themselves. If the problem persists, run `grapevine doctor` on each peer.'
   const network = members.some(({ state }) => state === 'absent')

@@ -54,6 +54,8 @@ export interface LeadOptions {
   onCommitted(): void
   /** False if the replica is known to run a version that cannot store blocks. */
   readsBlocks(replica: ReplicaId): boolean
+  /** See `VoterChoice.witnesses`. */
+  witnesses(): readonly ReplicaId[] | undefined
 }
 
 interface Answer {
@@ -390,7 +392,10 @@ export class Lead {
     // Followers can acknowledge a batch before the leader has written it. Commit a batch only if the leader has written
     // it too.
     const here = stored.chain.lengthOf(term)
-    const seq = Math.min(here, reachedByMajority(voters, heldBy), ...this.standbys.map(heldBy))
+    // The term's first batch needs no witness, because the leader asks other peers for replicas only after that commit.
+    const witnessed = Math.max(1, this.#witnessedSeq())
+    const seq = Math.min(here, witnessed, reachedByMajority(voters, heldBy), ...this.standbys.map(heldBy))
+    if (this.#committed === 1 && voters.length === 1) this.#flush()
     if (seq <= this.#committed) return
     const isFirst = this.#committed === 0
     this.#committed = seq
@@ -420,7 +425,16 @@ export class Lead {
     this.#answers.splice(at, 0, answer)
   }
 
+  /** Returns the last batch that a witness has. Infinite if no witness is needed. */
+  #witnessedSeq(): number {
+    const witnesses = this.#opening?.voters.length === 1 ? this.#options.witnesses() : undefined
+    if (witnesses === undefined) return Number.POSITIVE_INFINITY
+    return Math.max(0, ...witnesses.map((witness) => this.heldBy(witness)))
+  }
+
   #flush(): void {
+    // The term's first batch may have committed earlier records that no witness has. Do not confirm their retries yet.
+    if (this.#committed <= 1 && this.#witnessedSeq() === 0) return
     const { committedEnd } = this.#options.stored.chain
     const due = new Map<OnOutcomes, AppendOutcome[]>()
     let count = 0

@@ -611,6 +611,7 @@ export class Logs {
         return replicas.toSorted((a, b) => peers.indexOf(peerOf(a)) - peers.indexOf(peerOf(b)))
       },
       desiredVoters: (voters) => this.#desiredVoters(topic, voters),
+      witnesses: () => this.#voterChoice.witnesses(this.entries.ofTopic(topic) ?? { replicas: 1 }),
       sendBatch: (...sending) => sync.sendToCarriers(...sending),
       announce: (batch, sent) => sync.announce(batch, sent),
       fetch: () => this.#fetch(topic),

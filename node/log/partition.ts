@@ -77,6 +77,8 @@ export interface PartitionOptions {
   ranked(replicas: readonly ReplicaId[]): ReplicaId[]
   /** Returns the voters that the partition should have, given its current voters. */
   desiredVoters(voters: readonly ReplicaId[]): readonly ReplicaId[]
+  /** See `VoterChoice.witnesses`. */
+  witnesses(): readonly ReplicaId[] | undefined
   /** Returns the voters with which a new partition begins. */
   foundingVoters(): readonly ReplicaId[]
   /** Whether the leader may now hand over to a better replica. Such transfers are spread over time. */
@@ -595,6 +597,7 @@ export class Partition {
     return new Lead({
       isRecreated: isRecreated === true,
       readsBlocks,
+      witnesses: this.#options.witnesses,
       stored: this.#stored,
       clock,
       stamp: () => this.#stamp(),

@@ -69,6 +69,20 @@ export class VoterChoice {
     return desired
   }
 
+  /**
+   * Returns the replicas of which at least one must have a batch before a sole voter commits that batch. Undefined if
+   * the voter may commit alone. With two other zones, a voter that reaches neither is probably in the failing zone.
+   */
+  witnesses({ replicas }: Needs): readonly ReplicaId[] | undefined {
+    const { members, me, remotes } = this.#options
+    const own = members.zoneOf(peerOf(me()))
+    if (replicas === 1 || own === undefined) return undefined
+    const staying = members.known().filter(({ peer, hasDisk }) => hasDisk && members.departureOf(peer) === undefined)
+    if (new Set([own, ...staying.map(({ peer }) => members.zoneOf(peer) ?? own)]).size < 3) return undefined
+    const connected = (remotes()?.candidates() ?? []).map(({ replica }) => replica)
+    return connected.filter((replica) => members.zoneOf(peerOf(replica)) !== own)
+  }
+
   /** Only connected peers are candidates. In a large cluster, this peer may have no connection into some zone. */
   #reachOtherZone(topic: TopicName, voters: readonly PeerId[]): void {
     const { members, presence, reach } = this.#options

@@ -289,6 +289,7 @@ export class Machine {
       isLeaving: () => false,
       ranked: (replicas) => [...replicas].sort(),
       desiredVoters: (voters) => cluster.desiredVoters(this, voters),
+      witnesses: () => undefined,
       sendBatch: (batch) => {
         if (batch.head.fields.seq === 1) cluster.onOpening(batch)
         for (const other of cluster.machines) if (other !== this) cluster.deliver(this, other, batch)
