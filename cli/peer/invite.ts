@@ -53,7 +53,7 @@ function explainLimits({ data, mesh, reachability }: PeerStatus, isOnNetwork: bo
   // A data directory that was used without a secret accepts a secret only with `--change-mesh`.
   const change = mesh === 'open' && data !== null ? '--change-mesh, ' : ''
   if (reachability?.state === 'relayed' || reachability?.state === 'unreachable')
-    note('This peer is behind a router. For a machine at another site, create the invite on a reachable peer.')
+    note('Some peers cannot dial this peer. For a machine at another site, create the invite on a reachable peer.')
   if (!isOnNetwork)
     note(`The invite works on this machine only. To invite other machines, start the peer with ${change}${onNetwork}.`)
   else if (mesh === 'open') note('Peers on other machines that join with this invite also need --open.')

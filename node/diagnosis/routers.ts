@@ -50,7 +50,7 @@ function relayFindings([first, ...others]: readonly PeerId[], { status, members 
     return [
       risk(
         'one-relay',
-        `This peer is behind a router and has only one relay, ${peerText(memberOf(first) ?? { id: first })}. Its relayed connections end if that relay fails.`,
+        `This peer needs relays and has only one relay, ${peerText(memberOf(first) ?? { id: first })}. Its relayed connections end if that relay fails.`,
         'Run a second peer at an address that all sites can reach.',
       ),
     ]

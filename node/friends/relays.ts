@@ -13,6 +13,7 @@ import type { Presence } from '../presence/presence.ts'
 import type { PeerId, Reachability } from '../types.ts'
 import { randomSample } from './card-broadcast.ts'
 import type { FriendTable } from './friend-table.ts'
+import { ipVersionOf, needsDualStackRelay } from './ip-versions.ts'
 
 export interface RelaysOptions {
   host: Host
@@ -24,7 +25,7 @@ export interface RelaysOptions {
   onChange(): void
 }
 
-/** What is known about one connection that this peer has dialled. */
+/** What is known about one connection that this peer has dialled, or that leads to a dual-stack relay. */
 interface Route {
   readonly connection: Connection
   /** Undefined until the friend has answered. Released versions never answer. */
@@ -39,6 +40,7 @@ export class Relays {
   readonly #options: RelaysOptions
   readonly #routes = new Map<PeerId, Route>()
   #searchAt = 0
+  #needsDualStack = false
   /**
    * Where the last friend that could not dial back was. This outlasts the connection, so that a peer whose relays are
    * all down still knows that it needs a relay.
@@ -53,10 +55,15 @@ export class Relays {
     return [...this.#routes].flatMap(([peer, { isReserved }]) => (isReserved ? [peer] : [])).sort()
   }
 
+  /** Whether a friend has failed to dial this peer. A peer that is not hidden may still need a dual-stack relay. */
+  isHidden(): boolean {
+    return this.#hiddenFrom !== undefined || [...this.#routes.values()].some(({ canDialBack }) => canDialBack === false)
+  }
+
   state(): Reachability['state'] {
     const answers = [...this.#routes.values()].map(({ canDialBack }) => canDialBack)
     if (this.held().length > 0) return 'relayed'
-    if (answers.includes(false) || this.#hiddenFrom !== undefined) return 'unreachable'
+    if (this.isHidden()) return 'unreachable'
     return answers.includes(true) ? 'direct' : 'unknown'
   }
 
@@ -64,6 +71,7 @@ export class Relays {
     const { host, cards } = this.#options
     if (cards.self().role === 'guest') return
     const now = host.clock.now()
+    this.#needsDualStack = needsDualStackRelay(cards.self(), cards.cards())
     this.#followConnections()
     for (const route of this.#routes.values()) if (!route.isBusy && route.askAt <= now) this.#ask(route)
     const chosen = this.#choose(now)
@@ -73,7 +81,8 @@ export class Relays {
     }
     cards.setRelayed(this.held().map((relay) => relayedAddress(relay, host.id)))
     const lacksRelays = this.#independent(chosen).length < limits.relaysWanted
-    if (chosen.length > 0 && lacksRelays && this.#searchAt <= now) this.#search(now, chosen)
+    const lacksDualStack = this.#needsDualStack && !chosen.some((peer) => this.#joinsIpVersions(peer))
+    if ((lacksDualStack || (chosen.length > 0 && lacksRelays)) && this.#searchAt <= now) this.#search(now, chosen)
   }
 
   #followConnections(): void {
@@ -81,7 +90,9 @@ export class Relays {
     for (const [peer, { connection }] of this.#routes) if (connection.status !== 'open') this.#routes.delete(peer)
     for (const { peer } of friendTable.all()) {
       const connection = this.#routes.has(peer) ? undefined : host.connectionOf(peer)
-      if (connection === undefined || !wide.isDialledRemotely(connection)) continue
+      if (connection === undefined) continue
+      const isDualStackRelay = this.#joinsIpVersions(peer) && wide.hasOwnAddress(connection)
+      if (!isDualStackRelay && !wide.isDialledRemotely(connection)) continue
       const unknown = { canDialBack: undefined, isReserved: false, isBusy: false }
       this.#routes.set(peer, { connection, ...unknown, askAt: 0, reserveAt: 0 })
     }
@@ -91,15 +102,23 @@ export class Relays {
   #choose(now: number): PeerId[] {
     const rttOf = (peer: PeerId) => this.#options.friendTable.get(peer)?.rttMs ?? limits.dialTimeoutMs
     const ranked = [...this.#routes]
-      .filter(([, route]) => route.canDialBack === false && (route.isReserved || route.reserveAt <= now))
+      .filter(([peer, { canDialBack }]) => canDialBack === false || (canDialBack && this.#joinsIpVersions(peer)))
+      .filter(([, route]) => route.isReserved || route.reserveAt <= now)
       .sort(
         ([a, routeA], [b, routeB]) =>
+          Number(this.#joinsIpVersions(b)) - Number(this.#joinsIpVersions(a)) ||
           Number(this.#isPublic(b)) - Number(this.#isPublic(a)) ||
           Number(routeB.isReserved) - Number(routeA.isReserved) ||
           rttOf(a) - rttOf(b),
       )
       .map(([peer]) => peer)
     return [...new Set([...this.#independent(ranked), ...ranked])].slice(0, limits.relaysWanted)
+  }
+
+  /** Whether the peer can relay between this peer and the peers that have only the other IP version. */
+  #joinsIpVersions(peer: PeerId): boolean {
+    const card = this.#needsDualStack ? this.#options.cards.card(peer) : undefined
+    return card !== undefined && this.#isPublic(peer) && ipVersionOf(card) === 'both'
   }
 
   /** Returns the first public peer of each zone. A peer without a zone counts as a zone of its own. */
@@ -126,7 +145,8 @@ export class Relays {
     const covered = publics.length < limits.relaysWanted ? [] : publics.map((peer) => this.#zoneOf(peer))
     const peers = [...cards.cards()].map(({ peer }) => peer).filter((peer) => !covered.includes(this.#zoneOf(peer)))
     const candidates = peers.filter((peer) => this.#isPublic(peer) && friendTable.get(peer) === undefined)
-    for (const peer of randomSample(candidates, 1, random)) reach(peer)
+    const dualStack = candidates.filter((peer) => this.#joinsIpVersions(peer))
+    for (const peer of randomSample(dualStack.length > 0 ? dualStack : candidates, 1, random)) reach(peer)
   }
 
   #ask(route: Route): void {
@@ -159,7 +179,10 @@ export class Relays {
       onChange()
     }
     route.isBusy = true
-    wide.reserve(relay).then(
+    const reserving = route.canDialBack
+      ? wide.startRelayAt(route.connection).then(() => wide.reserve(relay))
+      : wide.reserve(relay)
+    reserving.then(
       () => end(true, limits.dialBackEveryMs),
       () => end(false, limits.relayRetryMs),
     )

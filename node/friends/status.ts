@@ -5,6 +5,7 @@ import type { Presence } from '../presence/presence.ts'
 import type { FriendStatus, PeerId, Reachability } from '../types.ts'
 import type { Dialler } from './dialler.ts'
 import type { FriendTable } from './friend-table.ts'
+import { needsDualStackRelay } from './ip-versions.ts'
 import type { Relays } from './relays.ts'
 import type { Upgrades } from './upgrades.ts'
 
@@ -35,7 +36,7 @@ export function listFriends(sources: StatusSources): Omit<FriendStatus, 'sharedT
 export function reachabilityOf({ host, relays, dialler }: StatusSources): Reachability {
   const state = relays?.state() ?? 'unknown'
   const observed = state === 'direct' ? undefined : host.wide?.observed
-  const failingAddresses = state === 'relayed' || state === 'unreachable' ? host.announced() : []
+  const failingAddresses = relays?.isHidden() ? host.announced() : []
   return {
     state,
     relays: relays?.held() ?? [],
@@ -45,10 +46,13 @@ export function reachabilityOf({ host, relays, dialler }: StatusSources): Reacha
   }
 }
 
-function routeOf({ host, upgrades }: StatusSources, peer: PeerId): Pick<FriendStatus, 'relay' | 'whyRelayed'> {
+function routeOf({ host, cards, upgrades }: StatusSources, peer: PeerId): Pick<FriendStatus, 'relay' | 'whyRelayed'> {
   const connection = host.connectionOf(peer)
   const relay = connection && relayOf(connection.remoteAddr.toString())
   if (connection === undefined || relay === undefined) return {}
+  const card = cards.card(peer)
+  if (card !== undefined && needsDualStackRelay(cards.self(), [card]))
+    return { relay, whyRelayed: 'one peer listens only on IPv4, and the other peer only on IPv6' }
   return { relay, whyRelayed: upgrades?.failureOf(connection) ?? 'a direct connection is being tried' }
 }
 

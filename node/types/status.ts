@@ -32,6 +32,7 @@ export interface Reachability {
   /**
    * `direct` means that the peers on other machines that this peer has dialled can dial back. If some cannot, the state
    * is `relayed`, or `unreachable` while no relay has accepted this peer. `unknown` means that no peer has answered.
+   * The state is also `relayed` if this peer uses a relay between IPv4 and IPv6.
    */
   state: 'direct' | 'relayed' | 'unreachable' | 'unknown'
   /** The peers through which other peers reach this peer. */

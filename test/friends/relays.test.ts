@@ -95,7 +95,12 @@ test('a neighbour at the same site does not make a peer without relays count as 
   const relays = new Relays({
     host: { clock: { now: () => 0 }, connectionOf: (peer) => connections[peer] },
     wide: { isDialledRemotely: () => true, isReachableFrom: async (from) => from === connections.neighbour },
-    cards: { self: () => ({ role: 'peer' }), setRelayed: () => undefined },
+    cards: {
+      self: () => ({ role: 'peer', addresses: [] }),
+      cards: () => [],
+      card: () => undefined,
+      setRelayed: () => undefined,
+    },
     friendTable: { all: () => Object.keys(connections).map((peer) => ({ peer })) },
     onChange: () => undefined,
   })

@@ -82,6 +82,12 @@ export class WideHost {
     return answer.isReachable
   }
 
+  /** A friend starts its relay when it cannot dial back, so this asks the friend to dial no address at all. */
+  async startRelayAt(connection: Connection): Promise<void> {
+    const request = { listen: [], announce: [] }
+    await within(this.#options.clock, limits.dialTimeoutMs, (signal) => askDialBack(connection, request, signal))
+  }
+
   reserve(relay: PeerId): Promise<void> {
     return this.#circuits.reserve(relay)
   }
