@@ -31,6 +31,7 @@ export async function redeem(invitation: Invitation, seed: Uint8Array, ports: Po
   if (typeof answer === 'object') return answer
   if (answer !== undefined)
     throw new GrapevineError('InviteRefused', `${refusals[answer]}: ask for a new invite`, { reason: answer })
-  const message = `the peer that issued the invite cannot be reached at ${addresses.join(', ')}: start that peer and try again, or ask for a new invite`
+  const cause = failure instanceof Error ? ` (${failure.message})` : ''
+  const message = `the peer that issued the invite cannot be reached at ${addresses.join(', ')}${cause}: start that peer and try again, or ask for a new invite`
   throw new GrapevineError('InviteRefused', message, { reason: 'unreachable' }, failure)
 }

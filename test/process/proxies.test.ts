@@ -1,7 +1,7 @@
 /** Peers that reach the cluster through a reverse proxy or a forwarded port, and a peer whose address changes. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { Internet, whyNoRouters, withNft } from '../../sim/hosts/internet.ts'
@@ -25,6 +25,7 @@ function nginxFiles(folder: string) {
     `daemon off; master_process off; pid ${folder}/pid; error_log stderr; events {}
     http { access_log off; ${temporary.join(' ')}
       server { listen 443 ssl; ssl_certificate ${certificate}; ssl_certificate_key ${key};
+        location /plain { proxy_pass http://127.0.0.1:4002; }
         location / { proxy_pass http://127.0.0.1:4002; proxy_http_version 1.1;
           proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection upgrade; } } }`,
   )
@@ -61,6 +62,11 @@ testOnHosts('a peer that may only reach port 443 joins over WebSocket', whyNoRou
   const why = `needs a TCP connection to a relay, and ${first === shop ? 'this' : 'the other'} peer has none`
   await until(async () => (await friendOf(first, second))?.whyRelayed?.endsWith(why), patienceMs, why)
 
+  const joinAt = (path) => startOn(tools, site.host, { join: [`${address}/http-path/${path}`], listen: [] }, env)
+  const [below, plain] = [await joinAt('grapevine'), await joinAt('plain')]
+  await until(() => friendOf(below, server), patienceMs)
+  await until(async () => /must pass the Upgrade/.test((await plain.call('status')).joins[0].failure), patienceMs)
+
   const stranger = await startOn(tools, site.host, { join: [announced], listen: [], mesh: 'another secret' }, env)
   await until(async () => /cluster secret/.test((await stranger.call('status')).joins[0].failure), patienceMs)
   assert.equal(await stranger.call('friends'), [])
@@ -96,5 +102,26 @@ testOnHosts(
     assert.match((await shop.call('status')).reachability.failingAddresses[0], options.announce[0])
   },
 )
+
+const noIpv6 = existsSync('/proc/net/if_inet6') ? undefined : 'needs IPv6'
+
+testOnHosts('a dual-stack peer relays between IPv4 and IPv6', whyNoRouters() ?? noIpv6, async (tools) => {
+  const internet = await Internet.on(tools)
+  const hosts = [await internet.publicHost(1), await internet.publicHost(2), await internet.publicHost(3)]
+  await hosts[0].run('ip addr add fd00::1/64 dev wan nodad')
+  await hosts[2].run('ip -4 addr flush dev wan; ip addr add fd00::3/64 dev wan nodad')
+  const listen = ['/ip4/203.0.113.1/tcp/4001', '/ip6/fd00::1/tcp/4001']
+  const four = await startOn(tools, hosts[1], {})
+  // The relay dials one peer, and is dialled by the other peer.
+  const both = await startOn(tools, hosts[0], { listen, join: ['/ip4/203.0.113.2/tcp/4001'] })
+  const six = await startOn(tools, hosts[2], { listen: ['/ip6/::/tcp/4001'], join: [listen[1]] })
+  for (const peer of [four, six])
+    await until(async () => (await peer.call('status')).reachability.relays.includes(both.id), patienceMs)
+  await until(async () => (await friendOf(four, six))?.relay === both.id, patienceMs)
+  assert.match((await friendOf(four, six)).whyRelayed, 'only on IPv6')
+  await four.call('createLog')
+  await six.call('consume')
+  assert.is(await four.call('work', 7), 49)
+})
 
 test.run()

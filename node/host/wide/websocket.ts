@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import type { Server, Socket } from 'node:net'
 import type { Listener, MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import { webSockets } from '@libp2p/websockets'
-import type { Multiaddr } from '@multiformats/multiaddr'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { multiaddrToUri } from '@multiformats/multiaddr-to-uri'
 import { WebSocket, type WebSocketServer } from 'ws'
 import { limits } from '../../limits.ts'
@@ -32,9 +32,16 @@ export function boundedWebSockets(components: Parameters<Factory>[0]): Transport
   const dial = transport.dial.bind(transport)
   const createListener = transport.createListener.bind(transport)
   transport.dial = (address, options) => dial(address, { ...options, upgrader: repairing(options.upgrader) })
+  // The library rejects an address with a path, which a proxy that serves several applications needs.
+  transport.dialFilter = (addresses) =>
+    addresses.filter((each) => transport.listenFilter([withoutPath(each)]).length > 0)
   transport.createListener = (options) =>
     bounded(createListener({ ...options, upgrader: repairing(options.upgrader) }) as ListenerInternals)
   return Object.assign(transport, { _connect: connect })
+}
+
+function withoutPath(address: Multiaddr): Multiaddr {
+  return multiaddr(address.getComponents().filter(({ name }) => name !== 'http-path'))
 }
 
 /** Uses `ws` instead of Node's own WebSocket, which cannot be reset and does not say why a connection failed. */
@@ -49,7 +56,9 @@ async function connect(address: Multiaddr, { signal }: { signal: AbortSignal }):
     return socket
   } catch (error) {
     socket.terminate()
-    throw new Error(`cannot open ${uri}: ${(error as Error).message}`, { cause: error })
+    const { message } = error as Error
+    const hint = /response: (400|426)/.test(message) ? '. The proxy must pass the Upgrade and Connection headers' : ''
+    throw new Error(`cannot open ${uri}: ${message}${hint}`, { cause: error })
   }
 }
 
