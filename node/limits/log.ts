@@ -87,6 +87,9 @@ export const logLimits = {
    * The longest pause between attempts to open the log protocol to a peer. Older versions do not support the protocol.
    */
   logLinkRetryMsMax: 60 * second,
+  /** How much of an append is committed per round trip, as measured with 2 % packet loss. Delays its resend. */
+  logBytesPerTrip: 4_096,
+  logResendMsMax: 60 * second,
   /**
    * A leader that is silent for `logLeaseMs` is replaced. A leader whose connection is lost has `logReturnMs` to
    * reconnect.

@@ -192,7 +192,8 @@ export class Appender {
     this.#onRoom()
     if (this.#options.isSending()) this.#answeredAt = now
     // Resend everything after a long silence, because a message may have been lost when a link closed.
-    if (now - this.#answeredAt > this.#leaseMs()) {
+    const silentMs = now - this.#answeredAt
+    if (silentMs > this.#leaseMs() && silentMs > this.#transferMs()) {
       this.#answeredAt = now
       this.#unsent = 1
     }
@@ -263,6 +264,19 @@ export class Appender {
     if (this.#leaderlessSince === undefined) return false
     const voteMs = stretchedMs(limits.logVoteMs, limits.logVoteTrips, this.#options.roundTripMs())
     return now - this.#leaderlessSince > this.#leaseMs() + voteMs
+  }
+
+  /**
+   * Estimates how long the oldest request may need to reach the leader and its followers over lossy links. An earlier
+   * resend would only queue behind that request, and delay later records.
+   */
+  #transferMs(): number {
+    let bytes = 0
+    for (const { record } of this.#pending.values()) {
+      bytes += recordSize(record)
+      if (bytes >= limits.batchBytesMax) break
+    }
+    return Math.min(limits.logResendMsMax, (bytes / limits.logBytesPerTrip) * this.#options.roundTripMs())
   }
 
   #leaseMs(): number {

@@ -8,7 +8,7 @@ import { suite } from '../helper/suite.ts'
 
 const test = suite('log')
 
-function appenderTo(leader: (append: Append) => boolean) {
+function appenderTo(leader: (append: Append) => boolean, roundTripMs = 0) {
   const clock = handClock()
   const parts = {
     log: 'orders',
@@ -17,7 +17,7 @@ function appenderTo(leader: (append: Append) => boolean) {
     clock,
     send: leader,
     isSending: () => false,
-    roundTripMs: () => 0,
+    roundTripMs: () => roundTripMs,
     noMajority: () => noMajority('orders', 0, [], 3),
   }
   const appender = new Appender({ ...parts, onCommitted: () => {} })
@@ -76,6 +76,18 @@ test('a lost record is resent although the leader answers later records', async 
 test('recovery is advised only if a majority of the voters is missing', () => {
   assert.not.match(noMajority('orders', 0, ['ann'], 3).message, 'recover')
   assert.match(noMajority('orders', 0, ['ann', 'bob'], 3).message, 'grapevine log recover')
+})
+
+test('a large record is not sent again while it may still be crossing a slow link', async () => {
+  const sendsOf = async (bytes, roundTripMs, seconds) => {
+    let sends = 0
+    const { appender, pass } = appenderTo(() => ++sends > 0, roundTripMs)
+    void appender.append({ value: new Uint8Array(bytes) }, undefined, 120_000)
+    await pass(seconds)
+    return sends
+  }
+  assert.equal([await sendsOf(600_000, 200, 25), await sendsOf(600_000, 200, 35)], [1, 2])
+  assert.equal([await sendsOf(600_000, 1, 6), await sendsOf(1_000, 200, 6)], [2, 2])
 })
 
 test.run()
