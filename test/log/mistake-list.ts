@@ -33,8 +33,8 @@ export const mistakes: Mistake[] = [
     name: 'lease',
     why: 'confirms what is on its own disk, since its lease has not run out',
     file: 'node/log/lead.ts',
-    find: 'Math.min(here, reachedByMajority(voters, heldBy), ',
-    replace: 'Math.min(here, ',
+    find: 'Math.min(here, witnessed, reachedByMajority(voters, heldBy), ',
+    replace: 'Math.min(here, witnessed, ',
   },
   {
     name: 'unsynced',
