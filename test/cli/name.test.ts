@@ -10,6 +10,8 @@ test('a peer is shown by its name, here and at its friends', async ({ use, dir }
   const office = await all.up('office', ['--name', 'Büro 2'])
   const shop = await all.up('shop', ['--join', office.addresses[0] ?? ''])
   await until(async () => (await shop.client.friends()).length === 1, 20_000, 'the peers are friends')
+  // A friend is listed as soon as its link opens. The name arrives afterwards, in the friend's presence card.
+  await until(async () => (await shop.client.friends())[0]?.name !== undefined, 20_000, 'the card has arrived')
   assert.is((await shop.client.friends())[0]?.name, 'Büro 2')
   const { stdout } = await shop.run(['friends'])
   assert.match(stdout.toString(), /NAME(.|\n)*Büro 2/)
