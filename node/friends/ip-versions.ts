@@ -3,7 +3,7 @@ import type { Card } from '../presence/card.ts'
 
 type Addressed = Pick<Card, 'addresses'>
 
-// Loopback and link-local addresses do not count. A name in `/dns/` may have addresses of both versions.
+// The patterns exclude loopback and IPv6 link-local addresses. A `/dns/` name may resolve to IPv4 and IPv6.
 const ipv4 = /^\/(dns4?\/|ip4\/(?!127\.))/
 const ipv6 = /^\/(dns6?\/|ip6\/(?!::1\/|fe80:))/
 

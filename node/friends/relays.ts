@@ -55,7 +55,7 @@ export class Relays {
     return [...this.#routes].flatMap(([peer, { isReserved }]) => (isReserved ? [peer] : [])).sort()
   }
 
-  /** Whether a friend has failed to dial this peer. A peer that is not hidden may still need a dual-stack relay. */
+  /** Whether a friend has failed to dial this peer back, usually because of a router or a firewall. */
   isHidden(): boolean {
     return this.#hiddenFrom !== undefined || [...this.#routes.values()].some(({ canDialBack }) => canDialBack === false)
   }
@@ -115,7 +115,7 @@ export class Relays {
     return [...new Set([...this.#independent(ranked), ...ranked])].slice(0, limits.relaysWanted)
   }
 
-  /** Whether the peer can relay between this peer and the peers that have only the other IP version. */
+  /** Whether a relay between IPv4 and IPv6 is needed, and `peer` is a reachable dual-stack peer. */
   #joinsIpVersions(peer: PeerId): boolean {
     const card = this.#needsDualStack ? this.#options.cards.card(peer) : undefined
     return card !== undefined && this.#isPublic(peer) && ipVersionOf(card) === 'both'

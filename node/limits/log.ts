@@ -87,7 +87,10 @@ export const logLimits = {
    * The longest pause between attempts to open the log protocol to a peer. Older versions do not support the protocol.
    */
   logLinkRetryMsMax: 60 * second,
-  /** How much of an append is committed per round trip, as measured with 2 % packet loss. Delays its resend. */
+  /**
+   * Before a resend, a publisher waits one round trip for each `logBytesPerTrip` of the request, up to
+   * `logResendMsMax`. Appends progress at about that rate with 2 % packet loss.
+   */
   logBytesPerTrip: 4_096,
   logResendMsMax: 60 * second,
   /**

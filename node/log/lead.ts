@@ -395,6 +395,7 @@ export class Lead {
     // The term's first batch needs no witness, because the leader asks other peers for replicas only after that commit.
     const witnessed = Math.max(1, this.#witnessedSeq())
     const seq = Math.min(here, witnessed, reachedByMajority(voters, heldBy), ...this.standbys.map(heldBy))
+    // Send the responses that were waiting for a witness of the first batch.
     if (this.#committed === 1 && voters.length === 1) this.#flush()
     if (seq <= this.#committed) return
     const isFirst = this.#committed === 0
@@ -433,7 +434,8 @@ export class Lead {
   }
 
   #flush(): void {
-    // The term's first batch may have committed earlier records that no witness has. Do not confirm their retries yet.
+    // Committing the term's first batch also commits the records of earlier terms, which may exist only in this zone.
+    // A publisher may resend those records, so hold back all responses until a witness has the first batch.
     if (this.#committed <= 1 && this.#witnessedSeq() === 0) return
     const { committedEnd } = this.#options.stored.chain
     const due = new Map<OnOutcomes, AppendOutcome[]>()

@@ -70,8 +70,9 @@ export class VoterChoice {
   }
 
   /**
-   * Returns the replicas of which at least one must have a batch before a sole voter commits that batch. Undefined if
-   * the voter may commit alone. With two other zones, a voter that reaches neither is probably in the failing zone.
+   * Returns the witnesses, which are the connected replicas in other zones. With three or more zones, a sole voter
+   * commits a batch only when a witness has the batch, so that the batch survives the loss of the voter's zone.
+   * Returns undefined if the voter may commit alone.
    */
   witnesses({ replicas }: Needs): readonly ReplicaId[] | undefined {
     const { members, me, remotes } = this.#options

@@ -82,7 +82,7 @@ export class WideHost {
     return answer.isReachable
   }
 
-  /** A friend starts its relay when it cannot dial back, so this asks the friend to dial no address at all. */
+  /** Starts a friend's relay server. A failed dial-back starts that server, so the request lists no addresses. */
   async startRelayAt(connection: Connection): Promise<void> {
     const request = { listen: [], announce: [] }
     await within(this.#options.clock, limits.dialTimeoutMs, (signal) => askDialBack(connection, request, signal))
