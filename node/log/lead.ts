@@ -392,8 +392,10 @@ export class Lead {
     // Followers can acknowledge a batch before the leader has written it. Commit a batch only if the leader has written
     // it too.
     const here = stored.chain.lengthOf(term)
-    // The term's first batch needs no witness, because the leader asks other peers for replicas only after that commit.
-    const witnessed = Math.max(1, this.#witnessedSeq())
+    // The term's first batch needs a witness only if it commits records of earlier terms. A forced recovery is exempt,
+    // because the other zones may be lost.
+    const opensAlone = opening.isRecovery === true || opening.offset <= stored.chain.committedEnd
+    const witnessed = Math.max(opensAlone ? 1 : 0, this.#witnessedSeq())
     const seq = Math.min(here, witnessed, reachedByMajority(voters, heldBy), ...this.standbys.map(heldBy))
     // Send the responses that were waiting for a witness of the first batch.
     if (this.#committed === 1 && voters.length === 1) this.#flush()
@@ -434,8 +436,8 @@ export class Lead {
   }
 
   #flush(): void {
-    // Committing the term's first batch also commits the records of earlier terms, which may exist only in this zone.
-    // A publisher may resend those records, so hold back all responses until a witness has the first batch.
+    // The first batch of a recovery commits records of earlier terms, which may exist only in this zone. A publisher
+    // may resend those records, so hold back all responses until a witness has the first batch.
     if (this.#committed <= 1 && this.#witnessedSeq() === 0) return
     const { committedEnd } = this.#options.stored.chain
     const due = new Map<OnOutcomes, AppendOutcome[]>()

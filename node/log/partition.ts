@@ -652,10 +652,12 @@ export class Partition {
       this.#reelectSelf(lead, undefined).catch(this.#onBackgroundError)
       return
     }
-    if (!lead.isOpeningCommitted) return
     const added = desired.filter((replica) => !voters.includes(replica))
+    // A sole voter may need a new replica as the witness of its first batch.
+    if (lead.isOpeningCommitted || voters.length === 1)
+      for (const replica of added) if (!isCaughtUp(replica)) send(replica, { type: 'copy' })
+    if (!lead.isOpeningCommitted) return
     const isOther = desired.length !== voters.length || added.length > 0
-    for (const replica of added) if (!isCaughtUp(replica)) send(replica, { type: 'copy' })
     const isReady = (replica: ReplicaId) => isThere(replica) && isCaughtUp(replica)
     const mayChange = isOther && desired.length % 2 === 1 && added.every(isReady) && isMajority(desired, isReady)
     if (mayChange) {

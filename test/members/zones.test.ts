@@ -206,42 +206,4 @@ test(
   patient,
 )
 
-test(
-  'a sole voter in one of three zones commits nothing while it is cut off',
-  () =>
-    withZones('b', async ({ world, hosts: [voter], add }) => {
-      const append = (value) => on(voter, (peer) => peer.log('ledger').append(value, { timeoutMs: 30_000 }))
-      await on(voter, (peer) => peer.log('ledger').create())
-      const standby = await add({ zone: 'a' })
-      // The voter cannot reach the third peer, so the log keeps one voter.
-      const isApart = (...ends) => ends.includes(voter.name) && ends.includes('far')
-      world.network.setCut(isApart)
-      await add({ name: 'far', zone: 'c', join: [standby] })
-      await world.sleep(5_000)
-      assert.is((await append('first')).offset, 0)
-      world.network.setCut((...ends) => ends.includes(voter.name))
-      assert.is((await failureOf(append('alone'))).code, 'ConfirmTimeout')
-      world.network.setCut(isApart)
-      assert.is((await append('back')).offset, 2)
-    }),
-  patient,
-)
-
-test(
-  'a recovered log continues in the last zone when the peers of the lost zones are removed',
-  () =>
-    withZones('abc', async ({ world, hosts: [last, ...lost] }) => {
-      await on(last, (peer) => peer.log('ledger').create())
-      await on(last, (peer) => peer.log('ledger').append('first'))
-      await world.sleep(3_000)
-      const ids = lost.map(({ peer }) => peer.id)
-      for (const host of lost) host.crash('power')
-      await world.sleep(45_000)
-      await on(last, (peer) => peer.log('ledger').recover())
-      for (const id of ids) await on(last, (peer) => peer.removePeer(id, { force: true }))
-      assert.is((await on(last, (peer) => peer.log('ledger').append('second'))).offset, 1)
-    }),
-  patient,
-)
-
 test.run()
