@@ -81,7 +81,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     onLimit: events.onLimit,
     discovers: options.discover || joins || friends.remembersAny,
     joins,
-    joinAddresses: () => friends.joins().map(({ address }) => address),
+    joinStatus: () => friends.joins(),
     group: (topic, name, asked, codec) =>
       (hasWildcard(topic) ? patternGroups : groups).group(topic, name, asked, codec),
     respond: (topic, codec, handler, asked) => requests.respond(topic, codec, handler, asked),

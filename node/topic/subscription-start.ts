@@ -71,6 +71,10 @@ export class SubscriptionStart {
     if (options.discovers) this.#joining = this.#joined.promise
   }
 
+  get isJoining(): boolean {
+    return this.#joining !== undefined
+  }
+
   /** Stops subscriptions from waiting for a first friend. From now on, a peer without friends counts as alone. */
   endJoining(): void {
     this.#joining = undefined

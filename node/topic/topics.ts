@@ -18,6 +18,7 @@ import type {
   FeedId,
   Group,
   GroupOptions,
+  JoinStatus,
   PeerId,
   Receipt,
   RequestHandler,
@@ -75,8 +76,8 @@ export interface TopicsOptions {
    */
   discovers: boolean
   joins: boolean
-  /** Returns the addresses in the `join` option, excluding this peer's own addresses. */
-  joinAddresses(): string[]
+  /** Returns the state of each address in the `join` option, excluding this peer's own addresses. */
+  joinStatus(): readonly JoinStatus[]
   // These are callbacks because groups and responders are built on topics, so this module cannot import them.
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown>
   respond(topic: TopicName, codec: Codec, handler: RequestHandler, options: RespondOptions): Responder
@@ -132,12 +133,13 @@ export class Topics {
   constructor(options: TopicsOptions) {
     this.#options = options
     const { clock, presence, placement, registry, discovers, joins } = options
+    const joinAddresses = () => options.joinStatus().map(({ address }) => address)
     this.#isDiscovering = discovers
     this.#start = new SubscriptionStart({ ...options, ownFeeds: (topic) => this.#ownFeeds(topic) })
     this.#fill = new TopicFill({
       ...options,
       joined: (ended) => this.#start.joined(ended),
-      unreached: () => (this.#hasHadFriend || options.sync.friends().length > 0 ? [] : options.joinAddresses()),
+      unreached: () => (this.#hasHadFriend || options.sync.friends().length > 0 ? [] : joinAddresses()),
     })
     this.#patterns = new Patterns({
       ...options,
@@ -483,7 +485,7 @@ export class Topics {
    */
   #autoNeed(topic: TopicName): number {
     const { sync, presence, placement } = this.#options
-    if (placement.carriers(topic).length > 0 || this.#isDiscovering) return 1
+    if (placement.carriers(topic).length > 0 || this.#mayFindPeer()) return 1
     // A new friend whose presence card has not arrived yet is assumed not to be a guest.
     if (sync.friends().some((peer) => presence.card(peer)?.role !== 'guest')) return 1
     for (const card of presence.cards()) if (card.role !== 'guest') return 1
@@ -496,7 +498,14 @@ export class Topics {
     const { zoneCopy } = placement
     if (zoneCopy.others === 'none') return false
     if (mayStayInZone) return placement.carriers(topic).some((peer) => zoneCopy.isElsewhere(peer))
-    return zoneCopy.others !== 'absent' || confirm !== 'auto' || this.#isDiscovering
+    return zoneCopy.others !== 'absent' || confirm !== 'auto' || this.#mayFindPeer()
+  }
+
+  /** Over a slow or lossy link, the first dial of a join address takes longer than `discoveryMs`. */
+  #mayFindPeer(): boolean {
+    if (this.#isDiscovering) return true
+    if (this.#hasHadFriend || !this.#start.isJoining) return false
+    return this.#options.joinStatus().some(({ state }) => state === 'trying')
   }
 
   #subscribe(
