@@ -423,9 +423,11 @@ class RunningPeer implements Peer {
     checkNames('drain', options)
     const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
     this.#draining = true
-    const { groups, logs, patternGroups, topics, presence, claims, subjects } = this.#running
+    const { groups, logs, patternGroups, topics, presence, claims, subjects, earlySends } = this.#running
     const late = Promise.withResolvers<void>()
     const timer = this.#assembly.ports.clock.after(timeoutMs, late.resolve)
+    if (earlySends.pending !== undefined) await Promise.race([earlySends.pending, late.promise])
+    earlySends.release()
     patternGroups.end()
     presence.announceLeaving({ isForGood: false })
     const handingOver = Promise.allSettled([logs.handOver(timeoutMs), claims.handOver(timeoutMs)])

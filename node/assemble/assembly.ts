@@ -25,6 +25,7 @@ import type { PeerEvents } from '../peer-events.ts'
 import type { Ports } from '../ports.ts'
 import type { advertiseRetention } from '../presence/advertised-retention.ts'
 import type { Presence } from '../presence/presence.ts'
+import type { EarlySends } from '../queue/early-sends.ts'
 import type { Policies } from '../queue/policies.ts'
 import type { Queues } from '../queue/queues.ts'
 import type { Requests } from '../queue/requests.ts'
@@ -100,6 +101,7 @@ export interface MessagingRooms {
   policies: Policies
   temporary: TemporaryQueues
   queues: Queues
+  earlySends: EarlySends
   requests: Requests
   logs: Logs
   subjects: Subjects

@@ -3,6 +3,7 @@ import { Commits } from '../commit/commits.ts'
 import { Groups } from '../group/groups.ts'
 import { PatternGroups } from '../group/pattern/pattern-groups.ts'
 import { Logs } from '../log/logs.ts'
+import { EarlySends } from '../queue/early-sends.ts'
 import { NameRace } from '../queue/name-race.ts'
 import { Policies } from '../queue/policies.ts'
 import { Queues } from '../queue/queues.ts'
@@ -154,7 +155,14 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   onClose(() => temporary.close())
   onClose(presence.onChange((peer) => absences.onCard(peer)))
   onClose(presence.onChange((peer) => temporary.onCard(peer)))
+  const earlySends = new EarlySends({
+    clock: host.clock,
+    confirmTimeoutMs: options.confirmTimeoutMs,
+    isNew: () => exchange.isNew,
+    met,
+  })
   const queues: Queues = new Queues({
+    earlySends,
     me: host.id,
     groups,
     topics,
@@ -178,6 +186,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     onForwarding: () => deadLetters.forward(),
   })
   onClose(() => queues.rules.close())
+  onClose(() => earlySends.release())
   const deadLetters: DeadLetters = new DeadLetters({ topics, queues, routing, clock })
   const requests = new Requests({ me: host.id, groups, topics, clock, random })
   onClose(() => requests.close())
@@ -249,5 +258,5 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => commits.close())
   const rooms = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...rooms, subjects, schemas, commits }
+  return { ...rooms, earlySends, subjects, schemas, commits }
 }

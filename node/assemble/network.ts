@@ -163,6 +163,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     clock,
     random,
     isLarge: () => presence.isLarge,
+    isOutdated: (peer) => presence.card(peer) !== undefined && presence.card(peer)?.storage === undefined,
     links: () => friends.links(),
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })

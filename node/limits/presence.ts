@@ -69,7 +69,7 @@ export const presenceLimits = {
   registrySpreadMs: 100,
   /** How long `delete` and `configure` wait for friends to confirm that they have the change. */
   registryTellMs: 1 * second,
-  /** For this long after its start, a new peer holds back its clients' messages while it lacks the registry (guess). */
+  /** For this long after its start, a new peer holds back messages while it lacks the registry (guess). */
   registryFirstSyncMs: 15 * second,
   /**
    * The longest lifetime that a card may state, which covers three renewals in a cluster of `cardsMax` peers. A card

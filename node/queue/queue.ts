@@ -34,9 +34,10 @@ import type {
   Topic,
   TopicName,
 } from '../types.ts'
-import { checkNames, invalidOption } from '../validate.ts'
+import { checkNames, confirmOptionsOf, invalidOption } from '../validate.ts'
 import { parseTopic } from '../wire/topic.ts'
 import { browse, browseAll } from './browse.ts'
+import type { EarlySends } from './early-sends.ts'
 import { headersOf, headersToResend } from './headers.ts'
 import { tooLong } from './intake.ts'
 import { Receiver } from './receiver.ts'
@@ -62,6 +63,7 @@ export interface QueueParts {
   deadCount(member: Member): Promise<number>
   original: RedriveParts['original']
   bindings: Bindings
+  earlySends: EarlySends
   rules: Pick<RuleKeeping, 'catalog' | 'intake' | 'seats' | 'usage'>
 }
 
@@ -124,9 +126,10 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async send(value: T, options: SendOptions = {}): Promise<Receipt> {
-    const { member, codec, rules } = this.#parts
+    const { member, codec, rules, earlySends } = this.#parts
     const asked = checkSendOptions(options, member.options.settings.type === 'key-shared')
     const { groupId, headers, confirm, timeoutMs } = asked
+    if (earlySends.mustHold(options)) return this.#sendLater(value, options)
     const settings = {
       // An application may resend a dead letter together with all of its headers. Remove the headers that apply only to
       // the earlier send, such as the dead-letter headers and the expiry.
@@ -145,6 +148,16 @@ export class PublicQueue<T> implements Queue<T> {
     if (rules.intake.isRefusing(this.name)) await rules.intake.requireRoom(this.name, letter)
     else if (!(await this.hasRoom())) throw tooLong(this.name)
     return topic.publish(copy, settings)
+  }
+
+  /** Copies the value and the options, because the application may change them while the message is held. */
+  #sendLater(value: T, options: SendOptions): Promise<Receipt> {
+    const { codec, earlySends } = this.#parts
+    const bytes = new Uint8Array(codec.encode(value))
+    const copy = codec.decode(bytes) as T
+    const own = { ...options, headers: { ...options.headers } }
+    const { timeoutMs } = confirmOptionsOf(options, undefined)
+    return earlySends.hold(bytes.length, timeoutMs, (timeoutMs) => this.send(copy, { ...own, timeoutMs }))
   }
 
   /**

@@ -18,6 +18,7 @@ import type { RecordBatch } from '../wire/record.ts'
 import { isTopicName, parseTopic } from '../wire/topic.ts'
 import { rulesWith } from './asked-rules.ts'
 import { browse } from './browse.ts'
+import type { EarlySends } from './early-sends.ts'
 import { attributesOf } from './headers.ts'
 import { type Bindings, browseMax, countsOf, type OpenQueue, PublicQueue, type QueueCounts, sharesOf } from './queue.ts'
 import { Receiver } from './receiver.ts'
@@ -32,6 +33,7 @@ export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   placement: ReplicaPlacement
   clock: Clock
   bindings: Bindings
+  earlySends: EarlySends
   isTemporary(name: string): boolean
 }
 
@@ -195,6 +197,7 @@ export class Queues {
       clock,
       bindings,
       rules: this.rules,
+      earlySends: this.#options.earlySends,
       original: this.#original,
       open: () => this.#openQueue(name, checked),
       delete: () => groups.deleteQueue(name),

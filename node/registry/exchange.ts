@@ -30,6 +30,8 @@ export interface ExchangeOptions {
   random: Random
   links(): readonly Link[]
   isLarge?(): boolean
+  /** Whether the friend is known to run an earlier release, which may have no registry. */
+  isOutdated?(peer: PeerId): boolean
   onMisbehaved(peer: PeerId, reason: string): void
 }
 
@@ -91,7 +93,8 @@ export class RegistryExchange {
   }
 
   /**
-   * Resolves when this peer has all entries that its friends have now, or after `limits.registryTellMs` at the latest.
+   * Resolves when this peer has all entries that its friends have now. Each step waits at most `limits.registryTellMs`,
+   * except on a new peer.
    */
   async current(): Promise<void> {
     const links = this.#options.links()
@@ -103,13 +106,31 @@ export class RegistryExchange {
 
   /**
    * Resolves when this peer has the same entries as any one friend, or has no friends. Waits at most
-   * `limits.registryTellMs`.
+   * `limits.registryTellMs`, except on a new peer.
    */
   async level(): Promise<void> {
     const { links } = this.#options
     // Ask for new fingerprints, because the last fingerprint from a friend may not include its newest entries.
     for (const link of links()) this.#ask(link)
     await this.#until(() => links().length === 0 || links().some((link) => this.#isLevel(link)))
+    if (this.isNew) await this.#awaitFirstSync()
+  }
+
+  /** Whether this peer has just started for the first time, and has not yet fetched the registry. */
+  get isNew(): boolean {
+    return !this.firstSync.hasEnded && this.#options.registry.contact.time === 0
+  }
+
+  /**
+   * Waits for the whole first comparison, up to `limits.registryFirstSyncMs` after the start. A peer without the
+   * bindings would silently discard messages.
+   */
+  async #awaitFirstSync(): Promise<void> {
+    const { links, isOutdated } = this.#options
+    const owesAnswer = (link: Link) => this.#friendAt(link).print === undefined && !isOutdated?.(link.peer)
+    const isAnswered = () => !this.isNew || !links().some(owesAnswer)
+    while (!isAnswered()) await this.#until(isAnswered)
+    await this.firstSync.pending
   }
 
   /**

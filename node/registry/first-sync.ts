@@ -19,6 +19,10 @@ export class FirstSync {
     return this.#wait?.promise
   }
 
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
   onDifference(): void {
     if (!this.#hasEnded) this.#wait ??= Promise.withResolvers()
   }
