@@ -145,6 +145,7 @@ test('an invite for one use admits one of several peers, which can restart with 
   const listen = (await addressesOf(issuer.peer)).map((address) => address.split('/p2p/')[0])
   await Promise.all([joined.close(), issuer.peer.close()])
   assert.is(await reasonOf(start(dir())), 'InviteRefused unreachable')
+  assert.match((await start(dir()).catch((error) => error)).message, /\(.*(refused|ECONNREFUSED).*\)/i)
   const again = await start(folders[outcomes.indexOf('joined')])
   await issuer.restart({ listen })
   await friendly(again)
