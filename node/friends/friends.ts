@@ -125,6 +125,7 @@ export class Friends implements LinkHandler {
       cards,
       friendTable: this.#friendTable,
       dialler: this.#dialler,
+      isDialable: () => host.addresses().length > 0 && !this.#relays?.isHidden(),
       onDead: (peer) => this.#suspicions.onFriendDead(peer),
       onLost: (peer, reason) => {
         this.#survey.onLost(peer)

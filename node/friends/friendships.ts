@@ -17,6 +17,8 @@ export interface FriendshipsOptions {
   cards: Presence
   friendTable: FriendTable
   dialler: Dialler
+  /** False if this peer listens on no address, or is behind a router. */
+  isDialable: () => boolean
   /** The friend is considered dead, and its card is about to be dropped. */
   onDead: (peer: PeerId) => void
   onLost: (peer: PeerId, reason: string) => void
@@ -27,6 +29,7 @@ export class Friendships {
   readonly #cards: Presence
   readonly #friendTable: FriendTable
   readonly #dialler: Dialler
+  readonly #isDialable: () => boolean
   readonly #onDead: (peer: PeerId) => void
   readonly #onLost: (peer: PeerId, reason: string) => void
   readonly #offences = new Offences()
@@ -35,11 +38,12 @@ export class Friendships {
   readonly #hangUpTimers = new Set<Timer>()
   #closed = false
 
-  constructor({ host, cards, friendTable, dialler, onDead, onLost }: FriendshipsOptions) {
+  constructor({ host, cards, friendTable, dialler, isDialable, onDead, onLost }: FriendshipsOptions) {
     this.#host = host
     this.#cards = cards
     this.#friendTable = friendTable
     this.#dialler = dialler
+    this.#isDialable = isDialable
     this.#onDead = onDead
     this.#onLost = onLost
   }
@@ -70,13 +74,19 @@ export class Friendships {
       this.#cards.forget(peer)
       void this.hangUp(peer)
     }
-    // If we have few friends, redial soon, because this peer may be the only one that we can reach. It will keep us
-    // when we return, unless we are a guest.
-    const holdMs = reason === 'enough' && this.#hasFew() ? limits.byeFewMs : limits.byeMs
-    this.#dialler.backoff.hold(peer, this.#now(), reason === 'misbehaved' ? limits.banMs : holdMs, causeOf(reason))
+    this.#dialler.backoff.hold(peer, this.#now(), this.#holdMsAfter(reason), causeOf(reason))
     this.#later(limits.farewellMs * 5, () => {
       if (this.#friendTable.get(peer)?.leavingReason !== undefined) void this.hangUp(peer)
     })
+  }
+
+  #holdMsAfter(reason: ByeReason): number {
+    if (reason === 'misbehaved') return limits.banMs
+    // A peer that restarts dials its former friends, but it cannot dial a friend behind a router.
+    if (reason === 'leaving') return this.#isDialable() ? limits.byeMs : limits.byeFewMs
+    // If we have few friends, redial soon, because this peer may be the only one that we can reach. It will keep us
+    // when we return, unless we are a guest.
+    return this.#hasFew() ? limits.byeFewMs : limits.byeMs
   }
 
   #hasFew(): boolean {

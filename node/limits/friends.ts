@@ -36,7 +36,10 @@ export const friendsLimits = {
    * dropped, and is repeated later.
    */
   carryRequestsMax: 1_000,
-  /** How long a peer that sent `bye` is not dialled. `byeFewMs` applies if we have fewer than `friendsMin` friends. */
+  /**
+   * How long a peer that sent `bye` is not dialled. `byeFewMs` applies if we have fewer than `friendsMin` friends, or
+   * if that peer has stopped and cannot dial us when it returns.
+   */
   byeMs: 30 * second,
   byeFewMs: 1 * second,
   /** If we disconnect a friend and it dials us again within this time, we assume that it needs us, and keep it. */

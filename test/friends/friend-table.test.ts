@@ -44,7 +44,15 @@ function scene(options: { dials?: boolean; role?: 'guest' } = {}) {
     self: () => ({ role: options.role ?? 'peer' }),
   } as unknown as Presence
   const onLost = (one: PeerId, reason: string) => void lost.push(`${one}: ${reason}`)
-  const friendships = new Friendships({ host, cards, friendTable, dialler, onDead: () => undefined, onLost })
+  const friendships = new Friendships({
+    host,
+    cards,
+    friendTable,
+    dialler,
+    isDialable: () => true,
+    onDead: () => undefined,
+    onLost,
+  })
   const link = {
     peer,
     open: true,

@@ -76,6 +76,15 @@ test(
   patient,
 )
 
+test('a peer behind a router reconnects within seconds after an orderly restart of its only relay', () =>
+  withRouters({ reachable: 1, hidden: 1 }, async ({ world, relays: [relay], sites: [site], until }) => {
+    await until(async () => (await on(site, (peer) => peer.status())).reachability.state === 'relayed')
+    await relay.stop()
+    await world.sleep(2_000)
+    await relay.start()
+    await until(() => friendOf(site, relay), 8_000)
+  }))
+
 test('a peer moves one of its two reservations to a relay in another zone', () =>
   withMesh(0, async ({ world, add, until }) => {
     world.network.behindRouters.add('shop')
