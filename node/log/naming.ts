@@ -124,7 +124,9 @@ export class Naming {
    * Rejects with `ReadTimeout` if neither happens in time.
    */
   async #fetch(name: string): Promise<void> {
-    const { entries, waits, awaited } = this.#options
+    const { entries, waits, met, awaited } = this.#options
+    // A peer that is still connecting to its first friend awaits nobody yet.
+    await met()
     const isKnown = () => entries.find(name) !== undefined || awaited().length === 0
     if ((await waits.until(isKnown, limits.confirmTimeoutMs)) || waits.isClosed) return
     const message = `cannot tell yet whether log ${name} exists, because this peer is still fetching the cluster's metadata. Try again`

@@ -16,4 +16,11 @@ test('a distant new peer waits for the users of the cluster', () =>
     )
   }))
 
+test('a distant new peer appends to an existing log', () =>
+  withMesh(1, async ({ world, hosts: [old], add }) => {
+    await on(old, (peer) => peer.log('ledger').create())
+    world.network.setQuality(() => ({ delayMs: 400, jitterMs: 0 }))
+    assert.is((await on(await add(), (peer) => peer.log('ledger').append('first'))).offset, 0)
+  }))
+
 test.run()
