@@ -82,7 +82,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     onLimit: events.onLimit,
     discovers: options.discover || joins || friends.remembersAny,
     joins,
-    joinStatus: () => friends.joins(),
+    joinAddresses: () => friends.joins().map(({ address }) => address),
+    mayReachJoin: () => friends.mayReachJoin(),
     group: (topic, name, asked, codec) =>
       (hasWildcard(topic) ? patternGroups : groups).group(topic, name, asked, codec),
     respond: (topic, codec, handler, asked) => requests.respond(topic, codec, handler, asked),
@@ -159,7 +160,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     clock: host.clock,
     confirmTimeoutMs: options.confirmTimeoutMs,
     isNew: () => exchange.isNew,
-    met,
+    met: () => topics.searched().then(() => exchange.level()),
   })
   const queues: Queues = new Queues({
     earlySends,

@@ -19,6 +19,8 @@ interface JoinState {
   failure: unknown
   /** The time of the last failed dial, or 0 if there is no failure. */
   failedAt: number
+  /** True if the last dial failed quickly. A dial that times out does not show that the peer is gone. */
+  isRefused?: boolean
 }
 
 export interface DiallerOptions {
@@ -99,6 +101,11 @@ export class Dialler {
     })
   }
 
+  /** Whether some join address has not refused the last dial, and may therefore lead to a running peer. */
+  mayReachJoin(): boolean {
+    return [...this.#joins.values()].some(({ isRefused }) => !isRefused)
+  }
+
   #isTried(target: string): boolean {
     return (this.#tries.get(target) ?? 0) >= triesNeeded
   }
@@ -163,6 +170,7 @@ export class Dialler {
     // libp2p refuses to dial our own id, so strip the id. A copy of our data directory may be running at the address.
     const target = address.replace(`/p2p/${host.id}`, '')
     const named = peerOf(multiaddr(target))
+    const since = this.#now()
     let failure: unknown
     const peer = await this.#dial(address, () =>
       host.dial(named ?? target, named && this.addressesOf(named)).catch((error: unknown) => {
@@ -172,6 +180,7 @@ export class Dialler {
     )
     const join = this.#joins.get(address)
     if (join === undefined) return
+    join.isRefused = peer === undefined && this.#now() - since < limits.addressDialMs / 2
     // All peers may share one join list, so our own address is expected in it. One dial is enough to detect a copy of
     // our data directory. If there is no copy, forget the address.
     if (target !== address && !(failure instanceof TwinError)) this.#joins.delete(address)

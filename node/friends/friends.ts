@@ -221,6 +221,10 @@ export class Friends implements LinkHandler {
     this.#decideSoon()
   }
 
+  mayReachJoin(): boolean {
+    return this.#dialler.mayReachJoin()
+  }
+
   joins(): JoinStatus[] {
     return this.#dialler.joinStatus((peer) => this.#friendTable.get(peer)?.isRedialled === false)
   }

@@ -18,7 +18,6 @@ import type {
   FeedId,
   Group,
   GroupOptions,
-  JoinStatus,
   PeerId,
   Receipt,
   RequestHandler,
@@ -76,8 +75,10 @@ export interface TopicsOptions {
    */
   discovers: boolean
   joins: boolean
-  /** Returns the state of each address in the `join` option, excluding this peer's own addresses. */
-  joinStatus(): readonly JoinStatus[]
+  /** Returns the addresses in the `join` option, excluding this peer's own addresses. */
+  joinAddresses(): string[]
+  /** False if all of those addresses refuse connections. */
+  mayReachJoin(): boolean
   // These are callbacks because groups and responders are built on topics, so this module cannot import them.
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown>
   respond(topic: TopicName, codec: Codec, handler: RequestHandler, options: RespondOptions): Responder
@@ -128,18 +129,18 @@ export class Topics {
   /** True while new subscriptions are refused. Handlers of records in flight can still publish and send requests. */
   #isFinishing = false
   #isDiscovering: boolean
+  readonly #searched = Promise.withResolvers<void>()
   readonly #offs: (() => void)[]
 
   constructor(options: TopicsOptions) {
     this.#options = options
     const { clock, presence, placement, registry, discovers, joins } = options
-    const joinAddresses = () => options.joinStatus().map(({ address }) => address)
     this.#isDiscovering = discovers
     this.#start = new SubscriptionStart({ ...options, ownFeeds: (topic) => this.#ownFeeds(topic) })
     this.#fill = new TopicFill({
       ...options,
       joined: (ended) => this.#start.joined(ended),
-      unreached: () => (this.#hasHadFriend || options.sync.friends().length > 0 ? [] : joinAddresses()),
+      unreached: () => (this.#hasHadFriend || options.sync.friends().length > 0 ? [] : options.joinAddresses()),
     })
     this.#patterns = new Patterns({
       ...options,
@@ -284,6 +285,17 @@ export class Topics {
     return this.#start.joined()
   }
 
+  /** Like `joined`, but ends as soon as `confirm: 'auto'` stops waiting for a first friend. */
+  searched(): Promise<void> {
+    this.#checkSearch()
+    return this.#searched.promise
+  }
+
+  #checkSearch(): void {
+    this.#hasHadFriend ||= this.#options.sync.friends().length > 0
+    if (this.#hasHadFriend || !this.#mayFindPeer()) this.#searched.resolve()
+  }
+
   #ownFeeds(topic: TopicName): OwnFeeds {
     const publishing = this.#publishers.get(topic)
     return { tip: publishing?.publisher.tip, begun: publishing?.begun ?? [] }
@@ -309,7 +321,7 @@ export class Topics {
    */
   recheck(): void {
     this.#options.placement.zoneCopy.refresh()
-    this.#hasHadFriend ||= this.#options.sync.friends().length > 0
+    this.#checkSearch()
     for (const [confirmations, topic] of this.#waiting) {
       confirmations.recheck()
       if (confirmations.wanted > 0) this.#options.placement.seekCarriers(topic, confirmations.wanted)
@@ -501,11 +513,9 @@ export class Topics {
     return zoneCopy.others !== 'absent' || confirm !== 'auto' || this.#mayFindPeer()
   }
 
-  /** Over a slow or lossy link, the first dial of a join address takes longer than `discoveryMs`. */
+  /** Over a slow or lossy link, reaching a join address takes longer than `discoveryMs`. */
   #mayFindPeer(): boolean {
-    if (this.#isDiscovering) return true
-    if (this.#hasHadFriend || !this.#start.isJoining) return false
-    return this.#options.joinStatus().some(({ state }) => state === 'trying')
+    return this.#isDiscovering || (!this.#hasHadFriend && this.#start.isJoining && this.#options.mayReachJoin())
   }
 
   #subscribe(

@@ -17,12 +17,21 @@ test('the first publish of a distant peer gets a copy', () =>
     assert.is((await publishAtStart(world, add)).copies, 1)
   }))
 
-test('a peer confirms alone once the dial of its join address has timed out', () =>
+test('a peer confirms alone after ten seconds if its join address is silent', () =>
   withMesh(1, async ({ world, hosts: [old], add }) => {
     cutOff(world, old)
     const { copies, ms } = await publishAtStart(world, add)
     assert.is(copies, 0)
-    assert.ok(ms > 2_000 && ms < 11_000, `${ms} ms`)
+    assert.ok(ms > 9_000 && ms < 11_000, `${ms} ms`)
+  }))
+
+test('the first publish gets a copy although the first dial times out', () =>
+  withMesh(1, async ({ world, hosts: [old], add }) => {
+    cutOff(world, old)
+    const publishing = publishAtStart(world, add)
+    await world.sleep(5_000)
+    cutOff(world)
+    assert.is((await publishing).copies, 1)
   }))
 
 test('a refused dial does not lengthen the wait', () =>
