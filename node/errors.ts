@@ -17,7 +17,8 @@ export interface ErrorData {
   QueueTooLong: { queue: string }
   /**
    * Too few other peers stored the record in time. For a topic or a queue, this peer has the record on disk and
-   * continues to replicate it. For a log, the record may or may not be committed later.
+   * continues to replicate it. For a log, the record may or may not be committed later. `feed` is empty if a new peer
+   * still holds a queue's message in memory, and stores it after joining its cluster.
    */
   ConfirmTimeout: { wanted: number; copies: number; timeoutMs: number; feed: string; seq: number }
   /** The registry, which holds the cluster's settings, bindings and names, is full. `entry` was not written. */

@@ -7,6 +7,11 @@ import { limits } from '../limits.ts'
 import type { Clock, Timer } from '../ports.ts'
 import type { PublishOptions, Receipt } from '../types.ts'
 
+interface Confirming {
+  readonly confirm: number | 'auto'
+  readonly timeoutMs: number | undefined
+}
+
 export interface EarlySendsOptions {
   /** A monotonic clock. */
   readonly clock: Clock
@@ -38,8 +43,11 @@ export class EarlySends {
     return !this.#isOver && (this.#held.length > 0 || (confirm !== 0 && this.#options.isNew()))
   }
 
-  /** Calls `send` later, with the rest of the timeout. The wait takes at most half of it. Throws `QueueFull`. */
-  hold(bytes: number, askedMs: number | undefined, send: (timeoutMs: number) => Promise<Receipt>): Promise<Receipt> {
+  /**
+   * Calls `send` later, with the rest of the timeout. If the timeout ends first, rejects with `ConfirmTimeout`, and
+   * still calls `send` later. Throws `QueueFull`.
+   */
+  hold(bytes: number, asked: Confirming, send: (timeoutMs: number) => Promise<Receipt>): Promise<Receipt> {
     const { clock, confirmTimeoutMs, met } = this.#options
     const limitBytes = limits.publishQueueBytesMax
     if (this.#heldBytes >= limitBytes) {
@@ -50,11 +58,12 @@ export class EarlySends {
     const release = () => this.release()
     if (this.#released === undefined) met().then(release, release)
     this.#released ??= Promise.withResolvers()
-    const timeoutMs = askedMs ?? confirmTimeoutMs
+    const { confirm, timeoutMs = confirmTimeoutMs } = asked
     const deadline = clock.now() + timeoutMs
-    return new Promise((resolve) => {
-      const timer = clock.after(timeoutMs / 2, release)
-      this.#held.push({ timer, send: () => resolve(send(Math.max(1, Math.ceil(deadline - clock.now())))) })
+    return new Promise((resolve, reject) => {
+      const timer = clock.after(timeoutMs, () => reject(stillHeld(confirm, timeoutMs)))
+      const restMs = () => Math.max(1, Math.ceil(deadline - clock.now()))
+      this.#held.push({ timer, send: () => void send(restMs()).then(resolve, reject) })
     })
   }
 
@@ -68,4 +77,10 @@ export class EarlySends {
     this.#released?.resolve()
     this.#released = undefined
   }
+}
+
+function stillHeld(confirm: Confirming['confirm'], timeoutMs: number): GrapevineError {
+  const message = `this peer is still joining its cluster after ${timeoutMs} ms. It stores and sends the message when it has joined`
+  const wanted = confirm === 'auto' ? 1 : confirm
+  return new GrapevineError('ConfirmTimeout', message, { wanted, copies: 0, timeoutMs, feed: '', seq: 0 })
 }

@@ -142,10 +142,12 @@ export class PublicQueue<T> implements Queue<T> {
       ...(timeoutMs !== undefined && { timeoutMs }),
     }
     const topic = this.#topic<T>(codec)
-    if (member.options.settings.overflow !== 'reject-publish') return topic.publish(value, settings)
+    // The rules can be ahead of the settings of a member that is still opening.
+    const isRefusing = rules.intake.isRefusing(this.name)
+    if (!isRefusing && member.options.settings.overflow !== 'reject-publish') return topic.publish(value, settings)
     const copy = copyOf(codec, value)
     const letter = { value: codec.encode(copy), headers: settings.headers, key: groupId }
-    if (rules.intake.isRefusing(this.name)) await rules.intake.requireRoom(this.name, letter)
+    if (isRefusing) await rules.intake.requireRoom(this.name, letter)
     else if (!(await this.hasRoom())) throw tooLong(this.name)
     return topic.publish(copy, settings)
   }
@@ -156,8 +158,8 @@ export class PublicQueue<T> implements Queue<T> {
     const bytes = new Uint8Array(codec.encode(value))
     const copy = codec.decode(bytes) as T
     const own = { ...options, headers: { ...options.headers } }
-    const { timeoutMs } = confirmOptionsOf(options, undefined)
-    return earlySends.hold(bytes.length, timeoutMs, (timeoutMs) => this.send(copy, { ...own, timeoutMs }))
+    const asked = confirmOptionsOf(options, undefined)
+    return earlySends.hold(bytes.length, asked, (timeoutMs) => this.send(copy, { ...own, timeoutMs }))
   }
 
   /**

@@ -81,6 +81,34 @@ test('the wait for the cluster counts towards the timeout of a send', () =>
     assert.ok(Math.abs(world.time.now() - begun - 4_000) < 500)
   }))
 
+test('a message whose timeout ends before the rules arrive is still sent, with the delay of the queue', () =>
+  withMesh(1, async ({ world, hosts: [old], add }) => {
+    await on(old, (peer) => peer.queue('jobs').configure({ delayMs: 60_000 }))
+    world.network.setQuality(() => ({ delayMs: 400, jitterMs: 0 }))
+    const sending = on(await add(), (peer) => peer.queue('jobs').send(1, { timeoutMs: 2_000 }))
+    assert.is((await sending.catch((error) => error)).code, 'ConfirmTimeout')
+    assert.equal(await receive(old, 20_000), [])
+    await world.sleep(60_000)
+    assert.equal(await receive(old, 10_000), [1])
+  }))
+
+test('a send waits only briefly if the join address refuses the connection', () =>
+  withMesh(1, async ({ hosts: [old], add }) => {
+    await old.stop()
+    const sender = await add({ join: [old] })
+    assert.is((await on(sender, (peer) => peer.queue('jobs').send(1, { timeoutMs: 2_000 }))).copies, 0)
+  }))
+
+for (const waitMs of [0, 5_000])
+  test(`a full queue refuses the first message of a peer that started ${waitMs} ms ago`, () =>
+    withMesh(3, async ({ world, hosts: [old], add }) => {
+      await on(old, (peer) => peer.queue('jobs', { maxLength: 1, overflow: 'reject-publish' }).send(1))
+      await world.sleep(3_000)
+      const sender = await add()
+      if (waitMs > 0) await world.sleep(waitMs)
+      assert.is((await on(sender, (peer) => peer.queue('jobs').send(2)).catch((error) => error)).code, 'QueueTooLong')
+    }))
+
 test('held messages have a limit, and closing the peer ends their wait', () =>
   withSilentJoin((_, sender) =>
     on(sender, async (peer) => {

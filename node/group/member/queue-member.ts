@@ -216,6 +216,8 @@ export class QueueMember {
   /** Whether the length limit allows `count` more records of `bytes` in all. Rejects if the group cannot be opened. */
   async hasRoom(bytes: number, countReady?: () => Promise<number>, count = 1): Promise<boolean> {
     await this.#core.member.open()
+    // A peer that has just opened the queue has none of its records, and would count an empty queue.
+    await this.#core.member.caughtUp()
     return this.#core.opened?.lengthLimit?.hasRoom(bytes, countReady, count) ?? true
   }
 }
