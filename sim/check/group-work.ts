@@ -84,11 +84,13 @@ export class GroupWork implements Judge {
     const isMost = (lost: typeof gone, at: number) => {
       // A member that joined less than one heartbeat interval earlier is not a voter yet.
       const listedBy = at - limits.groupBeatMs
-      const joined = new Set(
-        this.#sessions(group).flatMap(({ peer, openedAt }) => (openedAt <= listedBy ? [peer] : [])),
-      )
+      const listed = this.#sessions(group).filter(({ openedAt }) => openedAt <= listedBy)
+      const joined = new Set(listed.map(({ peer }) => peer))
+      // A member that has drained is no longer a voter.
+      const voters = new Set(listed.flatMap(({ peer, drainedAt = at }) => (drainedAt < at ? [] : [peer])))
+      const size = lost.every(({ peer }) => voters.has(peer)) ? voters.size : joined.size
       const again = lost.filter(({ peer }, i) => lost.findIndex((other) => other.peer === peer) < i).length
-      return lost.length >= Math.ceil((joined.size + again) / 2)
+      return lost.length >= Math.ceil((size + again) / 2)
     }
     return group.quorum && gone.some(({ at }, i) => isMost(gone.slice(0, i + 1), at))
   }

@@ -332,6 +332,21 @@ test('G7 expects nothing of a quorum group that has lost the majority of its vot
   }
 })
 
+test('G7 does not count a drained member among the voters of a quorum group', () => {
+  const isExcused = (drained: string[]) => {
+    const { made, a } = begin({ quorum: true })
+    const { sessions } = made.history.groups
+    sessions.push({ ...a, peer: 'c', number: sessions.length })
+    made.publish()
+    made.deliver(made.read({ fresh: true }), 0)
+    for (const session of sessions) if (drained.includes(session.peer)) session.drainedAt = made.now
+    made.now += 1_000
+    made.history.note('b', 'lost', wiped)
+    return !new GroupWork(made.evidence).pending().some((text) => text.includes('neither done'))
+  }
+  assert.equal([[], ['c'], ['b'], ['b', 'c']].map(isExcused), [false, true, false, false])
+})
+
 test('G7: records that both sides of a partition did must be reported', () => {
   const story = begin()
   const { made, a, b } = story
