@@ -67,6 +67,8 @@ export const presenceLimits = {
   routeBytesMax: 255,
   /** In a large mesh, entries that arrive within this time of other entries are forwarded together. */
   registrySpreadMs: 100,
+  /** Cards of one peer that arrive within this time count as one card in the estimate of its clock (guess). */
+  cardBurstMs: 250,
   /** How long `delete` and `configure` wait for friends to confirm that they have the change. */
   registryTellMs: 1 * second,
   /** For this long after its start, a new peer holds back messages while it lacks the registry (guess). */

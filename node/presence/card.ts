@@ -197,9 +197,11 @@ function readCard(fields: MessageReader): Card {
 }
 
 /** Reads the peer and the times without verifying the signature. That is enough to recognise a known card. */
-export function peekCard(bytes: Uint8Array): { peer: PeerId; issued: number; time: number } {
+export function peekCard(bytes: Uint8Array): { peer: PeerId; issued: number; time: number; run?: number } {
   const fields = bodyOf(bytes)
-  return { peer: peerIdOf(fields.bytes(1, 32)), issued: fields.int(7), time: fields.int(fields.has(11) ? 11 : 7) }
+  const time = fields.int(fields.has(11) ? 11 : 7)
+  const peeked = { peer: peerIdOf(fields.bytes(1, 32)), issued: fields.int(7), time }
+  return fields.has(16) ? { ...peeked, run: fields.int(16) } : peeked
 }
 
 function encodeBody(card: Card, key: Uint8Array): Uint8Array {

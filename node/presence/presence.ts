@@ -274,15 +274,16 @@ export class Presence {
   }
 
   accept(given: Uint8Array, ageMs: number, isRenewal = false, from?: PeerId): Accepted {
-    const { peer, issued, time } = peekCard(given)
+    const { peer, issued, time, run } = peekCard(given)
     const issuedAt = this.#now() - Math.min(Math.max(0, ageMs), limits.longCardTtlMsMax)
     const behindMs = Math.max(0, issuedAt - time)
     if (!this.wants(peer, issued)) {
       const newest = this.#newestOf(peer)
       // The peer has restarted with its clock set back. Update the estimate now, because its records may arrive before
-      // its next card.
+      // its next card. An old card of the current run was merely delayed, and says nothing about the clock.
       const known = this.#known(peer)
-      if (newest > issued && peer === from && known !== undefined) known.behindMs = behindMs
+      const isDelayed = run !== undefined && run === this.#rows.get(peer)?.card.run
+      if (newest > issued && peer === from && !isDelayed && known !== undefined) known.behindMs = behindMs
       return newest > issued ? { outcome: 'old', peer, newest } : { outcome: 'known', peer }
     }
     const row = this.#rows.get(peer)
@@ -308,8 +309,11 @@ export class Presence {
     const isSame = before !== undefined && card.ttlMs > 0 && !contentDiffers(before, card) && !this.#suspected.has(peer)
     // After a clock is set back, `issued` stands still until the clock has caught up, and so do the times of records.
     const frozenAt = card.time === undefined ? undefined : issued
-    // Of the last two cards, the less delayed card gives the better estimate, unless the clock was set back.
-    const leastMs = frozenAt === undefined ? Math.min(behindMs, row?.cardBehindMs ?? behindMs) : behindMs
+    // Of the last two cards, the less delayed card gives the better estimate, unless the clock was set back. Cards that
+    // a network partition has delayed arrive together, so they count as one card.
+    const isBurst = row !== undefined && Math.abs(issuedAt - row.issuedAt) < limits.cardBurstMs
+    const earlierMs = isBurst ? row.behindMs : row?.cardBehindMs
+    const leastMs = frozenAt === undefined ? Math.min(behindMs, earlierMs ?? behindMs) : behindMs
     this.#put({
       card,
       bytes,

@@ -185,6 +185,19 @@ test('one card that was long on its way does not make the clock of its peer one 
   assert.equal(seen, [0, 0, 0, 0, 3_000])
 })
 
+test('cards that arrive together or out of order after a partition do not change the estimate of a clock', () => {
+  const clock = handClock()
+  const own = table(clock)
+  const arrive = (lateMs) => {
+    const { bytes, card } = signCard(draft(clock, { issued: clock.now() - lateMs, run: 1 }), otherKey)
+    own.accept(bytes, 0, false, card.peer)
+    return own.behindMs(card.peer)
+  }
+  arrive(0)
+  clock.pass(6_000)
+  assert.equal([5_000, 4_000, 3_000, 4_500].map(arrive), [0, 0, 0, 0])
+})
+
 test('a peer that began anew with its clock set back shows that from its first card on', () => {
   const clock = handClock()
   const own = table(clock)
