@@ -83,7 +83,8 @@ export class Convergence implements Judge {
 
   /**
    * The counterpart of `unverifiable` for the queues of orders. A carrier may have additional records only if a lost
-   * batch has left a gap in its log, and at most one for each order without a copy that it sent before the damage.
+   * batch has left a gap in its log, and at most one for each order that it sent before the damage and whose
+   * copies may all be lost.
    */
   #differsByGap(topic: string): boolean {
     const { work, peerNotes } = this.#evidence.history
@@ -93,9 +94,10 @@ export class Convergence implements Judge {
     const fewest = Math.min(...carriers.map(({ status }) => status.records))
     return carriers.every(({ peer, status }) => {
       const damagedAt = peerNotes.findLast((note) => note.peer === peer && note.what === 'lost')?.at ?? -1
-      const uncopied = work.orders.filter(
-        (order) => order.peer === peer && queueOf(order) === topic && order.copies === 0 && order.at <= damagedAt,
-      )
+      const lossesSince = (at: number) => peerNotes.filter((note) => note.what === 'lost' && note.at >= at)
+      const uncopied = work.orders
+        .filter((order) => order.peer === peer && queueOf(order) === topic && order.at <= damagedAt)
+        .filter(({ at, copies }) => new Set(lossesSince(at).map((note) => note.peer)).size > copies)
       const hasGap = status.records < status.endOffset - status.startOffset
       return status.records - fewest <= (hasGap ? uncopied.length : 0)
     })

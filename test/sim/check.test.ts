@@ -267,7 +267,7 @@ test('G4 lets the carriers of a queue differ only by acknowledged messages that 
 })
 
 test('G4 lets a carrier keep orders without copies only behind a batch that it has lost', () => {
-  const isApart = ({ endOffset = 4, copies = 0, isDamaged = true, records = 3 }) => {
+  const isApart = ({ endOffset = 4, copies = 0, isDamaged = true, records = 3, wiped = [] }) => {
     const made = new Made()
     const viewWith = (peer: string, status: object) => {
       const view = viewOf(peer, 2)
@@ -278,9 +278,12 @@ test('G4 lets a carrier keep orders without copies only behind a batch that it h
     viewWith('b', { records: 2, endOffset: 2 })
     made.history.work.orders.push({ peer: 'a', at: 0, group: 'g', copies } as never)
     if (isDamaged) made.history.note('a', 'lost')
+    for (const peer of wiped) made.history.note(peer, 'lost')
     return new Convergence(made.evidence).pending().length > 0
   }
   assert.not.ok(isApart({}))
+  assert.not.ok(isApart({ copies: 1, wiped: ['c'] }))
+  assert.ok(isApart({ copies: 2, wiped: ['c', 'c'] }))
   for (const other of [{ endOffset: 3 }, { copies: 1 }, { isDamaged: false }, { records: 4, endOffset: 5 }])
     assert.ok(isApart(other), JSON.stringify(other))
 })
