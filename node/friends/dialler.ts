@@ -101,7 +101,7 @@ export class Dialler {
     })
   }
 
-  /** Whether some join address has not refused the last dial, and may therefore lead to a running peer. */
+  /** Whether a join address may still lead to a running peer. False if all join addresses refuse connections. */
   mayReachJoin(): boolean {
     return [...this.#joins.values()].some(({ isRefused }) => !isRefused)
   }

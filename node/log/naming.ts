@@ -125,7 +125,7 @@ export class Naming {
    */
   async #fetch(name: string): Promise<void> {
     const { entries, waits, met, awaited } = this.#options
-    // A peer that is still connecting to its first friend awaits nobody yet.
+    // Wait for the first connection, because `awaited` is empty while this peer has no friend.
     await met()
     const isKnown = () => entries.find(name) !== undefined || awaited().length === 0
     if ((await waits.until(isKnown, limits.confirmTimeoutMs)) || waits.isClosed) return

@@ -33,7 +33,7 @@ export class EarlySends {
     this.#options = options
   }
 
-  /** Resolves when the held messages have been passed on. Undefined if no message is held. */
+  /** Resolves when the held messages have been released. Undefined if no message is held. */
   get pending(): Promise<void> | undefined {
     return this.#released?.promise
   }
@@ -44,8 +44,8 @@ export class EarlySends {
   }
 
   /**
-   * Calls `send` later, with the rest of the timeout. If the timeout ends first, rejects with `ConfirmTimeout`, and
-   * still calls `send` later. Throws `QueueFull`.
+   * Holds a message, and calls `send` with the remaining timeout at the release. If the timeout ends first, rejects
+   * with `ConfirmTimeout`, but still sends the message. Throws `QueueFull`.
    */
   hold(bytes: number, asked: Confirming, send: (timeoutMs: number) => Promise<Receipt>): Promise<Receipt> {
     const { clock, confirmTimeoutMs, met } = this.#options
@@ -67,7 +67,7 @@ export class EarlySends {
     })
   }
 
-  /** Passes on the held messages. Later messages are not held. */
+  /** Sends the held messages in order, and stops holding new messages. */
   release(): void {
     this.#isOver = true
     for (const { timer, send } of this.#held.splice(0)) {

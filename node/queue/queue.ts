@@ -142,7 +142,7 @@ export class PublicQueue<T> implements Queue<T> {
       ...(timeoutMs !== undefined && { timeoutMs }),
     }
     const topic = this.#topic<T>(codec)
-    // The rules can be ahead of the settings of a member that is still opening.
+    // Check the rules too, because a member that is still opening has not applied the rules to its settings.
     const isRefusing = rules.intake.isRefusing(this.name)
     if (!isRefusing && member.options.settings.overflow !== 'reject-publish') return topic.publish(value, settings)
     const copy = copyOf(codec, value)

@@ -93,8 +93,8 @@ export class RegistryExchange {
   }
 
   /**
-   * Resolves when this peer has all entries that its friends have now. Each step waits at most `limits.registryTellMs`,
-   * except on a new peer.
+   * Resolves when this peer has all entries that its friends have now. Calls `level` if necessary, and then waits
+   * at most `limits.registryTellMs` for the friends to answer.
    */
   async current(): Promise<void> {
     const links = this.#options.links()
@@ -106,7 +106,7 @@ export class RegistryExchange {
 
   /**
    * Resolves when this peer has the same entries as any one friend, or has no friends. Waits at most
-   * `limits.registryTellMs`, except on a new peer.
+   * `limits.registryTellMs`. A new peer waits longer, until it has fetched the registry.
    */
   async level(): Promise<void> {
     const { links } = this.#options
@@ -122,8 +122,8 @@ export class RegistryExchange {
   }
 
   /**
-   * Waits for the whole first comparison, up to `limits.registryFirstSyncMs` after the start. A peer without the
-   * bindings would silently discard messages.
+   * Waits until this peer has fetched the registry, at most until `limits.registryFirstSyncMs` after its start. Without
+   * the bindings, an exchange would silently discard messages.
    */
   async #awaitFirstSync(): Promise<void> {
     const { links, isOutdated } = this.#options
