@@ -27,6 +27,8 @@ export class Proposer {
   readonly #random: Random
   readonly #change: Change
   #round = 0
+  /** How far the next ballot's round is above the highest round that this proposer has seen. */
+  #step = 1
   #needsElection = false
   /** The peers that did not respond in the last attempt. */
   missing: readonly string[] = []
@@ -72,7 +74,8 @@ export class Proposer {
     const first = this.#round === 0 ? next(undefined, false) : undefined
     if (first !== undefined && (await this.#takeUnused(council, { token: firstToken + 1, holder: first }, signal)))
       return { token: firstToken + 1, holder: first }
-    const ballot = { round: ++this.#round, by: this.#keeper.newId() }
+    this.#round += this.#step
+    const ballot = { round: this.#round, by: this.#keeper.newId() }
     const prepared = await this.#ask(council, { type: 'prepare', name, ballot }, signal)
     if (prepared === undefined) return undefined
     const verdicts = [...prepared.agreed.values()]
@@ -133,6 +136,9 @@ export class Proposer {
     })
     if (isWon(round)) return round
     this.#round = Math.max(this.#round, highestRound(round))
+    // Other claims raise the promised round while this proposer backs off. Without a growing step, each of its ballots
+    // would already be too low when it is sent.
+    if (hasRefusal(round, 'outbid')) this.#step = Math.min(limits.claimRoundStepMax, 2 * this.#step)
     this.missing = arbiters.filter((peer) => !round.agreed.has(peer))
     this.isFull = hasRefusal(round, 'full')
     // `sealed` means that a peer has begun to replace the council. That peer may have crashed, so after a few attempts

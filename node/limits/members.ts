@@ -37,6 +37,8 @@ export const membersLimits = {
   /** The range of the back-off between attempts, with jitter. */
   claimRetryMsMin: 20,
   claimRetryMsMax: 2 * second,
+  /** The most rounds by which a claimant raises its ballot after other claimants have outbid it repeatedly (guess). */
+  claimRoundStepMax: 1_024,
   /** Absent peers whose time of absence is tracked. Above the limit, the oldest peer's timer restarts. */
   absencesMax: 1_000,
   /** How many remembered peers a starting peer dials before it concludes that it is the only peer in the cluster. */

@@ -22,6 +22,26 @@ test(
 )
 
 test(
+  'a claimant that backs off is not starved by peers that keep claiming the same name',
+  () =>
+    withMesh(5, async ({ world, hosts: [owner, ...others] }) => {
+      await claim(owner, 'name')
+      world.network.setQuality(() => ({ delayMs: 1, jitterMs: 1 }))
+      const endsAt = world.time.elapsed() + 20_000
+      const outcomes = new Set()
+      const poll = async (host) => {
+        while (world.time.elapsed() < endsAt) {
+          outcomes.add((await claim(host, 'name', { timeoutMs: 5_000 })).outcome)
+          await world.sleep(50)
+        }
+      }
+      await Promise.all(others.map(poll))
+      assert.equal([...outcomes], ['lost'])
+    }),
+  slow,
+)
+
+test(
   'a new name costs one round trip',
   () =>
     withMesh(3, async ({ world, hosts }) => {
