@@ -54,6 +54,7 @@ export class Logins {
   /** The SCRAM keys of the users from `--users`, which are expensive to derive. */
   readonly #scramKeys = new Map<string, ScramKeys>()
   #reported = { second: 0, count: 0 }
+  #usersFetched: Promise<void> | undefined
 
   constructor(parts: LoginsParts) {
     this.#parts = parts
@@ -61,16 +62,24 @@ export class Logins {
     this.#unwatch = this.#accounts.watch(() => this.announceChange())
   }
 
-  /** Whether anybody may log in, with any credentials. */
+  /** Whether anybody may log in, as far as this peer knows now. Use `admitsAnybody` to admit a client. */
   get isOpen(): boolean {
     const { isOnLoopback, passwords, tokenKey } = this.#parts
     return isOnLoopback && passwords === undefined && tokenKey === undefined && !this.#accounts.areUsed
   }
 
+  /** Like `isOpen`, but a peer that has just started first learns whether its cluster has users. */
+  async admitsAnybody(): Promise<boolean> {
+    if (!this.isOpen) return false
+    this.#usersFetched ??= this.#accounts.ready()
+    await this.#usersFetched
+    return this.isOpen
+  }
+
   /** Authenticates the client at `address`. If the login fails, reports the failure and resolves with undefined. */
   async logIn(credentials: Credentials, address: string): Promise<Login | undefined> {
     const { name } = credentials
-    if (this.isOpen) return { user: { ...anybody, name }, isAdministrator: true, isValid: () => true }
+    if (await this.admitsAnybody()) return { user: { ...anybody, name }, isAdministrator: true, isValid: () => true }
     const outcome = await this.#check(credentials, address)
     if (typeof outcome !== 'string') return outcome
     this.reportRefusal(name, address, outcome)

@@ -100,7 +100,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
 
 /** Authenticates a request. Rejects with `AmqpError`. */
 async function userOf(access: Access, { headers, socket }: IncomingMessage): Promise<User> {
-  if (access.isOpen) {
+  if (await access.logins.admitsAnybody()) {
     const refusal = refusalOf(headers, undefined)
     if (refusal) throw new AmqpError('ACCESS_REFUSED', refusal.message)
     return anybody

@@ -61,7 +61,7 @@ export async function serveSchemaRegistry({
 }
 
 async function userOf(access: Access, { headers, socket }: IncomingMessage): Promise<User> {
-  if (access.isOpen) {
+  if (await access.logins.admitsAnybody()) {
     const refusal = refusalOf(headers, undefined)
     return refusal === undefined ? anybody : fail(403, refusal.message)
   }

@@ -204,7 +204,7 @@ async function authenticate(
   { access, signatures, bodies }: Core,
   request: IncomingMessage,
 ): Promise<{ body: Buffer; user: User }> {
-  if (access.isOpen) {
+  if (await access.logins.admitsAnybody()) {
     checkOrigin(request)
     return { body: await bodies.read(request), user: anybody }
   }
