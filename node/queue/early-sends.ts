@@ -44,10 +44,14 @@ export class EarlySends {
   }
 
   /**
-   * Holds a message, and calls `send` with the remaining timeout at the release. If the timeout ends first, rejects
-   * with `ConfirmTimeout`, but still sends the message. Throws `QueueFull`.
+   * Holds a message. At the release, calls `send` with the remaining timeout and the duration of the wait. If the
+   * timeout ends first, rejects with `ConfirmTimeout`, but still sends the message. Throws `QueueFull`.
    */
-  hold(bytes: number, asked: Confirming, send: (timeoutMs: number) => Promise<Receipt>): Promise<Receipt> {
+  hold(
+    bytes: number,
+    asked: Confirming,
+    send: (timeoutMs: number, heldMs: number) => Promise<Receipt>,
+  ): Promise<Receipt> {
     const { clock, confirmTimeoutMs, met } = this.#options
     const limitBytes = limits.publishQueueBytesMax
     if (this.#heldBytes >= limitBytes) {
@@ -59,11 +63,14 @@ export class EarlySends {
     if (this.#released === undefined) met().then(release, release)
     this.#released ??= Promise.withResolvers()
     const { confirm, timeoutMs = confirmTimeoutMs } = asked
-    const deadline = clock.now() + timeoutMs
+    const heldAt = clock.now()
     return new Promise((resolve, reject) => {
       const timer = clock.after(timeoutMs, () => reject(stillHeld(confirm, timeoutMs)))
-      const restMs = () => Math.max(1, Math.ceil(deadline - clock.now()))
-      this.#held.push({ timer, send: () => void send(restMs()).then(resolve, reject) })
+      const sendNow = () => {
+        const heldMs = clock.now() - heldAt
+        send(Math.max(1, Math.ceil(timeoutMs - heldMs)), heldMs).then(resolve, reject)
+      }
+      this.#held.push({ timer, send: sendNow })
     })
   }
 

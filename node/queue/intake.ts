@@ -40,10 +40,16 @@ export class Intake {
     this.#options = options
   }
 
-  /** Returns the headers that give a message its delay, priority and expiry in this queue. */
-  headersFor(queue: TopicName, requested: Wishes): Headers {
+  /**
+   * Returns the headers that give a message its delay, priority and expiry in this queue. `heldMs` is how long this
+   * peer has held the message since the send. That time counts towards the delay and the time to live.
+   */
+  headersFor(queue: TopicName, requested: Wishes, heldMs = 0): Headers {
     const { catalog, clock } = this.#options
-    return headersOf(applyRules(catalog.rulesOf(queue) ?? noRules, requested), clock.now())
+    const rules = catalog.rulesOf(queue) ?? noRules
+    // A message that must be delivered immediately needs all of its short time to live to reach a consumer.
+    const sentAt = clock.now() - (isImmediate(rules, requested.expiresMs) ? 0 : heldMs)
+    return headersOf(applyRules(rules, requested), sentAt)
   }
 
   /**

@@ -125,7 +125,11 @@ export class PublicQueue<T> implements Queue<T> {
     return this.#current
   }
 
-  async send(value: T, options: SendOptions = {}): Promise<Receipt> {
+  send(value: T, options: SendOptions = {}): Promise<Receipt> {
+    return this.#send(value, options, 0)
+  }
+
+  async #send(value: T, options: SendOptions, heldMs: number): Promise<Receipt> {
     const { member, codec, rules, earlySends } = this.#parts
     const asked = checkSendOptions(options, member.options.settings.type === 'key-shared')
     const { groupId, headers, confirm, timeoutMs } = asked
@@ -135,7 +139,7 @@ export class PublicQueue<T> implements Queue<T> {
       // the earlier send, such as the dead-letter headers and the expiry.
       headers: {
         ...headersToResend(headers ?? {}),
-        ...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }),
+        ...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }, heldMs),
       },
       ...(groupId !== undefined && { key: groupId }),
       ...(confirm !== undefined && { confirm }),
@@ -159,7 +163,7 @@ export class PublicQueue<T> implements Queue<T> {
     const copy = codec.decode(bytes) as T
     const own = { ...options, headers: { ...options.headers } }
     const asked = confirmOptionsOf(options, undefined)
-    return earlySends.hold(bytes.length, asked, (timeoutMs) => this.send(copy, { ...own, timeoutMs }))
+    return earlySends.hold(bytes.length, asked, (timeoutMs, heldMs) => this.#send(copy, { ...own, timeoutMs }, heldMs))
   }
 
   /**

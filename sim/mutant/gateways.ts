@@ -46,7 +46,7 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'give-a-time-to-live-to-amqp-senders-only',
     file: 'node/queue/queue.ts',
-    find: '...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }),',
+    find: '...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }, heldMs),',
     replace: '...headersOf(asked, this.#parts.clock.now()),',
     why: 'messages that came through SQS never expire',
   },

@@ -92,6 +92,29 @@ test('a message whose timeout ends before the rules arrive is still sent, with t
     assert.equal(await receive(old, 10_000), [1])
   }))
 
+test('the delay and the time to live of a held message count from the send', () =>
+  withMesh(1, async ({ world, hosts: [old], add }) => {
+    cutOff(world, old)
+    const sender = await add()
+    const send = (value, options) => on(sender, (peer) => peer.queue('jobs').send(value, options))
+    await Promise.all([send(1, { expiresMs: 5_000 }), send(2, { delayMs: 8_000 }), send(3, { expiresMs: 60_000 })])
+    const received = [...(await receive(sender, 1_000)), ...(await receive(sender, 1_000))]
+    assert.equal(received.sort(), [2, 3])
+  }))
+
+test('a held message reaches a waiting consumer of a queue whose time to live is 0', () =>
+  withMesh(1, async ({ world, hosts: [old], add }) => {
+    await on(old, (peer) => peer.queue('jobs').configure({ expiresMs: 0 }))
+    world.network.setQuality(() => ({ delayMs: 5, jitterMs: 0 }))
+    cutOff(world, old)
+    const received = receive(old, 20_000)
+    const sent = on(await add(), (peer) => peer.queue('jobs').send(1))
+    await world.sleep(3_000)
+    cutOff(world)
+    await sent
+    assert.equal(await received, [1])
+  }))
+
 test('a send waits only briefly if the join address refuses the connection', () =>
   withMesh(1, async ({ hosts: [old], add }) => {
     await old.stop()
