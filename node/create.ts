@@ -4,32 +4,39 @@
  */
 import { lookup } from 'node:dns/promises'
 import { hostname, totalmem } from 'node:os'
-import { isLoopback } from './host/address.ts'
-import type { Discovery } from './host/discovery.ts'
-import { DnsDiscovery } from './host/dns-discovery.ts'
-import type { Host } from './host/host.ts'
-import { MdnsDiscovery } from './host/mdns.ts'
-import { Rendezvous } from './host/rendezvous.ts'
-import { stopwatch, systemClock, systemIsBusy, systemNetwork, systemRandom, turnBetweenWrites } from './host/system.ts'
-import { systemWideArea } from './host/wide/system.ts'
-import { limits } from './limits.ts'
-import { Metrics } from './metrics/metrics.ts'
-import { type CheckedOptions, checkPeerOptions, type PeerOptions } from './options.ts'
-import { startPeer } from './peer.ts'
-import type { Ports, StateDb } from './ports.ts'
-import { systemDisk } from './store/disk.ts'
-import { explainStartError, realFolder } from './store/folder-access.ts'
-import { memoryDisk } from './store/memory.ts'
-import { claimFolder } from './store/mesh.ts'
-import { openState } from './store/state.ts'
-import type { Peer } from './types.ts'
+import { limits } from './base/limits.ts'
+import type { Ports, StateDb } from './base/ports.ts'
+import type { Peer } from './base/types.ts'
+import { isLoopback } from './network/host/address.ts'
+import type { Discovery } from './network/host/discovery.ts'
+import { DnsDiscovery } from './network/host/dns-discovery.ts'
+import type { Host } from './network/host/host.ts'
+import { MdnsDiscovery } from './network/host/mdns.ts'
+import { Rendezvous } from './network/host/rendezvous.ts'
+import {
+  stopwatch,
+  systemClock,
+  systemIsBusy,
+  systemNetwork,
+  systemRandom,
+  turnBetweenWrites,
+} from './network/host/system.ts'
+import { systemWideArea } from './network/host/wide/system.ts'
+import { Metrics } from './peer/metrics/metrics.ts'
+import { type CheckedOptions, checkPeerOptions, type PeerOptions } from './peer/options.ts'
+import { startPeer } from './peer/peer.ts'
+import { systemDisk } from './storage/store/disk.ts'
+import { explainStartError, realFolder } from './storage/store/folder-access.ts'
+import { memoryDisk } from './storage/store/memory.ts'
+import { claimFolder } from './storage/store/mesh.ts'
+import { openState } from './storage/store/state.ts'
 
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   const asked = checkPeerOptions(options)
   const data = asked.data === null ? null : await realFolder(asked.data)
   const checked = { ...asked, data, name: asked.name ?? machineName() }
   const metrics = new Metrics(stopwatch)
-  const tracing = checked.tracing ? await import('./tracing/tracing.ts') : undefined
+  const tracing = checked.tracing ? await import('./peer/tracing/tracing.ts') : undefined
   const log = await logOf(checked.logLevel)
   const turn = turnBetweenWrites()
   const ports: Ports = {

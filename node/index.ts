@@ -1,21 +1,21 @@
 /** The public API of the `grapevine` package. */
 import { resolve } from 'node:path'
+import type { BackupInfo, BackupOptions, Peer, RestoreOptions } from './base/types.ts'
 import type { ConnectOptions } from './client/client.ts'
 import type { Monitor } from './gateway/http/monitor.ts'
 import type { Gateway, GatewayOptions } from './gateway/http/server.ts'
-import type { PeerOptions } from './options.ts'
-import type { BackupInfo, BackupOptions, Peer, RestoreOptions } from './types.ts'
+import type { PeerOptions } from './peer/options.ts'
 
+export { type ErrorCode, type ErrorData, GrapevineError, isError } from './base/errors.ts'
+export { limits } from './base/limits.ts'
+export type * from './base/types.ts'
+export { version } from './base/version.ts'
+export { parseRecordId } from './base/wire/record-id.ts'
 export type { ConnectOptions } from './client/client.ts'
-export { type ErrorCode, type ErrorData, GrapevineError, isError } from './errors.ts'
+export { decodeInvite, encodeInvite } from './cluster/invite.ts'
 export type { Monitor } from './gateway/http/monitor.ts'
 export type { Gateway, GatewayOptions } from './gateway/http/server.ts'
-export { decodeInvite, encodeInvite } from './invite.ts'
-export { limits } from './limits.ts'
-export type { PeerOptions } from './options.ts'
-export type * from './types.ts'
-export { version } from './version.ts'
-export { parseRecordId } from './wire/record-id.ts'
+export type { PeerOptions } from './peer/options.ts'
 
 /**
  * Starts a peer in this process. Resolves when the peer has opened its data and is listening. The peer connects to
@@ -79,13 +79,13 @@ export async function startMonitor(options: { peer: Peer; listen: string }): Pro
  * or `ApiFailed`.
  */
 export async function createBackup(options: BackupOptions): Promise<BackupInfo> {
-  const backups = await import('./backup/backup.ts')
+  const backups = await import('./cluster/backup/backup.ts')
   return backups.createBackup(options)
 }
 
 /** Reads a whole backup file and checks it for damage. Rejects with `BackupInvalid` or `InvalidOption`. */
 export async function verifyBackup(options: Omit<BackupOptions, 'peer'>): Promise<BackupInfo> {
-  const backups = await import('./backup/backup.ts')
+  const backups = await import('./cluster/backup/backup.ts')
   return backups.verifyBackup(options)
 }
 
@@ -96,6 +96,6 @@ export async function verifyBackup(options: Omit<BackupOptions, 'peer'>): Promis
  * `InvalidOption`, `StorageFull` or `StorageFailed`.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<BackupInfo> {
-  const restores = await import('./backup/restore.ts')
+  const restores = await import('./cluster/backup/restore.ts')
   return restores.restoreBackup(options)
 }

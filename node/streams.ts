@@ -2,6 +2,8 @@
  * The entry point through which the simulator uses the gateways. It exports servers that run without a TCP port, and
  * the codecs for the simulator's own clients.
  */
+
+export { blockHeaderOf, encodeBlock, recordsOfBlock } from './base/wire/block.ts'
 export { ByteReader, ByteWriter } from './gateway/amqp091/bytes.ts'
 export { type Method, readMethod, readProperties, writeMethod, writeProperties } from './gateway/amqp091/codec.ts'
 export { FrameReader, frameTypes, writeFrame } from './gateway/amqp091/frames.ts'
@@ -20,4 +22,3 @@ export { FrameReader as KafkaFrameReader, Reader as KafkaReader } from './gatewa
 export type { ByteStream, StreamEvents } from './gateway/kit/stream.ts'
 export { openMqtt } from './gateway/mqtt/server.ts'
 export { openSqs } from './gateway/sqs/server.ts'
-export { blockHeaderOf, encodeBlock, recordsOfBlock } from './wire/block.ts'

@@ -5,16 +5,16 @@
  */
 
 import type { FeedId, PeerEvent, PeerId } from '../node/index.ts'
-import { DeletionHistory } from './deletion-history.ts'
 import type { FaultEvent } from './fault/kinds.ts'
-import { GatewayHistory } from './gateway/history.ts'
-import { GroupHistory } from './group-history.ts'
-import { KafkaHistory } from './kafka/history.ts'
-import { LogHistory } from './log-history.ts'
-import { MqttHistory } from './mqtt/history.ts'
-import { NameHistory } from './name-history.ts'
-import { RequestHistory } from './request-history.ts'
-import { WorkHistory } from './work/history.ts'
+import { DeletionHistory } from './workload/deletion/history.ts'
+import { GatewayHistory } from './workload/gateway/history.ts'
+import { GroupHistory } from './workload/group/history.ts'
+import { KafkaHistory } from './workload/kafka/history.ts'
+import { LogHistory } from './workload/log/history.ts'
+import { MqttHistory } from './workload/mqtt/history.ts'
+import { NameHistory } from './workload/name/history.ts'
+import { RequestHistory } from './workload/request/history.ts'
+import { WorkHistory } from './workload/work/history.ts'
 
 export type Outcome =
   /** `publish` resolved. */

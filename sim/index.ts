@@ -1,8 +1,6 @@
 import './supported.ts'
 
 export { type BatchOptions, type RunFailure, runMany } from './batch.ts'
-export { Neighbourhood, type PeerProcess } from './chaos/neighbourhood.ts'
-export { type RealRunOptions, runReal } from './chaos/run.ts'
 export type { PromiseName, Violation } from './check/judge.ts'
 export { drawPlan } from './draw.ts'
 export {
@@ -15,6 +13,8 @@ export {
 } from './fault/kinds.ts'
 export type { PartitionShape } from './fault/network.ts'
 export * from './plan.ts'
+export { Neighbourhood, type PeerProcess } from './real/chaos/neighbourhood.ts'
+export { type RealRunOptions, runReal } from './real/chaos/run.ts'
 export { reportHtml } from './report/report.ts'
 export { revision } from './revision.ts'
 export { type RunOptions, type RunResult, runPlan } from './run.ts'

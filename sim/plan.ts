@@ -5,8 +5,8 @@
 
 import type { GroupType, limits } from '../node/index.ts'
 import type { FaultEvent, FaultKind } from './fault/kinds.ts'
-import type { KafkaPlan } from './kafka/draw.ts'
-import type { MqttPlan } from './mqtt/draw.ts'
+import type { KafkaPlan } from './workload/kafka/draw.ts'
+import type { MqttPlan } from './workload/mqtt/draw.ts'
 import type { LinkQuality } from './world/network.ts'
 
 export interface PeerPlan {

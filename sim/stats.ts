@@ -1,10 +1,10 @@
 import { type Evidence, isStored } from './check/judge.ts'
 import type { Copies } from './copies.ts'
 import { type Distribution, distributionOf } from './distribution.ts'
-import { type GroupStats, groupStatsOf } from './group-stats.ts'
 import type { History } from './history.ts'
 import type { GroupPlan, WorkloadPlan } from './plan.ts'
-import { type RequestStats, requestStatsOf } from './request-stats.ts'
+import { type GroupStats, groupStatsOf } from './workload/group/stats.ts'
+import { type RequestStats, requestStatsOf } from './workload/request/stats.ts'
 
 export interface Stats {
   peers: number

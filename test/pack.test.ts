@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { version as ours } from '../node/version.ts'
+import { version as ours } from '../node/base/version.ts'
 import { takeFirstSteps } from './helper/first-steps.ts'
 import { suite } from './helper/suite.ts'
 
@@ -84,7 +84,7 @@ test(
   { deadlineMs: 180_000 },
 )
 
-/** Its internals are changed (node/host), so that another version may connect and exchange nothing. */
+/** Its internals are changed (node/network/host), so that another version may connect and exchange nothing. */
 test('the libp2p in it is the one that was tested', () => {
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
   const { devDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))

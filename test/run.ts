@@ -1,6 +1,6 @@
 /**
  * `npm test`: types, lint, unused code, and every test file in a process of its own, three at a time or more.
- * `npm test -- test/store` runs one room (or file) and no checks; `selection.ts` has `--quick` and `--clients`.
+ * `npm test -- test/storage/store` runs one room (or file) and no checks; `selection.ts` has `--quick` and `--clients`.
  * A file passes when it exits with 0 and each test it declared has passed, one at the least: exit codes alone are not
  * believed (see helper/suite.ts).
  */
@@ -9,7 +9,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { stretched } from '../sim/chaos/until.ts'
+import { stretched } from '../sim/real/chaos/until.ts'
 import type { TestReport } from './helper/suite.ts'
 import { select } from './selection.ts'
 
@@ -43,7 +43,7 @@ const watchMs = 5_000
 /** Processes of tests run the package as users have it: bundled, which halves their start. */
 async function bundlePackage(files: readonly string[]): Promise<void> {
   if (!files.some((path) => /(process|protocol)\.ts'$/m.test(readFileSync(join(root, path), 'utf8')))) return
-  const { writePackage } = await import('./helper/bundle.ts')
+  const { writePackage } = await import('../cli/build/bundle.ts')
   process.env.GRAPEVINE_TEST_PACKAGE = await writePackage(join(root, 'node_modules/.cache'))
 }
 

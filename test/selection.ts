@@ -49,7 +49,13 @@ const longest = [
 ]
 
 /** A test that imports one of these, also through other files, starts whole peers, a simulated world or processes. */
-const costly = ['node/peer.ts', 'node/index.ts', 'node/host/host.ts', 'sim/world/time.ts', 'node:child_process']
+const costly = [
+  'node/peer/peer.ts',
+  'node/index.ts',
+  'node/network/host/host.ts',
+  'sim/world/time.ts',
+  'node:child_process',
+]
 
 function isQuick(root: string, path: string): boolean {
   const reached = new Set([path])

@@ -10,6 +10,11 @@ import { suite } from './helper/suite.ts'
 const test = suite('tidy')
 const root = join(import.meta.dirname, '..')
 
+/** The folders of `node/` from the ground up. The entry points beside them may import all of them. */
+const folders = ['base', 'storage', 'network', 'cluster', 'messaging', 'broker', 'peer', 'gateway', 'client']
+/** These folders are one room each. In the others, each subfolder or file is a room. */
+const singleRooms = ['broker', 'gateway', 'client']
+
 /** Rooms of `node/` from the ground up: a file may import its own room and every lower layer. */
 const layers: string[][] = [
   ['wire', 'limits', 'errors', 'inbox', 'events', 'types', 'ports', 'version', 'validate', 'overrides'],
@@ -57,12 +62,12 @@ const doors = [
   'node/schema-registry.ts',
   'node/streams.ts',
   'node/pulsar-admin.ts',
-  'node/namespace.ts',
-  'node/diagnosis/diagnosis.ts',
-  'node/ports.ts',
+  'node/base/namespace.ts',
+  'node/base/diagnosis/diagnosis.ts',
+  'node/base/ports.ts',
   'node/create.ts',
   'sim/index.ts',
-  'node/registry/entry.ts',
+  'node/cluster/registry/entry.ts',
 ]
 
 /** Rooms without any state of the core. Protocols in `node/gateway/` may import these and each other; `contract.ts` gives them the rest. */
@@ -76,7 +81,7 @@ const ambient: [found: RegExp, instead: string][] = [
   [/\b(setTimeout|setInterval|setImmediate)\(|AbortSignal\.timeout\(|timers\/promises/, 'clock.after or clock.every'],
 ]
 /** What reaches for the real ones on behalf of all others. */
-const ambientAllowed = ['node/host/system.ts', 'node/store/disk.ts']
+const ambientAllowed = ['node/network/host/system.ts', 'node/storage/store/disk.ts']
 const purePolicies = ['policy.ts', 'scheduler.ts', 'chain.ts', 'judge.ts', 'slots.ts', 'liveness.ts', 'leases.ts']
 purePolicies.push('quorum.ts', 'roster.ts', 'progress.ts', 'backlog.ts', 'ready-queue.ts', 'duplicates.ts')
 purePolicies.push('delivery-order.ts', 'record-index.ts', 'queued-record.ts', 'prefetch.ts')
@@ -129,7 +134,11 @@ function codeOf(path: string): Line[] {
 }
 
 const isFile = (to: string) => textOf.has(to)
-const roomOf = (path: string) => path.split('/')[1]?.replace(/\.ts$/, '') ?? ''
+const folderOf = (path: string) => path.split('/')[1] ?? ''
+const roomOf = (path: string) =>
+  path
+    .split('/')
+    [singleRooms.includes(folderOf(path)) || !folders.includes(folderOf(path)) ? 1 : 2]?.replace(/\.ts$/, '') ?? ''
 const layerOf = (room: string) => layers.findIndex((rooms) => rooms.includes(room))
 const none = (breaches: string[]) => assert.is(breaches.length, 0, `\n${breaches.join('\n')}`)
 
@@ -148,6 +157,16 @@ test('imports inside node/ point down', () => {
     imports
       .filter(({ from, to }) => from.startsWith('node/') && isFile(to) && to.startsWith('node/'))
       .filter(({ from, to }) => roomOf(from) !== roomOf(to) && layerOf(roomOf(to)) > layerOf(roomOf(from)))
+      .map(({ from, line, to }) => `${from}:${line}: imports ${to}, which is above it: hand in what is needed`),
+  )
+})
+
+test('node/ has only the listed folders, and none imports a folder above it', () => {
+  assert.equal([...new Set(globSync('node/*/*', { cwd: root }).map(folderOf))].sort(), folders.toSorted())
+  const heightOf = (path: string) => (folders.includes(folderOf(path)) ? folders.indexOf(folderOf(path)) : Infinity)
+  none(
+    imports
+      .filter(({ from, to }) => from.startsWith('node/') && isFile(to) && heightOf(to) > heightOf(from))
       .map(({ from, line, to }) => `${from}:${line}: imports ${to}, which is above it: hand in what is needed`),
   )
 })

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Finding } from '../../node/diagnosis/diagnosis.ts'
+import type { Finding } from '../../node/base/diagnosis/diagnosis.ts'
 import { diagnose } from '../doctor/diagnose.ts'
 import { examine, type Target } from '../doctor/examine.ts'
 import { cellOf, paint, write, writeJson } from '../output.ts'

@@ -1,4 +1,4 @@
-import { type Facts, type Finding, findingsOf } from '../../node/diagnosis/diagnosis.ts'
+import { type Facts, type Finding, findingsOf } from '../../node/base/diagnosis/diagnosis.ts'
 import { type Place, placeFinding } from './place.ts'
 
 /** The result of looking for a peer. It has facts about the peer only if the peer answered. */

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { gatherFacts } from '../../node/diagnosis/diagnosis.ts'
+import { gatherFacts } from '../../node/base/diagnosis/diagnosis.ts'
 import { connectPeer, isError, type Peer } from '../../node/index.ts'
 import { defaultFolder, lastIn, tokenIn } from '../folder.ts'
 import type { Examination } from './diagnose.ts'

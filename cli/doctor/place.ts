@@ -1,4 +1,4 @@
-import { type Finding, wrong } from '../../node/diagnosis/diagnosis.ts'
+import { type Finding, wrong } from '../../node/base/diagnosis/diagnosis.ts'
 import { shellWord } from '../output.ts'
 
 /** Whether a peer answers at the given data directory or API address, and if not, why. */

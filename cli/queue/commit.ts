@@ -1,6 +1,6 @@
 /** `grapevine queue commit`. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { storedNameOf } from '../../node/namespace.ts'
+import { storedNameOf } from '../../node/base/namespace.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { note, writeJson } from '../output.ts'
 import { argumentOf } from '../text.ts'

@@ -1,9 +1,10 @@
 /** This peer's in-memory view of the cluster's users, for logins and permission checks. `users.ts` changes users. */
-import type { Entry } from '../registry/entry.ts'
-import { parseValue } from '../registry/kind.ts'
-import type { Registry } from '../registry/registry.ts'
-import type { UserSummary } from '../types.ts'
-import type { NamePattern } from '../wire/name-pattern.ts'
+
+import type { UserSummary } from '../base/types.ts'
+import type { NamePattern } from '../base/wire/name-pattern.ts'
+import type { Entry } from '../cluster/registry/entry.ts'
+import { parseValue } from '../cluster/registry/kind.ts'
+import type { Registry } from '../cluster/registry/registry.ts'
 import type { PasswordHasher } from './passwords.ts'
 import type { Right, User } from './permissions.ts'
 import { Tenancy } from './tenancy.ts'

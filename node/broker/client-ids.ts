@@ -1,7 +1,7 @@
 /** Gives a client id one owner in the cluster. MQTT clients have ids of their own, which belong to their sessions. */
-import { closedError } from '../errors.ts'
-import { limits } from '../limits.ts'
-import type { Session, SessionOptions } from '../subject/session.ts'
+import { closedError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import type { Session, SessionOptions } from '../messaging/subject/session.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
 export interface ClientIdClaim {

@@ -3,10 +3,10 @@
  * other peers for theirs.
  */
 import { z } from 'zod'
-import { limits } from '../limits.ts'
-import type { Calls, Subject } from '../members/calls.ts'
-import type { Clock } from '../ports.ts'
-import type { PeerId } from '../types.ts'
+import { limits } from '../base/limits.ts'
+import type { Clock } from '../base/ports.ts'
+import type { PeerId } from '../base/types.ts'
+import type { Calls, Subject } from '../cluster/members/calls.ts'
 import { type Holder, includes } from './tenancy.ts'
 
 const connectionInfo = z.object({

@@ -1,9 +1,10 @@
 /** The interfaces through which a gateway consumes. They are the same for durable and temporary queues. */
-import type { QueueReceipt } from '../commit/commits.ts'
-import { limits } from '../limits.ts'
-import type { Selector } from '../message/selector/selector.ts'
-import type { Clock, Timer } from '../ports.ts'
-import type { Headers } from '../types.ts'
+
+import { limits } from '../base/limits.ts'
+import type { Selector } from '../base/message/selector/selector.ts'
+import type { Clock, Timer } from '../base/ports.ts'
+import type { Headers } from '../base/types.ts'
+import type { QueueReceipt } from '../messaging/commit/commits.ts'
 
 /** A message that is being delivered to a client. */
 export interface Delivery extends Settleable {

@@ -2,10 +2,15 @@
  * One client's access to the groups and transactions of its namespace. Using the group NAME needs the `read` permission
  * on `group:NAME`. Using the transactional id NAME needs the `write` permission on `transaction:NAME`.
  */
-import { limits } from '../limits.ts'
-import { type AnswerOf, coordinatedNameOf, type Operation, type RequestOf } from '../log/coordination/coordination.ts'
-import type { Logs } from '../log/logs.ts'
-import type { PeerId } from '../types.ts'
+import { limits } from '../base/limits.ts'
+import type { PeerId } from '../base/types.ts'
+import {
+  type AnswerOf,
+  coordinatedNameOf,
+  type Operation,
+  type RequestOf,
+} from '../messaging/log/coordination/coordination.ts'
+import type { Logs } from '../messaging/log/logs.ts'
 import { Account } from './accounts.ts'
 import type { Guard } from './parts.ts'
 

@@ -1,9 +1,10 @@
 /** Passes the records of a durable queue to a gateway's `Sink`, as fast as the sink accepts them. */
-import type { Consumer as RecordConsumer, Seat } from '../group/delivery/consumer.ts'
-import type { LoadBudget } from '../group/delivery/load-budget.ts'
-import { limits } from '../limits.ts'
-import type { Clock } from '../ports.ts'
-import type { PublicQueue } from '../queue/queue.ts'
+
+import { limits } from '../base/limits.ts'
+import type { Clock } from '../base/ports.ts'
+import type { Consumer as RecordConsumer, Seat } from '../messaging/group/delivery/consumer.ts'
+import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
+import type { PublicQueue } from '../messaging/queue/queue.ts'
 import { type Consumer, Credit, type Sink } from './consumer.ts'
 
 export interface DurableConsumerParts {

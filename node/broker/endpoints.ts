@@ -4,11 +4,11 @@
  * restarts.
  */
 import { z } from 'zod'
-import type { Presence } from '../presence/presence.ts'
-import type { Entry } from '../registry/entry.ts'
-import { type EntryKind, invalidValue, parseValue } from '../registry/kind.ts'
-import type { Registry } from '../registry/registry.ts'
-import type { PeerId } from '../types.ts'
+import type { PeerId } from '../base/types.ts'
+import type { Entry } from '../cluster/registry/entry.ts'
+import { type EntryKind, invalidValue, parseValue } from '../cluster/registry/kind.ts'
+import type { Registry } from '../cluster/registry/registry.ts'
+import type { Presence } from '../network/presence/presence.ts'
 
 const prefix = 'endpoint/'
 const stored = z.object({

@@ -1,5 +1,5 @@
-import type { SubjectAddress } from '../subject/address.ts'
-import type { Headers, Schedule } from '../types.ts'
+import type { Headers, Schedule } from '../base/types.ts'
+import type { SubjectAddress } from '../messaging/subject/address.ts'
 
 /**
  * Everything about a message except its body. Never modify an envelope. Reuse the same object for messages with equal

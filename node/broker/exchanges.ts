@@ -1,8 +1,8 @@
 /** Gives one client access to the exchanges of one namespace. Calls reject with `BrokerError`. */
-import type { TypedBindOptions } from '../message/properties.ts'
-import type { ExchangeFlags } from '../routing/entries.ts'
-import type { ExchangeBinding, ExchangeSettings, ExchangeType, TopicName } from '../types.ts'
-import { nameOf, namespaceOf, storedNameOf } from '../wire/namespace.ts'
+import type { TypedBindOptions } from '../base/message/properties.ts'
+import type { ExchangeBinding, ExchangeSettings, ExchangeType, TopicName } from '../base/types.ts'
+import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
+import type { ExchangeFlags } from '../messaging/routing/entries.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
 export type { ExchangeFlags, TypedBindOptions }

@@ -1,10 +1,6 @@
 /** Implements the public API for subjects on an embedded peer. It uses a scope, as a gateway does. */
-import { closedError } from '../errors.ts'
-import { checkWhere } from '../message/where.ts'
-import { withoutDeliveryHeaders } from '../subject/message.ts'
-import type { SubjectBackend, SubscribeRequest } from '../subject/public-subjects.ts'
-import type { OpenSubscription, SubscriptionEvents } from '../subject/public-subscription.ts'
-import { expiryOf } from '../subject/session-table.ts'
+import { closedError } from '../base/errors.ts'
+import { checkWhere } from '../base/message/where.ts'
 import type {
   PeerId,
   SubjectBinding,
@@ -12,9 +8,13 @@ import type {
   SubjectSubscriber,
   SubjectValue,
   TopicName,
-} from '../types.ts'
-import { invalidArgument } from '../validate.ts'
-import { nameOf } from '../wire/namespace.ts'
+} from '../base/types.ts'
+import { invalidArgument } from '../base/validate.ts'
+import { nameOf } from '../base/wire/namespace.ts'
+import { withoutDeliveryHeaders } from '../messaging/subject/message.ts'
+import type { SubjectBackend, SubscribeRequest } from '../messaging/subject/public-subjects.ts'
+import type { OpenSubscription, SubscriptionEvents } from '../messaging/subject/public-subscription.ts'
+import { expiryOf } from '../messaging/subject/session-table.ts'
 import type { Broker } from './broker.ts'
 import { copyOf, NamedSubscriber, ownPrefix } from './named-subscriber.ts'
 import type { BrokerParts } from './parts.ts'

@@ -2,23 +2,31 @@
  * One client's access to the shared groups and the registered producers of one partition. The permission to read the
  * log allows everything that concerns its groups, as in Pulsar. See docs/architecture/log-sharing.md.
  */
-import { groupNameOf, subscriptionNameOf } from '../log/group/settings.ts'
-import type { Logs } from '../log/logs.ts'
-import { Borrower, type BorrowerOptions, type LoanSink } from '../log/sharing/borrower.ts'
-import type { Call, Extent, GroupDescription, GroupRef, Position } from '../log/sharing/calls.ts'
-import * as calls from '../log/sharing/calls.ts'
-import { Registration, type RegistrationEvents } from '../log/sharing/registration.ts'
-import { type WriterDescription, type WriterTerms, writersCall } from '../log/sharing/writers.ts'
-import type { TopicName } from '../types.ts'
+
+import type { TopicName } from '../base/types.ts'
+import { groupNameOf, subscriptionNameOf } from '../messaging/log/group/settings.ts'
+import type { Logs } from '../messaging/log/logs.ts'
+import { Borrower, type BorrowerOptions, type LoanSink } from '../messaging/log/sharing/borrower.ts'
+import type { Call, Extent, GroupDescription, GroupRef, Position } from '../messaging/log/sharing/calls.ts'
+import * as calls from '../messaging/log/sharing/calls.ts'
+import { Registration, type RegistrationEvents } from '../messaging/log/sharing/registration.ts'
+import { type WriterDescription, type WriterTerms, writersCall } from '../messaging/log/sharing/writers.ts'
 import type { Right } from './permissions.ts'
 
-export { type OffsetRange, OffsetSet } from '../log/group/offset-set.ts'
-export type { Borrower, Loan, LoanSink } from '../log/sharing/borrower.ts'
-export type { Extent, GroupDescription, Position, SharingRefusal, Terms, TransactionId } from '../log/sharing/calls.ts'
-export { SharingRefused } from '../log/sharing/calls.ts'
-export { openIn } from '../log/sharing/held.ts'
-export type { Registration } from '../log/sharing/registration.ts'
-export type { Registered, WriterTerms } from '../log/sharing/writers.ts'
+export { type OffsetRange, OffsetSet } from '../messaging/log/group/offset-set.ts'
+export type { Borrower, Loan, LoanSink } from '../messaging/log/sharing/borrower.ts'
+export type {
+  Extent,
+  GroupDescription,
+  Position,
+  SharingRefusal,
+  Terms,
+  TransactionId,
+} from '../messaging/log/sharing/calls.ts'
+export { SharingRefused } from '../messaging/log/sharing/calls.ts'
+export { openIn } from '../messaging/log/sharing/held.ts'
+export type { Registration } from '../messaging/log/sharing/registration.ts'
+export type { Registered, WriterTerms } from '../messaging/log/sharing/writers.ts'
 
 /** The methods throw `BrokerError`, or reject with `SharingRefused`, `NoLog` or `NoMajority`. */
 export class PartitionGroups {

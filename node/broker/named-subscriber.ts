@@ -1,12 +1,12 @@
 /** An application's named subscription to subjects. It is a session with one filter that never expires. */
-import { GrapevineError } from '../errors.ts'
-import { limits } from '../limits.ts'
-import { unpackContent } from '../message/overflow.ts'
-import { checkWhere } from '../message/where.ts'
-import { withoutDeliveryHeaders } from '../subject/message.ts'
-import type { SubscribeRequest } from '../subject/public-subjects.ts'
-import type { OpenSubscription, SubscriptionEvents } from '../subject/public-subscription.ts'
-import type { SubjectValue } from '../types.ts'
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import { unpackContent } from '../base/message/overflow.ts'
+import { checkWhere } from '../base/message/where.ts'
+import type { SubjectValue } from '../base/types.ts'
+import { withoutDeliveryHeaders } from '../messaging/subject/message.ts'
+import type { SubscribeRequest } from '../messaging/subject/public-subjects.ts'
+import type { OpenSubscription, SubscriptionEvents } from '../messaging/subject/public-subscription.ts'
 import type { ScopeSubjects, Session, SessionReading, SubjectMessage, SubjectSink } from './subjects.ts'
 
 /** Begins the session key of an application's subscriber. Other keys, such as `mqtt/ID`, are shown as they are. */

@@ -1,9 +1,10 @@
 /** Finds and deletes the contents of namespaces. The prefix of an object's stored name identifies its namespace. */
-import type { Logs } from '../log/logs.ts'
-import { codecOf } from '../topic/codec.ts'
-import type { ReplicaPlacement } from '../topic/placement.ts'
-import { nameOf, namespaceOf } from '../wire/namespace.ts'
-import { isLogTopic, isOwn } from '../wire/topic.ts'
+
+import { nameOf, namespaceOf } from '../base/wire/namespace.ts'
+import { isLogTopic, isOwn } from '../base/wire/topic.ts'
+import type { Logs } from '../messaging/log/logs.ts'
+import { codecOf } from '../messaging/topic/codec.ts'
+import type { ReplicaPlacement } from '../messaging/topic/placement.ts'
 import type { BrokerParts } from './parts.ts'
 
 export interface ContentParts

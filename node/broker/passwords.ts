@@ -4,8 +4,8 @@
  */
 import { createHash, createHmac, pbkdf2Sync, scrypt, scryptSync, timingSafeEqual } from 'node:crypto'
 import { z } from 'zod'
-import { limits } from '../limits.ts'
-import type { Clock, Random } from '../ports.ts'
+import { limits } from '../base/limits.ts'
+import type { Clock, Random } from '../base/ports.ts'
 
 /** For each algorithm, the length of the salt and the length of the hash, in bytes. */
 const sizes = { scrypt: [16, 32], sha256: [4, 32], sha512: [4, 64] } as const

@@ -2,10 +2,10 @@
  * Sends one client's messages in order. Consecutive messages with the same `Envelope` object are routed only once per
  * turn of the event loop. Messages for each durable queue are collected into a batch, which `flush` publishes.
  */
-import { limits } from '../limits.ts'
-import { codecOf } from '../topic/codec.ts'
-import type { Outcomes, PublicTopic } from '../topic/topic.ts'
-import type { Outgoing, PublishOptions, TopicName } from '../types.ts'
+import { limits } from '../base/limits.ts'
+import type { Outgoing, PublishOptions, TopicName } from '../base/types.ts'
+import { codecOf } from '../messaging/topic/codec.ts'
+import type { Outcomes, PublicTopic } from '../messaging/topic/topic.ts'
 import { type Destination, Destinations, overheadOf, type Target, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
 import type { BrokerParts, Guard } from './parts.ts'

@@ -2,12 +2,12 @@
  * The operations that a client can perform on a queue. Checks the client's permissions, and gives durable and temporary
  * queues the same interface.
  */
-import { isError } from '../errors.ts'
-import type { TypedBindOptions } from '../message/properties.ts'
-import type { Selector } from '../message/selector/selector.ts'
-import type { Rules } from '../queue/rules.ts'
-import type { QueueCounts } from '../queue/temporary/shared-queue.ts'
-import type { Headers, TopicName } from '../types.ts'
+import { isError } from '../base/errors.ts'
+import type { TypedBindOptions } from '../base/message/properties.ts'
+import type { Selector } from '../base/message/selector/selector.ts'
+import type { Headers, TopicName } from '../base/types.ts'
+import type { Rules } from '../messaging/queue/rules.ts'
+import type { QueueCounts } from '../messaging/queue/temporary/shared-queue.ts'
 import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { Exchanges } from './exchanges.ts'
 import type { BrokerParts, Guard } from './parts.ts'

@@ -1,8 +1,8 @@
 /** The quota of each namespace, which is stored in the registry entry `quota/NAMESPACE`. See docs/users.md. */
 import { z } from 'zod'
-import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
-import type { Registry } from '../registry/registry.ts'
-import type { Quota } from '../types.ts'
+import type { Quota } from '../base/types.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from '../cluster/registry/kind.ts'
+import type { Registry } from '../cluster/registry/registry.ts'
 import { entryNameOf, namesIn } from './user-entries.ts'
 
 export const quotaEntries = 'quota/'

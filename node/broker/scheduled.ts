@@ -1,10 +1,10 @@
 /** The stored form of a scheduled message, and the times at which it is due. The file is pure. */
 import { Cron } from 'croner'
-import { limits } from '../limits.ts'
-import { scheduleShape } from '../message/addressed.ts'
-import type { Schedule } from '../types.ts'
-import { checkOptions, invalidOption } from '../validate.ts'
-import { shown } from '../wire/given.ts'
+import { limits } from '../base/limits.ts'
+import { scheduleShape } from '../base/message/addressed.ts'
+import type { Schedule } from '../base/types.ts'
+import { checkOptions, invalidOption } from '../base/validate.ts'
+import { shown } from '../base/wire/given.ts'
 import type { Envelope } from './envelope.ts'
 
 export interface Occurrence {

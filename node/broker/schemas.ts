@@ -1,11 +1,12 @@
 /** Gives applications and gateways the schemas of a namespace. The module `schema/` is loaded on first use. */
-import type { Logs } from '../log/logs.ts'
-import type { NamespaceSchemas } from '../schema/schema.ts'
-import type { SchemaGate } from '../topic/schema-gate.ts'
-import type { Schemas, TopicName } from '../types.ts'
-import { checkNames, checkNamespace, invalidArgument } from '../validate.ts'
-import { defaultNamespace, namespaceOf, storedNameOf } from '../wire/namespace.ts'
-import { isTopicName, schemaLogPrefix } from '../wire/topic.ts'
+
+import type { Schemas, TopicName } from '../base/types.ts'
+import { checkNames, checkNamespace, invalidArgument } from '../base/validate.ts'
+import { defaultNamespace, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
+import { isTopicName, schemaLogPrefix } from '../base/wire/topic.ts'
+import type { Logs } from '../messaging/log/logs.ts'
+import type { NamespaceSchemas } from '../messaging/schema/schema.ts'
+import type { SchemaGate } from '../messaging/topic/schema-gate.ts'
 import type { Content } from './namespace-contents.ts'
 import type { Guard } from './parts.ts'
 import type { ScopeSchemas } from './scope-schemas.ts'
@@ -30,7 +31,7 @@ export class MeshSchemas {
   async in(namespace: string): Promise<NamespaceSchemas> {
     const log = logOf(namespace)
     if (log === undefined) throw invalidArgument('namespace', namespace, 'shorter to have schemas')
-    const { NamespaceSchemas } = await import('../schema/schema.ts')
+    const { NamespaceSchemas } = await import('../messaging/schema/schema.ts')
     const { logs, met } = this.#parts
     const isRequired = (subject: string) => this.requiredIn(namespace).some(([, each]) => each === subject)
     const schemas =

@@ -1,6 +1,6 @@
 /** One client's access to one namespace. Every object that a scope returns validates names and checks permissions. */
 
-import type { Clock } from '../ports.ts'
+import type { Clock } from '../base/ports.ts'
 import { ClientIds } from './client-ids.ts'
 import { ScopeCoordinator } from './coordinator.ts'
 import { Exchanges } from './exchanges.ts'

@@ -1,11 +1,11 @@
 /** Implements `QueueEngine` for a temporary queue, which can be in the memory of this peer or of another peer. */
-import { GrapevineError } from '../errors.ts'
-import { limits } from '../limits.ts'
-import type { TypedBindOptions } from '../message/properties.ts'
-import type { Selector } from '../message/selector/selector.ts'
-import type { Clock } from '../ports.ts'
-import type { SharedQueue } from '../queue/temporary/shared-queue.ts'
-import type { TopicName } from '../types.ts'
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import type { TypedBindOptions } from '../base/message/properties.ts'
+import type { Selector } from '../base/message/selector/selector.ts'
+import type { Clock } from '../base/ports.ts'
+import type { TopicName } from '../base/types.ts'
+import type { SharedQueue } from '../messaging/queue/temporary/shared-queue.ts'
 import { type ConsumeOptions, type Consumer, Credit, type Delivery, type Sink } from './consumer.ts'
 import type { BrowsedMessage, QueueCounts, QueueEngine } from './queue.ts'
 

@@ -3,9 +3,9 @@
  * and the quota of a tenant. `tenants.ts` changes tenants. See docs/tenants.md.
  */
 import { z } from 'zod'
-import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
-import type { Registry } from '../registry/registry.ts'
-import type { Quota } from '../types.ts'
+import type { Quota } from '../base/types.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from '../cluster/registry/kind.ts'
+import type { Registry } from '../cluster/registry/registry.ts'
 import { quotaEntries, storedQuota } from './quotas.ts'
 import { namesIn } from './user-entries.ts'
 

@@ -3,10 +3,10 @@
  * created while it has contents. `tenancy.ts` looks tenants up. See docs/tenants.md.
  */
 import { z } from 'zod'
-import { GrapevineError } from '../errors.ts'
-import { limits } from '../limits.ts'
-import type { Namespaces, TenantChange, TenantOptions, TenantSummary, Tenants } from '../types.ts'
-import { checkObject, checkOptions, invalidArgument } from '../validate.ts'
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import type { Namespaces, TenantChange, TenantOptions, TenantSummary, Tenants } from '../base/types.ts'
+import { checkObject, checkOptions, invalidArgument } from '../base/validate.ts'
 import { changedQuota, quotaChange } from './quotas.ts'
 import { defaultTenant, type Tenancy, tenantOf, tenantPattern } from './tenancy.ts'
 import type { MeshUsers } from './users.ts'

@@ -1,7 +1,8 @@
 /** Routes the messages of a client's transaction, and commits them together with the client's acknowledgements. */
-import type { CommitAck, Write } from '../commit/commits.ts'
-import { tooLong } from '../queue/intake.ts'
-import type { TopicName } from '../types.ts'
+
+import type { TopicName } from '../base/types.ts'
+import type { CommitAck, Write } from '../messaging/commit/commits.ts'
+import { tooLong } from '../messaging/queue/intake.ts'
 import type { Settleable } from './consumer.ts'
 import { type Destination, Destinations, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'

@@ -3,9 +3,9 @@
  * peer alone. The storage is the largest amount that any one peer stores. See docs/tenants.md, "Quotas".
  */
 import { z } from 'zod'
-import { limits } from '../limits.ts'
-import type { Subject } from '../members/calls.ts'
-import type { Clock, Timer } from '../ports.ts'
+import { limits } from '../base/limits.ts'
+import type { Clock, Timer } from '../base/ports.ts'
+import type { Subject } from '../cluster/members/calls.ts'
 import type { Connections } from './connections.ts'
 import { BrokerError } from './errors.ts'
 import { type Holder, includes, type Tenancy } from './tenancy.ts'

@@ -7,9 +7,9 @@
  */
 
 import { z } from 'zod'
-import { limits } from '../limits.ts'
-import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
-import { NamePattern } from '../wire/name-pattern.ts'
+import { limits } from '../base/limits.ts'
+import { NamePattern } from '../base/wire/name-pattern.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from '../cluster/registry/kind.ts'
 import { passwordHash, scramHashes, scramKeys } from './passwords.ts'
 
 export const userEntries = 'user/'

@@ -2,7 +2,7 @@
  * Sends the acknowledgements of a named subscription. If the connection is lost before the peer confirms one, it is
  * sent again when the peer redelivers that record. See docs/architecture/protocols.md, "Local API and client".
  */
-import type { FeedId } from '../types.ts'
+import type { FeedId } from '../base/types.ts'
 import { connectionLost } from './socket.ts'
 import type { Stream } from './stream.ts'
 

@@ -5,18 +5,8 @@
 
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Archiver } from '../backup/backup.ts'
-import { lazySchemas } from '../broker/schemas.ts'
-import { base64Of } from '../gateway/http/respond.ts'
-import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
-import { limits } from '../limits.ts'
-import { checkTransactionalId, PublicProducer } from '../log/transaction/producer.ts'
-import { NamespaceView } from '../namespace.ts'
-import { checkRequestOptions } from '../queue/requests.ts'
-import { checkQueueOptions } from '../queue/settings.ts'
-import { PublicSubjects } from '../subject/public-subjects.ts'
-import { codecOf } from '../topic/codec.ts'
-import { patternIn } from '../topic/pattern.ts'
+import { limits } from '../base/limits.ts'
+import { NamespaceView } from '../base/namespace.ts'
 import type {
   CodecName,
   CommitWork,
@@ -57,10 +47,20 @@ import type {
   TopicStatus,
   TransactionSummary,
   Users,
-} from '../types.ts'
-import { checkNames, checkObject, confirmOptionsOf, invalidArgument } from '../validate.ts'
-import { parseRecordId } from '../wire/record-id.ts'
-import { parseTopic } from '../wire/topic.ts'
+} from '../base/types.ts'
+import { checkNames, checkObject, confirmOptionsOf, invalidArgument } from '../base/validate.ts'
+import { parseRecordId } from '../base/wire/record-id.ts'
+import { parseTopic } from '../base/wire/topic.ts'
+import { lazySchemas } from '../broker/schemas.ts'
+import type { Archiver } from '../cluster/backup/backup.ts'
+import { base64Of } from '../gateway/http/respond.ts'
+import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
+import { checkTransactionalId, PublicProducer } from '../messaging/log/transaction/producer.ts'
+import { checkRequestOptions } from '../messaging/queue/requests.ts'
+import { checkQueueOptions } from '../messaging/queue/settings.ts'
+import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
+import { codecOf } from '../messaging/topic/codec.ts'
+import { patternIn } from '../messaging/topic/pattern.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
 import { remoteEvents } from './events.ts'
 import { remoteExchange } from './exchange.ts'

@@ -1,9 +1,9 @@
 /** Implements `peer.commit` and `peer.schedules` over the local API. */
-import { GrapevineError, isError } from '../errors.ts'
-import { limits } from '../limits.ts'
-import { checkMessage, checkSchedule, checkWork } from '../message/addressed.ts'
-import { codecOf } from '../topic/codec.ts'
-import type { AddressedMessage, CommitWork, Schedules } from '../types.ts'
+import { GrapevineError, isError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import { checkMessage, checkSchedule, checkWork } from '../base/message/addressed.ts'
+import type { AddressedMessage, CommitWork, Schedules } from '../base/types.ts'
+import { codecOf } from '../messaging/topic/codec.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export async function remoteCommit(owner: RemoteOwner, work: CommitWork): Promise<void> {

@@ -4,7 +4,9 @@
  */
 
 import { z } from 'zod'
-import { type GrapevineError, isError } from '../errors.ts'
+import { type GrapevineError, isError } from '../base/errors.ts'
+import { checkWhere } from '../base/message/where.ts'
+import type { ConsumeOptions, TopicName } from '../base/types.ts'
 import {
   consumerDeliveryHead,
   errorOf,
@@ -15,9 +17,7 @@ import {
   unlimited,
   wireOptions,
 } from '../gateway/http/frame.ts'
-import { checkWhere } from '../message/where.ts'
-import type { Codec } from '../topic/codec.ts'
-import type { ConsumeOptions, TopicName } from '../types.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
 import type { Link } from './link.ts'
 import { type Fields, fieldsOf } from './message.ts'
 import { type MakeLeaseLost, RemoteRecord, type Settlement } from './record.ts'

@@ -3,9 +3,9 @@
  * client is disconnected are lost too.
  */
 
+import { endable, Inbox } from '../base/inbox.ts'
+import { limits } from '../base/limits.ts'
 import { errorOf } from '../gateway/http/frame.ts'
-import { endable, Inbox } from '../inbox.ts'
-import { limits } from '../limits.ts'
 import type { RemoteOwner } from './owner.ts'
 import { Stream } from './stream.ts'
 

@@ -1,7 +1,8 @@
 /** Implements an exchange over the local API. */
-import { codecOf } from '../topic/codec.ts'
-import type { BindOptions, Exchange, ExchangeBinding, ExchangeOptions, Routed, RouteOptions } from '../types.ts'
-import { parseTopic } from '../wire/topic.ts'
+
+import type { BindOptions, Exchange, ExchangeBinding, ExchangeOptions, Routed, RouteOptions } from '../base/types.ts'
+import { parseTopic } from '../base/wire/topic.ts'
+import { codecOf } from '../messaging/topic/codec.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export async function remoteExchange<T>(

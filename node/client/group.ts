@@ -2,16 +2,25 @@
  * Implements a consumer group over the local API. Queues use this class too, for their built-in group. `drain()` ends
  * only this client's consumers.
  */
+
+import type {
+  ConsumeOptions,
+  Group,
+  GroupEvent,
+  GroupPosition,
+  GroupStatus,
+  Message,
+  TopicName,
+} from '../base/types.ts'
+import { checkConcurrency, checkObject, checkSignal } from '../base/validate.ts'
+import { parseTopic } from '../base/wire/topic.ts'
 import { wireOptions, wirePosition } from '../gateway/http/frame.ts'
 import type { DeadLettersJson } from '../gateway/http/group.ts'
-import { checkPosition } from '../group/settings.ts'
-import { notReceived } from '../queue/browse.ts'
-import { browseMax } from '../queue/queue.ts'
-import { checkMax } from '../queue/settings.ts'
-import type { Codec } from '../topic/codec.ts'
-import type { ConsumeOptions, Group, GroupEvent, GroupPosition, GroupStatus, Message, TopicName } from '../types.ts'
-import { checkConcurrency, checkObject, checkSignal } from '../validate.ts'
-import { parseTopic } from '../wire/topic.ts'
+import { checkPosition } from '../messaging/group/settings.ts'
+import { notReceived } from '../messaging/queue/browse.ts'
+import { browseMax } from '../messaging/queue/queue.ts'
+import { checkMax } from '../messaging/queue/settings.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
 import { type GroupRef, RemoteConsumer } from './consumer.ts'
 import { remoteEvents } from './events.ts'
 import { RemoteMessage } from './message.ts'

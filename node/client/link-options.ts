@@ -2,8 +2,8 @@
  * The options that control reconnecting. They are separate from `link.ts`, so that the package's type declarations do
  * not depend on the types of the `ws` package.
  */
-import type { GrapevineError } from '../errors.ts'
-import { checkFunction, invalidArgument } from '../validate.ts'
+import type { GrapevineError } from '../base/errors.ts'
+import { checkFunction, invalidArgument } from '../base/validate.ts'
 
 /** `waiting` means that the peer is unreachable and streams are waiting for it. `connected` means that they resumed. */
 export type ConnectionState = 'waiting' | 'connected'

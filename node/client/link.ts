@@ -4,7 +4,7 @@
  */
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { GrapevineError, isError } from '../errors.ts'
+import { GrapevineError, isError } from '../base/errors.ts'
 import type { Channel, ChannelHandler } from '../gateway/http/channel.ts'
 import type { ConnectionState, LinkOptions } from './link-options.ts'
 import { type ApiEndpoint, askFrame, askJson, askStream, askText, endpointOf, openChannel } from './socket.ts'

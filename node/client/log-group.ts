@@ -1,10 +1,5 @@
 /** Implements a consumer group on a log over the local API. Each consumer is a separate member of the group. */
-import { wirePosition } from '../gateway/http/frame.ts'
-import type { DeadLettersJson } from '../gateway/http/group.ts'
-import { checkLogGroupOptions, checkSeek } from '../log/group/settings.ts'
-import { browseMax } from '../queue/queue.ts'
-import { checkMax } from '../queue/settings.ts'
-import type { Codec } from '../topic/codec.ts'
+
 import type {
   ConsumeOptions,
   GroupEvent,
@@ -15,8 +10,14 @@ import type {
   Message,
   StartPosition,
   TopicName,
-} from '../types.ts'
-import { checkConcurrency, checkObject, checkSignal } from '../validate.ts'
+} from '../base/types.ts'
+import { checkConcurrency, checkObject, checkSignal } from '../base/validate.ts'
+import { wirePosition } from '../gateway/http/frame.ts'
+import type { DeadLettersJson } from '../gateway/http/group.ts'
+import { checkLogGroupOptions, checkSeek } from '../messaging/log/group/settings.ts'
+import { browseMax } from '../messaging/queue/queue.ts'
+import { checkMax } from '../messaging/queue/settings.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
 import { RemoteConsumer } from './consumer.ts'
 import { remoteEvents } from './events.ts'
 import { lettersOf } from './group.ts'

@@ -1,25 +1,6 @@
 /** Implements an ordered log over the local API. */
-import { isError } from '../errors.ts'
-import type { LogRecordJson } from '../gateway/http/log.ts'
-import { base64Of } from '../gateway/http/respond.ts'
-import { systemClock } from '../host/system.ts'
-import { endable } from '../inbox.ts'
-import { appendMany, type BatchOptions, type EncodedRecord } from '../log/append-many.ts'
-import { checkBindOptions, checkTarget } from '../log/binding/entries.ts'
-import type { InternalReadOptions } from '../log/log.ts'
-import { decodeValue } from '../log/log-part.ts'
-import {
-  checkAppendOptions,
-  checkLatestOptions,
-  checkLogOptions,
-  checkRecoverOptions,
-  checkTrimOptions,
-  headersOf,
-  type LogChange,
-  type LogKeeping,
-} from '../log/settings.ts'
-import type { LogShape, TransactionTarget } from '../log/transaction/calls.ts'
-import { type Codec, codecOf } from '../topic/codec.ts'
+import { isError } from '../base/errors.ts'
+import { endable } from '../base/inbox.ts'
 import type {
   AppendManyOptions,
   AppendOptions,
@@ -39,7 +20,26 @@ import type {
   RecoveredPartition,
   RecoverOptions,
   TopicName,
-} from '../types.ts'
+} from '../base/types.ts'
+import type { LogRecordJson } from '../gateway/http/log.ts'
+import { base64Of } from '../gateway/http/respond.ts'
+import { appendMany, type BatchOptions, type EncodedRecord } from '../messaging/log/api/append-many.ts'
+import type { InternalReadOptions } from '../messaging/log/api/log.ts'
+import {
+  checkAppendOptions,
+  checkLatestOptions,
+  checkLogOptions,
+  checkRecoverOptions,
+  checkTrimOptions,
+  headersOf,
+  type LogChange,
+  type LogKeeping,
+} from '../messaging/log/api/settings.ts'
+import { checkBindOptions, checkTarget } from '../messaging/log/binding/entries.ts'
+import { decodeValue } from '../messaging/log/state/log-part.ts'
+import type { LogShape, TransactionTarget } from '../messaging/log/transaction/calls.ts'
+import { type Codec, codecOf } from '../messaging/topic/codec.ts'
+import { systemClock } from '../network/host/system.ts'
 import { RemoteLogGroup } from './log-group.ts'
 import { readLog, readRawLog } from './log-reader.ts'
 import type { PlaceOptions, RemoteOwner } from './owner.ts'

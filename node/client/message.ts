@@ -1,11 +1,11 @@
 /** Decodes the records that arrive over the local API. */
 import { inspect } from 'node:util'
+import type { FeedId, Headers, Message, PeerId, PlainMessage, TopicName } from '../base/types.ts'
+import { openRecords } from '../base/wire/record.ts'
 import type { DeliveryHead } from '../gateway/http/frame.ts'
 import { restoreUnusual } from '../gateway/http/unusual-records.ts'
-import type { Codec } from '../topic/codec.ts'
-import { jsonOf, shownOf } from '../topic/plain.ts'
-import type { FeedId, Headers, Message, PeerId, PlainMessage, TopicName } from '../types.ts'
-import { openRecords } from '../wire/record.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
+import { jsonOf, shownOf } from '../messaging/topic/plain.ts'
 
 export interface Fields extends Omit<PlainMessage<unknown>, 'id' | 'value'> {
   bytes: Uint8Array

@@ -1,6 +1,6 @@
 /** Implements `peer.namespaces` over the local API. */
-import type { NamespaceSummary, Namespaces } from '../types.ts'
-import { checkNamespace, checkObject } from '../validate.ts'
+import type { NamespaceSummary, Namespaces } from '../base/types.ts'
+import { checkNamespace, checkObject } from '../base/validate.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteNamespaces(owner: RemoteOwner): Namespaces {

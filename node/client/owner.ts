@@ -1,5 +1,5 @@
 /** The interface through which topics, groups, queues and logs use the client that created them. */
-import type { AppendOptions, LogPlace, PublishOptions, Receipt } from '../types.ts'
+import type { AppendOptions, LogPlace, PublishOptions, Receipt } from '../base/types.ts'
 import type { Link } from './link.ts'
 import type { RemoteSender } from './sender.ts'
 

@@ -1,17 +1,7 @@
 /** Implements a queue over the local API. */
-import { isError } from '../errors.ts'
-import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
-import { openFrame, receivedHead, usualReceipt } from '../gateway/http/frame.ts'
-import type { BrowsedJson, QueueRecordJson } from '../gateway/http/queue.ts'
-import { checkNackOptions, queueGroup } from '../group/settings.ts'
-import { limits } from '../limits.ts'
-import { sendHeaders } from '../message/headers.ts'
-import { notReceived } from '../queue/browse.ts'
-import { headersOf, headersToResend, noDelay } from '../queue/headers.ts'
-import { tooLong } from '../queue/intake.ts'
-import { browseMax, copyOf, type QueuePart } from '../queue/queue.ts'
-import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from '../queue/settings.ts'
-import type { Codec } from '../topic/codec.ts'
+import { isError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import { sendHeaders } from '../base/message/headers.ts'
 import type {
   BindOptions,
   BrowseOptions,
@@ -29,8 +19,18 @@ import type {
   Settling,
   Topic,
   TopicName,
-} from '../types.ts'
-import { checkExtension, checkNames } from '../validate.ts'
+} from '../base/types.ts'
+import { checkExtension, checkNames } from '../base/validate.ts'
+import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
+import { openFrame, receivedHead, usualReceipt } from '../gateway/http/frame.ts'
+import type { BrowsedJson, QueueRecordJson } from '../gateway/http/queue.ts'
+import { checkNackOptions, queueGroup } from '../messaging/group/settings.ts'
+import { notReceived } from '../messaging/queue/browse.ts'
+import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
+import { tooLong } from '../messaging/queue/intake.ts'
+import { browseMax, copyOf, type QueuePart } from '../messaging/queue/queue.ts'
+import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from '../messaging/queue/settings.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
 import { bind } from './exchange.ts'
 import { RemoteGroup } from './group.ts'
 import { isPeerGone, type Link } from './link.ts'

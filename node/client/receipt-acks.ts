@@ -1,7 +1,7 @@
 /** Acknowledges records from `receive()`. The acknowledgements of one event-loop turn share one HTTP request. */
 import { setImmediate } from 'node:timers/promises'
+import { limits } from '../base/limits.ts'
 import { errorOf, type Failure } from '../gateway/http/frame.ts'
-import { limits } from '../limits.ts'
 
 export interface AcksAnswer {
   failed: { receipt: string; failure: Failure }[]

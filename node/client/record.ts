@@ -1,9 +1,9 @@
 /** A record that a consumer group has delivered over the local API. */
-import { GrapevineError } from '../errors.ts'
+import { GrapevineError } from '../base/errors.ts'
+import { checkExtension } from '../base/validate.ts'
 import type { BrokerRecord } from '../gateway/http/broker.ts'
-import { leaseLost } from '../group/delivery/lease-lost.ts'
-import { checkNackOptions } from '../group/settings.ts'
-import { checkExtension } from '../validate.ts'
+import { leaseLost } from '../messaging/group/delivery/lease-lost.ts'
+import { checkNackOptions } from '../messaging/group/settings.ts'
 import { type Fields, RemoteMessage } from './message.ts'
 
 export type Settlement =

@@ -1,11 +1,11 @@
 /** Implements a responder over the local API. The responder resumes when the peer restarts. */
 import { z } from 'zod'
+import { limits } from '../base/limits.ts'
+import type { PeerId, RequestHandler, Responder, RespondOptions, TopicName } from '../base/types.ts'
+import { reasonOf } from '../base/wire/reason.ts'
 import { badRequest, errorOf, parseJson } from '../gateway/http/frame.ts'
 import { base64Of } from '../gateway/http/respond.ts'
-import { limits } from '../limits.ts'
-import type { Codec } from '../topic/codec.ts'
-import type { PeerId, RequestHandler, Responder, RespondOptions, TopicName } from '../types.ts'
-import { reasonOf } from '../wire/reason.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
 import type { Link } from './link.ts'
 import { Stream } from './stream.ts'
 

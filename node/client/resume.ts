@@ -3,16 +3,16 @@
  * client".
  */
 
+import { limits } from '../base/limits.ts'
+import { checkWhere } from '../base/message/where.ts'
+import type { FeedId, StartPosition, TopicName } from '../base/types.ts'
+import { invalidArgument } from '../base/validate.ts'
+import { hasWildcard } from '../base/wire/topic.ts'
 import type { DeliveryHead } from '../gateway/http/frame.ts'
 import type { ShownRecords } from '../gateway/http/search.ts'
-import { limits } from '../limits.ts'
-import { checkWhere } from '../message/where.ts'
-import { Cursor } from '../topic/cursor.ts'
-import { checkPatternStart } from '../topic/pattern.ts'
-import type { DeliveredPoint, InternalSubscribeOptions } from '../topic/topic.ts'
-import type { FeedId, StartPosition, TopicName } from '../types.ts'
-import { invalidArgument } from '../validate.ts'
-import { hasWildcard } from '../wire/topic.ts'
+import { Cursor } from '../messaging/topic/cursor.ts'
+import { checkPatternStart } from '../messaging/topic/pattern.ts'
+import type { DeliveredPoint, InternalSubscribeOptions } from '../messaging/topic/topic.ts'
 import type { Link } from './link.ts'
 import type { Opening } from './stream.ts'
 

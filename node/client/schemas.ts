@@ -1,8 +1,8 @@
 /** Implements `peer.schemas()` over the local API. */
 import { types } from 'node:util'
-import type { Schemas } from '../types.ts'
-import { invalidArgument } from '../validate.ts'
-import { buffer } from '../wire/bytes.ts'
+import type { Schemas } from '../base/types.ts'
+import { invalidArgument } from '../base/validate.ts'
+import { buffer } from '../base/wire/bytes.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteSchemas(owner: RemoteOwner, namespace: string): Schemas {

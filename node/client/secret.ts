@@ -1,6 +1,6 @@
 /** Implements `peer.secret` over the local API. */
-import type { ClusterSecret } from '../types.ts'
-import { checkObject } from '../validate.ts'
+import type { ClusterSecret } from '../base/types.ts'
+import { checkObject } from '../base/validate.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteSecret(owner: RemoteOwner): ClusterSecret {

@@ -3,11 +3,11 @@
  * may use thousands of them.
  */
 import { z } from 'zod'
+import { limits } from '../base/limits.ts'
+import type { RecordInput } from '../base/wire/body.ts'
 import type { Channel } from '../gateway/http/channel.ts'
 import { errorOf, packOutgoing, parseJson } from '../gateway/http/frame.ts'
 import type { Taken, Untaken } from '../gateway/http/publish.ts'
-import { limits } from '../limits.ts'
-import type { RecordInput } from '../wire/body.ts'
 import type { RemoteOwner } from './owner.ts'
 import { connectionLost } from './socket.ts'
 

@@ -2,8 +2,8 @@
  * Decides which options of a group or queue to include in a request. Changeable settings are sent only until the peer
  * has received them once, because repeating them would undo changes made by other clients.
  */
-import { isError } from '../errors.ts'
-import type { GroupOptions, QueueOptions } from '../types.ts'
+import { isError } from '../base/errors.ts'
+import type { GroupOptions, QueueOptions } from '../base/types.ts'
 
 /** The options that cannot change. They are sent with every request, so that the peer can check for a conflict. */
 const lasting = new Set(['type', 'leaseMs', 'quorum', 'from', 'fifo', 'where'])

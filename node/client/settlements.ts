@@ -2,9 +2,9 @@
  * Reports to the peer which records a consumer has taken (passed to the application), and which records the application
  * has acknowledged, nacked or rejected. Most reports are batched, once per turn of the event loop.
  */
-import type { GrapevineError } from '../errors.ts'
+import type { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
 import { errorOf } from '../gateway/http/frame.ts'
-import { limits } from '../limits.ts'
 import { rangesOf } from './acks.ts'
 import type { MakeLeaseLost, Settlement } from './record.ts'
 

@@ -6,13 +6,13 @@ import { PassThrough, type Readable } from 'node:stream'
 import { json, text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import WebSocket from 'ws'
-import { GrapevineError } from '../errors.ts'
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import type { PeerStatus } from '../base/types.ts'
+import { version } from '../base/version.ts'
+import { reasonOf } from '../base/wire/reason.ts'
 import { Channel, type ChannelHandler } from '../gateway/http/channel.ts'
 import { frameType, parseFailure } from '../gateway/http/frame.ts'
-import { limits } from '../limits.ts'
-import type { PeerStatus } from '../types.ts'
-import { version } from '../version.ts'
-import { reasonOf } from '../wire/reason.ts'
 
 export interface ApiEndpoint {
   url: string

@@ -2,7 +2,7 @@
  * A WebSocket that reconnects automatically. It stops when its owner closes it, when the peer reports a permanent
  * error, or when the peer has been unreachable for `patienceMs`.
  */
-import { type GrapevineError, isError } from '../errors.ts'
+import { type GrapevineError, isError } from '../base/errors.ts'
 import type { Channel } from '../gateway/http/channel.ts'
 import { isPeerGone, type Link } from './link.ts'
 import { connectionLost } from './socket.ts'

@@ -1,9 +1,10 @@
 /** Implements subjects over the local API. */
+
+import type { SubjectBinding, SubjectSubscriber, SubjectValue } from '../base/types.ts'
 import { errorOf } from '../gateway/http/frame.ts'
 import { base64Of } from '../gateway/http/respond.ts'
-import type { SubjectBackend, SubscribeRequest } from '../subject/public-subjects.ts'
-import type { OpenSubscription, SubscriptionEvents } from '../subject/public-subscription.ts'
-import type { SubjectBinding, SubjectSubscriber, SubjectValue } from '../types.ts'
+import type { SubjectBackend, SubscribeRequest } from '../messaging/subject/public-subjects.ts'
+import type { OpenSubscription, SubscriptionEvents } from '../messaging/subject/public-subscription.ts'
 import type { RemoteOwner } from './owner.ts'
 import { connectionClosed, connectionLost } from './socket.ts'
 import { Stream } from './stream.ts'

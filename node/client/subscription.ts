@@ -3,11 +3,11 @@
  * processed, and the peer then sends more.
  */
 import { z } from 'zod'
+import { endable, Inbox } from '../base/inbox.ts'
+import type { Message, Subscription, TopicName } from '../base/types.ts'
 import { deliveryHead, errorOf, openFrame, parseJson } from '../gateway/http/frame.ts'
-import { endable, Inbox } from '../inbox.ts'
-import type { Codec } from '../topic/codec.ts'
-import type { InternalSubscribeOptions } from '../topic/topic.ts'
-import type { Message, Subscription, TopicName } from '../types.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
+import type { InternalSubscribeOptions } from '../messaging/topic/topic.ts'
 import { type DeliveredRef, RemoteAcks } from './acks.ts'
 import type { Link } from './link.ts'
 import { fieldsOf, RemoteMessage } from './message.ts'

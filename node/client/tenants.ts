@@ -1,6 +1,6 @@
 /** Implements `peer.tenants` over the local API. */
-import type { TenantSummary, Tenants } from '../types.ts'
-import { checkObject } from '../validate.ts'
+import type { TenantSummary, Tenants } from '../base/types.ts'
+import { checkObject } from '../base/validate.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteTenants(owner: RemoteOwner): Tenants {

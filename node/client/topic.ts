@@ -1,13 +1,7 @@
 /** Implements a topic over the local API. */
 import { z } from 'zod'
-import { GrapevineError } from '../errors.ts'
-import type { Channel } from '../gateway/http/channel.ts'
-import { errorOf, packOutgoing, parseJson } from '../gateway/http/frame.ts'
-import { checkGroupOptions } from '../group/settings.ts'
-import { limits } from '../limits.ts'
-import type { Codec } from '../topic/codec.ts'
-import { openTable } from '../topic/table.ts'
-import type { InternalSubscribeOptions } from '../topic/topic.ts'
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
 import type {
   GroupOptions,
   Outgoing,
@@ -23,7 +17,7 @@ import type {
   TopicChange,
   TopicName,
   TopicSettings,
-} from '../types.ts'
+} from '../base/types.ts'
 import {
   checkConcurrency,
   checkFunction,
@@ -34,9 +28,15 @@ import {
   checkValues,
   confirmOptionsOf,
   invalidArgument,
-} from '../validate.ts'
-import { type RecordInput, recordSize } from '../wire/body.ts'
-import { parseTopic } from '../wire/topic.ts'
+} from '../base/validate.ts'
+import { type RecordInput, recordSize } from '../base/wire/body.ts'
+import { parseTopic } from '../base/wire/topic.ts'
+import type { Channel } from '../gateway/http/channel.ts'
+import { errorOf, packOutgoing, parseJson } from '../gateway/http/frame.ts'
+import { checkGroupOptions } from '../messaging/group/settings.ts'
+import type { Codec } from '../messaging/topic/codec.ts'
+import { openTable } from '../messaging/topic/table.ts'
+import type { InternalSubscribeOptions } from '../messaging/topic/topic.ts'
 import { RemoteGroup } from './group.ts'
 import type { ConfirmOptions, RemoteOwner } from './owner.ts'
 import { RemoteResponder } from './responder.ts'

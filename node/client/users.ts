@@ -1,6 +1,6 @@
 /** Implements `peer.users` over the local API. */
-import type { Users } from '../types.ts'
-import { checkObject } from '../validate.ts'
+import type { Users } from '../base/types.ts'
+import { checkObject } from '../base/validate.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteUsers(owner: RemoteOwner): Users {

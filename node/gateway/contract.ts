@@ -2,13 +2,14 @@
  * The interface through which a gateway reaches the core of a peer in the same process.
  * See docs/architecture/protocols.md, "Protocols and their contract".
  */
+
+import { GrapevineError } from '../base/errors.ts'
+import type { Clock, Timer } from '../base/ports.ts'
+import type { Peer, QueueOptions } from '../base/types.ts'
 import type { Broker } from '../broker/broker.ts'
-import { GrapevineError } from '../errors.ts'
-import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
-import type { Clock, Timer } from '../ports.ts'
-import type { PublicQueue } from '../queue/queue.ts'
-import type { QueueRegistry } from '../registry/queues.ts'
-import type { Peer, QueueOptions } from '../types.ts'
+import type { QueueRegistry } from '../cluster/registry/queues.ts'
+import type { DeliveredRecord } from '../messaging/group/delivery/delivered-record.ts'
+import type { PublicQueue } from '../messaging/queue/queue.ts'
 
 export type { Broker, Clock, QueueRegistry, Timer }
 

@@ -6,8 +6,8 @@
  */
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { limits } from '../limits.ts'
-import type { ServedClient, ServedProtocol } from '../types.ts'
+import { limits } from '../base/limits.ts'
+import type { ServedClient, ServedProtocol } from '../base/types.ts'
 import type { Broker } from './contract.ts'
 
 const rateMs = 10_000

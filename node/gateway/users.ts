@@ -3,7 +3,7 @@
  * salted hash is not enough to verify an SQS signature or a SCRAM login. A users file must therefore be readable only
  * by its owner.
  */
-import { GrapevineError } from '../errors.ts'
+import { GrapevineError } from '../base/errors.ts'
 import { WatchedFiles } from './watched-files.ts'
 
 /** Either an object that maps user names to passwords, or the path of a file with one `NAME:PASSWORD` line per user. */

@@ -3,8 +3,8 @@
  * file change notifications are unreliable with symbolic links, containers and network drives.
  */
 import { open } from 'node:fs/promises'
-import { GrapevineError } from '../errors.ts'
-import { limits } from '../limits.ts'
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
 
 export interface WatchedFilesOptions<T> {
   paths: readonly string[]

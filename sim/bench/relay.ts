@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { Internet, type RouterPorts, whyNoRouters } from '../hosts/internet.ts'
-import type { NetworkHost } from '../hosts/network.ts'
+import { Internet, type RouterPorts, whyNoRouters } from '../real/hosts/internet.ts'
+import type { NetworkHost } from '../real/hosts/network.ts'
 import type { Part } from './relay/peer.ts'
 
 const [records = '100000', rounds = '3'] = process.argv.slice(2)

@@ -3,7 +3,7 @@
  * hold the same records.
  */
 import type { TopicStatus } from '../../node/index.ts'
-import { queueOf } from '../work/history.ts'
+import { queueOf } from '../workload/work/history.ts'
 import {
   type Evidence,
   forkable,

@@ -1,6 +1,7 @@
 /** Checks part of G7: a record becomes a dead letter only after `maxReceives` deliveries. */
-import { groupOf, recordOf } from '../group-history.ts'
+
 import type { GroupPlan } from '../plan.ts'
+import { groupOf, recordOf } from '../workload/group/history.ts'
 import { type Evidence, isPause } from './judge.ts'
 import type { Finding } from './queue-delivery.ts'
 

@@ -2,8 +2,9 @@
  * Checks deletions: a deleted topic, group or subscription disappears from all peers and never comes back, and the
  * applications that were using it are notified.
  */
-import { type DeletionCall, entryOf, type Learned } from '../deletion-history.ts'
+
 import type { Reading } from '../history.ts'
+import { type DeletionCall, entryOf, type Learned } from '../workload/deletion/history.ts'
 import { type Evidence, isHonest, type Judge, nameOf, type PeerView, pausedMs, some, type Violation } from './judge.ts'
 
 /** A reader must be notified of a deletion within this time after its peer learns of the deletion (a guess). */

@@ -1,7 +1,8 @@
 /** Tells the other judges which records and groups were deleted on purpose, so that they do not report a violation. */
-import { entryOf } from '../deletion-history.ts'
+
 import type { History, Publication } from '../history.ts'
 import type { DeleterPlan } from '../plan.ts'
+import { entryOf } from '../workload/deletion/history.ts'
 
 /**
  * Returns whether a deletion of the topic may have removed the record:

@@ -3,10 +3,11 @@
  * reason. No consumer stalls while it has prefetch capacity left.
  * See docs/architecture/simulator.md, "How the simulator judges gateways".
  */
-import { deadQueue } from '../gateway/draw.ts'
-import type { SentMessage, Subscription } from '../gateway/history.ts'
-import { calmAfterMs } from '../gateway/machine.ts'
+
 import type { GatewayQueuePlan } from '../plan.ts'
+import { deadQueue } from '../workload/gateway/draw.ts'
+import type { SentMessage, Subscription } from '../workload/gateway/history.ts'
+import { calmAfterMs } from '../workload/gateway/machine.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 
 /** The time allowed for other peers to notice that a consumer has come or gone, or that a queue was deleted. */

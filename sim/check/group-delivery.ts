@@ -1,7 +1,7 @@
 /** Checks each delivery to a member of a consumer group against G7. */
 import { limits } from '../../node/index.ts'
-import { type GroupDelivery, groupOf, isAcked, recordOf } from '../group-history.ts'
 import type { GroupPlan } from '../plan.ts'
+import { type GroupDelivery, groupOf, isAcked, recordOf } from '../workload/group/history.ts'
 import { deadTooEarly } from './dead-letter.ts'
 import { Exemptions } from './exemptions.ts'
 import { type Evidence, isHonest, pausesOf, some, type Violation } from './judge.ts'

@@ -1,8 +1,8 @@
 /** Checks G7: every record of a consumer group or queue is acknowledged or becomes a dead letter. */
 import { limits } from '../../node/index.ts'
-import { type GroupDelivery, type GroupSession, groupOf, isAcked, recordOf } from '../group-history.ts'
 import { noDisk, wiped } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
+import { type GroupDelivery, type GroupSession, groupOf, isAcked, recordOf } from '../workload/group/history.ts'
 import { wasDeleted } from './deletions.ts'
 import { GroupDeliveries } from './group-delivery.ts'
 import { type Evidence, expected, isHonest, type Judge, present, some, type Violation } from './judge.ts'

@@ -2,8 +2,9 @@
  * Types and helpers for the judges. A judge checks one guarantee against the history of a run.
  * See docs/architecture/simulator.md, "How the simulator judges a run".
  */
+
+import type { Entry } from '../../node/cluster/registry/entry.ts'
 import { limits, type PeerId, type TopicStatus } from '../../node/index.ts'
-import type { Entry } from '../../node/registry/entry.ts'
 import { type FaultEvent, flagsOf } from '../fault/kinds.ts'
 import type { FaultNote, History, Publication, Reading } from '../history.ts'
 import type { Plan } from '../plan.ts'

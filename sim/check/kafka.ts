@@ -2,8 +2,8 @@
  * Checks G9 for Kafka clients. `kafka/history.ts` reports contradictions as they happen, and this judge adds the checks
  * that need the whole history. See docs/architecture/simulator.md, "How the simulator judges Kafka".
  */
-import { calmFrom } from '../kafka/client.ts'
-import { type KafkaPartition, never, type OffsetCommit, type SentRecord } from '../kafka/history.ts'
+import { calmFrom } from '../workload/kafka/client.ts'
+import { type KafkaPartition, never, type OffsetCommit, type SentRecord } from '../workload/kafka/history.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 import { isLogLost } from './ordered.ts'
 

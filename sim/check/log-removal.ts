@@ -1,6 +1,7 @@
 /** Determines which records retention or compaction may have removed from a log, given its settings during the run. */
-import { isCompacted, type LogAppend, maxRecordsOf } from '../log-history.ts'
+
 import type { LogPlan } from '../plan.ts'
+import { isCompacted, type LogAppend, maxRecordsOf } from '../workload/log/history.ts'
 
 export class LogRemoval {
   readonly #appends: readonly LogAppend[]

@@ -3,9 +3,9 @@
  * See docs/architecture/simulator.md, "How the simulator judges MQTT".
  */
 import { flagsOf } from '../fault/kinds.ts'
-import { calmAfterMs } from '../gateway/machine.ts'
-import { calmFrom } from '../kafka/client.ts'
-import type { MqttClientNotes, MqttMessage } from '../mqtt/history.ts'
+import { calmAfterMs } from '../workload/gateway/machine.ts'
+import { calmFrom } from '../workload/kafka/client.ts'
+import type { MqttClientNotes, MqttMessage } from '../workload/mqtt/history.ts'
 import { type Evidence, type Judge, relayStopsOf, some, type Violation } from './judge.ts'
 
 /** The time that peers need to find each other after their first start. */

@@ -3,7 +3,7 @@
  * include all confirmed appends.
  */
 import { noDisk, wiped } from '../history.ts'
-import type { NamedAppend, NamedLog } from '../name-history.ts'
+import type { NamedAppend, NamedLog } from '../workload/name/history.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 
 export class Named implements Judge {

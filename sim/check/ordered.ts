@@ -1,7 +1,7 @@
 /** Checks G9: a log has the same order and the same offsets on every peer, and committed records are not lost. */
 import type { History } from '../history.ts'
-import { type LogAppend, removes } from '../log-history.ts'
 import type { LogPlan } from '../plan.ts'
+import { type LogAppend, removes } from '../workload/log/history.ts'
 import { type Evidence, isHonest, type Judge, some, type Violation } from './judge.ts'
 import { LogRemoval } from './log-removal.ts'
 

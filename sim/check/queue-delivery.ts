@@ -3,9 +3,10 @@
  * and only one message is received per deduplication id. The checks allow for differences between the clocks of senders
  * and consumers.
  */
-import { type GroupDelivery, isAcked } from '../group-history.ts'
+
 import type { Publication } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
+import { type GroupDelivery, isAcked } from '../workload/group/history.ts'
 import { clockSpread } from './clocks.ts'
 import type { Exemptions } from './exemptions.ts'
 import type { Evidence } from './judge.ts'

@@ -4,8 +4,8 @@
  */
 import { flagsOf } from '../fault/kinds.ts'
 import type { AskerPlan, GroupPlan, RequestPlan } from '../plan.ts'
-import type { HandledRequest, SentRequest } from '../request-history.ts'
-import { failureOf } from '../workload/responder.ts'
+import type { HandledRequest, SentRequest } from '../workload/request/history.ts'
+import { failureOf } from '../workload/request/responder.ts'
 import { clockSpread } from './clocks.ts'
 import { Exemptions } from './exemptions.ts'
 import { type Evidence, isHonest, type Judge, pausedMs, pausesOf, some, type Violation } from './judge.ts'

@@ -1,6 +1,6 @@
 /** Checks G7 for shared groups. See docs/architecture/simulator.md, "How the simulator judges shared groups". */
 import type { PeerPlan } from '../plan.ts'
-import { sharingGroups, sharingLog } from '../work/history.ts'
+import { sharingGroups, sharingLog } from '../workload/work/history.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 import { isLogLost } from './ordered.ts'
 

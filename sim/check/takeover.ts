@@ -4,9 +4,9 @@
  * it.
  */
 import { limits } from '../../node/index.ts'
-import { type GroupSession, groupOf } from '../group-history.ts'
 import { noDisk, type PeerNote, wiped } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
+import { type GroupSession, groupOf } from '../workload/group/history.ts'
 import { Exemptions } from './exemptions.ts'
 import { type Evidence, some, type Violation } from './judge.ts'
 

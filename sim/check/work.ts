@@ -4,8 +4,8 @@
  */
 import type { History } from '../history.ts'
 import type { Plan } from '../plan.ts'
-import type { CommitAttempt, Order } from '../work/history.ts'
-import { isWanted } from '../work/selectors.ts'
+import type { CommitAttempt, Order } from '../workload/work/history.ts'
+import { isWanted } from '../workload/work/selectors.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 
 export class Work implements Judge {

@@ -3,14 +3,14 @@ import type { Mutant } from './mutant.ts'
 const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'expire-only-what-a-client-has-opened',
-    file: 'node/queue/rule-keeping.ts',
+    file: 'node/messaging/queue/rule-keeping.ts',
     find: 'if (queues.memberOf(queue) === undefined && isKeptHere(queue))',
     replace: 'if (false)',
     why: 'after a restart, delayed jobs stay until a client looks at their queue',
   },
   {
     name: 'delete-by-the-own-consumers-alone',
-    file: 'node/queue/usage.ts',
+    file: 'node/messaging/queue/usage.ts',
     find: 'return [...new Set([me, ...asked, ...carriersOf(queue), ...users])]',
     replace: 'return [me]',
     why: 'a rule deletes a queue under a consumer of another peer',
@@ -24,7 +24,7 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   },
   {
     name: 'confirm-what-a-full-queue-elsewhere-refuses',
-    file: 'node/queue/temporary/queues.ts',
+    file: 'node/messaging/queue/temporary/queues.ts',
     find: 'return { copies, isTaken }\n',
     replace: 'return { copies, isTaken: true }\n',
     why: 'a confirmed message is in no queue',
@@ -45,14 +45,14 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   },
   {
     name: 'give-a-time-to-live-to-amqp-senders-only',
-    file: 'node/queue/queue.ts',
+    file: 'node/messaging/queue/queue.ts',
     find: '...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }, heldMs),',
     replace: '...headersOf(asked, this.#parts.clock.now()),',
     why: 'messages that came through SQS never expire',
   },
   {
     name: 'route-no-dead-letters-through-internal-exchanges',
-    file: 'node/routing/dead-letters.ts',
+    file: 'node/messaging/routing/dead-letters.ts',
     find: 'const exchange = route.exchange as TopicName | undefined\n',
     replace:
       'const exchange = route.exchange as TopicName | undefined\n    if (exchange && routing.flags(exchange)?.isInternal) return\n',
@@ -74,21 +74,21 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   },
   {
     name: 'declare-a-queue-in-memory-on-each-peer',
-    file: 'node/queue/temporary/queues.ts',
+    file: 'node/messaging/queue/temporary/queues.ts',
     find: "if (entry !== undefined && entry.value !== '')\n",
     replace: "if (entry?.author === this.#options.me && entry.value !== '')\n",
     why: 'each peer makes a queue of its own under one name',
   },
   {
     name: 'keep-two-queues-of-one-name-apart',
-    file: 'node/queue/temporary/queues.ts',
+    file: 'node/messaging/queue/temporary/queues.ts',
     find: 'if (queue === undefined || id === undefined || entry === undefined || entry.author === me) return',
     replace: 'if (true) return',
     why: 'two queues of one name stay apart, and confirmed messages never reach the consumer',
   },
   {
     name: 'drop-expired-messages-without-a-dead-letter',
-    file: 'node/queue/rules.ts',
+    file: 'node/messaging/queue/rules.ts',
     find: 'keepDropped: true,',
     replace: 'keepDropped: false,',
     why: 'expired and surplus messages do not reach the dead-letter exchange',

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const groupMutants: Mutant[] = [
   {
     name: 'keep-a-dead-lease',
-    file: 'node/group/membership/roster.ts',
+    file: 'node/messaging/group/membership/roster.ts',
     find: 'if (now - from <= settings.leaseMs',
     replace: 'if (now - from <= settings.leaseMs * 1_000',
     breaks: 'G7',
@@ -11,7 +11,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'claim-with-the-same-term',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: 'return { term: term + 1, beatCount: 0',
     replace: 'return { term: Math.max(1, term), beatCount: 0',
     breaks: 'G7',
@@ -19,7 +19,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'deliver-before-the-claim-stands',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: 'const isDue = hasMajority && view.isEveryoneKnown && this.#isGrantable(claim, view)',
     replace: 'const isDue = true',
     breaks: 'G7',
@@ -27,7 +27,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'deliver-before-others-know-the-claim',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: 'if (wasFree && isBeatKnown(firstBeat)) return true',
     replace: 'if (wasFree) return true',
     breaks: 'G7',
@@ -35,7 +35,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'respect-no-holder',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: ': view.isLive(holder)) return []',
     replace: ': view.isLeaving) return []',
     breaks: 'G7',
@@ -43,7 +43,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'hand-over-while-busy',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: 'if (!view.isBusy(number)) return this.#lose(number, view.assignment[number])',
     replace: 'return this.#lose(number, view.assignment[number])',
     breaks: 'G7',
@@ -51,7 +51,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'never-let-go',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: 'if (!view.isBusy(number)) return this.#lose(number, view.assignment[number])',
     replace: '',
     breaks: 'G7',
@@ -59,7 +59,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'inherit-from-the-living',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: '    if (!view.isLive(holder)) {',
     replace: '    if (!view.isLive(holder) || (known !== undefined && known.beatCount >= 2)) {',
     breaks: 'G7',
@@ -68,7 +68,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'see-no-release',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: '      if (slot.holder !== peer || named.has(number)) continue\n',
     replace: '      if (slot.holder !== undefined) continue\n',
     breaks: 'G7',
@@ -76,7 +76,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'forget-terms',
-    file: 'node/group/membership/leases.ts',
+    file: 'node/messaging/group/membership/leases.ts',
     find: '      if (term <= slot.term || term > slot.term + limits.groupTermLead) continue\n      if (slot.holder',
     replace: '      if (term >= 0) continue\n      if (slot.holder',
     breaks: 'G7',
@@ -84,7 +84,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'bury-the-living',
-    file: 'node/group/membership/liveness.ts',
+    file: 'node/messaging/group/membership/liveness.ts',
     find: 'return this.silentFor(peer, now) <= this.#leaseMs',
     replace: 'return this.silentFor(peer, now) <= this.#leaseMs / 4',
     breaks: 'G7',
@@ -92,7 +92,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'claim-before-listening',
-    file: 'node/group/membership/roster.ts',
+    file: 'node/messaging/group/membership/roster.ts',
     find: 'mayClaim: now >= this.#listening.until && (',
     replace: 'mayClaim: now >= 0 && (',
     breaks: 'G7',
@@ -101,7 +101,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'count-votes-of-those-who-know-more',
-    file: 'node/group/membership/roster.ts',
+    file: 'node/messaging/group/membership/roster.ts',
     find: ' && hasRead?.(vote.tails) !== false',
     replace: '',
     breaks: 'G7',
@@ -109,7 +109,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'quorum-of-one',
-    file: 'node/group/membership/quorum.ts',
+    file: 'node/messaging/group/membership/quorum.ts',
     find: 'return beats[Math.floor(peers.length / 2)] ?? 0',
     replace: 'return beats[0] ?? 0',
     breaks: 'G7',
@@ -117,7 +117,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'count-what-nobody-heard',
-    file: 'node/group/membership/quorum-commit.ts',
+    file: 'node/messaging/group/membership/quorum-commit.ts',
     find: 'return (await committed.promise) && roster.isLeaseValid(clock.now())',
     replace: 'return roster.isLeaseValid(clock.now()) || (await committed.promise)',
     breaks: 'G7',
@@ -125,7 +125,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'newcomers-vote-by-themselves',
-    file: 'node/group/membership/quorum.ts',
+    file: 'node/messaging/group/membership/quorum.ts',
     find: 'if (view.editorTerm !== term || !view.isLeaseValid || this.majorityHeardBeat() < this.#firstBeatWithList) return',
     replace: 'if (view.active[0] !== this.#me) return',
     breaks: 'G7',
@@ -134,7 +134,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'forget-attempts-of-others',
-    file: 'node/group/journal/group-state.ts',
+    file: 'node/messaging/group/journal/group-state.ts',
     find: 'progress.addAttempts(slot, feed, indexes, attempt, attempt === 1 ? time : 0)\n',
     replace: 'if (slot < 0 || indexes.count < 0) break\n',
     breaks: 'G7',
@@ -142,7 +142,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'count-afterwards',
-    file: 'node/group/delivery/delivery-log.ts',
+    file: 'node/messaging/group/delivery/delivery-log.ts',
     find: '    this.#attempts = this.#attempts.concat(deliveries)\n',
     replace: '',
     breaks: 'G7',
@@ -150,7 +150,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'ignore-the-most-receives',
-    file: 'node/group/member/opener.ts',
+    file: 'node/messaging/group/member/opener.ts',
     find: '      settings,\n      quorum: settings.quorum,',
     replace: '      settings: { ...settings, maxReceives: 1_000 },\n      quorum: settings.quorum,',
     breaks: 'G7',
@@ -158,7 +158,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'bury-one-attempt-too-early',
-    file: 'node/group/member/opener.ts',
+    file: 'node/messaging/group/member/opener.ts',
     find: '      settings,\n      quorum: settings.quorum,',
     replace: '      settings: { ...settings, maxReceives: settings.maxReceives - 1 },\n      quorum: settings.quorum,',
     breaks: 'G7',
@@ -166,7 +166,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'acknowledge-over-a-gap',
-    file: 'node/group/delivery/delivery-log.ts',
+    file: 'node/messaging/group/delivery/delivery-log.ts',
     find: '    this.#options.progress.addAck(ack)\n    this.#acks.push(ack)\n',
     replace: '    this.#options.progress.addAck({ ...ack, from: 0 })\n    this.#acks.push({ ...ack, from: 0 })\n',
     breaks: 'G7',
@@ -174,7 +174,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'acknowledge-in-secret',
-    file: 'node/group/delivery/delivery-log.ts',
+    file: 'node/messaging/group/delivery/delivery-log.ts',
     find: '    this.#acks.push(ack)\n',
     replace: '',
     breaks: 'G7',
@@ -182,7 +182,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'acknowledge-without-a-lease',
-    file: 'node/group/delivery/dispatcher.ts',
+    file: 'node/messaging/group/delivery/dispatcher.ts',
     find: '(ackTermOf(delivery.slot, now) === delivery.term && backlog.isInTime(delivery, now))',
     replace: 'true',
     breaks: 'G7',
@@ -190,7 +190,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'a-key-in-any-order',
-    file: 'node/group/delivery/reader.ts',
+    file: 'node/messaging/group/delivery/reader.ts',
     find: 'const lane = byKey && key !== undefined ? ',
     replace: 'const lane = byKey && key === undefined ? ',
     breaks: 'G7',
@@ -198,7 +198,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'read-only-what-is-new',
-    file: 'node/group/member/beating.ts',
+    file: 'node/messaging/group/member/beating.ts',
     find: '    if (granted) this.#core.opened?.reader.restart()\n',
     replace: '    if (granted) this.#core.opened?.reader.read()\n',
     breaks: 'G7',
@@ -206,7 +206,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'refuse-for-good',
-    file: 'node/group/delivery/backlog.ts',
+    file: 'node/messaging/group/delivery/backlog.ts',
     find: '    record.dueAt = at\n    if (record.isDelayed)',
     replace: '    record.dueAt = at > 0 ? at + 1_000_000 : 0\n    if (record.isDelayed)',
     breaks: 'G7',
@@ -214,7 +214,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'wait-for-who-hangs',
-    file: 'node/group/delivery/backlog.ts',
+    file: 'node/messaging/group/delivery/backlog.ts',
     find: '    record.dueAt = until\n    this.#inFlightBySlot',
     replace: '    record.dueAt = until + 1_000_000\n    this.#inFlightBySlot',
     breaks: 'G7',
@@ -222,7 +222,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'tell-of-nothing-twice',
-    file: 'node/group/progress/double-deliveries.ts',
+    file: 'node/messaging/group/progress/double-deliveries.ts',
     find: 'if (other !== by && ',
     replace: 'if (other === by && ',
     breaks: 'G7',
@@ -230,7 +230,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'never-read-what-was-damaged',
-    file: 'node/group/journal/control-log.ts',
+    file: 'node/messaging/group/journal/control-log.ts',
     find: '        this.#skippedDamage.add(this.#offset, at.nextOffset)\n',
     replace: '',
     breaks: 'G7',
@@ -239,7 +239,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'let-go-what-nobody-summed-up',
-    file: 'node/group/journal/compaction.ts',
+    file: 'node/messaging/group/journal/compaction.ts',
     find: 'keepFrom: this.#keepFrom(this.#best) }',
     replace: '}',
     breaks: 'G7',
@@ -247,7 +247,7 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'claim-while-reading',
-    file: 'node/group/member/core.ts',
+    file: 'node/messaging/group/member/core.ts',
     find: 'return this.controlLog.unread > limits.groupUnreadMax || this.controlLog.hasGaps()',
     replace: 'return this.controlLog.unread < 0 && this.controlLog.hasGaps()',
     breaks: 'G7',

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const nameMutants: Mutant[] = [
   {
     name: 'create-a-log-after-losing-its-name',
-    file: 'node/log/naming.ts',
+    file: 'node/messaging/log/catalog/naming.ts',
     find: 'return result.owner.value',
     replace: 'return value',
     breaks: 'G9',
@@ -12,7 +12,7 @@ export const nameMutants: Mutant[] = [
   },
   {
     name: 'decide-a-name-by-one-arbiter',
-    file: 'node/claim/proposer.ts',
+    file: 'node/cluster/claim/proposer.ts',
     find: 'const isWon = ({ agreed }: Round) => isMajority(agreed.size, arbiters.length)',
     replace: 'const isWon = ({ agreed }: Round) => agreed.size > 0',
     breaks: 'G9',
@@ -21,7 +21,7 @@ export const nameMutants: Mutant[] = [
   },
   {
     name: 'read-behind-the-own-append',
-    file: 'node/log/logs.ts',
+    file: 'node/messaging/log/logs.ts',
     find: 'onCommitted: (end) => this.reads.onCommitted(topic, end),',
     replace: 'onCommitted: () => undefined,',
     breaks: 'G9',

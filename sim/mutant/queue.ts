@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const queueMutants: Mutant[] = [
   {
     name: 'deliver-before-its-time',
-    file: 'node/queue/headers.ts',
+    file: 'node/messaging/queue/headers.ts',
     find: '    ...(from !== undefined && { notBefore: from }),\n',
     replace: '',
     breaks: 'G7',
@@ -12,7 +12,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'deliver-what-expired',
-    file: 'node/queue/headers.ts',
+    file: 'node/messaging/queue/headers.ts',
     find: '{ expires: until }',
     replace: '{ expires: until + 1_000_000 }',
     breaks: 'G7',
@@ -21,7 +21,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'see-no-duplicates',
-    file: 'node/group/delivery/duplicates.ts',
+    file: 'node/messaging/group/delivery/duplicates.ts',
     find: 'if (at < 0) return false\n',
     replace: 'if (at < sent.length) return false\n',
     breaks: 'G7',
@@ -30,7 +30,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'free-an-id-at-once',
-    file: 'node/group/delivery/duplicates.ts',
+    file: 'node/messaging/group/delivery/duplicates.ts',
     find: 'end = time + limits.queueDedupMs',
     replace: 'end = time + 1',
     breaks: 'G7',
@@ -39,7 +39,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'ids-of-the-whole-queue',
-    file: 'node/group/delivery/reader.ts',
+    file: 'node/messaging/group/delivery/reader.ts',
     find: 'const lane = byKey && key !== undefined ?',
     replace: 'const lane = byKey && key !== undefined && dedupId === undefined ?',
     breaks: 'G7',
@@ -48,7 +48,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'skip-who-waits-for-its-time',
-    file: 'node/group/delivery/delivery-order.ts',
+    file: 'node/messaging/group/delivery/delivery-order.ts',
     find: '    if (lane !== undefined) insert(lane.records, record)\n',
     replace:
       '    if (lane?.records[0]?.isDelayed) lane.records.unshift(record), dueAt === 0 && this.#setReady(record)\n    else if (lane !== undefined) insert(lane.records, record)\n',
@@ -58,7 +58,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'lend-and-hand-out',
-    file: 'node/group/lending/lent-records.ts',
+    file: 'node/messaging/group/lending/lent-records.ts',
     find: 'if (!dispatcher.deliver(loaded.delivery, limits.groupLoanGraceMs)) return',
     replace: 'if (!dispatcher.deliver(loaded.delivery, -0.9 * this.#options.settings.visibilityMs)) return',
     breaks: 'G7',
@@ -67,7 +67,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'lengthen-no-loan',
-    file: 'node/group/lending/lent-records.ts',
+    file: 'node/messaging/group/lending/lent-records.ts',
     find: 'if (lent !== undefined) dispatcher.tryExtend(lent, ms + limits.groupLoanGraceMs)',
     replace: 'if (lent === undefined) return',
     breaks: 'G7',
@@ -76,7 +76,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'take-what-is-borrowed',
-    file: 'node/group/lending/loans.ts',
+    file: 'node/messaging/group/lending/loans.ts',
     find: 'return until !== undefined && until > this.#options.clock.now() ? until : undefined',
     replace: 'return until !== undefined && until < 0 ? until : undefined',
     breaks: 'G7',
@@ -85,7 +85,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'borrow-what-has-expired',
-    file: 'node/group/lending/borrowed-records.ts',
+    file: 'node/messaging/group/lending/borrowed-records.ts',
     find: '    if ((isOwnClock || clock.of(expires) > asked) && clock.of(expires) <= clock.now()) {\n',
     replace: '    if (expires < 0) {\n',
     breaks: 'G7',
@@ -94,7 +94,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'borrow-for-ever',
-    file: 'node/group/lending/borrowed-records.ts',
+    file: 'node/messaging/group/lending/borrowed-records.ts',
     find: 'return !delivery.isSettled && this.#options.isLeaseValid() && this.isHeld(delivery)',
     replace: 'return !delivery.isSettled && this.#borrowed.has(delivery)',
     breaks: 'G7',
@@ -103,7 +103,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'acknowledge-a-loan-to-nobody',
-    file: 'node/group/lending/borrowed-records.ts',
+    file: 'node/messaging/group/lending/borrowed-records.ts',
     find: 'const { confirmed, written } = deliveryLog.logAck(delivery)',
     replace: 'const [confirmed, written] = [Promise.resolve(deliveryLog !== undefined), Promise.resolve()]',
     breaks: 'G7',
@@ -112,7 +112,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'answer-whoever-waits',
-    file: 'node/queue/requests.ts',
+    file: 'node/messaging/queue/requests.ts',
     find: "const id = Buffer.from(random.bytes(8)).toString('hex')",
     replace: 'const id = String((this.#asking.get(topic)?.waiting.size ?? 0) + (random.float() < 0 ? 1 : 0))',
     breaks: 'G7',
@@ -121,7 +121,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'ask-for-ever',
-    file: 'node/queue/requests.ts',
+    file: 'node/messaging/queue/requests.ts',
     find: '...headersOf({ expiresMs }, clock.now()), ',
     replace: '',
     breaks: 'G7',
@@ -130,7 +130,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'work-beyond-the-lease',
-    file: 'node/queue/requests.ts',
+    file: 'node/messaging/queue/requests.ts',
     find: 'record.extend(settings.visibilityMs).catch(() => renewal.cancel())',
     replace: 'renewal.cancel()',
     breaks: 'G7',
@@ -139,7 +139,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'fail-in-silence',
-    file: 'node/queue/requests.ts',
+    file: 'node/messaging/queue/requests.ts',
     find: '.publish(new Uint8Array(0), { headers: { ...about, [failed]: reasonOf(error) }, confirm: 0 })',
     replace: '.publish(new Uint8Array(0), { headers: { [failed]: reasonOf(error) }, confirm: 0 })',
     breaks: 'G7',

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const registryMutants: Mutant[] = [
   {
     name: 'delete-in-memory-only',
-    file: 'node/registry/registry.ts',
+    file: 'node/cluster/registry/registry.ts',
     find: '    this.#options.onEntry(entry)\n',
     replace:
       "    this.#options.onEntry(entry)\n    if (entry.name.startsWith('gone/')) void this.#options.state.del('registry/' + entry.name)\n",
@@ -12,7 +12,7 @@ export const registryMutants: Mutant[] = [
   },
   {
     name: 'open-a-deleted-topic-as-it-was',
-    file: 'node/topic/placement.ts',
+    file: 'node/messaging/topic/placement.ts',
     find: '        log.hideUpTo(this.#options.registry.deletedAt(topic))\n        this.#held',
     replace: '        this.#held',
     breaks: 'deletion',
@@ -20,7 +20,7 @@ export const registryMutants: Mutant[] = [
   },
   {
     name: 'publish-into-the-past',
-    file: 'node/topic/topics.ts',
+    file: 'node/messaging/topic/topics.ts',
     find: 'time: Math.max(stamp.time, registry.deletedAt(topic) + 1)',
     replace: 'time: stamp.time',
     breaks: 'deletion',
@@ -28,7 +28,7 @@ export const registryMutants: Mutant[] = [
   },
   {
     name: 'read-on-after-a-deletion',
-    file: 'node/topic/topics.ts',
+    file: 'node/messaging/topic/topics.ts',
     find: '      subscription.fail(error)\n',
     replace: '',
     breaks: 'deletion',

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const storeMutants: Mutant[] = [
   {
     name: 'confirm-before-sync',
-    file: 'node/store/log-tail.ts',
+    file: 'node/storage/store/log-tail.ts',
     find: '    await file.write(pieces, position, { isSynced })\n',
     replace: '    void file.write(pieces, position, { isSynced }).catch(() => {})\n',
     breaks: 'G1',
@@ -11,7 +11,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'confirm-before-write',
-    file: 'node/store/commit.ts',
+    file: 'node/storage/store/commit.ts',
     find: 'await this.#writer.write(batches, isSynced)',
     replace:
       'const writing = this.#writer.write(batches, isSynced); for (const entry of group) entry.done(); await writing',
@@ -20,7 +20,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'ignore-a-full-disk',
-    file: 'node/store/log-tail.ts',
+    file: 'node/storage/store/log-tail.ts',
     find: '    throw new WriteFailure(cut && isDiskFull(cause), cause)\n',
     replace: '    if (!cut || !isDiskFull(cause)) throw new WriteFailure(false, cause)\n',
     breaks: 'G1',
@@ -28,7 +28,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'remember-what-failed',
-    file: 'node/store/log.ts',
+    file: 'node/storage/store/log.ts',
     find: '    this.#newestPending?.clear()\n',
     replace: '',
     breaks: 'G4',
@@ -36,7 +36,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'write-over-the-last-frame',
-    file: 'node/store/log-tail.ts',
+    file: 'node/storage/store/log-tail.ts',
     find: '    segment.bytes += bytes\n',
     replace: '    segment.bytes += bytes - 1\n',
     breaks: 'G8',
@@ -44,7 +44,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'skip-the-crc',
-    file: 'node/store/frame.ts',
+    file: 'node/storage/store/frame.ts',
     find: 'return frame.length === header.length && crc32(frame.subarray(8)) === header.crc',
     replace: 'return frame.length === header.length',
     breaks: 'G8',
@@ -52,7 +52,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'forget-what-was-cut',
-    file: 'node/store/recover.ts',
+    file: 'node/storage/store/recover.ts',
     find: 'else if (!hasEndFrame && nextOffset !== undefined && logIndex.endOffset < nextOffset)',
     replace: 'else if (nextOffset !== undefined && bad.length > segment.bytes)',
     breaks: 'G3',
@@ -60,7 +60,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'cut-the-last-frame',
-    file: 'node/store/scan.ts',
+    file: 'node/storage/store/scan.ts',
     find: 'if (header === undefined || position + header.length > this.#size) return undefined',
     replace: 'if (header === undefined || position + header.length >= this.#size) return undefined',
     breaks: 'G1',
@@ -68,7 +68,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'forget-holes',
-    file: 'node/store/log.ts',
+    file: 'node/storage/store/log.ts',
     find: 'return this.#repairs.holes()',
     replace: 'return []',
     breaks: 'G8',
@@ -76,7 +76,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'repair-without-renumbering',
-    file: 'node/store/log-index.ts',
+    file: 'node/storage/store/log-index.ts',
     find: '    for (const feed of this.feeds.values()) feed.renumber(at, frames.length)\n',
     replace: '',
     breaks: 'G8',
@@ -84,7 +84,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'lose-without-renumbering',
-    file: 'node/store/log-index.ts',
+    file: 'node/storage/store/log-index.ts',
     find: '    for (const other of this.feeds.values()) other.renumber(row + 1, -1)\n',
     replace: '',
     breaks: 'G8',
@@ -92,7 +92,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'read-past-damage',
-    file: 'node/store/log.ts',
+    file: 'node/storage/store/log.ts',
     find: 'if (region !== undefined && (row === rows.end || region.offset < rows.firstOffset(row))) {',
     replace: 'if (region !== undefined && row === rows.end) {',
     breaks: 'G2',
@@ -100,7 +100,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'one-cache-for-all-topics',
-    file: 'node/store/reader.ts',
+    file: 'node/storage/store/reader.ts',
     find: 'parts.cache.newPrefix()',
     replace: "'any/'",
     breaks: 'G6',
@@ -108,7 +108,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'give-up-repairs-at-once',
-    file: 'node/store/log-repair.ts',
+    file: 'node/storage/store/log-repair.ts',
     find: 'Math.abs(now - since) >= limits.repairWaitMs',
     replace: 'Math.abs(now - since) >= 0',
     breaks: 'G2',
@@ -116,7 +116,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'give-out-offsets-twice',
-    file: 'node/store/log-index.ts',
+    file: 'node/storage/store/log-index.ts',
     find: '    this.endOffset = frame.offset + head.count\n',
     replace: '    this.endOffset = frame.offset + Math.min(head.count, 3)\n',
     breaks: 'G2',
@@ -124,7 +124,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'believe-a-torn-index',
-    file: 'node/store/segment-index.ts',
+    file: 'node/storage/store/segment-index.ts',
     find: '  if (view.getUint32(crcAt, true) !== crc32(bytes.subarray(crcAt + 4))) return undefined\n',
     replace: '',
     breaks: 'G8',
@@ -132,7 +132,7 @@ export const storeMutants: Mutant[] = [
   },
   {
     name: 'keep-the-index-of-what-changed',
-    file: 'node/store/log-repair.ts',
+    file: 'node/storage/store/log-repair.ts',
     find: '    await dropIndex(this.#parts.disk, segment)\n',
     replace: '',
     breaks: 'G8',

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const syncMutants: Mutant[] = [
   {
     name: 'skip-the-hash-check',
-    file: 'node/feed/chain.ts',
+    file: 'node/storage/feed/chain.ts',
     find: 'return body.length === head.fields.bodyBytes && sameBytes(sha256(body), head.fields.bodyHash)',
     replace: 'return body.length === head.fields.bodyBytes',
     breaks: 'G6',
@@ -11,7 +11,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'skip-the-signature-check',
-    file: 'node/wire/head.ts',
+    file: 'node/base/wire/head.ts',
     find: '  verdicts.set(signed, verdict)\n  return verdict',
     replace: '  verdicts.set(signed, verdict)\n  return true',
     breaks: 'G6',
@@ -19,7 +19,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'skip-the-chain-check',
-    file: 'node/feed/chain.ts',
+    file: 'node/storage/feed/chain.ts',
     find: "  if (!sameBytes(head.prev, before.hash)) return 'chain'\n",
     replace: '',
     breaks: 'G6',
@@ -27,7 +27,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'accept-a-fork',
-    file: 'node/sync/forks.ts',
+    file: 'node/network/sync/forks.ts',
     find: '    await log.markForked(proof)\n    this.#options.onFork(log, proof)\n',
     replace: '',
     breaks: 'G6',
@@ -35,7 +35,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'see-no-fork',
-    file: 'node/feed/chain.ts',
+    file: 'node/storage/feed/chain.ts',
     find: 'if (!headSigned(a) || !headSigned(b)) return undefined',
     replace: 'return undefined',
     breaks: 'G6',
@@ -43,7 +43,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'keep-the-proof-of-a-fork',
-    file: 'node/sync/forks.ts',
+    file: 'node/network/sync/forks.ts',
     find: '    if (range.forked) void this.#sendProof(link, log, feed).catch(() => undefined)\n    else if',
     replace: '    if',
     breaks: 'G6',
@@ -51,7 +51,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'forward-before-holding-the-body',
-    file: 'node/sync/broadcast.ts',
+    file: 'node/network/sync/broadcast.ts',
     find: '        if (settle !== undefined) pendingHeads.add(head, settle)\n',
     replace: '        settle?.(TopicValidatorResult.Accept)\n',
     breaks: 'G4',
@@ -59,7 +59,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'reuse-a-sequence-number',
-    file: 'node/topic/topics.ts',
+    file: 'node/messaging/topic/topics.ts',
     find: 'const writer = new FeedWriter(key, topic, started, random.bytes(8), ',
     replace: 'const writer = new FeedWriter(key, topic, 1, new Uint8Array(8), ',
     breaks: 'G6',
@@ -67,7 +67,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'drop-the-last-frontier-buckets',
-    file: 'node/sync/frontier.ts',
+    file: 'node/network/sync/frontier.ts',
     find: '  if (buckets.length === 0) return true\n',
     replace: '  if (buckets.length === 0) return bucketOf(feed) < 240\n',
     breaks: 'G4',
@@ -75,7 +75,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'frontier-off-by-one',
-    file: 'node/sync/frontier.ts',
+    file: 'node/network/sync/frontier.ts',
     find: 'entries.push({ feed, base, last, mark: hash.subarray(0, markBytes) })',
     replace: 'entries.push({ feed, base, last: Math.max(1, last - 1), mark: hash.subarray(0, markBytes) })',
     breaks: 'G4',
@@ -83,7 +83,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'all-prints-look-alike',
-    file: 'node/sync/frontier.ts',
+    file: 'node/network/sync/frontier.ts',
     find: 'if (feeds.size === 0) return emptyPrint',
     replace: 'if (feeds.size >= 0) return emptyPrint',
     breaks: 'G4',
@@ -91,7 +91,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'serve-all-but-the-last',
-    file: 'node/sync/serve.ts',
+    file: 'node/network/sync/serve.ts',
     find: 'while (serving.next <= want.to && serving.budget > 0 && bytes < limits.chunkBytes) {',
     replace: 'while (serving.next < want.to && serving.budget > 0 && bytes < limits.chunkBytes) {',
     breaks: 'G4',
@@ -99,7 +99,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'want-all-but-the-last',
-    file: 'node/sync/scheduler.ts',
+    file: 'node/network/sync/scheduler.ts',
     find: 'if (offer.last < next || isAhead(offer.waitUntil, now) || !hasRoom(this.#friendOf(peer), now)) continue',
     replace: 'if (offer.last <= next || isAhead(offer.waitUntil, now) || !hasRoom(this.#friendOf(peer), now)) continue',
     breaks: 'G4',
@@ -107,7 +107,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'serve-a-hole-as-removed',
-    file: 'node/sync/serve.ts',
+    file: 'node/network/sync/serve.ts',
     find: "else this.#finish(serving, 'unknown', 0, frames)",
     replace: "else this.#finish(serving, 'gone', serving.next + 1, frames)",
     breaks: 'G2',
@@ -115,7 +115,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'lose-a-byte-between-chunks',
-    file: 'node/sync/serve.ts',
+    file: 'node/network/sync/serve.ts',
     find: 'serving.rest = rest.subarray(limits.chunkBytes)',
     replace: 'serving.rest = rest.subarray(limits.chunkBytes + 1)',
     breaks: 'G4',
@@ -123,7 +123,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'budget-never-refilled',
-    file: 'node/sync/fetch.ts',
+    file: 'node/network/sync/fetch.ts',
     find: "        this.#options.linkOf(request.peer)?.send(encodeFrame({ type: 'more', id: request.id, budget }))\n",
     replace: '',
     breaks: 'G4',
@@ -131,7 +131,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'stall-never-moved',
-    file: 'node/sync/replicator.ts',
+    file: 'node/network/sync/replicator.ts',
     find: "    this.#fetch.input({ type: 'tick' })\n",
     replace: '',
     breaks: 'G4',
@@ -139,7 +139,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'keep-stale-offers',
-    file: 'node/sync/scheduler.ts',
+    file: 'node/network/sync/scheduler.ts',
     find: "      if (input.reason === 'unknown' || (input.reason === 'gone' && input.base > offer.last))\n        this.#withdraw(missing, want.peer)\n      else if",
     replace: '      if (input.reason === "unknown") offer.waitUntil = now\n      else if',
     breaks: 'G4',
@@ -147,7 +147,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'no-anti-entropy',
-    file: 'node/sync/sync.ts',
+    file: 'node/network/sync/sync.ts',
     find: 'for (const { comparison } of this.#friends.all()) comparison.sendChanges()',
     replace: '',
     breaks: 'G4',
@@ -155,7 +155,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'store-before-verifying',
-    file: 'node/sync/ingest.ts',
+    file: 'node/network/sync/ingest.ts',
     find: '!verdict.ok; verdict = checkRange(after, good)',
     replace: '!verdict.ok && batches.length === 0; verdict = checkRange(after, good)',
     breaks: 'G6',
@@ -163,7 +163,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'stored-is-told-before-it-is',
-    file: 'node/sync/ingest.ts',
+    file: 'node/network/sync/ingest.ts',
     find: 'await log.append(good, { isPatient: fresh.every(({ isPatient }) => isPatient) })',
     replace: 'void log.append(good).catch(() => undefined)',
     breaks: 'G1',

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const topicMutants: Mutant[] = [
   {
     name: 'count-copies-of-other-batches',
-    file: 'node/topic/confirm.ts',
+    file: 'node/messaging/topic/confirm.ts',
     find: 'if (have >= seq && (among',
     replace: 'if ((among',
     breaks: 'G1',
@@ -11,7 +11,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'confirm-without-waiting',
-    file: 'node/topic/confirm.ts',
+    file: 'node/messaging/topic/confirm.ts',
     find: '    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))\n      return Promise.resolve(copies)\n    if (this.#closed)',
     replace:
       '    if (copies >= 0) return Promise.resolve(Math.max(copies, this.#need(confirmOptions.confirm)))\n    if (this.#closed)',
@@ -20,7 +20,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'receipt-of-another-record',
-    file: 'node/topic/publisher.ts',
+    file: 'node/messaging/topic/publisher.ts',
     find: 'each.sink.onDone({ feed, seq, index: index + at, copies }, each.count, each.bytes, each.from)',
     replace: 'each.sink.onDone({ feed, seq, index, copies }, each.count, each.bytes, each.from)',
     breaks: 'G1',
@@ -28,7 +28,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'publish-without-storing',
-    file: 'node/topic/publisher.ts',
+    file: 'node/messaging/topic/publisher.ts',
     find: '      await log.append([batch], { isSynced })\n',
     replace: '      void log.append([batch], { isSynced }).catch(() => undefined)\n',
     breaks: 'G1',
@@ -36,7 +36,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'go-on-after-a-failed-write',
-    file: 'node/topic/publisher.ts',
+    file: 'node/messaging/topic/publisher.ts',
     find: '      this.#writer = undefined\n',
     replace: '',
     breaks: 'G2',
@@ -44,7 +44,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'skip-a-hole',
-    file: 'node/topic/subscription.ts',
+    file: 'node/messaging/topic/subscription.ts',
     find: "    if (at === undefined || 'damaged' in at) return undefined\n",
     replace:
       "    if (at === undefined) return undefined\n    if ('damaged' in at) {\n      this.#offset = at.nextOffset\n      return []\n    }\n",
@@ -53,7 +53,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'offset-off-by-one',
-    file: 'node/topic/subscription.ts',
+    file: 'node/messaging/topic/subscription.ts',
     find: '    this.#offset = at.nextOffset\n',
     replace: '    this.#offset = at.nextOffset + (count > 1 ? 1 : 0)\n',
     breaks: 'G2',
@@ -61,7 +61,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'deliver-a-batch-twice',
-    file: 'node/topic/subscription.ts',
+    file: 'node/messaging/topic/subscription.ts',
     find: 'const from = Math.max(0, this.#offset - at.offset)',
     replace: 'const from = 0 * Math.max(0, this.#offset--)',
     breaks: 'G2',
@@ -69,7 +69,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'wake-one-reader-only',
-    file: 'node/store/log.ts',
+    file: 'node/storage/store/log.ts',
     find: '        act()\n',
     replace: '        act()\n        return\n',
     breaks: 'G2',
@@ -77,7 +77,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'latest-begins-too-late',
-    file: 'node/topic/subscription-start.ts',
+    file: 'node/messaging/topic/subscription-start.ts',
     find: 'else if (!begunSince.has(feed)) cursor.skip(feed, last)',
     replace: 'else if (!begunSince.has(feed)) cursor.skip(feed, last + 1)',
     breaks: 'G2',
@@ -85,7 +85,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'number-records-by-batch',
-    file: 'node/topic/message.ts',
+    file: 'node/messaging/topic/message.ts',
     find: 'return this.#opened.head.fields.firstIndex + this.#at',
     replace: 'return this.#at',
     breaks: 'G2',
@@ -93,7 +93,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'a-record-of-its-neighbour',
-    file: 'node/topic/message.ts',
+    file: 'node/messaging/topic/message.ts',
     find: 'return this.#opened.records.key(this.#at)',
     replace: 'return this.#opened.records.key(0)',
     breaks: 'G6',
@@ -101,7 +101,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'cursor-merge-one-too-far',
-    file: 'node/topic/done-ranges.ts',
+    file: 'node/messaging/topic/done-ranges.ts',
     find: '  markDone(done, 0, low)\n',
     replace: '  markDone(done, 0, low + 1)\n',
     breaks: 'G2',
@@ -109,7 +109,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'cursor-low-mark-one-too-far',
-    file: 'node/topic/done-ranges.ts',
+    file: 'node/messaging/topic/done-ranges.ts',
     find: 'return index < low ||',
     replace: 'return index <= low ||',
     breaks: 'G2',
@@ -117,7 +117,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'cursor-covers-what-it-touches',
-    file: 'node/topic/cursor.ts',
+    file: 'node/messaging/topic/cursor.ts',
     find: 'if (firstIndex + count <= acks.low || ',
     replace: 'if (firstIndex < acks.low || ',
     breaks: 'G2',
@@ -125,7 +125,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'lose-acknowledgements',
-    file: 'node/topic/named-cursor.ts',
+    file: 'node/messaging/topic/named-cursor.ts',
     find: 'await db.batch(changes).catch(',
     replace: 'await Promise.resolve(changes).catch(',
     breaks: 'G2',
@@ -133,7 +133,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'save-every-other-acknowledgement',
-    file: 'node/topic/named-cursor.ts',
+    file: 'node/messaging/topic/named-cursor.ts',
     find: '    this.#unsaved.add(feed)\n    this.#unshared.add(feed)\n    this.#shareSoon()',
     replace: '    if (index % 2 === 0) this.#unsaved.add(feed)\n    this.#unshared.add(feed)\n    this.#shareSoon()',
     breaks: 'G2',
@@ -141,7 +141,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'release-a-keeper-too-early',
-    file: 'node/topic/keepers.ts',
+    file: 'node/messaging/topic/keepers.ts',
     find: 'return level.length >= keep',
     replace: 'return level.length >= 0',
     breaks: 'G1',
@@ -149,7 +149,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'carry-without-fetching',
-    file: 'node/sync/sync.ts',
+    file: 'node/network/sync/sync.ts',
     find: "    this.#holdings.hold(log, 'carry')\n",
     replace: '',
     breaks: 'G4',
@@ -157,7 +157,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'forget-a-friends-death',
-    file: 'node/friends/friendships.ts',
+    file: 'node/network/friends/friendships.ts',
     find: '    else void this.#redial(friend)\n',
     replace: '',
     breaks: 'G4',
@@ -165,7 +165,7 @@ export const topicMutants: Mutant[] = [
   },
   {
     name: 'trust-a-silent-friend',
-    file: 'node/friends/friend-table.ts',
+    file: 'node/network/friends/friend-table.ts',
     find: 'if (now - friend.heardAt > limits.silentMs && ',
     replace: 'if (now - friend.heardAt > limits.silentMs * 1_000 && ',
     breaks: 'G4',

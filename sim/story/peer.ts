@@ -3,6 +3,7 @@
  * restarts. Subscriptions end when the simulated process ends.
  */
 
+import { NamespaceView } from '../../node/base/namespace.ts'
 import type {
   CodecName,
   DrainOptions,
@@ -37,7 +38,6 @@ import type {
   TopicOptions,
   TopicStatus,
 } from '../../node/index.ts'
-import { NamespaceView } from '../../node/namespace.ts'
 import type { CrashKind, SimPeer } from '../world/peer.ts'
 import {
   type CallInside,

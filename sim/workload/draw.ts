@@ -1,15 +1,15 @@
 /** Generates the random applications of a run. */
 
-import { drawGateways } from '../gateway/draw.ts'
-import { drawKafka } from '../kafka/draw.ts'
-import { drawMqtt } from '../mqtt/draw.ts'
 import type { PeerPlan, PublisherPlan, ReaderPlan, WorkloadKind, WorkloadPlan } from '../plan.ts'
 import { Rng } from '../world/random.ts'
-import { drawDeletions } from './draw-deletion.ts'
-import { drawGroups } from './draw-group.ts'
-import { drawLog } from './draw-log.ts'
-import { drawQueue } from './draw-queue.ts'
-import { drawRequests } from './draw-request.ts'
+import { drawDeletions } from './deletion/draw.ts'
+import { drawGateways } from './gateway/draw.ts'
+import { drawGroups } from './group/draw.ts'
+import { drawKafka } from './kafka/draw.ts'
+import { drawLog } from './log/draw.ts'
+import { drawMqtt } from './mqtt/draw.ts'
+import { drawQueue } from './queue/draw.ts'
+import { drawRequests } from './request/draw.ts'
 
 interface Drawing {
   seed: number

@@ -1,5 +1,5 @@
 /** A simulated disk that fails in the ways real disks do. See docs/architecture/simulator.md, "The simulated world". */
-import type { Disk, DiskFile } from '../../node/ports.ts'
+import type { Disk, DiskFile } from '../../node/base/ports.ts'
 import { aheadMax, FileContent } from './file-content.ts'
 import type { Rng } from './random.ts'
 import type { VirtualTime } from './time.ts'

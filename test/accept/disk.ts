@@ -1,7 +1,7 @@
 /** What every Disk must do; `make` gives one that is empty. */
 import * as assert from 'uvu/assert'
-import { limits } from '../../node/limits.ts'
-import type { Disk } from '../../node/ports.ts'
+import { limits } from '../../node/base/limits.ts'
+import type { Disk } from '../../node/base/ports.ts'
 import { random } from '../helper/random.ts'
 import type { Suite, TestTools } from '../helper/suite.ts'
 

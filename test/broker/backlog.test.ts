@@ -1,6 +1,6 @@
 /** A durable queue whose messages are in the slots of another peer. */
 import * as assert from 'uvu/assert'
-import { withMesh } from '../claim/mesh.ts'
+import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { clientOf } from './client.ts'
 

@@ -1,7 +1,8 @@
 /** A client of a simulated peer that uses the contract as a gateway does. */
+
+import { deathsOf } from '../../node/base/message/deaths.ts'
 import { anybody } from '../../node/broker/permissions.ts'
-import { deathsOf } from '../../node/message/deaths.ts'
-import { on } from '../claim/mesh.ts'
+import { on } from '../cluster/claim/mesh.ts'
 
 export const textOf = ({ value }) => Buffer.from(value).toString()
 export const historyOf = ({ headers }) =>

@@ -1,7 +1,7 @@
 /** The rules of queues through restarts and network partitions. */
 import * as assert from 'uvu/assert'
-import { forwardingQueue } from '../../node/wire/namespace.ts'
-import { cutOff, on, withMesh } from '../claim/mesh.ts'
+import { forwardingQueue } from '../../node/base/wire/namespace.ts'
+import { cutOff, on, withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { clientOf, historyOf, textOf } from './client.ts'
 

@@ -2,8 +2,8 @@
 
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
-import { limits } from '../../node/limits.ts'
-import { NamePattern } from '../../node/wire/name-pattern.ts'
+import { limits } from '../../node/base/limits.ts'
+import { NamePattern } from '../../node/base/wire/name-pattern.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('broker')

@@ -1,6 +1,6 @@
 /** What a scope refuses a user. */
 import * as assert from 'uvu/assert'
-import { on, withMesh } from '../claim/mesh.ts'
+import { on, withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { clientOf, refusalOf } from './client.ts'
 

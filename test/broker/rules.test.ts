@@ -1,6 +1,6 @@
 /** One suite of rules for durable and temporary queues. Each step goes through another of three simulated peers. */
 import * as assert from 'uvu/assert'
-import { withMesh } from '../claim/mesh.ts'
+import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { clientOf, historyOf, refusalOf, textOf } from './client.ts'
 

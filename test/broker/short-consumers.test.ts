@@ -1,6 +1,6 @@
 /** Clients that open a consumer for each message, as Spring's `JmsTemplate` does. All times are virtual. */
 import * as assert from 'uvu/assert'
-import { withMesh } from '../claim/mesh.ts'
+import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { clientOf, textOf } from './client.ts'
 

@@ -1,6 +1,6 @@
 /** The administrators and quotas of tenants, on three simulated peers. */
 import * as assert from 'uvu/assert'
-import { on, withMesh } from '../claim/mesh.ts'
+import { on, withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { clientOf, refusalOf } from './client.ts'
 

@@ -1,7 +1,7 @@
 /** `grapevine doctor` in set-ups that are broken on purpose: it names the cause, whatever it is. */
 import * as assert from 'uvu/assert'
 import { diagnose } from '../../cli/doctor/diagnose.ts'
-import type { Facts, Finding } from '../../node/diagnosis/diagnosis.ts'
+import type { Facts, Finding } from '../../node/base/diagnosis/diagnosis.ts'
 import { limits, type MeshPeer, type PeerId, type PeerStatus, type TopicName } from '../../node/index.ts'
 import { type CommandResult, Neighbourhood, ok, type PeerProcess } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'

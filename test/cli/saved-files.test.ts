@@ -5,11 +5,11 @@ import * as assert from 'uvu/assert'
 import { user } from '../../cli/argument.ts'
 import { importDefinitions } from '../../node/amqp.ts'
 import { passwordsOf } from '../../node/gateway/users.ts'
+import { lower } from '../cluster/registry/registries.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { linesOf, Neighbourhood, ok } from '../helper/process.ts'
 import { refusal } from '../helper/refusal.ts'
 import { suite } from '../helper/suite.ts'
-import { lower } from '../registry/registries.ts'
 
 const test = suite('cli')
 const latin1 = (text: string) => Buffer.from(text, 'latin1')

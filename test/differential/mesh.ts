@@ -1,6 +1,6 @@
 /** Three peers in processes of their own, each with a data folder and a port for AMQP. */
 import { freePort } from '../../sim/bench/systems/daemon.ts'
-import { Neighbourhood, type Tools } from '../../sim/chaos/neighbourhood.ts'
+import { Neighbourhood, type Tools } from '../../sim/real/chaos/neighbourhood.ts'
 import { until } from '../helper/until.ts'
 import { nodes } from './scenario.ts'
 

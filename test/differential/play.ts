@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { stretched } from '../../sim/chaos/until.ts'
+import { stretched } from '../../sim/real/chaos/until.ts'
 import { Clients, expiresSoon } from './clients.ts'
 import { nodes } from './scenario.ts'
 

@@ -1,8 +1,8 @@
 /** What goes on over the local API when that was gone: by its own, with the peer, or with a peer that has lost all. */
 import * as assert from 'uvu/assert'
+import type { Message } from '../../node/base/types.ts'
 import type { LinkOptions } from '../../node/client/link-options.ts'
 import { connectPeer, type Gateway, type Peer, startGateway } from '../../node/index.ts'
-import type { Message } from '../../node/types.ts'
 import { addressesOf, carried, codeOf, peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'

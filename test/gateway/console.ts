@@ -1,7 +1,7 @@
 /** Opens the web console of a small cluster in a browser, for the tests of the console. */
 import type { Page } from 'playwright-core'
+import type { Peer } from '../../node/base/types.ts'
 import { startGateway } from '../../node/gateway/http/server.ts'
-import type { Peer } from '../../node/types.ts'
 import { executablePath, startBrowser, visit } from '../helper/browser.ts'
 import { meshOf } from '../helper/mesh.ts'
 import { type Suite, suite, type TestTools } from '../helper/suite.ts'

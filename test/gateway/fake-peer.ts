@@ -1,6 +1,5 @@
 /** A peer that is only memory: enough of `Peer` to try the gateway on, with handles for what goes wrong. */
-import { GrapevineError } from '../../node/errors.ts'
-import { codecOf } from '../../node/topic/codec.ts'
+import { GrapevineError } from '../../node/base/errors.ts'
 import type {
   CodecName,
   FeedId,
@@ -15,8 +14,9 @@ import type {
   Subscription,
   Topic,
   TopicOptions,
-} from '../../node/types.ts'
-import { parseTopic } from '../../node/wire/topic.ts'
+} from '../../node/base/types.ts'
+import { parseTopic } from '../../node/base/wire/topic.ts'
+import { codecOf } from '../../node/messaging/topic/codec.ts'
 
 interface Kept {
   value: Uint8Array

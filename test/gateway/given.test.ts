@@ -1,8 +1,8 @@
 /** What is no option is refused in the same way by a peer of this process and by one that runs elsewhere. */
 import * as assert from 'uvu/assert'
+import type { Peer } from '../../node/base/types.ts'
+import { shown } from '../../node/base/wire/given.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
-import type { Peer } from '../../node/types.ts'
-import { shown } from '../../node/wire/given.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 

@@ -1,9 +1,9 @@
 /** Records of the largest size, with all that Grapevine adds to them, through the local API. */
 import { randomBytes } from 'node:crypto'
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
+import type { Peer } from '../../node/base/types.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
-import { limits } from '../../node/limits.ts'
-import type { Peer } from '../../node/types.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 

@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert'
-import { isError } from '../../node/errors.ts'
+import { isError } from '../../node/base/errors.ts'
 import { createPeer, startMonitor } from '../../node/index.ts'
 import { suite } from '../helper/suite.ts'
 import { FakePeer } from './fake-peer.ts'

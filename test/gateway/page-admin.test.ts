@@ -1,7 +1,7 @@
 /** Manages a cluster through the web console of one peer, and checks each effect through a second peer. */
 import type { Page } from 'playwright-core'
 import * as assert from 'uvu/assert'
-import type { Peer } from '../../node/types.ts'
+import type { Peer } from '../../node/base/types.ts'
 import { barriers } from '../helper/browser.ts'
 import { acquainted, addressesOf, carried, peerOf } from '../helper/mesh.ts'
 import { until } from '../helper/until.ts'

@@ -1,9 +1,9 @@
 /** Walks through the web console, in both themes and at the width of a phone. */
 import * as assert from 'uvu/assert'
-import type { Peer } from '../../node/types.ts'
+import type { Peer } from '../../node/base/types.ts'
 import { barriers } from '../helper/browser.ts'
 import { until } from '../helper/until.ts'
-import { temporaryOf } from '../queue/temporary-queues.ts'
+import { temporaryOf } from '../messaging/queue/temporary-queues.ts'
 import { browserSuite, button, looks, markup, open, phone, said, wide } from './console.ts'
 import { endpointOf, queueIn } from './sqs/endpoint.ts'
 

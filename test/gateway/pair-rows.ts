@@ -6,11 +6,11 @@ import {
   SendMessageCommand,
 } from '@aws-sdk/client-sqs'
 import rhea from 'rhea'
+import { defaultNamespace, storedNameOf } from '../../node/base/wire/namespace.ts'
 import { decodeMap } from '../../node/gateway/jms/primitives.ts'
 import type { Peer } from '../../node/index.ts'
 import { serveMqtt } from '../../node/mqtt.ts'
 import { servePulsar } from '../../node/pulsar.ts'
-import { defaultNamespace, storedNameOf } from '../../node/wire/namespace.ts'
 import type { TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { connectTo, eventOf, inboxOf, senderOf } from './amqp10/client.ts'

@@ -1,7 +1,7 @@
 /** Patterns over the local API. */
 import * as assert from 'uvu/assert'
+import type { Message } from '../../node/base/types.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
-import type { Message } from '../../node/types.ts'
 import { addressesOf, codeOf, friendly, peerOf, valuesOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'

@@ -1,8 +1,8 @@
 /** Queues through the local API of a real peer. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
+import { deadLetterHeaders } from '../../node/base/message/headers.ts'
 import { connectPeer, isError, type Peer, type QueueRecord, startGateway } from '../../node/index.ts'
-import { limits } from '../../node/limits.ts'
-import { deadLetterHeaders } from '../../node/message/headers.ts'
 import { codeOf, peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'

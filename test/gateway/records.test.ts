@@ -1,8 +1,8 @@
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
+import type { Receipt } from '../../node/base/types.ts'
 import type { ShownRecords } from '../../node/gateway/http/search.ts'
 import { startGateway } from '../../node/gateway/http/server.ts'
-import { limits } from '../../node/limits.ts'
-import type { Receipt } from '../../node/types.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 

@@ -1,7 +1,7 @@
 /** Callers use their buffers, headers and options again as soon as a call has returned: what they had at the call counts. */
 import * as assert from 'uvu/assert'
+import type { Outgoing, Peer } from '../../node/base/types.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
-import type { Outgoing, Peer } from '../../node/types.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 

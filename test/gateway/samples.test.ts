@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
 import { Samples } from '../../node/gateway/http/samples.ts'
-import { limits } from '../../node/limits.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('gateway/samples')

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert'
 import { connectPeer, type RawRecord, startGateway } from '../../node/index.ts'
 import { acquainted, codeOf, meshOf, peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
-import { blockOf, fetchAll, partitionOf } from '../log/block-tools.ts'
+import { blockOf, fetchAll, partitionOf } from '../messaging/log/block-tools.ts'
 
 const test = suite('gateway/transaction')
 const slow = { deadlineMs: 120_000 }

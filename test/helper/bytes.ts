@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert'
-import { WireError } from '../../node/wire/error.ts'
+import { WireError } from '../../node/base/wire/error.ts'
 
 /** Text, or hex with spaces in it, as plain bytes. */
 export function bytesOf(text: string, encoding: 'utf8' | 'hex' = 'utf8'): Uint8Array {

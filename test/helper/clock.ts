@@ -1,5 +1,5 @@
-import { systemClock } from '../../node/host/system.ts'
-import type { Clock } from '../../node/ports.ts'
+import type { Clock } from '../../node/base/ports.ts'
+import { systemClock } from '../../node/network/host/system.ts'
 
 export interface HandClock extends Clock {
   /** Moves on, calling what falls due in its order. */

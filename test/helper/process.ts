@@ -1,8 +1,8 @@
 /** Processes, as the chaos runs of the simulator have them. */
-import { Neighbourhood as Processes, type Tools } from '../../sim/chaos/neighbourhood.ts'
+import { Neighbourhood as Processes, type Tools } from '../../sim/real/chaos/neighbourhood.ts'
 import { packaged } from './package.ts'
 
-export * from '../../sim/chaos/neighbourhood.ts'
+export * from '../../sim/real/chaos/neighbourhood.ts'
 
 /** The script of the command. */
 export const main = packaged('cli/main')

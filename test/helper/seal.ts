@@ -1,8 +1,9 @@
 /** Batches of records that are at hand. */
-import type { Stamp } from '../../node/feed/hlc.ts'
-import type { FeedWriter } from '../../node/feed/writer.ts'
-import { encodeRecords, type RecordInput } from '../../node/wire/body.ts'
-import type { Batch } from '../../node/wire/head.ts'
+
+import { encodeRecords, type RecordInput } from '../../node/base/wire/body.ts'
+import type { Batch } from '../../node/base/wire/head.ts'
+import type { Stamp } from '../../node/storage/feed/hlc.ts'
+import type { FeedWriter } from '../../node/storage/feed/writer.ts'
 
 /** The writer's next. */
 export function seal(writer: FeedWriter, records: readonly RecordInput[], stamp: Stamp): Batch {

@@ -9,7 +9,7 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { suite as uvuSuite } from 'uvu'
-import { stretched } from '../../sim/chaos/until.ts'
+import { stretched } from '../../sim/real/chaos/until.ts'
 
 export type Resource =
   | AsyncDisposable

@@ -1,1 +1,1 @@
-export { until } from '../../sim/chaos/until.ts'
+export { until } from '../../sim/real/chaos/until.ts'

@@ -1,6 +1,6 @@
 /**
  * What those get who install or build the package when its dependencies have moved on: without our lock file, npm takes
- * the newest versions that the ranges allow. Those of libp2p are exact, because its internals are changed (node/host).
+ * the newest versions that the ranges allow. Those of libp2p are exact, because its internals are changed (node/network/host).
  */
 import { spawnSync } from 'node:child_process'
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { isAsked, minutesMax, whyNot } from './asked.ts'
 
 const test = suite('install/newest')
 const root = join(import.meta.dirname, '../..')
-const rooms = ['test/host', 'test/sync']
+const rooms = ['test/network/host', 'test/network/sync']
 
 const works = 'host and sync work with the newest versions that users may get'
 if (isAsked)
@@ -28,7 +28,7 @@ if (isAsked)
       const manifestPath = join(copy, 'package.json')
       const { devDependencies, ...manifest } = JSON.parse(readFileSync(manifestPath, 'utf8'))
       // What is bundled into the package, and what these rooms are tested with; the rest would take minutes.
-      const exclude = ['sim/{bench,hosts}/**', 'node/gateway/page/**']
+      const exclude = ['sim/{bench,real/hosts}/**', 'cli/build/**', 'node/gateway/page/**']
       const code = globSync('{node,cli,sim}/**/*.ts', { cwd: copy, exclude })
         .map((path) => readFileSync(join(copy, path), 'utf8'))
         .join('')

@@ -1,8 +1,8 @@
-/** Calls every method of the public interfaces, as `node/types/` declares them. */
+/** Calls every method of the public interfaces, as `node/base/types/` declares them. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const folder = join(import.meta.dirname, '../../node/types')
+const folder = join(import.meta.dirname, '../../node/base/types')
 const types = readdirSync(folder)
   .map((file) => readFileSync(join(folder, file), 'utf8'))
   .join('')

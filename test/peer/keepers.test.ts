@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert'
-import type { Peer, TopicStatus } from '../../node/types.ts'
+import type { Peer, TopicStatus } from '../../node/base/types.ts'
 import { acquainted, addressesOf, carried, eventsOf, friendly, meshOf, peerOf, valuesOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'

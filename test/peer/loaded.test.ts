@@ -20,27 +20,29 @@ function loadedBy(program: string): string[] {
     .toString()
     .split('\n')
     .map((url) =>
-      url.replace(/^.*\/node\/(\w+)\/.*$/, 'node/$1').replace(/^.*\/node_modules\/((@[^/]+\/)?[^/]+).*$/, '$1'),
+      url
+        .replace(/^.*\/node\/((?:messaging\/|storage\/)?\w+)\/.*$/, 'node/$1')
+        .replace(/^.*\/node_modules\/((@[^/]+\/)?[^/]+).*$/, '$1'),
     )
 }
 
 test('a peer that serves nothing loads neither the local API nor its client, nor any other protocol', () => {
   const peer = loadedBy('await (await grapevine.createPeer({ discover: false })).close(); process.exit()')
-  assert.ok(peer.includes('node/group') && peer.includes('libp2p'))
+  assert.ok(peer.includes('node/messaging/group') && peer.includes('libp2p'))
   for (const unused of [
     'node/gateway',
     'node/client',
     'ws',
     'fastify',
     'prom-client',
-    'node/schema',
+    'node/messaging/schema',
     'avsc',
     'ajv',
     'protobufjs',
   ])
     assert.not(peer.includes(unused), unused)
   const door = loadedBy('process.exit()')
-  for (const unused of ['node/gateway', 'node/client', 'node/store', 'libp2p', 'ws'])
+  for (const unused of ['node/gateway', 'node/client', 'node/storage/store', 'libp2p', 'ws'])
     assert.not(door.includes(unused), unused)
 })
 

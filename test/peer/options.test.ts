@@ -1,8 +1,8 @@
 import * as assert from 'uvu/assert'
-import { isError } from '../../node/errors.ts'
-import { decodeInvite, encodeInvite } from '../../node/invite.ts'
-import { limits } from '../../node/limits.ts'
-import { checkPeerOptions, type PeerOptions } from '../../node/options.ts'
+import { isError } from '../../node/base/errors.ts'
+import { limits } from '../../node/base/limits.ts'
+import { decodeInvite, encodeInvite } from '../../node/cluster/invite.ts'
+import { checkPeerOptions, type PeerOptions } from '../../node/peer/options.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('options')

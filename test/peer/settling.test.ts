@@ -1,7 +1,7 @@
 /** Every public method settles, whenever it is called: during and after `close()`, `drain()` and `delete()`. */
 import * as assert from 'uvu/assert'
 import { connectPeer, startGateway } from '../../node/index.ts'
-import { withMesh } from '../claim/mesh.ts'
+import { withMesh } from '../cluster/claim/mesh.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import * as assert from 'uvu/assert'
-import type { Disk, DiskFile } from '../../node/ports.ts'
-import { memoryDisk } from '../../node/store/memory.ts'
-import { openState } from '../../node/store/state.ts'
-import type { Peer } from '../../node/types.ts'
+import type { Disk, DiskFile } from '../../node/base/ports.ts'
+import type { Peer } from '../../node/base/types.ts'
+import { memoryDisk } from '../../node/storage/store/memory.ts'
+import { openState } from '../../node/storage/store/state.ts'
 import { addressesOf, codeOf, eventsOf, friendly, peerOf, peerOn, take, valuesOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { bytesOf, rewrite } from '../store/fixture.ts'
+import { bytesOf, rewrite } from '../storage/store/fixture.ts'
 
 const test = suite('peer')
 

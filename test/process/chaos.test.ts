@@ -1,6 +1,6 @@
 /** A short chaos run with real processes; `grapevine sim --real` runs long ones. */
 import * as assert from 'uvu/assert'
-import { runReal } from '../../sim/chaos/run.ts'
+import { runReal } from '../../sim/real/chaos/run.ts'
 import { parseScenario } from '../../sim/scenario/scenario.ts'
 import { suite } from '../helper/suite.ts'
 

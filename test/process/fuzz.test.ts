@@ -6,8 +6,24 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { deflateRawSync } from 'node:zlib'
 import * as assert from 'uvu/assert'
-import { type ErrorCode, isError } from '../../node/errors.ts'
-import { decodeFriendFrame, encodeFriendFrame } from '../../node/friends/frame.ts'
+import { type ErrorCode, isError } from '../../node/base/errors.ts'
+import type { FeedId } from '../../node/base/types.ts'
+import { encodeRecords } from '../../node/base/wire/body.ts'
+import { expandBody } from '../../node/base/wire/compress.ts'
+import { WireError } from '../../node/base/wire/error.ts'
+import {
+  decodeAnnouncement,
+  decodeFrame,
+  encodeAnnouncement,
+  encodeFrame,
+  type Frame,
+} from '../../node/base/wire/frame.ts'
+import { headSigned, openHead } from '../../node/base/wire/head.ts'
+import { peerIdOf, publicKeyOf, signingKeyOf, verifySignature } from '../../node/base/wire/key.ts'
+import { MessageWriter } from '../../node/base/wire/protobuf.ts'
+import { openRecords } from '../../node/base/wire/record.ts'
+import { parseTopic } from '../../node/base/wire/topic.ts'
+import { decodeInvite, encodeInvite } from '../../node/cluster/invite.ts'
 import {
   deliveryHead,
   openFrame,
@@ -19,23 +35,13 @@ import {
   subscribeOpening,
   subscriberMessage,
 } from '../../node/gateway/http/frame.ts'
-import { decodeInvite, encodeInvite } from '../../node/invite.ts'
-import { openCard, openRenewal, peekCard, renewalOf, signCard } from '../../node/presence/card.ts'
-import { memoryDisk } from '../../node/store/memory.ts'
-import { Cursor, parseCursorState } from '../../node/topic/cursor.ts'
-import type { FeedId } from '../../node/types.ts'
-import { encodeRecords } from '../../node/wire/body.ts'
-import { expandBody } from '../../node/wire/compress.ts'
-import { WireError } from '../../node/wire/error.ts'
-import { decodeAnnouncement, decodeFrame, encodeAnnouncement, encodeFrame, type Frame } from '../../node/wire/frame.ts'
-import { headSigned, openHead } from '../../node/wire/head.ts'
-import { peerIdOf, publicKeyOf, signingKeyOf, verifySignature } from '../../node/wire/key.ts'
-import { MessageWriter } from '../../node/wire/protobuf.ts'
-import { openRecords } from '../../node/wire/record.ts'
-import { parseTopic } from '../../node/wire/topic.ts'
+import { Cursor, parseCursorState } from '../../node/messaging/topic/cursor.ts'
+import { decodeFriendFrame, encodeFriendFrame } from '../../node/network/friends/frame.ts'
+import { openCard, openRenewal, peekCard, renewalOf, signCard } from '../../node/network/presence/card.ts'
+import { memoryDisk } from '../../node/storage/store/memory.ts'
 import { mutated, random } from '../helper/random.ts'
 import { suite } from '../helper/suite.ts'
-import { bytesOf, feed, folder, readAll, rewrite, segments, topic } from '../store/fixture.ts'
+import { bytesOf, feed, folder, readAll, rewrite, segments, topic } from '../storage/store/fixture.ts'
 
 const test = suite('process')
 const soak = process.env.GRAPEVINE_SOAK !== undefined

@@ -8,7 +8,7 @@ import { isError, type Peer } from '../../node/index.ts'
 import { Neighbourhood } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { misordered, type TimedAppend } from '../log/linear.ts'
+import { misordered, type TimedAppend } from '../messaging/log/linear.ts'
 
 const test = suite('process')
 const [rounds, everyMs] = process.env.GRAPEVINE_SOAK === undefined ? [2, 3_000] : [120, 5_000]

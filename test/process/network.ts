@@ -1,1 +1,1 @@
-export { type NetworkHost, Networks, whyNoNetworks } from '../../sim/hosts/network.ts'
+export { type NetworkHost, Networks, whyNoNetworks } from '../../sim/real/hosts/network.ts'

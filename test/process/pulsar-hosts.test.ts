@@ -6,7 +6,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { whyNoNetworks } from '../../sim/hosts/network.ts'
+import { whyNoNetworks } from '../../sim/real/hosts/network.ts'
 import { compiled } from '../client/jms/java.ts'
 import { works } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import * as assert from 'uvu/assert'
-import { limits } from '../../node/limits.ts'
-import type { TopicName } from '../../node/types.ts'
+import { limits } from '../../node/base/limits.ts'
+import type { TopicName } from '../../node/base/types.ts'
+import { lower, Registries } from '../cluster/registry/registries.ts'
 import { suite } from '../helper/suite.ts'
-import { lower, Registries } from '../registry/registries.ts'
 
 const test = suite('process')
 const isSoak = process.env.GRAPEVINE_SOAK !== undefined

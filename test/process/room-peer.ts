@@ -1,7 +1,7 @@
 /** A peer in a process of its own, for `room.test.ts`. It calls the `commands` that its parent names. */
 import { randomBytes } from 'node:crypto'
+import { limits } from '../../node/base/limits.ts'
 import { createPeer } from '../../node/index.ts'
-import { limits } from '../../node/limits.ts'
 
 const { options, bounds, aheadMs } = JSON.parse(process.argv[2] ?? '{}')
 Object.assign(limits, bounds)

@@ -1,6 +1,6 @@
 /** Three peers behind masquerading routers, and two peers with public addresses. */
 import * as assert from 'uvu/assert'
-import { Internet, type RouterPorts, whyNoRouters } from '../../sim/hosts/internet.ts'
+import { Internet, type RouterPorts, whyNoRouters } from '../../sim/real/hosts/internet.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { friendOf, patienceMs, type SitePeer, startOn } from './sites.ts'

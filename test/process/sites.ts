@@ -1,7 +1,7 @@
 /** Starts `site-program.ts` on a host in a network namespace, and calls it. */
 import { once } from 'node:events'
 import { join } from 'node:path'
-import type { NetworkHost } from '../../sim/hosts/network.ts'
+import type { NetworkHost } from '../../sim/real/hosts/network.ts'
 import type { TestTools } from '../helper/suite.ts'
 
 export type SitePeer = Awaited<ReturnType<typeof startOn>>

@@ -1,7 +1,7 @@
-/** A short run of `sim/hosts/main.ts`; docs/testing.md says how to start long ones. */
+/** A short run of `sim/real/hosts/main.ts`; docs/testing.md says how to start long ones. */
 import * as assert from 'uvu/assert'
-import { whyNoNetworks } from '../../sim/hosts/network.ts'
-import { runHosts } from '../../sim/hosts/run.ts'
+import { whyNoNetworks } from '../../sim/real/hosts/network.ts'
+import { runHosts } from '../../sim/real/hosts/run.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('process')

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert'
 import { codeOf, eventsOf, peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { blockOf, fetchAll, keyed, partitionOf, refusalOf } from '../log/block-tools.ts'
+import { blockOf, fetchAll, keyed, partitionOf, refusalOf } from '../messaging/log/block-tools.ts'
 import { releasedCheckout } from './checkout.ts'
 
 const test = suite('released mesh')

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { encodeMessage, type GroupMessage } from '../../node/group/journal/message.ts'
-import { Indexes } from '../../node/group/progress/indexes.ts'
-import type { FeedId, GroupSettings, PeerId } from '../../node/types.ts'
+import type { FeedId, GroupSettings, PeerId } from '../../node/base/types.ts'
+import { encodeMessage, type GroupMessage } from '../../node/messaging/group/journal/message.ts'
+import { Indexes } from '../../node/messaging/group/progress/indexes.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('released messages')

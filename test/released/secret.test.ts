@@ -1,7 +1,7 @@
 /** Peers of both releases join a cluster that has a secret, and a rotation does not cut them off unasked. */
 import * as assert from 'uvu/assert'
 import { encodeInvite } from '../../node/index.ts'
-import { Neighbourhood } from '../../sim/chaos/neighbourhood.ts'
+import { Neighbourhood } from '../../sim/real/chaos/neighbourhood.ts'
 import { addressesOf, peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'

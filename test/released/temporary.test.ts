@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert'
 import { eventsOf, peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { temporaryOf } from '../queue/temporary-queues.ts'
+import { temporaryOf } from '../messaging/queue/temporary-queues.ts'
 import { releasedCheckout } from './checkout.ts'
 
 const test = suite('released mesh')

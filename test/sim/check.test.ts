@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert'
-import { limits } from '../../node/limits.ts'
-import type { PeerEvent } from '../../node/types.ts'
+import { limits } from '../../node/base/limits.ts'
+import type { PeerEvent } from '../../node/base/types.ts'
 import { Authentic } from '../../sim/check/authentic.ts'
 import { Bounded } from '../../sim/check/bounded.ts'
 import { ConfirmedLoss } from '../../sim/check/confirmed.ts'

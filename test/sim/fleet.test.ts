@@ -1,9 +1,9 @@
 import * as assert from 'uvu/assert'
-import { RealFleet } from '../../sim/chaos/fleet.ts'
-import type { Neighbourhood, PeerProcess } from '../../sim/chaos/neighbourhood.ts'
-import type { Wires } from '../../sim/chaos/wires.ts'
 import { History, noDisk } from '../../sim/history.ts'
 import type { PeerPlan } from '../../sim/plan.ts'
+import { RealFleet } from '../../sim/real/chaos/fleet.ts'
+import type { Neighbourhood, PeerProcess } from '../../sim/real/chaos/neighbourhood.ts'
+import type { Wires } from '../../sim/real/chaos/wires.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('sim')

@@ -2,10 +2,10 @@
 import * as assert from 'uvu/assert'
 import { GroupWork } from '../../sim/check/group-work.ts'
 import type { FaultEvent } from '../../sim/fault/kinds.ts'
-import type { GroupDelivery, GroupSession } from '../../sim/group-history.ts'
-import { groupStatsOf } from '../../sim/group-stats.ts'
 import { wiped } from '../../sim/history.ts'
 import type { GroupPlan } from '../../sim/plan.ts'
+import type { GroupDelivery, GroupSession } from '../../sim/workload/group/history.ts'
+import { groupStatsOf } from '../../sim/workload/group/stats.ts'
 import { suite } from '../helper/suite.ts'
 import { Made } from './made.ts'
 

@@ -1,7 +1,7 @@
 /** How a run with hosts that fail is judged. */
 import * as assert from 'uvu/assert'
-import { Ledger } from '../../sim/hosts/ledger.ts'
-import type { Line } from '../../sim/hosts/line.ts'
+import { Ledger } from '../../sim/real/hosts/ledger.ts'
+import type { Line } from '../../sim/real/hosts/line.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('sim')

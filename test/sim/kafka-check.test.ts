@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert'
 import type { Evidence } from '../../sim/check/judge.ts'
 import { Kafka } from '../../sim/check/kafka.ts'
 import { drawPlan, runPlan } from '../../sim/index.ts'
-import { never } from '../../sim/kafka/history.ts'
+import { never } from '../../sim/workload/kafka/history.ts'
 import { suite } from '../helper/suite.ts'
 import { patient } from './seeds.ts'
 

@@ -1,9 +1,9 @@
 /** A history made by hand for tests of judges: a healthy run of two peers, in which a test breaks one thing. */
-import type { FeedId, PeerId, TopicName } from '../../node/types.ts'
+import type { FeedId, PeerId, TopicName } from '../../node/base/types.ts'
 import { type Evidence, emptyEvidence, type PeerView } from '../../sim/check/judge.ts'
-import type { GroupDelivery, GroupSession } from '../../sim/group-history.ts'
 import { type Attributes, History, type Publication, type Reading } from '../../sim/history.ts'
 import type { GroupPlan, Plan } from '../../sim/plan.ts'
+import type { GroupDelivery, GroupSession } from '../../sim/workload/group/history.ts'
 
 const feed = 'f'.repeat(32) as FeedId
 const publisher = '12D3KooWa' as PeerId

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { Neighbourhood } from '../../sim/chaos/neighbourhood.ts'
+import { Neighbourhood } from '../../sim/real/chaos/neighbourhood.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 

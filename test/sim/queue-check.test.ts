@@ -1,8 +1,8 @@
 /** The judge of queues, on histories made by hand. */
 import * as assert from 'uvu/assert'
 import { GroupWork } from '../../sim/check/group-work.ts'
-import type { GroupDelivery, GroupSession } from '../../sim/group-history.ts'
 import type { GroupPlan } from '../../sim/plan.ts'
+import type { GroupDelivery, GroupSession } from '../../sim/workload/group/history.ts'
 import { suite } from '../helper/suite.ts'
 import { Made } from './made.ts'
 

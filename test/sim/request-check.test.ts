@@ -2,8 +2,8 @@
 import * as assert from 'uvu/assert'
 import { Answered } from '../../sim/check/request.ts'
 import type { FaultEvent } from '../../sim/fault/kinds.ts'
-import type { AskOutcome, SentRequest } from '../../sim/request-history.ts'
-import { requestStatsOf } from '../../sim/request-stats.ts'
+import type { AskOutcome, SentRequest } from '../../sim/workload/request/history.ts'
+import { requestStatsOf } from '../../sim/workload/request/stats.ts'
 import { suite } from '../helper/suite.ts'
 import { Made } from './made.ts'
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import * as assert from 'uvu/assert'
-import { Wires } from '../../sim/chaos/wires.ts'
+import { Wires } from '../../sim/real/chaos/wires.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 

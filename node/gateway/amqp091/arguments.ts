@@ -1,7 +1,7 @@
 /** Validates the `x-` arguments of a queue declaration, and translates them into queue rules. */
 import { z } from 'zod'
+import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
-import { storedNameOf } from '../../wire/namespace.ts'
 import { AmqpError } from './errors.ts'
 import type { Table } from './field-table.ts'
 

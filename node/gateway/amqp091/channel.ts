@@ -2,9 +2,10 @@
  * An AMQP channel, which executes the commands of its client one at a time. The handlers for the methods are in
  * `requests.ts`. This file has the state and the helpers that the handlers share.
  */
+
+import { limits } from '../../base/limits.ts'
 import type { SendOutcomes } from '../../broker/producer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
-import { limits } from '../../limits.ts'
 import { atMost } from '../kit/at-most.ts'
 import { Confirms } from '../kit/confirms.ts'
 import { ByteReader } from './bytes.ts'

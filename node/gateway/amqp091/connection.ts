@@ -1,9 +1,9 @@
 /** Implements an AMQP connection. It performs the handshake, owns the channels, and handles heartbeats and closing. */
 import assert from 'node:assert/strict'
+import { limits } from '../../base/limits.ts'
+import { version } from '../../base/version.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
-import { version } from '../../version.ts'
 import { atMost } from '../kit/at-most.ts'
 import type { Budget } from '../kit/budget.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'

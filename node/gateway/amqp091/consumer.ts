@@ -2,9 +2,10 @@
  * An AMQP consumer on a channel. The consumer tells the core how many unacknowledged messages it accepts (its credit),
  * and passes the core's deliveries on to the client.
  */
+
+import { limits } from '../../base/limits.ts'
 import type { ConsumeOptions, Consumer as CoreConsumer, Delivery, Sink } from '../../broker/consumer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
-import { limits } from '../../limits.ts'
 import { type Source, sourceOf } from './deliveries.ts'
 import type { DeliveryTemplate } from './outbox.ts'
 

@@ -1,5 +1,5 @@
 /** Assembles a published message from the frames after `basic.publish`: a content header, then the body frames. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import { ByteReader } from './bytes.ts'
 import { AmqpError } from './errors.ts'

@@ -1,8 +1,8 @@
 /** Converts the history of a dead letter into RabbitMQ's headers, such as `x-death`. */
-import { type Death, deathsOf } from '../../message/deaths.ts'
-import { deadLetterHeaders, routingHeaders } from '../../message/headers.ts'
-import type { Headers } from '../../types.ts'
-import { nameOf } from '../../wire/namespace.ts'
+import { type Death, deathsOf } from '../../base/message/deaths.ts'
+import { deadLetterHeaders, routingHeaders } from '../../base/message/headers.ts'
+import type { Headers } from '../../base/types.ts'
+import { nameOf } from '../../base/wire/namespace.ts'
 import { ByteReader } from './bytes.ts'
 import { changeProperties } from './change.ts'
 import { readProperties } from './codec.ts'

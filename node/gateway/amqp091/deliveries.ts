@@ -1,11 +1,12 @@
 /** Sends the deliveries of a channel. Gives each message a delivery tag, and tracks the message until it is settled. */
+
+import { limits } from '../../base/limits.ts'
+import { routingHeaders } from '../../base/message/headers.ts'
+import { unpackContent } from '../../base/message/overflow.ts'
+import type { Headers } from '../../base/types.ts'
 import type { Delivery, Settleable } from '../../broker/consumer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
-import { routingHeaders } from '../../message/headers.ts'
-import { unpackContent } from '../../message/overflow.ts'
-import type { Headers } from '../../types.ts'
 import type { Budget } from '../kit/budget.ts'
 import { type Renewal, type Tagged, Unsettled } from '../kit/unsettled.ts'
 import { changeProperties } from './change.ts'

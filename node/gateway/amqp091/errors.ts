@@ -1,6 +1,7 @@
 /** AMQP errors, which have a reply code and a text. Some codes close the channel, and the rest close the connection. */
+
+import { isError } from '../../base/errors.ts'
 import { BrokerError } from '../../broker/errors.ts'
-import { isError } from '../../errors.ts'
 import { replyCodes } from './methods.ts'
 
 export type ReplyCode = keyof typeof replyCodes

@@ -1,9 +1,10 @@
 /** Declares and binds exchanges as RabbitMQ does. */
+
+import { isError } from '../../base/errors.ts'
+import type { ExchangeType } from '../../base/types.ts'
+import { nameOf } from '../../base/wire/namespace.ts'
 import type { ExchangeDescription, TypedBindOptions } from '../../broker/exchanges.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { isError } from '../../errors.ts'
-import type { ExchangeType } from '../../types.ts'
-import { nameOf } from '../../wire/namespace.ts'
 import { AmqpError } from './errors.ts'
 import type { Table } from './field-table.ts'
 import { propertyOf } from './message.ts'

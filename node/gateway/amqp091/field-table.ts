@@ -2,7 +2,7 @@
  * Encodes and decodes field tables, which map names to typed values. The type codes are RabbitMQ's, which differ from
  * the published specification. Integers are written as `I` or `l`, and strings as `S`.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { type ByteReader, ByteWriter } from './bytes.ts'
 import { AmqpError } from './errors.ts'
 

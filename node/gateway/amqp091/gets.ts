@@ -1,7 +1,7 @@
 /**
  * Throttles the `basic.get` requests of a connection, because replies can be large and prefetch does not limit them.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Outbox } from './outbox.ts'
 
 export class Gets {

@@ -5,11 +5,11 @@
  * what the publisher sent. Clients of other protocols get readable headers: the application headers as strings, and
  * standard properties such as `content-type` and `reply-to`.
  */
-import { limits } from '../../limits.ts'
-import { isPersistent } from '../../message/jms.ts'
-import { headersOf, type Property, type PropertyType, propertiesIn } from '../../message/properties.ts'
-import { typedValueOf } from '../../message/values.ts'
-import type { Headers } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import { isPersistent } from '../../base/message/jms.ts'
+import { headersOf, type Property, type PropertyType, propertiesIn } from '../../base/message/properties.ts'
+import { typedValueOf } from '../../base/message/values.ts'
+import type { Headers } from '../../base/types.ts'
 import { ByteReader, ByteWriter } from './bytes.ts'
 import { readProperties, writeProperties } from './codec.ts'
 import { isDead, withDeaths } from './death.ts'

@@ -1,5 +1,5 @@
 /** Writes the frames for one client. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Outbox as Output } from '../kit/outbox.ts'
 import { ByteWriter } from './bytes.ts'
 import { writeMethod } from './codec.ts'

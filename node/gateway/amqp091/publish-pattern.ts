@@ -3,7 +3,7 @@
  * `PublishPattern` stores the bytes that precede the body of one such message. If a later message starts with the same
  * bytes, apart from the body size, its frames need not be parsed. Comparing bytes is much faster than parsing.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { endMark, frameHeadSize, frameOverhead, frameTypes } from './frames.ts'
 
 /**

@@ -2,11 +2,12 @@
  * Validates the messages that are published on a channel, and passes them to the core. Consecutive messages with the
  * same `basic.publish` fields and properties share one envelope (their routing keys and headers).
  */
+
+import { limits } from '../../base/limits.ts'
+import { packContent } from '../../base/message/overflow.ts'
 import type { Envelope, Producer, SendOutcomes } from '../../broker/producer.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { TransactionSend } from '../../broker/transaction.ts'
-import { limits } from '../../limits.ts'
-import { packContent } from '../../message/overflow.ts'
 import { changeProperties } from './change.ts'
 import { AmqpError } from './errors.ts'
 import { provideExchange } from './exchanges.ts'

@@ -1,5 +1,5 @@
 /** Buffers a channel's publishes and settlements until `tx.commit`, which commits them atomically. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Channel } from './channel.ts'
 import { detached, keepIn } from './contents.ts'
 import { ackPatiently, type Held, type Settle } from './deliveries.ts'

@@ -4,9 +4,9 @@
  * `frames.ts`, `composites.ts`, `decode.ts` and `encode.ts` are the codec. `container.ts` owns the sessions, and each
  * session owns its links, which call a `JmsClient`. The port is that of `../amqp091`. See docs/amqp10.md.
  */
-import { limits } from '../../limits.ts'
-import { version } from '../../version.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
+import { limits } from '../../base/limits.ts'
+import { version } from '../../base/version.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { JmsError } from '../jms/errors.ts'

@@ -1,5 +1,5 @@
 /** The part of a connection that exists once the client has logged in and sent `open`: its sessions and client id. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { JmsClient } from '../jms/types.ts'
 import { atMost } from '../kit/at-most.ts'
 import type { ClientConnection } from '../kit/connection.ts'

@@ -1,6 +1,6 @@
 /** Converts between AMQP's values and JMS's properties, ids, and the values in map and stream messages. */
-import type { Property } from '../../message/properties.ts'
-import { propertyOfValue, typedValueOf } from '../../message/values.ts'
+import type { Property } from '../../base/message/properties.ts'
+import { propertyOfValue, typedValueOf } from '../../base/message/values.ts'
 import type { Primitive } from '../jms/primitives.ts'
 import { isTyped, textIn, type Value } from './values.ts'
 

@@ -1,5 +1,5 @@
 /** Decodes the values of AMQP 1.0. Bytes in the result are views of the input. Every method throws `AmqpError`. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { ByteReader } from '../kit/bytes.ts'
 import { decodeError } from './errors.ts'
 import { type Descriptor, type Entry, isTyped, type Value } from './values.ts'

@@ -1,5 +1,5 @@
 /** Reads and writes the protocol headers and the frames of AMQP 1.0. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import type { Outbox } from '../kit/outbox.ts'
 import { PartialBytes } from '../kit/partial.ts'

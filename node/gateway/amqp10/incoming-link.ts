@@ -1,5 +1,5 @@
 /** A link on which the client sends: messages to a destination, or requests to the transaction coordinator. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { type Destination, textOf } from '../jms/destination.ts'
 import { PartialBytes } from '../kit/partial.ts'
 import { composite, compositeIn, errorValueOf, type Fields, fieldsIn } from './composites.ts'

@@ -3,9 +3,9 @@
  * and by other protocols, and as the original bytes for AMQP 1.0 consumers. Its body is the bare content, such as text.
  */
 import { isUtf8 } from 'node:buffer'
-import { limits } from '../../limits.ts'
-import { defaultPriority } from '../../message/jms.ts'
-import type { Property } from '../../message/properties.ts'
+import { limits } from '../../base/limits.ts'
+import { defaultPriority } from '../../base/message/jms.ts'
+import type { Property } from '../../base/message/properties.ts'
 import { type Destination, destinationOf } from '../jms/destination.ts'
 import { encodeMap, encodeStream } from '../jms/primitives.ts'
 import type { BodyKind, JmsMessage } from '../jms/types.ts'

@@ -2,7 +2,7 @@
  * Keeps the unsettled messages of a non-durable subscription to a topic. No queue has these messages, so the link must
  * deliver them again itself when the client releases them or rolls a transaction back.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Held, JmsDelivery } from '../jms/types.ts'
 import type { Budget } from '../kit/budget.ts'
 import { overBudget } from './frames.ts'

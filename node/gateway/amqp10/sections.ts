@@ -1,5 +1,5 @@
 /** Splits a message into its sections, and names the parts of a message that only AMQP 1.0 has. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { DestinationKind } from '../jms/destination.ts'
 import type { BodyKind } from '../jms/types.ts'
 import { Decoder } from './decode.ts'

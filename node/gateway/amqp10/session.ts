@@ -1,5 +1,5 @@
 /** One session of a connection. It owns the links, and passes each frame to the link that the frame names. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { atMost } from '../kit/at-most.ts'
 import { type Composite, errorValueOf, type Fields } from './composites.ts'
 import { Deliveries } from './deliveries.ts'

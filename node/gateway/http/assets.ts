@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { dirname, extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import type { FastifyInstance } from 'fastify'
-import { GrapevineError } from '../../errors.ts'
+import { GrapevineError } from '../../base/errors.ts'
 
 const folder = join(import.meta.dirname, '../page')
 const types: Record<string, string> = {

@@ -1,7 +1,7 @@
 /** Streams a backup of the peer. */
 import type { Readable } from 'node:stream'
-import { GrapevineError } from '../../errors.ts'
-import type { Peer } from '../../types.ts'
+import { GrapevineError } from '../../base/errors.ts'
+import type { Peer } from '../../base/types.ts'
 import { type Route, route } from './route.ts'
 
 export function backupRoute(peer: Peer & { archive?(): Promise<Readable> }): Route {

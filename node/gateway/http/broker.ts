@@ -3,14 +3,8 @@
  * client object from `connectPeer`, which forwards calls to a peer in another process. Such a client object lacks some
  * internal methods, so those methods are optional here.
  */
-import type { Broker as LocalBroker } from '../../broker/broker.ts'
-import { GrapevineError } from '../../errors.ts'
-import type { InternalReadOptions } from '../../log/log.ts'
-import type { LogChange, LogKeeping } from '../../log/settings.ts'
-import type { ProducerCalls, ProducerParts, TransactionTarget } from '../../log/transaction/calls.ts'
-import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../queue/queue.ts'
-import type { SubscriptionSummary } from '../../topic/cursor-overview.ts'
-import type { InternalSubscribeOptions, Outcomes } from '../../topic/topic.ts'
+
+import { GrapevineError } from '../../base/errors.ts'
 import type {
   CodecName,
   ConsumeOptions,
@@ -40,7 +34,14 @@ import type {
   TopicChange,
   TopicName,
   TopicSettings,
-} from '../../types.ts'
+} from '../../base/types.ts'
+import type { Broker as LocalBroker } from '../../broker/broker.ts'
+import type { InternalReadOptions } from '../../messaging/log/api/log.ts'
+import type { LogChange, LogKeeping } from '../../messaging/log/api/settings.ts'
+import type { ProducerCalls, ProducerParts, TransactionTarget } from '../../messaging/log/transaction/calls.ts'
+import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../messaging/queue/queue.ts'
+import type { SubscriptionSummary } from '../../messaging/topic/cursor-overview.ts'
+import type { InternalSubscribeOptions, Outcomes } from '../../messaging/topic/topic.ts'
 
 export type { SubscriptionSummary }
 export { browseMax }

@@ -1,6 +1,6 @@
 /** Wraps a WebSocket of the local API, for both server and client. Adds backpressure and a single close handler. */
 import type { RawData, WebSocket } from 'ws'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 
 export interface ChannelHandler {
   onText(text: string): void

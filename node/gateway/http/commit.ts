@@ -1,7 +1,7 @@
 /** The routes for atomic commits and schedules. */
 import { z } from 'zod'
-import { messageShape } from '../../message/addressed.ts'
-import type { AddressedMessage } from '../../types.ts'
+import { messageShape } from '../../base/message/addressed.ts'
+import type { AddressedMessage } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { type Route, route } from './route.ts'
 

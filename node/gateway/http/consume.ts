@@ -2,9 +2,9 @@
 
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
-import { isError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
-import type { ConsumeOptions } from '../../types.ts'
+import { isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { ConsumeOptions } from '../../base/types.ts'
 import type { Connection } from '../served.ts'
 import { type ApiBroker, type BrokerGroup, type BrokerRecord, type Deliveries, returnUnused } from './broker.ts'
 import { Channel } from './channel.ts'

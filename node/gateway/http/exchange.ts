@@ -1,7 +1,7 @@
 /** Defines the HTTP routes for exchanges. The routes leave the validation of options to the core. */
 import { z } from 'zod'
-import type { BindOptions, ExchangeOptions, RouteOptions } from '../../types.ts'
-import { parseTopic } from '../../wire/topic.ts'
+import type { BindOptions, ExchangeOptions, RouteOptions } from '../../base/types.ts'
+import { parseTopic } from '../../base/wire/topic.ts'
 import type { ApiBroker } from './broker.ts'
 import { type Route, route } from './route.ts'
 import { publishedValue, valueBytes } from './value.ts'

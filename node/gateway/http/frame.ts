@@ -3,8 +3,8 @@
  * and consists of a header length (u32, big-endian), a JSON header, and a record batch.
  */
 import { z } from 'zod'
-import { type ErrorCode, type ErrorData, GrapevineError, isError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
+import { type ErrorCode, type ErrorData, GrapevineError, isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type {
   FeedId,
   GroupOptions,
@@ -15,10 +15,10 @@ import type {
   QueueOptions,
   StartPosition,
   TopicName,
-} from '../../types.ts'
-import { encodeRecords, type RecordInput } from '../../wire/body.ts'
-import { reasonOf } from '../../wire/reason.ts'
-import { openRecords } from '../../wire/record.ts'
+} from '../../base/types.ts'
+import { encodeRecords, type RecordInput } from '../../base/wire/body.ts'
+import { reasonOf } from '../../base/wire/reason.ts'
+import { openRecords } from '../../base/wire/record.ts'
 import type { BrokerRecord } from './broker.ts'
 import { encodeAnyRecords, unusualRecords } from './unusual-records.ts'
 

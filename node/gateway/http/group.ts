@@ -1,6 +1,6 @@
 /** The routes that inspect and manage consumer groups. Consumers use a WebSocket instead: see `consume.ts`. */
 import { z } from 'zod'
-import type { Message } from '../../types.ts'
+import type { Message } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { type GroupOpening, groupOpening, groupSeek, groupsQuery } from './frame.ts'
 import { countFitting, jsonOf, type QueueRecordJson } from './queue.ts'

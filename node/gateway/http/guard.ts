@@ -7,7 +7,7 @@
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { isIP } from 'node:net'
-import { GrapevineError } from '../../errors.ts'
+import { GrapevineError } from '../../base/errors.ts'
 
 export interface ListenAddress {
   host: string

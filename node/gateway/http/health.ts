@@ -1,10 +1,10 @@
 /** Read-only routes that summarise the cluster for the web console. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
+import { type Finding, findingsOf, gatherFacts, logStatusesOf } from '../../base/diagnosis/diagnosis.ts'
+import type { LogGroupStatus, LogStatus, Peer, Shortfall } from '../../base/types.ts'
+import { parseTopic } from '../../base/wire/topic.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
-import { type Finding, findingsOf, gatherFacts, logStatusesOf } from '../../diagnosis/diagnosis.ts'
-import type { LogGroupStatus, LogStatus, Peer, Shortfall } from '../../types.ts'
-import { parseTopic } from '../../wire/topic.ts'
 import { brokerOf } from '../contract.ts'
 import type { History } from './history.ts'
 import { type Route, route } from './route.ts'

@@ -3,8 +3,8 @@
  * that this peer already stores are sampled. The peer spends at most 5% of its time on sampling.
  */
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { PeerEvent } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { PeerEvent } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import type { LogsJson } from './health.ts'
 import { type Route, route } from './route.ts'

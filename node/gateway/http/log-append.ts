@@ -1,8 +1,8 @@
 /** Serves the WebSocket `/v1/log/appends`. Pauses the socket while too many bytes are waiting to be committed. */
 import type { WebSocket } from 'ws'
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { LogPlace } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { LogPlace } from '../../base/types.ts'
 import type { ApiBroker, BrokerLog } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, openFrame, openOutgoing, parseJson } from './frame.ts'

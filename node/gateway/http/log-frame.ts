@@ -1,9 +1,9 @@
 /** The WebSocket messages for logs. `frame.ts` describes the framing. */
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { LogRecord, RawLogRecord } from '../../types.ts'
-import { encodeBlock } from '../../wire/block.ts'
-import { blockRecordOf } from '../../wire/raw-record.ts'
+import { limits } from '../../base/limits.ts'
+import type { LogRecord, RawLogRecord } from '../../base/types.ts'
+import { encodeBlock } from '../../base/wire/block.ts'
+import { blockRecordOf } from '../../base/wire/raw-record.ts'
 import { packFrame } from './frame.ts'
 import { encodeAnyRecords, unusualRecords } from './unusual-records.ts'
 

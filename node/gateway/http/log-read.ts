@@ -1,9 +1,9 @@
 /** Serves `/v1/log/read`, which streams the records of a log as fast as the client processes them. */
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { LogPlace, RawLogRecord } from '../../types.ts'
-import { rawSizeOf } from '../../wire/raw-record.ts'
+import { limits } from '../../base/limits.ts'
+import type { LogPlace, RawLogRecord } from '../../base/types.ts'
+import { rawSizeOf } from '../../base/wire/raw-record.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, parseJson } from './frame.ts'

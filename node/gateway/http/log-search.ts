@@ -2,8 +2,8 @@
  * Searches the records of one partition of a log. Like any read, a search first replicates the partition to this peer.
  */
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { LogRecord, StartPosition } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { LogRecord, StartPosition } from '../../base/types.ts'
 import type { ApiBroker, BrokerLog } from './broker.ts'
 import { type Route, route } from './route.ts'
 import { type Found, type Range, type ShownValue, scan, scanQuery, shownValueOf, whole, withRange } from './scan.ts'

@@ -1,7 +1,7 @@
 /** The routes for logs. The core validates the options. */
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { Log, LogOptions, LogRecord, LogTarget, StartPosition } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { Log, LogOptions, LogRecord, LogTarget, StartPosition } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { positionOf } from './frame.ts'
 import { type DeadLettersJson, deadLettersJsonOf } from './group.ts'

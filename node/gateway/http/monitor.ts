@@ -3,8 +3,8 @@
  * them on a separate read-only address, where they need no token.
  */
 import { type FastifyInstance, fastify } from 'fastify'
-import { GrapevineError } from '../../errors.ts'
-import type { Peer } from '../../types.ts'
+import { GrapevineError } from '../../base/errors.ts'
+import type { Peer } from '../../base/types.ts'
 import { failureOf } from './frame.ts'
 import { parseHostPort } from './guard.ts'
 import { type Route, register, route, withoutSchemas } from './route.ts'

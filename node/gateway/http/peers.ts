@@ -1,6 +1,6 @@
 /** The routes that list and remove the members of the cluster, and that report under-replication. */
 import { z } from 'zod'
-import type { Peer } from '../../types.ts'
+import type { Peer } from '../../base/types.ts'
 import { type Route, route } from './route.ts'
 import { secretRoutes } from './secret.ts'
 

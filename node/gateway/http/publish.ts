@@ -1,9 +1,9 @@
 /** Serves `/v1/publish`. Pauses the socket while too many bytes are waiting to be confirmed. */
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
-import { Inbox } from '../../inbox.ts'
-import { limits } from '../../limits.ts'
-import type { Outgoing, Receipt } from '../../types.ts'
+import { Inbox } from '../../base/inbox.ts'
+import { limits } from '../../base/limits.ts'
+import type { Outgoing, Receipt } from '../../base/types.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import { Channel } from './channel.ts'
 import {

@@ -4,8 +4,8 @@
  */
 import type { FastifyReply } from 'fastify'
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { Message, PlainMessage, QueueOptions } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { Message, PlainMessage, QueueOptions } from '../../base/types.ts'
 import type { Served } from '../served.ts'
 import {
   type ApiBroker,

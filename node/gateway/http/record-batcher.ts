@@ -1,7 +1,7 @@
 /**
  * Collects the records that are delivered in one turn of the event loop, and sends them to the client in one message.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { BrokerRecord } from './broker.ts'
 
 /**

@@ -1,6 +1,6 @@
 /** The routes that browse the records of a topic and publish single records. */
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { ApiBroker } from './broker.ts'
 import { type Route, route } from './route.ts'
 import { scanQuery } from './scan.ts'

@@ -1,9 +1,9 @@
 /** Serves request-reply. If a responder disconnects, its open requests go to other responders. */
 import type { WebSocket } from 'ws'
 import { z } from 'zod'
-import { GrapevineError } from '../../errors.ts'
-import type { RequestInfo, Responder } from '../../types.ts'
-import { reasonOf } from '../../wire/reason.ts'
+import { GrapevineError } from '../../base/errors.ts'
+import type { RequestInfo, Responder } from '../../base/types.ts'
+import { reasonOf } from '../../base/wire/reason.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, parseJson } from './frame.ts'

@@ -1,7 +1,7 @@
 /** All routes of the local API. */
 
 import type { WebSocket } from 'ws'
-import { version } from '../../version.ts'
+import { version } from '../../base/version.ts'
 import type { Connection, Served } from '../served.ts'
 import { backupRoute } from './backup.ts'
 import type { ApiBroker } from './broker.ts'

@@ -1,5 +1,5 @@
 /** Stores the samples of the last hour, in one ring buffer for each series. Callers pass in the current time. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 
 const samplesMax = limits.historyMs / limits.historyEveryMs
 

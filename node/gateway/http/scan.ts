@@ -4,8 +4,8 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { Message, StartPosition } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { Message, StartPosition } from '../../base/types.ts'
 import { base64Of } from './respond.ts'
 
 export const whole = z.coerce.number().int().min(0)

@@ -1,6 +1,6 @@
 /** The routes that manage schemas. `peer.schemas()` validates the names, the numbers and the definitions. */
 import { z } from 'zod'
-import type { Compatibility, Peer, SchemaDefinition } from '../../types.ts'
+import type { Compatibility, Peer, SchemaDefinition } from '../../base/types.ts'
 import { type Route, route } from './route.ts'
 
 const inNamespace = z.strictObject({ namespace: z.string().optional() })

@@ -3,9 +3,9 @@
  * until the search ends.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { limits } from '../../limits.ts'
-import type { Message, PlainMessage, StartPosition, TopicStatus } from '../../types.ts'
-import { parseTopic } from '../../wire/topic.ts'
+import { limits } from '../../base/limits.ts'
+import type { Message, PlainMessage, StartPosition, TopicStatus } from '../../base/types.ts'
+import { parseTopic } from '../../base/wire/topic.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import { fieldsOf } from './frame.ts'
 import { type Found, type Range, type ScanQuery, type ShownValue, scan, shownValueOf, withRange } from './scan.ts'

@@ -1,6 +1,6 @@
 /** The routes that rotate the cluster secret and issue invites. `peer.secret` validates the values. */
 import { z } from 'zod'
-import type { Peer } from '../../types.ts'
+import type { Peer } from '../../base/types.ts'
 import { type Route, route } from './route.ts'
 
 export function secretRoutes(peer: Peer): Route[] {

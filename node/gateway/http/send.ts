@@ -1,7 +1,7 @@
 /** The routes that send a message to a queue and move messages from one queue to another. */
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { QueueOptions } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { QueueOptions } from '../../base/types.ts'
 import { type ApiBroker, type BrokerRecord, returnUnused } from './broker.ts'
 import { badRequest } from './frame.ts'
 import { type Route, route } from './route.ts'

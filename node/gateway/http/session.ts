@@ -4,8 +4,8 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
-import { GrapevineError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import { type Route, route } from './route.ts'
 
 export class Sessions {

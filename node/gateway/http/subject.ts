@@ -1,8 +1,8 @@
 /** Defines the HTTP routes and the WebSocket for subjects. They leave the validation of options to the core. */
 import type { WebSocket } from 'ws'
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { SubjectSubscription, SubjectValue } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { SubjectSubscription, SubjectValue } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, parseJson } from './frame.ts'

@@ -1,8 +1,8 @@
 /** Serves `/v1/subscribe`. See docs/architecture/protocols.md, "Local API and client". */
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
-import { limits } from '../../limits.ts'
-import type { Message, StartPosition, Subscription } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { Message, StartPosition, Subscription } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, packDelivery, parseJson, subscribeOpening, subscriberMessage } from './frame.ts'

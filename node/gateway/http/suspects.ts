@@ -8,7 +8,7 @@
  * The peer later redelivers each suspect in a separate message. This time, the client notifies the peer before it
  * passes the record to the application. If the client crashes again, the peer knows which record to blame.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { ApiBroker, BrokerRecord } from './broker.ts'
 
 export class Suspects {

@@ -1,6 +1,6 @@
 /** The routes that manage tenants. `peer.tenants` validates the names and the limits. */
 import { z } from 'zod'
-import type { Peer } from '../../types.ts'
+import type { Peer } from '../../base/types.ts'
 import { changedLimits, quotaLimits } from './namespaces.ts'
 import { type Route, route } from './route.ts'
 

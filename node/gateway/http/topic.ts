@@ -1,6 +1,6 @@
 /** The routes that read and change the settings of topics, and that delete topics and named subscriptions. */
 import { z } from 'zod'
-import type { TopicChange } from '../../types.ts'
+import type { TopicChange } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { type Route, route } from './route.ts'
 

@@ -1,8 +1,8 @@
 /** The routes for transactions. The client holds a producer's state, so it may repeat each step of a transaction. */
 import { z } from 'zod'
-import { limits } from '../../limits.ts'
-import { blockHeaderOf, checkBlock } from '../../wire/block.ts'
-import { reasonOf } from '../../wire/reason.ts'
+import { limits } from '../../base/limits.ts'
+import { blockHeaderOf, checkBlock } from '../../base/wire/block.ts'
+import { reasonOf } from '../../base/wire/reason.ts'
 import type { ApiBroker } from './broker.ts'
 import { badRequest } from './frame.ts'
 import { type Route, route } from './route.ts'

@@ -3,9 +3,9 @@
  * text. In a WebSocket message, the header carries such keys and headers instead.
  */
 import { z } from 'zod'
-import { isError } from '../../errors.ts'
-import type { Headers } from '../../types.ts'
-import { encodeRecords, type RecordInput, recordSize } from '../../wire/body.ts'
+import { isError } from '../../base/errors.ts'
+import type { Headers } from '../../base/types.ts'
+import { encodeRecords, type RecordInput, recordSize } from '../../base/wire/body.ts'
 
 /** Each item has the index of a record in the message, its key and its headers. */
 export const unusualRecords = z

@@ -1,6 +1,6 @@
 /** The routes that manage users, permissions and quotas. */
 import { z } from 'zod'
-import type { Peer } from '../../types.ts'
+import type { Peer } from '../../base/types.ts'
 import { namespaceRoutes, quotaLimits } from './namespaces.ts'
 import { type Route, route } from './route.ts'
 import { tenantRoutes } from './tenants.ts'

@@ -5,8 +5,9 @@
  * - `sender.ts` and `transaction.ts` send, and `message.ts` converts messages to records and back.
  * - `subscriptions.ts` opens subscriptions, and `holdings.ts` keeps the messages that the client has not settled.
  */
+
+import { limits } from '../../base/limits.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Login } from '../kit/login.ts'

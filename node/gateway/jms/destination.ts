@@ -1,5 +1,5 @@
 /** ActiveMQ's destinations: their four kinds, and the composites, wildcards and options that their names can have. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { JmsError } from './errors.ts'
 
 export type DestinationKind = 'queue' | 'topic' | 'temp-queue' | 'temp-topic'

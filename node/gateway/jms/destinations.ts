@@ -1,11 +1,11 @@
 /** Finds, creates and deletes the queues behind one client's destinations. Calls reject with errors of the core. */
 import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
 import { defaultExchangeName } from '../../broker/destinations.ts'
 import type { Right, User } from '../../broker/permissions.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Declaration, Rules } from '../../broker/queue-catalog.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
 import {
   type Destination,
   deadLetterQueue,

@@ -1,7 +1,8 @@
 /** The reasons why a JMS operation fails. Each gateway translates the reason into an error of its protocol. */
+
+import { isError } from '../../base/errors.ts'
+import { reasonOf } from '../../base/wire/reason.ts'
 import { BrokerError, type Refusal } from '../../broker/errors.ts'
-import { isError } from '../../errors.ts'
-import { reasonOf } from '../../wire/reason.ts'
 
 export type JmsReason =
   | 'forbidden'

@@ -3,10 +3,10 @@
  * are acknowledged, redelivered and dead-lettered like those of any queue. The queue's settings name the topics.
  */
 import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { SubjectFilter } from '../../broker/subjects.ts'
-import { limits } from '../../limits.ts'
 import { type Destination, destinationOf, partsOf } from './destination.ts'
 import { type Destinations, declarationOf, protocol, settingsIn } from './destinations.ts'
 import { JmsError } from './errors.ts'

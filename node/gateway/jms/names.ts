@@ -1,8 +1,9 @@
 /** The names of the core's queues and subjects behind ActiveMQ's destinations. */
+
+import { limits } from '../../base/limits.ts'
+import { sha256 } from '../../base/wire/bytes.ts'
+import { fromDotted, toDotted } from '../../base/wire/subject.ts'
 import type { User } from '../../broker/permissions.ts'
-import { limits } from '../../limits.ts'
-import { sha256 } from '../../wire/bytes.ts'
-import { fromDotted, toDotted } from '../../wire/subject.ts'
 import { type Destination, destinationOf, textOf } from './destination.ts'
 import { JmsError } from './errors.ts'
 

@@ -2,7 +2,7 @@
  * ActiveMQ's encoding of typed values: a type byte, and then the value. It is the stored form of the bodies of map and
  * stream messages. OpenWire also uses it for properties.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { ByteReader, ByteWriter } from '../kit/bytes.ts'
 import { JmsError } from './errors.ts'
 import { javaBytesOf, javaTextIn } from './java-text.ts'

@@ -1,10 +1,11 @@
 /** Reads one queue for a subscription. The source stands by while another consumer has the queue exclusively. */
+
+import { limits } from '../../base/limits.ts'
+import type { Selector } from '../../base/message/selector/selector.ts'
+import type { Headers } from '../../base/types.ts'
 import type { Consumer, Sink } from '../../broker/consumer.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
-import { limits } from '../../limits.ts'
-import type { Selector } from '../../message/selector/selector.ts'
-import type { Headers } from '../../types.ts'
 import type { Timer } from '../contract.ts'
 import type { Destination } from './destination.ts'
 import type { Exclusives, Ticket } from './exclusives.ts'

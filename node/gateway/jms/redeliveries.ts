@@ -4,8 +4,9 @@
  * crashes would be enough. ActiveMQ forgets its counts at a restart. Likewise, if any peer has started since a message
  * was sent, the message is marked as redelivered, but only the returns through this peer count.
  */
+
+import { limits } from '../../base/limits.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { limits } from '../../limits.ts'
 import type { Received } from './message.ts'
 
 const byBroker = new WeakMap<Broker, Redeliveries>()

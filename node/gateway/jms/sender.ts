@@ -1,8 +1,9 @@
 /** Sends one client's messages in order, and tells the caller when each message is stored. */
+
+import { limits } from '../../base/limits.ts'
 import type { Envelope } from '../../broker/envelope.ts'
 import type { Producer } from '../../broker/producer.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
 import { type Destination, isTopic, partsOf } from './destination.ts'
 import { type Destinations, missing } from './destinations.ts'
 import { JmsError, jmsErrorOf } from './errors.ts'

@@ -1,11 +1,12 @@
 /** The sources of a subscription, other than a single queue: topics, browsers, and the queues that match a wildcard. */
+
+import { limits } from '../../base/limits.ts'
+import { expirationIn } from '../../base/message/jms.ts'
+import type { Selector } from '../../base/message/selector/selector.ts'
+import type { Headers } from '../../base/types.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { SubjectFilter } from '../../broker/subjects.ts'
-import { limits } from '../../limits.ts'
-import { expirationIn } from '../../message/jms.ts'
-import type { Selector } from '../../message/selector/selector.ts'
-import type { Headers } from '../../types.ts'
 import { type Destination, destinationOf } from './destination.ts'
 import { topicOf } from './names.ts'
 import { pause, type Source, type Subscription } from './subscription.ts'

@@ -1,10 +1,11 @@
 /** Opens the subscriptions of one client, and chooses the sources that each destination needs. */
+
+import { limits } from '../../base/limits.ts'
+import { convertingPrefix, parseSelector, type Selector } from '../../base/message/selector/selector.ts'
+import type { Headers } from '../../base/types.ts'
+import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
-import { convertingPrefix, parseSelector, type Selector } from '../../message/selector/selector.ts'
-import type { Headers } from '../../types.ts'
-import { subjectHeaders } from '../../wire/subject.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import {
   type Destination,

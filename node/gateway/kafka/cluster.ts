@@ -3,11 +3,11 @@
  * the leaders in this description are only hints that save a hop. See docs/kafka.md, "Brokers".
  */
 import { crc32 } from 'node:zlib'
+import { limits } from '../../base/limits.ts'
+import type { PeerId } from '../../base/types.ts'
 import type { Endpoint } from '../../broker/endpoints.ts'
 import type { BrokerLog, NewLog } from '../../broker/logs.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
-import type { PeerId } from '../../types.ts'
 import type { Broker } from '../contract.ts'
 import { type ListenAddress, parseHostPort } from '../http/guard.ts'
 import type { StreamEnds } from '../kit/stream.ts'

@@ -1,6 +1,7 @@
 /** The requests that describe and change configs. The configs of a broker are read-only. */
+
+import { limits } from '../../base/limits.ts'
 import type { LogStoredSettings } from '../../broker/logs.ts'
-import { limits } from '../../limits.ts'
 import type { Request } from './codec.ts'
 import { configOf, configsOf, configTypes, listIn, settingsOf, topicConfigs } from './configs.ts'
 import { attempt, fail, ofAdministration } from './errors.ts'

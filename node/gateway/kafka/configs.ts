@@ -1,6 +1,7 @@
 /** Translates between the configs of a Kafka topic and the settings of a log. See docs/kafka.md, "Topic configs". */
+
+import { limits } from '../../base/limits.ts'
 import type { LogStoredSettings } from '../../broker/logs.ts'
-import { limits } from '../../limits.ts'
 import { fail } from './errors.ts'
 
 /** Kafka's numbers for the types of configs. */

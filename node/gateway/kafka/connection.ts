@@ -3,7 +3,7 @@
  * exception is `Produce`, which lets the next request begin while its batches are being replicated. Responses are
  * always sent in the order of the requests.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import { apis } from './apis.ts'
 import { type ApiName, type Request, type Response, readRequest, responseFrame } from './codec.ts'

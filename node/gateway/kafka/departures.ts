@@ -5,9 +5,10 @@
  * started would therefore forget all other peers. Also, librdkafka's transactional producer hangs if it discards the
  * broker that it has cached as a group's coordinator. While that broker is listed, the producer looks for another one.
  */
+
+import { limits } from '../../base/limits.ts'
+import type { PeerId } from '../../base/types.ts'
 import type { Endpoint } from '../../broker/endpoints.ts'
-import { limits } from '../../limits.ts'
-import type { PeerId } from '../../types.ts'
 import type { Clock, Timer } from '../contract.ts'
 
 export class Departures {

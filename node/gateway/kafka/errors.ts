@@ -1,10 +1,11 @@
 /** Kafka's error codes, and the translation of the core's errors into them. */
+
+import { type ErrorCode, isError } from '../../base/errors.ts'
+import { BlockCorrupt } from '../../base/wire/block.ts'
+import { BlockTooLarge } from '../../base/wire/block-compression.ts'
+import { WireError } from '../../base/wire/error.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { type BlockRefusal, BlockRefused, type CoordinatorRefusal, CoordinatorRefused } from '../../broker/logs.ts'
-import { type ErrorCode, isError } from '../../errors.ts'
-import { BlockCorrupt } from '../../wire/block.ts'
-import { BlockTooLarge } from '../../wire/block-compression.ts'
-import { WireError } from '../../wire/error.ts'
 
 export const codes = {
   UNKNOWN_SERVER_ERROR: -1,

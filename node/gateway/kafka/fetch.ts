@@ -1,6 +1,7 @@
 /** The requests that read records and look up offsets. */
+
+import { limits } from '../../base/limits.ts'
 import type { BrokerPartition } from '../../broker/logs.ts'
-import { limits } from '../../limits.ts'
 import type { Request, Response } from './codec.ts'
 import { attempt, codes, type Failure, fail, isFailure } from './errors.ts'
 import { each, type Handlers, onlinePartitionOf, type Session, topicOf } from './session.ts'

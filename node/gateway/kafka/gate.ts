@@ -1,6 +1,7 @@
 /** Decides when a connection gets its session: immediately, by its client certificate, or after a SASL login. */
+
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { BrokerError } from '../../broker/errors.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
 import type { Login, Logins } from '../kit/login.ts'
 import type { Request, Response } from './codec.ts'
 import { codes } from './errors.ts'

@@ -1,6 +1,7 @@
 /** The requests with which members join, keep and leave their consumer groups, in both of Kafka's protocols. */
+
+import { limits } from '../../base/limits.ts'
 import { partitionKeyOf, placeOf } from '../../broker/logs.ts'
-import { limits } from '../../limits.ts'
 import { readStruct } from './codec.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
 import { type Call, each, type Handlers, logIdOf, type Session, uuidOf } from './session.ts'

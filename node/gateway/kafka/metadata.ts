@@ -1,6 +1,7 @@
 /** The requests with which clients discover brokers, topics and coordinators. */
+
+import { limits } from '../../base/limits.ts'
 import type { BrokerLog } from '../../broker/logs.ts'
-import { limits } from '../../limits.ts'
 import { type Node, nodeIdOf } from './cluster.ts'
 import { noUuid } from './codec.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'

@@ -1,6 +1,7 @@
 /** The requests that commit, fetch and delete the offsets of groups. */
+
+import { limits } from '../../base/limits.ts'
 import { type CommittedOffset, placeOf } from '../../broker/logs.ts'
-import { limits } from '../../limits.ts'
 import type { Request } from './codec.ts'
 import { attempt, codes, type Failure, fail, failureOf, isFailure, ofCoordinator, type Replacements } from './errors.ts'
 import { byTopic } from './groups.ts'

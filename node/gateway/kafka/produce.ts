@@ -1,6 +1,6 @@
 /** The `Produce` request. Each batch is validated, and then appended to its partition unchanged. */
-import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
-import { limits } from '../../limits.ts'
+
+import { limits } from '../../base/limits.ts'
 import {
   BlockCorrupt,
   type BlockHeader,
@@ -10,7 +10,8 @@ import {
   recordsOfBlock,
   setBlockTime,
   setBlockTransaction,
-} from '../../wire/block.ts'
+} from '../../base/wire/block.ts'
+import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
 import { propertyOf } from './configs.ts'
 import { attempt, codes, type Failure, fail, isFailure, type Replacements } from './errors.ts'

@@ -5,9 +5,9 @@
  * which translate each request into calls of `broker/logs.ts` and `broker/coordinator.ts`.
  */
 import { z } from 'zod'
-import { GrapevineError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
-import type { Peer } from '../../types.ts'
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { isLoopback, parseHostPort } from '../http/guard.ts'

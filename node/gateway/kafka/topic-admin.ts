@@ -1,5 +1,5 @@
 /** The requests that create, grow, trim and delete topics. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { noUuid, type Request } from './codec.ts'
 import { describeConfigs } from './config-admin.ts'
 import { settingsOf } from './configs.ts'

@@ -1,7 +1,8 @@
 /** The requests of idempotent and transactional producers, and the requests that inspect them. */
+
+import { limits } from '../../base/limits.ts'
+import { NamePattern } from '../../base/wire/name-pattern.ts'
 import type { TransactionSummary } from '../../broker/coordinator.ts'
-import { limits } from '../../limits.ts'
-import { NamePattern } from '../../wire/name-pattern.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator, type Replacements } from './errors.ts'
 import { byTopic } from './groups.ts'
 import { type Call, each, type Handlers, partitionOf, topicOf } from './session.ts'

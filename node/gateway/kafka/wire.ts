@@ -1,6 +1,6 @@
 /** Reads and writes the basic types of Kafka's protocol, and splits a byte stream into requests. */
-import { limits } from '../../limits.ts'
-import { readInt64, writeInt64 } from '../../wire/block.ts'
+import { limits } from '../../base/limits.ts'
+import { readInt64, writeInt64 } from '../../base/wire/block.ts'
 import { ByteReader, ByteWriter } from '../kit/bytes.ts'
 
 /** A request that cannot be parsed. Like Kafka, the peer closes the connection, because no response fits. */

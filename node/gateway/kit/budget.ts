@@ -8,7 +8,7 @@
  *
  * If a client is waiting for memory, the peer closes stalled connections. The one that uses most memory closes first.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 
 /**

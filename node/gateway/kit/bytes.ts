@@ -1,5 +1,5 @@
 /** Reads and writes the basic types of binary protocols. Numbers are big endian. */
-import { readAscii } from '../../wire/utf8.ts'
+import { readAscii } from '../../base/wire/utf8.ts'
 
 const wordSize = 2 ** 32
 

@@ -2,9 +2,10 @@
  * The part of a client connection that all protocols share: the login deadline, heartbeats, pausing when memory or disk
  * is short, and closing. Each protocol supplies a `Conversation`, which reads and writes its frames.
  */
+
+import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo, OpenConnection } from '../../broker/connections.ts'
 import { BrokerError } from '../../broker/errors.ts'
-import { limits } from '../../limits.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
 import { Budget, type PeerBudget } from './budget.ts'

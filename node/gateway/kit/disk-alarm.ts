@@ -2,8 +2,8 @@
  * Blocks publishing clients while the peer's disk is full, and notifies them, as RabbitMQ does. The alarm clears when
  * no write has failed for a while. The next failed write raises the alarm again.
  */
-import { limits } from '../../limits.ts'
-import type { PeerEvent } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { PeerEvent } from '../../base/types.ts'
 import type { Clock, Timer } from '../contract.ts'
 
 export interface DiskAlarmOptions {

@@ -1,4 +1,4 @@
-import { defaultNamespace } from '../../wire/namespace.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 
 const prefix = 'vhost:'
 

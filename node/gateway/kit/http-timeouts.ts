@@ -1,5 +1,5 @@
 /** Timeout options for Node's HTTP servers, so that a silent or very slow client is disconnected. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 
 export const httpTimeouts = {
   handshakeTimeout: limits.clientLoginMs,

@@ -4,7 +4,7 @@
  */
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createSecureServer } from 'node:tls'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Access } from '../access.ts'
 import type { Broker, Timer } from '../contract.ts'
 import { Served } from '../served.ts'

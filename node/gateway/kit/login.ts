@@ -4,10 +4,10 @@
  * loopback accepts any client.
  */
 import type { KeyObject } from 'node:crypto'
+import { limits } from '../../base/limits.ts'
 import type { Account, Accounts } from '../../broker/accounts.ts'
 import type { ScramHash, ScramKeys } from '../../broker/passwords.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
-import { limits } from '../../limits.ts'
 import type { Broker } from '../contract.ts'
 import { isEqualInConstantTime, isLoopback } from '../http/guard.ts'
 import type { Passwords } from '../users.ts'

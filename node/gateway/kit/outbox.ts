@@ -1,5 +1,5 @@
 /** Buffers the output for one client, so that the bytes from one turn of the event loop are sent in one write. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Clock } from '../contract.ts'
 import type { Budget } from './budget.ts'
 import { ByteWriter } from './bytes.ts'

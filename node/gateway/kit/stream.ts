@@ -1,7 +1,7 @@
 /** The byte stream of one client connection. The stream normally wraps a socket, but a simulator can replace it. */
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 
 export interface StreamEvents {
   /** Called with received bytes. `chunk` is never modified or reused, so the handler may keep views of it. */

@@ -1,6 +1,7 @@
 /** Holds one connection to the rates of its namespaces and tenants, by telling it when to stop reading. */
+
+import { limits } from '../../base/limits.ts'
 import type { Usage } from '../../broker/usage.ts'
-import { limits } from '../../limits.ts'
 import type { Clock, Timer } from '../contract.ts'
 
 export class Throttle {

@@ -5,7 +5,7 @@
 import { createHmac, createPublicKey, createSecretKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { z } from 'zod'
-import { GrapevineError } from '../../errors.ts'
+import { GrapevineError } from '../../base/errors.ts'
 
 /** RFC 7518 requires a secret that is at least as long as the hash. */
 const secretBytesMin = 32

@@ -4,7 +4,7 @@
  * speaks first, and never begins with `G`.
  */
 import { isUtf8 } from 'node:buffer'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { ByteStream, StreamEnds, StreamEvents } from './stream.ts'
 import { FrameReader, frameHeaderOf, opcodes } from './websocket-frames.ts'
 import { type Handshake, handshakeFor, refusal, type WebSocketOptions } from './websocket-handshake.ts'

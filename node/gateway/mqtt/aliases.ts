@@ -1,6 +1,6 @@
 /** Checks the topics of a client's messages, and resolves the client's topic aliases. */
 import type { IPublishPacket } from 'mqtt-packet'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { MqttError } from './errors.ts'
 
 const publishProperties = new Set([

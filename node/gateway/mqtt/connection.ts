@@ -1,10 +1,10 @@
 /** An MQTT connection. It executes the client's packets one at a time and in order, and ends the client's session. */
 import type { IConnectPacket, IDisconnectPacket, IPublishPacket, Packet } from 'mqtt-packet'
+import { limits } from '../../base/limits.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { SubjectSink } from '../../broker/subjects.ts'
-import { limits } from '../../limits.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import type { Logins } from '../kit/login.ts'
 import { MqttClient } from './client.ts'

@@ -2,11 +2,12 @@
  * Sends messages to a client, within its receive maximum, and tracks them until the client completes them. In a durable
  * session, each step of a QoS 2 delivery is saved before its packet is sent, so that any peer can continue it.
  */
+
+import { limits } from '../../base/limits.ts'
+import type { Content } from '../../base/message/overflow.ts'
+import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Settleable } from '../../broker/consumer.ts'
 import { isExpired, type Qos, qosOf, type SubjectFilter, type SubjectMessage } from '../../broker/subjects.ts'
-import { limits } from '../../limits.ts'
-import type { Content } from '../../message/overflow.ts'
-import { subjectHeaders } from '../../wire/subject.ts'
 import { type Link, optionsIn, type StoredState } from './state.ts'
 import { type Parts, type PublishFields, sizeOf } from './writer.ts'
 

@@ -1,6 +1,7 @@
 /** MQTT 5's reason codes, and the translation of the core's errors. */
+
+import { isError } from '../../base/errors.ts'
 import { BrokerError } from '../../broker/errors.ts'
-import { isError } from '../../errors.ts'
 
 export const reasons = {
   success: 0x00,

@@ -1,10 +1,10 @@
 /** Handles `CONNECT`: checks the packet, logs the client in, and claims its session. */
 import type { IConnackPacket, IConnectPacket } from 'mqtt-packet'
+import { limits } from '../../base/limits.ts'
+import { packContent } from '../../base/message/overflow.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Will } from '../../broker/subjects.ts'
-import { limits } from '../../limits.ts'
-import { packContent } from '../../message/overflow.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Login, Logins } from '../kit/login.ts'
 import type { ClientLimits } from './deliveries.ts'

@@ -5,9 +5,9 @@
  */
 import { isUtf8 } from 'node:buffer'
 import type { IPublishPacket } from 'mqtt-packet'
-import { propertiesIn, untypedHeadersOf } from '../../message/properties.ts'
-import type { Headers } from '../../types.ts'
-import { fromDotted, toDotted } from '../../wire/subject.ts'
+import { propertiesIn, untypedHeadersOf } from '../../base/message/properties.ts'
+import type { Headers } from '../../base/types.ts'
+import { fromDotted, toDotted } from '../../base/wire/subject.ts'
 import { MqttError } from './errors.ts'
 import { isSafeText, safeTextOf, safeTopicOf } from './text.ts'
 

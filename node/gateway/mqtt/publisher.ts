@@ -4,10 +4,10 @@
  */
 import { crc32 } from 'node:zlib'
 import type { IPublishPacket } from 'mqtt-packet'
+import { limits } from '../../base/limits.ts'
+import { packContent } from '../../base/message/overflow.ts'
 import type { Envelope, Producer, SendOutcomes } from '../../broker/producer.ts'
 import type { SubjectAddress } from '../../broker/subjects.ts'
-import { limits } from '../../limits.ts'
-import { packContent } from '../../message/overflow.ts'
 import { TopicAliases } from './aliases.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
 import { headersOf, noHeaders } from './properties.ts'

@@ -3,7 +3,7 @@
  * is buffered. The parser only ever sees whole packets, so all connections share one.
  */
 import { parser as newParser, type Packet } from 'mqtt-packet'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import { MqttError } from './errors.ts'
 import { isSafeText } from './text.ts'

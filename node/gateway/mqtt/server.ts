@@ -4,10 +4,11 @@
  * `connection.ts` orders the packets of a connection, and `client.ts` executes them. `publisher.ts` has the messages
  * from a client, and `deliveries.ts` the messages to it. See docs/mqtt.md.
  */
+
+import { limits } from '../../base/limits.ts'
+import type { Peer } from '../../base/types.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { anybody } from '../../broker/permissions.ts'
-import { limits } from '../../limits.ts'
-import type { Peer } from '../../types.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { atMost } from '../kit/at-most.ts'

@@ -3,10 +3,10 @@
  * the queue when its last session has unsubscribed or ended.
  */
 import { createHash } from 'node:crypto'
+import { limits } from '../../base/limits.ts'
+import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Consumer, Sink } from '../../broker/consumer.ts'
 import type { Qos } from '../../broker/subjects.ts'
-import { limits } from '../../limits.ts'
-import { subjectHeaders } from '../../wire/subject.ts'
 import type { Deliveries } from './deliveries.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
 import type { Link, StoredState } from './state.ts'

@@ -3,9 +3,9 @@
  * because `mqtt-packet` cannot keep the order of user properties.
  */
 import { generate, type Packet } from 'mqtt-packet'
+import { sendHeaders } from '../../base/message/headers.ts'
+import { type Content, unpackContent } from '../../base/message/overflow.ts'
 import type { Qos } from '../../broker/subjects.ts'
-import { sendHeaders } from '../../message/headers.ts'
-import { type Content, unpackContent } from '../../message/overflow.ts'
 import type { Outbox } from '../kit/outbox.ts'
 import { encodedPropertiesOf, noBytes, propertyIds } from './properties.ts'
 import { safeTextOf, safeTopicOf } from './text.ts'

@@ -2,7 +2,7 @@
  * Tells a client which temporary destinations exist. Every connection of ActiveMQ's client subscribes to these
  * advisories, and refuses to send to a temporary destination that was not announced.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { type Destination, destinationOf, isTemporary, partsOf, textOf } from '../jms/destination.ts'
 import { draftOf } from './message.ts'
 import type { Structure } from './structures.ts'

@@ -2,7 +2,7 @@
  * Encodes and decodes OpenWire's "loose" encoding, without caches and stack traces. The gateway offers nothing else in
  * its greeting, and clients follow. A frame is a 32-bit length, a type code, and the fields from `structures.ts`.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { javaBytesOf, javaTextIn } from '../jms/java-text.ts'
 import { ByteReader, type ByteWriter } from '../kit/bytes.ts'
 import { ProtocolError } from './errors.ts'

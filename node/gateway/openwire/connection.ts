@@ -1,7 +1,8 @@
 /** An OpenWire connection: the greeting, the login, the order of commands, and their responses. */
+
+import { limits } from '../../base/limits.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { anybody } from '../../broker/permissions.ts'
-import { limits } from '../../limits.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
 import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { JmsError } from '../jms/errors.ts'

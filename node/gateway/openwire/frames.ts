@@ -1,5 +1,5 @@
 /** Splits a client's bytes into frames, each of which begins with its length. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import { ProtocolError } from './errors.ts'
 

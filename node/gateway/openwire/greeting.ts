@@ -1,6 +1,6 @@
 /** The first frames of a connection. Each side names the features that it wants, and only the common ones apply. */
-import { limits } from '../../limits.ts'
-import { version } from '../../version.ts'
+import { limits } from '../../base/limits.ts'
+import { version } from '../../base/version.ts'
 import { decodeMap, encodeMap, type Primitive } from '../jms/primitives.ts'
 import { ProtocolError } from './errors.ts'
 import { type Draft, type Structure, versions } from './structures.ts'

@@ -1,8 +1,8 @@
 /** Converts between OpenWire's messages and JMS messages. Only text and compression change a body. */
 import { inflateSync } from 'node:zlib'
-import { limits } from '../../limits.ts'
-import type { Property } from '../../message/properties.ts'
-import { propertyOfValue, typedValueOf } from '../../message/values.ts'
+import { limits } from '../../base/limits.ts'
+import type { Property } from '../../base/message/properties.ts'
+import { propertyOfValue, typedValueOf } from '../../base/message/values.ts'
 import type { Destination } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
 import { fromJavaBytes, toJavaBytes } from '../jms/java-text.ts'

@@ -1,5 +1,5 @@
 /** Executes the commands of a client that has logged in. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { isTemporary, textOf } from '../jms/destination.ts'
 import { JmsError, jmsErrorOf } from '../jms/errors.ts'
 import { Advisories, isAdvisory, operations } from './advisories.ts'

@@ -1,6 +1,6 @@
 /** Lists, creates and removes the bindings of exchanges. */
 import { useState } from 'preact/hooks'
-import type { BindOptions, ExchangeBinding, ExchangeSummary, ExchangeType } from '../../types.ts'
+import type { BindOptions, ExchangeBinding, ExchangeSummary, ExchangeType } from '../../base/types.ts'
 import { post } from './api.ts'
 import { Ask, textIn } from './forms.tsx'
 import { Empty, Named, Peer } from './parts.tsx'

@@ -1,5 +1,5 @@
 /** The console page that lists the protocols that this peer serves, and the clients of each protocol. */
-import type { ServedClient, ServedProtocol } from '../../types.ts'
+import type { ServedClient, ServedProtocol } from '../../base/types.ts'
 import { Empty, Loading, Title } from './parts.tsx'
 import { useStatus } from './state.ts'
 import { Table } from './table.tsx'

@@ -1,5 +1,5 @@
 /** Polls the state of the cluster's peers for the web console, and looks up a peer's name by its id. */
-import type { Member, MeshPeer, PeerId } from '../../types.ts'
+import type { Member, MeshPeer, PeerId } from '../../base/types.ts'
 import { lastPolled, usePolled } from './state.ts'
 import { shortId } from './text.ts'
 

@@ -30,7 +30,9 @@ export function useDecoded<R extends Stored>(source: string, records: R[]): R[] 
   })
 }
 
-/** `node/wire/schema.ts` defines both marks. The peer cuts long values, and a part of a value must not be decoded. */
+/**
+ * `node/base/wire/schema.ts` defines both marks. The peer cuts long values, and a part of a value must not be decoded.
+ */
 function namesSchema(record: Stored): boolean {
   const { value, encoding, headers } = record
   const isMarked =

@@ -1,6 +1,6 @@
 /** This page of the web console lists the peer's recent events, including those from before the console was opened. */
 import type { ComponentChildren } from 'preact'
-import type { PeerEvent } from '../../types.ts'
+import type { PeerEvent } from '../../base/types.ts'
 import { Empty, Named, Peer, Title } from './parts.tsx'
 import { usePolled } from './state.ts'
 import { bytes, many, when } from './text.ts'

@@ -1,6 +1,6 @@
 /** Draws exchanges on the left, their destinations on the right, and a line for each binding. */
 import type { ComponentChildren } from 'preact'
-import type { ExchangeSummary } from '../../types.ts'
+import type { ExchangeSummary } from '../../base/types.ts'
 import { bindingsOf, Destination, type End, matchOf } from './bindings.tsx'
 import { type Connection, Connections } from './connections.tsx'
 import { Empty, Named } from './parts.tsx'

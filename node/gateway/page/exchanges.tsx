@@ -1,5 +1,5 @@
 /** The list of exchanges, and the view of one exchange. */
-import type { ExchangeSummary, ExchangeType, Routed } from '../../types.ts'
+import type { ExchangeSummary, ExchangeType, Routed } from '../../base/types.ts'
 import { goTo } from './address.ts'
 import { post } from './api.ts'
 import { bindingsOf, Destination, IncomingBindings, matchOf, OutgoingBindings } from './bindings.tsx'

@@ -1,5 +1,5 @@
 /** This page of the web console shows the lag, the consumers and the dead letters of one group on a topic. */
-import type { GroupSummary } from '../../types.ts'
+import type { GroupSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { ackRate, Chart, useHistory } from './chart.tsx'

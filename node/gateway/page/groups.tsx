@@ -1,5 +1,5 @@
 /** The console page that lists the consumer groups of all topics and logs. */
-import type { GroupSummary } from '../../types.ts'
+import type { GroupSummary } from '../../base/types.ts'
 import type { LogGroupJson } from '../http/health.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'

@@ -2,7 +2,7 @@
  * The console page for one log. It shows the log's records, groups and settings, and the leader and voters of each
  * partition.
  */
-import type { LogPartition, LogPlace, LogStatus } from '../../types.ts'
+import type { LogPartition, LogPlace, LogStatus } from '../../base/types.ts'
 import { place, setQuery } from './address.ts'
 import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'

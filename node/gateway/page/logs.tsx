@@ -1,5 +1,5 @@
 /** This page of the web console lists the logs. */
-import type { LogPartition, LogStatus } from '../../types.ts'
+import type { LogPartition, LogStatus } from '../../base/types.ts'
 import { goTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, NameField, NumberField, newNameIn, numberIn } from './forms.tsx'

@@ -1,5 +1,5 @@
 /** The console pages for namespaces. One page lists all namespaces, and the other shows a namespace and its quota. */
-import type { NamespaceSummary, Quota } from '../../types.ts'
+import type { NamespaceSummary, Quota } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, NumberField, newNameIn, numberIn, SettingsForm, textIn } from './forms.tsx'

@@ -1,6 +1,6 @@
 /** The start page of the web console shows whether the cluster is healthy. */
 import type { ComponentChildren } from 'preact'
-import type { Member, Shortfall } from '../../types.ts'
+import type { Member, Shortfall } from '../../base/types.ts'
 import type { HealthJson } from '../http/health.ts'
 import { linkTo } from './address.ts'
 import { type Backlog, BacklogTable, useBacklogs } from './backlog.tsx'

@@ -2,7 +2,7 @@
  * This page of the web console shows the state, replicas and connections of one peer. It also lets the user remove the
  * peer from the cluster.
  */
-import type { FriendStatus, Member } from '../../types.ts'
+import type { FriendStatus, Member } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'

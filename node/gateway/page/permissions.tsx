@@ -1,5 +1,5 @@
 /** The components that show and edit permissions. The user view and the namespace view both use them. */
-import type { Rights } from '../../types.ts'
+import type { Rights } from '../../base/types.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, textIn } from './forms.tsx'

@@ -1,6 +1,6 @@
 /** Browses, moves and purges the messages of a queue, and redrives its dead letters. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { QueueSummary } from '../../types.ts'
+import type { QueueSummary } from '../../base/types.ts'
 import type { Rules } from '../http/health.ts'
 import type { BrowsedJson } from '../http/queue.ts'
 import type { ShownRecord } from '../http/search.ts'

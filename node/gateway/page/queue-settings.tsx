@@ -1,5 +1,5 @@
 /** The form that changes the settings and the rules of a queue. */
-import type { GroupSettings, QueueSummary } from '../../types.ts'
+import type { GroupSettings, QueueSummary } from '../../base/types.ts'
 import type { Rules } from '../http/health.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'

@@ -1,4 +1,4 @@
-import type { QueueSummary } from '../../types.ts'
+import type { QueueSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, Check, NameField, newNameIn } from './forms.tsx'

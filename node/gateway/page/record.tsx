@@ -3,7 +3,7 @@
  * each group.
  */
 import { useEffect, useState } from 'preact/hooks'
-import type { PeerId, RecordSight } from '../../types.ts'
+import type { PeerId, RecordSight } from '../../base/types.ts'
 import type { ShownRecord, ShownRecords } from '../http/search.ts'
 import { linkTo } from './address.ts'
 import { get } from './api.ts'

@@ -1,5 +1,5 @@
 /** The console page that shows the start-up options of this peer. */
-import type { PeerSettings, PeerStatus } from '../../types.ts'
+import type { PeerSettings, PeerStatus } from '../../base/types.ts'
 import { Fact, Loading, Title } from './parts.tsx'
 import { useStatus } from './state.ts'
 import { Table } from './table.tsx'

@@ -1,7 +1,7 @@
 /** Polls the API of the peer. Each path is polled only while a view that needs its data is open. */
 import { type Signal, signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import type { ExchangeSummary, GroupSummary, PeerStatus, QueueSummary } from '../../types.ts'
+import type { ExchangeSummary, GroupSummary, PeerStatus, QueueSummary } from '../../base/types.ts'
 import type { LogsJson } from '../http/health.ts'
 import { ApiError, get } from './api.ts'
 

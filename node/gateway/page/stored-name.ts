@@ -1,6 +1,6 @@
 /**
- * Splits a stored name such as `vhost-shop.orders` into its namespace and its name. `node/wire/namespace.ts` defines
- * the format. That file cannot be used here, because it imports Node.js modules that a browser lacks.
+ * Splits a stored name such as `vhost-shop.orders` into its namespace and its name. `node/base/wire/namespace.ts`
+ * defines the format. That file cannot be used here, because it imports Node.js modules that a browser lacks.
  */
 export function splitName(stored: string): { namespace: string; name: string } {
   const [, namespace, name] = /^vhost-([^.]*)\.(.*)$/.exec(stored) ?? []

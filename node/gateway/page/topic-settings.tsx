@@ -1,6 +1,6 @@
 /** Changes the settings of topics and logs, and deletes topics, queues and logs. */
 import { useEffect, useState } from 'preact/hooks'
-import type { TopicChange, TopicSettings } from '../../types.ts'
+import type { TopicChange, TopicSettings } from '../../base/types.ts'
 import { goTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, NumberField, numberIn, SettingsForm } from './forms.tsx'

@@ -1,4 +1,4 @@
-import type { Receipt, TopicStatus } from '../../types.ts'
+import type { Receipt, TopicStatus } from '../../base/types.ts'
 import { goTo, place, setQuery } from './address.ts'
 import { post } from './api.ts'
 import { Compose, type Content, confirmedBy } from './compose.tsx'

@@ -1,5 +1,5 @@
 /** The web console's page for one user. An administrator manages the user's password, role and permissions here. */
-import type { UserSummary } from '../../types.ts'
+import type { UserSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, textIn } from './forms.tsx'

@@ -1,5 +1,5 @@
 /** Lists the user accounts that clients log in with. */
-import type { UserSummary } from '../../types.ts'
+import type { UserSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, Check, newNameIn, textIn } from './forms.tsx'

@@ -1,9 +1,9 @@
 /** One request to the admin API, and the checks that its routes share. */
 
 import { ZodError, z } from 'zod'
+import type { Peer } from '../../base/types.ts'
 import { SharingRefused } from '../../broker/log-groups.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
-import type { Peer } from '../../types.ts'
 import type { Broker } from '../contract.ts'
 import type { Login } from '../kit/login.ts'
 import { type ErrorCode, pulsarErrorOf } from '../pulsar/errors.ts'

@@ -1,5 +1,5 @@
 /** The routes for the cluster and its health. */
-import { version } from '../../version.ts'
+import { version } from '../../base/version.ts'
 import { BinaryResponse, type Call, type Routes, refuse, requireAdministrator } from './call.ts'
 
 export const cluster = 'standalone'

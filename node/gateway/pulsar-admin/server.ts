@@ -5,8 +5,8 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { limits } from '../../limits.ts'
-import type { Peer } from '../../types.ts'
+import { limits } from '../../base/limits.ts'
+import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { refusalOf } from '../http/guard.ts'

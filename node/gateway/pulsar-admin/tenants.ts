@@ -1,7 +1,7 @@
 /** The routes for tenants, namespaces and permissions. */
 import { z } from 'zod'
+import type { TenantSummary } from '../../base/types.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
-import type { TenantSummary } from '../../types.ts'
 import { coreNamespaceOf, pulsarNamespaceOf } from '../pulsar/names.ts'
 import {
   administeredNamespace,

@@ -1,9 +1,9 @@
 /** The routes for topics, and for the lookup over HTTP. */
 import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
 import type { BrokerLog } from '../../broker/logs.ts'
 import { anybody, type Right } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
 import { lastIdIn, ledgerOf } from '../pulsar/ids.ts'
 import { parseTopicName, splitPartition, type TopicName, topicNameOf } from '../pulsar/names.ts'
 import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'

@@ -1,5 +1,5 @@
 /** The fields of Pulsar's commands. A field that is not listed has no effect, and docs/pulsar.md names those. */
-import { propertyFields } from '../../wire/pulsar-entry.ts'
+import { propertyFields } from '../../base/wire/pulsar-entry.ts'
 import { messageIdFields } from './ids.ts'
 
 export const schemaFields = {

@@ -2,11 +2,12 @@
  * The compacted view of a topic. Up to the offset of the last compaction, a consumer that reads the compacted topic
  * receives only the newest message of each key. Other consumers still receive every message, so the log is not changed.
  */
+
+import { limits } from '../../base/limits.ts'
+import { entryIn, recordsOfBlock } from '../../base/wire/block.ts'
+import { buffer, sha256 } from '../../base/wire/bytes.ts'
+import { isOpaque, metadataOf } from '../../base/wire/pulsar-entry.ts'
 import { type Loan, type OffsetRange, OffsetSet } from '../../broker/log-groups.ts'
-import { limits } from '../../limits.ts'
-import { entryIn, recordsOfBlock } from '../../wire/block.ts'
-import { buffer, sha256 } from '../../wire/bytes.ts'
-import { isOpaque, metadataOf } from '../../wire/pulsar-entry.ts'
 import { PulsarError } from './errors.ts'
 import type { Topic } from './topics.ts'
 

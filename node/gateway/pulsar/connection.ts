@@ -2,10 +2,10 @@
  * One connection of a Pulsar client. It logs the client in, and passes each command on.
  * Requests run concurrently, because each response names its request. A malformed frame ends the connection.
  */
-import { limits } from '../../limits.ts'
-import { version } from '../../version.ts'
-import { WireError } from '../../wire/error.ts'
-import type { Long } from '../../wire/pulsar-fields.ts'
+import { limits } from '../../base/limits.ts'
+import { version } from '../../base/version.ts'
+import { WireError } from '../../base/wire/error.ts'
+import type { Long } from '../../base/wire/pulsar-fields.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import type { Logins } from '../kit/login.ts'

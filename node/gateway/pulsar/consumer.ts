@@ -1,4 +1,7 @@
 /** One consumer or reader of a client on one partition. A reader's subscription is a temporary group. */
+
+import { limits } from '../../base/limits.ts'
+import type { Long } from '../../base/wire/pulsar-fields.ts'
 import {
   type Borrower,
   type Loan,
@@ -7,8 +10,6 @@ import {
   openIn,
   type Terms,
 } from '../../broker/log-groups.ts'
-import { limits } from '../../limits.ts'
-import type { Long } from '../../wire/pulsar-fields.ts'
 import { Steps } from '../kit/steps.ts'
 import { type CompactedView, compactedViewOf } from './compacted.ts'
 import { entriesOf } from './entries.ts'

@@ -1,5 +1,5 @@
 /** The producers and consumers of closed connections that have yet to tell their leaders. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Clock } from '../contract.ts'
 
 export class Departures {

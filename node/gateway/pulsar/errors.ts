@@ -1,8 +1,9 @@
 /** Pulsar's error codes, and the translation of the core's errors into them. */
+
+import { isError } from '../../base/errors.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { type SharingRefusal, SharingRefused } from '../../broker/log-groups.ts'
 import { BlockRefused, CoordinatorRefused } from '../../broker/logs.ts'
-import { isError } from '../../errors.ts'
 
 /** In the order of their numbers in the protocol. */
 export const errorCodes = [

@@ -1,6 +1,7 @@
 /** Translates the message ids that a consumer sends into offsets. An id names only the first offset of its entry. */
+
+import { limits } from '../../base/limits.ts'
 import { type Loan, type OffsetRange, OffsetSet, type Position } from '../../broker/log-groups.ts'
-import { limits } from '../../limits.ts'
 import { acknowledgedBy, ledgerOf, type MessageId, positionOf } from './ids.ts'
 import type { Topic } from './topics.ts'
 

@@ -1,6 +1,6 @@
 /** Splits the input of a connection into frames. */
-import { entryBlockHeaderBytes } from '../../wire/block.ts'
-import { WireError } from '../../wire/error.ts'
+import { entryBlockHeaderBytes } from '../../base/wire/block.ts'
+import { WireError } from '../../base/wire/error.ts'
 import type { Budget } from '../kit/budget.ts'
 import { PartialBytes } from '../kit/partial.ts'
 import { decodeFrame, type Frame } from './frames.ts'

@@ -3,9 +3,9 @@
  *
  *   frame = size u32 | commandSize u32 | command | [0x0e01 | checksum u32] | [entry]
  */
-import { crc32c } from '../../wire/block.ts'
-import { WireError } from '../../wire/error.ts'
-import { decodeMessage, encodeMessage, type Fields, type Message } from '../../wire/pulsar-fields.ts'
+import { crc32c } from '../../base/wire/block.ts'
+import { WireError } from '../../base/wire/error.ts'
+import { decodeMessage, encodeMessage, type Fields, type Message } from '../../base/wire/pulsar-fields.ts'
 import { commands } from './commands.ts'
 
 export type CommandName = keyof typeof commands

@@ -1,6 +1,6 @@
 /** The producers, consumers and watchers of one connection, and the commands that are addressed to them. */
-import { limits } from '../../limits.ts'
-import type { Long } from '../../wire/pulsar-fields.ts'
+import { limits } from '../../base/limits.ts'
+import type { Long } from '../../base/wire/pulsar-fields.ts'
 import { Consumer } from './consumer.ts'
 import { fail, PulsarError } from './errors.ts'
 import type { Command, Frame } from './frames.ts'

@@ -2,8 +2,9 @@
  * Pulsar's message ids. The entry id is the first offset of the stored entry, and a message's offset is the entry id
  * plus its index in the batch. The ledger id identifies the log, so it changes only if the topic is created again.
  */
+
+import { type Long, longOf, type Message } from '../../base/wire/pulsar-fields.ts'
 import type { Extent, OffsetRange, Position } from '../../broker/log-groups.ts'
-import { type Long, longOf, type Message } from '../../wire/pulsar-fields.ts'
 import type { Topic } from './topics.ts'
 
 const placeFields = {

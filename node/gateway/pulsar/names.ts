@@ -1,5 +1,5 @@
 /** Translates between Pulsar's names and the names of the core. See docs/pulsar.md, "Names". */
-import { defaultNamespace } from '../../wire/namespace.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { fail } from './errors.ts'
 
 export interface TopicName {

@@ -1,6 +1,7 @@
 /** How a producer's client learns that an entry is refused. Pulsar's clients handle the same error differently. */
+
+import { isError } from '../../base/errors.ts'
 import { BlockRefused } from '../../broker/logs.ts'
-import { isError } from '../../errors.ts'
 import { PulsarError, pulsarErrorOf } from './errors.ts'
 
 export type Library = 'java' | 'cpp' | 'go' | 'other'

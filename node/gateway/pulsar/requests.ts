@@ -1,6 +1,6 @@
 /** The requests that concern no particular producer or consumer: lookups, schemas and transactions. */
 import { isIPv6 } from 'node:net'
-import type { Long } from '../../wire/pulsar-fields.ts'
+import type { Long } from '../../base/wire/pulsar-fields.ts'
 import { fail } from './errors.ts'
 import type { Command, CommandName } from './frames.ts'
 import { coreNamespaceOf, parseTopicName } from './names.ts'

@@ -1,8 +1,8 @@
 /** Maps the schemas of a Pulsar topic to the subject `NAME-value`. Pulsar numbers the versions from 0. */
-import type { Version } from '../../broker/scope-schemas.ts'
-import { isError } from '../../errors.ts'
-import type { SchemaDefinition } from '../../types.ts'
-import { buffer } from '../../wire/bytes.ts'
+
+import { isError } from '../../base/errors.ts'
+import type { SchemaDefinition } from '../../base/types.ts'
+import { buffer } from '../../base/wire/bytes.ts'
 import {
   framedIdOf,
   framingBytes,
@@ -11,7 +11,8 @@ import {
   pulsarTypes,
   splitKeyValue,
   subjectOf,
-} from '../../wire/schema.ts'
+} from '../../base/wire/schema.ts'
+import type { Version } from '../../broker/scope-schemas.ts'
 import { fail } from './errors.ts'
 import type { Topic } from './topics.ts'
 

@@ -1,5 +1,5 @@
 /** What the producers, consumers and request handlers of one client share. */
-import type { Message } from '../../wire/pulsar-fields.ts'
+import type { Message } from '../../base/wire/pulsar-fields.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { schemaFields } from './commands.ts'

@@ -1,6 +1,7 @@
 /** Translates a request to subscribe into the options of a shared group. */
+
+import { limits } from '../../base/limits.ts'
 import type { Position, Terms } from '../../broker/log-groups.ts'
-import { limits } from '../../limits.ts'
 import { fail } from './errors.ts'
 import { startAt } from './extents.ts'
 import type { Command } from './frames.ts'

@@ -3,12 +3,13 @@
  * The slot and the user name a transactional id, so any peer can continue the transaction, but no other user can.
  * Each peer reuses its slots, because the coordinator keeps every transactional id for days.
  */
+
+import { limits } from '../../base/limits.ts'
+import { sha256 } from '../../base/wire/bytes.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { TransactionId } from '../../broker/log-groups.ts'
 import { anybody } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { limits } from '../../limits.ts'
-import { sha256 } from '../../wire/bytes.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
 import type { Broker } from '../contract.ts'
 import { fail } from './errors.ts'
 import type { Topic } from './topics.ts'

@@ -1,8 +1,8 @@
 /** Tells a client's pattern consumers about new and deleted topics, so that they need not poll for them. */
-import { limits } from '../../limits.ts'
-import { crc32c } from '../../wire/block.ts'
-import { NamePattern } from '../../wire/name-pattern.ts'
-import type { Long } from '../../wire/pulsar-fields.ts'
+import { limits } from '../../base/limits.ts'
+import { crc32c } from '../../base/wire/block.ts'
+import { NamePattern } from '../../base/wire/name-pattern.ts'
+import type { Long } from '../../base/wire/pulsar-fields.ts'
 import type { Timer } from '../contract.ts'
 import { fail } from './errors.ts'
 import type { Command } from './frames.ts'

@@ -1,7 +1,7 @@
 /** The management API routes that list and close client connections across the whole cluster. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo } from '../../broker/connections.ts'
-import { limits } from '../../limits.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import type { Broker } from '../contract.ts'
 

@@ -2,8 +2,8 @@
  * Parses definitions exported by RabbitMQ, for all vhosts or for one. Entries of a single-vhost export omit the vhost.
  */
 import { z } from 'zod'
-import { GrapevineError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import { type DefinedPolicy, policyBody } from './policies.ts'
 
 /**

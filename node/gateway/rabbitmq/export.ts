@@ -1,6 +1,7 @@
 /** Exports the definitions of a cluster in RabbitMQ's format, which `import.ts` can read. */
+
+import type { Peer } from '../../base/types.ts'
 import { anybody } from '../../broker/permissions.ts'
-import type { Peer } from '../../types.ts'
 import { brokerOf } from '../contract.ts'
 import { Objects } from './objects.ts'
 import { parametersOf } from './quotas.ts'

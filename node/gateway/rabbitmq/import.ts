@@ -2,11 +2,12 @@
  * Creates exchanges, queues and bindings from definitions exported by RabbitMQ. `definitions.ts` parses the
  * definitions, and `plan.ts` checks them against the current state of the cluster. See docs/amqp.md.
  */
+
+import { GrapevineError, isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Peer } from '../../base/types.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { anybody } from '../../broker/permissions.ts'
-import { GrapevineError, isError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
-import type { Peer } from '../../types.ts'
 import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
 import { bindOptionsOf, declareExchange, provideExchange } from '../amqp091/exchanges.ts'
 import { adoptQueues, declareQueue, existingQueue } from '../amqp091/queues.ts'

@@ -2,9 +2,10 @@
  * Plans the import of a RabbitMQ definitions file. The whole file is validated before anything is created, so that an
  * invalid file has no effect.
  */
+
+import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Policy } from '../../broker/broker.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { storedNameOf } from '../../wire/namespace.ts'
 import { checkArguments, type QueueSettings } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { type ExchangeDeclaration, headersIn, predeclared, types } from '../amqp091/exchanges.ts'

@@ -1,7 +1,7 @@
 /** Converts between RabbitMQ policies and the core's policies, which are default rules for queues. */
 import { z } from 'zod'
+import { NamePattern } from '../../base/wire/name-pattern.ts'
 import type { Policy } from '../../broker/broker.ts'
-import { NamePattern } from '../../wire/name-pattern.ts'
 import { checkArguments, rulesOf } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 

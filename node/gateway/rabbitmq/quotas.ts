@@ -2,7 +2,7 @@
  * Converts between RabbitMQ's vhost limits and Grapevine's namespace quotas. Importing RabbitMQ definitions never
  * changes an existing quota.
  */
-import type { Quota, Users } from '../../types.ts'
+import type { Quota, Users } from '../../base/types.ts'
 import type { Definitions } from './definitions.ts'
 import type { Skipped } from './skipped.ts'
 import type { Undo } from './undo.ts'

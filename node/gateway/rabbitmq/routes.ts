@@ -1,10 +1,10 @@
 /** Implements part of RabbitMQ's management API, for `rabbitmqadmin` and for the test suites of client libraries. */
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { z } from 'zod'
+import type { Peer } from '../../base/types.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { anybody } from '../../broker/permissions.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
-import type { Peer } from '../../types.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { bindOptionsOf, declareExchange, deleteExchange, linkExchange } from '../amqp091/exchanges.ts'
 import { declareQueue } from '../amqp091/queues.ts'

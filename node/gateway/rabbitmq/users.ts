@@ -2,11 +2,12 @@
  * Imports RabbitMQ users, with their password hashes and permissions. An import only adds: it never changes passwords
  * or permissions that the cluster already has.
  */
+
+import { isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type { Account } from '../../broker/accounts.ts'
 import { type PasswordHash, passwordHash } from '../../broker/passwords.ts'
 import { checkRights, checkUserName, type MeshUsers } from '../../broker/users.ts'
-import { isError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
 import type { Broker } from '../contract.ts'
 import { type DefinedPermission, type DefinedUser, type Definitions, invalid } from './definitions.ts'
 import type { Skipped } from './skipped.ts'

@@ -1,7 +1,7 @@
 /** The routes of Confluent's Schema Registry API. They translate names and errors, and the core decides. */
 import { z } from 'zod'
+import type { SchemaDefinition } from '../../base/types.ts'
 import { levels, type ScopeSchemas, type Version } from '../../broker/scope-schemas.ts'
-import type { SchemaDefinition } from '../../types.ts'
 
 /** The first three digits of `code` are the HTTP status. */
 export class RegistryError extends Error {

@@ -1,10 +1,10 @@
 /** A server for Confluent's Schema Registry API. A user works in the same namespace as through Kafka's protocol. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Peer } from '../../base/types.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
-import { isError } from '../../errors.ts'
-import { limits } from '../../limits.ts'
-import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { refusalOf } from '../http/guard.ts'

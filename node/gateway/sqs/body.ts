@@ -1,6 +1,6 @@
 /** Reads request bodies, and limits the memory used by each request and by all incomplete requests together. */
 import type { IncomingMessage } from 'node:http'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { SqsError } from './error.ts'
 
 /**

@@ -1,5 +1,5 @@
 /** Finds the original of a duplicate message. As in SQS, the response to a duplicate has the original's ids. */
-import type { Receipt } from '../../types.ts'
+import type { Receipt } from '../../base/types.ts'
 import { messageIdOf, sqsHeaders } from './message.ts'
 import type { Queues, SqsQueue } from './queues.ts'
 

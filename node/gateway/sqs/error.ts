@@ -1,6 +1,7 @@
 /** The errors of SQS. Each has a name in the JSON protocol, a code in the Query protocol, and an HTTP status. */
+
+import { isError } from '../../base/errors.ts'
 import { BrokerError } from '../../broker/errors.ts'
-import { isError } from '../../errors.ts'
 
 const service = 'AWS.SimpleQueueService.'
 

@@ -1,7 +1,7 @@
 /** Creates the HTTP or HTTPS server for SQS, with timeouts for slow clients. */
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Access } from '../access.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'

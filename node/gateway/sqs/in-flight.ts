@@ -1,5 +1,5 @@
 /** Enforces the limit on messages in flight, which are messages that have been received but not deleted. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Call } from './call.ts'
 import { SqsError } from './error.ts'
 import type { SqsQueue } from './queues.ts'

@@ -1,5 +1,5 @@
 /** The actions that create, list, configure, purge and delete queues. */
-import { namespaceOf } from '../../wire/namespace.ts'
+import { namespaceOf } from '../../base/wire/namespace.ts'
 import { type Attributes, attributesIn, checkAsked } from './attributes.ts'
 import { type Call, queueOf } from './call.ts'
 import { SqsError } from './error.ts'

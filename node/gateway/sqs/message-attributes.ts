@@ -3,7 +3,7 @@
  * the data type of each attribute that is not a plain `String`. Binary values are stored in base64.
  */
 import { createHash } from 'node:crypto'
-import type { Headers } from '../../types.ts'
+import type { Headers } from '../../base/types.ts'
 import { invalid, SqsError } from './error.ts'
 import { type Input, isObject, objectIn, textIn } from './input.ts'
 

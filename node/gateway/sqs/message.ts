@@ -1,9 +1,9 @@
 /** Converts records into SQS messages. */
 import { isUtf8 } from 'node:buffer'
 import { hash } from 'node:crypto'
-import { deadLetterHeaders } from '../../message/headers.ts'
-import { unpackContent } from '../../message/overflow.ts'
-import type { FeedId, Headers } from '../../types.ts'
+import { deadLetterHeaders } from '../../base/message/headers.ts'
+import { unpackContent } from '../../base/message/overflow.ts'
+import type { FeedId, Headers } from '../../base/types.ts'
 import type { PolledRecord } from '../contract.ts'
 import { attributesOf, isAllowed, md5Of } from './message-attributes.ts'
 import { arnOf, type Place } from './name.ts'

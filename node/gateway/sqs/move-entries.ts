@@ -3,7 +3,7 @@
  * queue. The tasks are kept in the registry, so that all peers can read them.
  */
 import { z } from 'zod'
-import type { TopicName } from '../../types.ts'
+import type { TopicName } from '../../base/types.ts'
 import type { QueueRegistry } from '../contract.ts'
 import type { MoveTask } from './tasks.ts'
 

@@ -5,8 +5,9 @@
  * A namespace whose name has twelve digits represents the AWS account with that id. The default namespace represents
  * the account 000000000000. A tenant's account is a namespace such as `acme/111122223333`.
  */
+
+import { defaultNamespace, forwardingQueue, nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import type { User } from '../../broker/permissions.ts'
-import { defaultNamespace, forwardingQueue, nameOf, namespaceOf, storedNameOf } from '../../wire/namespace.ts'
 import { invalid, missing, noQueue } from './error.ts'
 
 const defaultAccount = '000000000000'

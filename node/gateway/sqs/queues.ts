@@ -5,11 +5,11 @@
  */
 
 import { z } from 'zod'
+import { isError } from '../../base/errors.ts'
+import type { Peer, QueueOptions, TopicName } from '../../base/types.ts'
+import { namespaceOf } from '../../base/wire/namespace.ts'
+import { isOwn, isTopicName } from '../../base/wire/topic.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
-import { isError } from '../../errors.ts'
-import type { Peer, QueueOptions, TopicName } from '../../types.ts'
-import { namespaceOf } from '../../wire/namespace.ts'
-import { isOwn, isTopicName } from '../../wire/topic.ts'
 import { type Broker, type Clock, type PolledQueue, polledQueueOf, type QueueRegistry } from '../contract.ts'
 import type { Attempt } from './attempt.ts'
 import { type Attributes, checkAttributes, usualOf } from './attributes.ts'

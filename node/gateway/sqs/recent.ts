@@ -2,7 +2,7 @@
  * Caches responses for five minutes, so that a retried request gets the original response, as in SQS. A retry of
  * `SendMessage` is recognised by its deduplication id, and a retry of `ReceiveMessage` by its attempt id.
  */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Clock } from '../contract.ts'
 
 const recentMs = 300_000

@@ -1,6 +1,7 @@
 /** The permission that each action needs. Unlisted actions only read metadata, and need none. See docs/users.md. */
+
+import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import type { Right, User } from '../../broker/permissions.ts'
-import { nameOf, namespaceOf } from '../../wire/namespace.ts'
 import { SqsError } from './error.ts'
 
 const rightsByAction: ReadonlyMap<string, Right> = new Map(

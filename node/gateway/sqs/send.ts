@@ -1,6 +1,6 @@
 /** Implements the SQS actions `SendMessage` and `SendMessageBatch`. */
 import { hash } from 'node:crypto'
-import { packContent } from '../../message/overflow.ts'
+import { packContent } from '../../base/message/overflow.ts'
 import { usualOf } from './attributes.ts'
 import { each, entriesIn } from './batch.ts'
 import { type Call, queueOf } from './call.ts'

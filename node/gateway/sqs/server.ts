@@ -8,8 +8,8 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { Peer } from '../../base/types.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
-import type { Peer } from '../../types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { Served } from '../served.ts'

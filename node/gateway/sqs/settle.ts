@@ -1,6 +1,6 @@
 /** Implements the SQS actions `DeleteMessage` and `ChangeMessageVisibility`, and their batch forms. */
-import { isError } from '../../errors.ts'
-import type { Settling } from '../../types.ts'
+import { isError } from '../../base/errors.ts'
+import type { Settling } from '../../base/types.ts'
 import { each, entriesIn } from './batch.ts'
 import { type Call, queueOf } from './call.ts'
 import { invalid, missing, SqsError } from './error.ts'

@@ -1,7 +1,7 @@
 /** Implements a STOMP connection: the login, heartbeats, the order of frames, and closing. */
-import { limits } from '../../limits.ts'
-import { version as release } from '../../version.ts'
-import { defaultNamespace } from '../../wire/namespace.ts'
+import { limits } from '../../base/limits.ts'
+import { version as release } from '../../base/version.ts'
+import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { jmsErrorOf } from '../jms/errors.ts'

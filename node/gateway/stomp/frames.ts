@@ -1,5 +1,5 @@
 /** Reads and writes STOMP frames: a command, header lines, an empty line, the body, and a zero byte. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import { PartialBytes } from '../kit/partial.ts'
 

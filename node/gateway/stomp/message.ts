@@ -1,8 +1,8 @@
 /** Converts between the frames SEND and MESSAGE and JMS messages, with the headers that ActiveMQ uses. */
 import { isUtf8 } from 'node:buffer'
-import { defaultPriority } from '../../message/jms.ts'
-import type { Property } from '../../message/properties.ts'
-import { javaTextOf, typedValueOf } from '../../message/values.ts'
+import { defaultPriority } from '../../base/message/jms.ts'
+import type { Property } from '../../base/message/properties.ts'
+import { javaTextOf, typedValueOf } from '../../base/message/values.ts'
 import { JmsError } from '../jms/errors.ts'
 import { decodeMap, decodeStream, type Primitive } from '../jms/primitives.ts'
 import type { JmsDelivery, JmsMessage } from '../jms/types.ts'

@@ -1,5 +1,5 @@
 /** Converts between STOMP's names for destinations, such as `/queue/orders`, and the destinations of JMS. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { type Destination, type DestinationKind, destinationOf, textOf } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'

@@ -1,4 +1,4 @@
-import type { Peer } from '../../types.ts'
+import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { Listener } from '../kit/listener.ts'

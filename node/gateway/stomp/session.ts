@@ -1,5 +1,5 @@
 /** Executes the frames of a client that has logged in. A refused frame gets an ERROR, and the connection stays open. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { JmsError } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
 import type { ClientConnection } from '../kit/connection.ts'

@@ -1,5 +1,5 @@
 /** One SUBSCRIBE: sends its messages as MESSAGE frames, and keeps them until the client acknowledges them. */
-import { limits } from '../../limits.ts'
+import { limits } from '../../base/limits.ts'
 import { type Destination, isTopic } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
 import type { Held, JmsClient, JmsDelivery, JmsSink, JmsSubscription } from '../jms/types.ts'

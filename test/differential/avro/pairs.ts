@@ -1,7 +1,7 @@
 /** Generates pairs of Avro schemas. One schema of a pair is the other after a few changes that developers make. */
 import { hash } from 'node:crypto'
-import { AvroSchema } from '../../../node/schema/avro/avro.ts'
-import { Budget } from '../../../node/schema/compiled.ts'
+import { AvroSchema } from '../../../node/messaging/schema/avro/avro.ts'
+import { Budget } from '../../../node/messaging/schema/compiled.ts'
 
 export type Pair = readonly [reader: string, writer: string]
 type Type = string | Type[] | Complex

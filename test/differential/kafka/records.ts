@@ -1,7 +1,7 @@
 /** The steps that write, read, find and delete records. */
 import { crc32 } from 'node:zlib'
-import { blockHeaderOf, readInt64, recordsOfBlock } from '../../../node/wire/block.ts'
-import { blockCompressions } from '../../../node/wire/block-compression.ts'
+import { blockHeaderOf, readInt64, recordsOfBlock } from '../../../node/base/wire/block.ts'
+import { blockCompressions } from '../../../node/base/wire/block-compression.ts'
 import { batchesIn, batchOf, sealed } from '../../gateway/kafka/client.ts'
 import { type Asking, codesIn, nodes, type Run, timeOf } from './run.ts'
 import { placeIn } from './topics.ts'

@@ -1,5 +1,5 @@
 /** The steps of transactional producers, in the old protocol and in that of KIP-890. */
-import { blockCompressions } from '../../../node/wire/block-compression.ts'
+import { blockCompressions } from '../../../node/base/wire/block-compression.ts'
 import { batchOf } from '../../gateway/kafka/client.ts'
 import { drawOffsets } from './offsets.ts'
 import { drawRecords, produce } from './records.ts'

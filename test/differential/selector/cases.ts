@@ -2,12 +2,12 @@
  * Generates selectors and messages for the comparison with ActiveMQ.
  *
  * The selectors mix types, leave out properties, overflow, divide by zero, and have syntax errors. They avoid the
- * differences that docs/selectors.md lists, which test/message/selector.test.ts checks instead.
+ * differences that docs/selectors.md lists, which test/base/message/selector.test.ts checks instead.
  */
 import { hash } from 'node:crypto'
-import { type JmsFields, jmsHeadersOf, untypedJmsHeadersOf } from '../../../node/message/jms.ts'
-import { parseSelector, type Selectable } from '../../../node/message/selector/selector.ts'
-import { propertyOfValue, type TypedValue } from '../../../node/message/values.ts'
+import { type JmsFields, jmsHeadersOf, untypedJmsHeadersOf } from '../../../node/base/message/jms.ts'
+import { parseSelector, type Selectable } from '../../../node/base/message/selector/selector.ts'
+import { propertyOfValue, type TypedValue } from '../../../node/base/message/values.ts'
 import { random } from '../../helper/random.ts'
 
 export interface Sample {

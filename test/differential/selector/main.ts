@@ -9,7 +9,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { convertingPrefix } from '../../../node/message/selector/selector.ts'
+import { convertingPrefix } from '../../../node/base/message/selector/selector.ts'
 import { casesOf, digestOf, resultsOf } from './cases.ts'
 
 const { values } = parseArgs({

@@ -1,5 +1,5 @@
 /** Consumers that start on a backlog that is larger than what a connection may have unsent. */
-import { limits } from '../../../node/limits.ts'
+import { limits } from '../../../node/base/limits.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { channelTo, endpointOf } from './endpoint.ts'

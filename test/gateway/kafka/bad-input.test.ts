@@ -1,11 +1,11 @@
 /** Input that no correct client sends gets Kafka's error or a closed connection, and harms no other client. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import { blockHeaderBytes } from '../../../node/base/wire/block.ts'
 import { apis } from '../../../node/gateway/kafka/apis.ts'
 import { requestFrame } from '../../../node/gateway/kafka/codec.ts'
 import { codes } from '../../../node/gateway/kafka/errors.ts'
 import { serveKafka } from '../../../node/kafka.ts'
-import { limits } from '../../../node/limits.ts'
-import { blockHeaderBytes } from '../../../node/wire/block.ts'
 import { peerOf } from '../../helper/mesh.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
 import { batchesIn, batchOf, compressors, KafkaClient, sealed, withRecords } from './client.ts'

@@ -5,6 +5,8 @@ import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { crc32c } from '@node-rs/crc32'
 import { compressFrameSync } from 'lz4-napi'
 import { compressSync } from 'snappy'
+import { type BlockOptions, blockHeaderBytes, encodeBlock } from '../../../node/base/wire/block.ts'
+import { type BlockCompression, blockCompressions } from '../../../node/base/wire/block-compression.ts'
 import { apis } from '../../../node/gateway/kafka/apis.ts'
 import {
   type ApiName,
@@ -14,8 +16,6 @@ import {
   type SentRequest,
 } from '../../../node/gateway/kafka/codec.ts'
 import { FrameReader, Reader } from '../../../node/gateway/kafka/wire.ts'
-import { type BlockOptions, blockHeaderBytes, encodeBlock } from '../../../node/wire/block.ts'
-import { type BlockCompression, blockCompressions } from '../../../node/wire/block-compression.ts'
 
 export class KafkaClient {
   /** Resolves when either side has closed the connection. */

@@ -1,7 +1,7 @@
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import type { PeerId } from '../../../node/base/types.ts'
 import { Departures } from '../../../node/gateway/kafka/departures.ts'
-import { limits } from '../../../node/limits.ts'
-import type { PeerId } from '../../../node/types.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 

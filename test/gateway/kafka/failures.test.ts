@@ -1,12 +1,12 @@
 /** What Kafka's clients see when requests are delayed or overtake each other, and when a partition is offline. */
 import * as assert from 'uvu/assert'
+import { recordsOfBlock } from '../../../node/base/wire/block.ts'
 import { codes } from '../../../node/gateway/kafka/errors.ts'
 import { serveKafka } from '../../../node/kafka.ts'
-import { recordsOfBlock } from '../../../node/wire/block.ts'
 import { acquainted, meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { refusalOf, scopeOf } from '../../log/block-tools.ts'
+import { refusalOf, scopeOf } from '../../messaging/log/block-tools.ts'
 import { batchesIn, batchOf, KafkaClient } from './client.ts'
 
 const test = suite('kafka failures')

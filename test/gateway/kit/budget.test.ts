@@ -1,11 +1,11 @@
 /** The memory of connections, and their deadlines, on byte streams and a clock that the test moves. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import type { PeerEvent } from '../../../node/base/types.ts'
 import { anybody } from '../../../node/broker/permissions.ts'
 import { PeerBudget } from '../../../node/gateway/kit/budget.ts'
 import { ClientConnection } from '../../../node/gateway/kit/connection.ts'
 import { Connection as ServedConnection } from '../../../node/gateway/served.ts'
-import { limits } from '../../../node/limits.ts'
-import type { PeerEvent } from '../../../node/types.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 import { FakeStream } from './fake-stream.ts'

@@ -1,6 +1,7 @@
 /** Peers in this process that serve OpenWire on free ports of loopback. */
+
+import type { Peer } from '../../../node/base/types.ts'
 import { type OpenWireOptions, serveOpenWire } from '../../../node/openwire.ts'
-import type { Peer } from '../../../node/types.ts'
 import { friendly, meshOf } from '../../helper/mesh.ts'
 import type { TestTools } from '../../helper/suite.ts'
 import { Client, type ClientOptions } from './client.ts'

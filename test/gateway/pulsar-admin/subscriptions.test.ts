@@ -1,6 +1,6 @@
 /** The routes for subscriptions and stats, and the policies as Pulsar's clients see them, through three peers. */
 import * as assert from 'uvu/assert'
-import { encodeEntry, messagesOf } from '../../../node/wire/pulsar-entry.ts'
+import { encodeEntry, messagesOf } from '../../../node/base/wire/pulsar-entry.ts'
 import { codeOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'

@@ -1,11 +1,11 @@
 /** A small Pulsar client for tests. It sends commands exactly as a test gives them, and never reconnects. */
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { encodeEntry, messagesOf, metadataOf } from '../../../node/base/wire/pulsar-entry.ts'
+import { encodeMessage } from '../../../node/base/wire/pulsar-fields.ts'
 import { errorCodes } from '../../../node/gateway/pulsar/errors.ts'
 import { decodeFrame, encodeFrame, entryOf, withChecksum } from '../../../node/gateway/pulsar/frames.ts'
 import { servePulsar } from '../../../node/pulsar.ts'
-import { encodeEntry, messagesOf, metadataOf } from '../../../node/wire/pulsar-entry.ts'
-import { encodeMessage } from '../../../node/wire/pulsar-fields.ts'
 import { acquainted, meshOf } from '../../helper/mesh.ts'
 import { until } from '../../helper/until.ts'
 

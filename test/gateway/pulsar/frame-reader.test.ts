@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
+import { encodeEntryBlock, entryIn } from '../../../node/base/wire/block.ts'
 import { FrameReader } from '../../../node/gateway/pulsar/frame-reader.ts'
 import { encodeFrame, entryOf, withChecksum } from '../../../node/gateway/pulsar/frames.ts'
-import { encodeEntryBlock, entryIn } from '../../../node/wire/block.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('pulsar frames')

@@ -1,8 +1,8 @@
 /** The Query protocol, as older SDKs speak it; and requests that no SDK sends. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
 import { attributesOf, headersOf, md5Of } from '../../../node/gateway/sqs/message-attributes.ts'
 import { query } from '../../../node/gateway/sqs/query.ts'
-import { limits } from '../../../node/limits.ts'
 import { suite } from '../../helper/suite.ts'
 import { endpointOf } from './endpoint.ts'
 

@@ -1,6 +1,6 @@
 /** The consumer or reader behind a WebSocket. It has one inlet for each partition of its topic. */
 import { z } from 'zod'
-import { limits } from '../../../limits.ts'
+import { limits } from '../../../base/limits.ts'
 import type { MessageId } from '../../pulsar/ids.ts'
 import { withPartition } from '../../pulsar/names.ts'
 import { refuse } from '../call.ts'

@@ -1,6 +1,6 @@
 /** Message ids as the WebSocket API writes them: the protobuf message of the binary protocol, in base64. */
-import { limits } from '../../../limits.ts'
-import { decodeMessage, encodeMessage, type Message } from '../../../wire/pulsar-fields.ts'
+import { limits } from '../../../base/limits.ts'
+import { decodeMessage, encodeMessage, type Message } from '../../../base/wire/pulsar-fields.ts'
 import { ackSetOf, type MessageId, messageIdFields } from '../../pulsar/ids.ts'
 import { refuse } from '../call.ts'
 

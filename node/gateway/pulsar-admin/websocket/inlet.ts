@@ -1,12 +1,12 @@
 /** Does the work of a client library's consumer for one partition: it splits batches, and joins chunks. */
-import { limits } from '../../../limits.ts'
+import { limits } from '../../../base/limits.ts'
 import {
   type EntryMessage,
   type EntryMetadata,
   encodeEntry,
   messagesOf,
   metadataOf,
-} from '../../../wire/pulsar-entry.ts'
+} from '../../../base/wire/pulsar-entry.ts'
 import { Consumer } from '../../pulsar/consumer.ts'
 import type { Command, Entry } from '../../pulsar/frames.ts'
 import { acknowledgedBy, type MessageId } from '../../pulsar/ids.ts'

@@ -1,6 +1,6 @@
 /** Does the work of a client library's producer: it chooses a partition for each message, and numbers the messages. */
-import { limits } from '../../../limits.ts'
-import { type EntryMetadata, encodeEntry } from '../../../wire/pulsar-entry.ts'
+import { limits } from '../../../base/limits.ts'
+import { type EntryMetadata, encodeEntry } from '../../../base/wire/pulsar-entry.ts'
 import { Steps } from '../../kit/steps.ts'
 import { fail } from '../../pulsar/errors.ts'
 import { Producer } from '../../pulsar/producer.ts'

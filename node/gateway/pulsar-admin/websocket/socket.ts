@@ -3,7 +3,7 @@
  * the HTTP status tells the client why that has failed.
  */
 import { type IncomingMessage, STATUS_CODES } from 'node:http'
-import { limits } from '../../../limits.ts'
+import { limits } from '../../../base/limits.ts'
 import type { Access } from '../../access.ts'
 import type { Broker } from '../../contract.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../../kit/connection.ts'

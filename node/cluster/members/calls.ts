@@ -1,0 +1,143 @@
+/**
+ * Request-response calls between two peers, sent as JSON in the `call` frames of the friends protocol. An unanswered
+ * request is resent whenever the peers reconnect, so handlers must be idempotent. Peers that run an older version never
+ * respond.
+ */
+import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
+import type { Clock, Random, Timer } from '../../base/ports.ts'
+import type { PeerId } from '../../base/types.ts'
+import { WireError } from '../../base/wire/error.ts'
+import { encodeFriendFrame } from '../../network/friends/frame.ts'
+import type { Friends } from '../../network/friends/friends.ts'
+import type { Link } from '../../network/host/link.ts'
+
+export interface CallsOptions {
+  me: PeerId
+  clock: Clock
+  random: Random
+  friends(): Pick<Friends, 'linkTo' | 'reach'>
+}
+
+/** Describes one type of call. A request or a response that does not match its schema makes the call fail. */
+export interface Subject<Request, Answer> {
+  readonly name: string
+  readonly request: z.ZodType<Request>
+  readonly answer: z.ZodType<Answer>
+}
+
+interface Pending {
+  readonly peer: PeerId
+  readonly frame: Uint8Array
+  settle(body: unknown): void
+}
+
+/**
+ * A message with `subject` is a request, and a message without it is a response. A request without `id` gets no
+ * response.
+ */
+const envelope = z.object({ id: z.number().optional(), subject: z.string().optional(), body: z.unknown().optional() })
+
+export class Calls {
+  readonly #options: CallsOptions
+  readonly #handlers = new Map<string, (body: unknown) => Promise<unknown>>()
+  readonly #pending = new Map<number, Pending>()
+  #next: number | undefined
+  #answering = 0
+  #dialling: Timer | undefined
+  #isClosed = false
+
+  constructor(options: CallsOptions) {
+    this.#options = options
+  }
+
+  serve<R, A>(subject: Subject<R, A>, handler: (request: R) => Promise<A> | A): void {
+    this.#handlers.set(subject.name, async (body) => handler(subject.request.parse(body)))
+  }
+
+  /**
+   * Sends a request, and connects to the peer first if necessary. Resolves with the response. Resolves with undefined
+   * if the peer could not handle the request, or when `signal` aborts.
+   */
+  async call<R, A>(peer: PeerId, subject: Subject<R, A>, request: R, signal: AbortSignal): Promise<A | undefined> {
+    if (signal.aborted || this.#isClosed) return undefined
+    const { me, random, clock } = this.#options
+    if (peer === me) return (await this.#answer(subject.name, request)) as A | undefined
+    // Start the ids at a random number, so that a late response to a call from before our restart matches no new call.
+    this.#next ??= Math.floor(random.float() * 2 ** 48)
+    const id = this.#next++
+    const { promise, resolve } = Promise.withResolvers<unknown>()
+    const giveUp = () => resolve(undefined)
+    const frame = frameOf({ id, subject: subject.name, body: request })
+    this.#pending.set(id, { peer, frame, settle: resolve })
+    signal.addEventListener('abort', giveUp)
+    this.#dialling ??= clock.every(limits.backoffMsMin, () => this.#dial())
+    const friends = this.#options.friends()
+    friends.reach(peer)
+    friends.linkTo(peer)?.send(frame)
+    const body = await promise
+    signal.removeEventListener('abort', giveUp)
+    this.#pending.delete(id)
+    return subject.answer.safeParse(body).data
+  }
+
+  /** Sends a request that needs no response. */
+  tell<R>(link: Link, subject: Subject<R, unknown>, request: R): void {
+    link.send(frameOf({ subject: subject.name, body: request }))
+  }
+
+  onLink(link: Link): void {
+    for (const { peer, frame } of this.#pending.values()) if (peer === link.peer) link.send(frame)
+  }
+
+  /** Handles an incoming request or response. Throws `WireError` if the message is malformed. */
+  onMessage(link: Link, bytes: Uint8Array): void {
+    const { id, subject, body } = read(bytes)
+    if (subject === undefined) {
+      const pending = this.#pending.get(id ?? -1)
+      if (pending?.peer === link.peer) pending.settle(body)
+      return
+    }
+    this.#answer(subject, body)
+      .then((answer) => id !== undefined && link.send(frameOf({ id, body: answer })))
+      .catch(() => undefined)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#dialling?.cancel()
+    for (const { settle } of this.#pending.values()) settle(undefined)
+  }
+
+  /** Runs the handler. Resolves with undefined if it fails, or if only a later version knows the subject. */
+  async #answer(subject: string, body: unknown): Promise<unknown> {
+    if (this.#isClosed || this.#answering >= limits.callsAnsweringMax) return undefined
+    this.#answering++
+    try {
+      return await this.#handlers.get(subject)?.(body)
+    } catch {
+      return undefined
+    } finally {
+      this.#answering--
+    }
+  }
+
+  #dial(): void {
+    for (const peer of new Set([...this.#pending.values()].map(({ peer }) => peer))) this.#options.friends().reach(peer)
+    if (this.#pending.size > 0) return
+    this.#dialling?.cancel()
+    this.#dialling = undefined
+  }
+}
+
+function frameOf(message: z.infer<typeof envelope>): Uint8Array {
+  return encodeFriendFrame({ type: 'call', message: Buffer.from(JSON.stringify(message)) })
+}
+
+function read(bytes: Uint8Array): z.infer<typeof envelope> {
+  try {
+    return envelope.parse(JSON.parse(Buffer.from(bytes).toString()))
+  } catch (cause) {
+    throw new WireError('a call is malformed', { cause })
+  }
+}

@@ -1,0 +1,212 @@
+/**
+ * Tracks the long-lived peers of the cluster, whether they are present or absent. Presence cards show which peers are
+ * running now, and the registry remembers the peers that have a data directory. This file only combines the two
+ * sources, and makes no decisions. See docs/architecture/members.md.
+ */
+
+import { limits } from '../../base/limits.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
+import type { PeerId, TopicName } from '../../base/types.ts'
+import type { Friends } from '../../network/friends/friends.ts'
+import type { Card } from '../../network/presence/card.ts'
+import type { Presence } from '../../network/presence/presence.ts'
+import type { MemberEntries } from './entries.ts'
+import type { Departure } from './voters.ts'
+
+export interface MembersOptions {
+  me: PeerId
+  presence: Presence
+  entries: MemberEntries
+  clock: Clock
+  friends(): Pick<Friends, 'untried' | 'isUnreachable'>
+  /**
+   * Resolves when this peer has looked up the DNS names in `join`, and has either connected to another peer or
+   * concluded that it is alone.
+   */
+  searched(): Promise<void>
+}
+
+/** A member that counts in cluster-wide decisions, such as the choice of the council. */
+export interface KnownMember {
+  readonly peer: PeerId
+  readonly hasDisk: boolean
+  readonly isPresent: boolean
+}
+
+interface Absence {
+  /**
+   * How long the peer has been absent. The time is counted in timer ticks, so that neither a pause of this process nor
+   * a jump of the wall clock adds to it.
+   */
+  ms: number
+  /**
+   * True if the absent peer was an in-memory member. The registry does not list such members, so only this flag
+   * remembers them.
+   */
+  readonly isMissed: boolean
+}
+
+const tickMs = 1_000
+const lookMs = 50
+
+export class Members {
+  readonly entries: MemberEntries
+  readonly #options: MembersOptions
+  readonly #inMemory = new Set<PeerId>()
+  readonly #absences = new Map<PeerId, Absence>()
+  readonly #offPresence: () => void
+  #ticking: Timer | undefined
+  #isClosed = false
+
+  constructor(options: MembersOptions) {
+    this.#options = options
+    this.entries = options.entries
+    this.#offPresence = options.presence.onChange((peer) => this.#onCard(peer))
+  }
+
+  /** Registers this peer as a member in the registry, if it has a data directory. */
+  async join(): Promise<void> {
+    await this.#describe(false)
+  }
+
+  /**
+   * Records in the registry that this peer has shut down gracefully. Does not wait for the connected peers to confirm
+   * the entry, because the peer sends them its goodbye message right afterwards.
+   */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#offPresence()
+    this.#ticking?.cancel()
+    await this.#describe(true)
+  }
+
+  cardOf(peer: PeerId): Card | undefined {
+    const { me, presence } = this.#options
+    return peer === me ? presence.self() : presence.card(peer)
+  }
+
+  /**
+   * Returns the presence cards of the present members, including this peer. Guests are omitted, but a member that
+   * announces itself as a guest during its removal is included.
+   */
+  cards(): Card[] {
+    const { presence } = this.#options
+    return [presence.self(), ...presence.cards()].filter(
+      ({ peer, role }) => role === 'peer' || this.entries.removalOf(peer) === 'begun',
+    )
+  }
+
+  /** Returns the peer's zone. For an absent member, that is the zone of its last run. */
+  zoneOf(peer: PeerId): string | undefined {
+    return (this.cardOf(peer) ?? this.entries.recordOf(peer))?.zone
+  }
+
+  departureOf(peer: PeerId): Departure | undefined {
+    if (this.entries.removalOf(peer) !== undefined) return 'removed'
+    const card = this.cardOf(peer)
+    if (card !== undefined) return card.isLeaving ? 'stopped' : undefined
+    if (this.entries.recordOf(peer)?.isStopped) return 'stopped'
+    return this.#options.presence.hasLeft(peer) ? 'stopped' : undefined
+  }
+
+  /**
+   * Returns how long a peer has had no presence card. If its absence was not being timed yet, the timing starts now.
+   */
+  absentMs(peer: PeerId): number {
+    if (this.cardOf(peer) !== undefined) return 0
+    return (this.#absences.get(peer) ?? this.#beginAbsence(peer, false)).ms
+  }
+
+  /**
+   * Whether the peer's state, including its votes and promises, is permanently gone. That is the case if the peer was
+   * removed, or if it had no disk and has left or been absent for too long.
+   */
+  isLost(peer: PeerId, hasDisk: boolean): boolean {
+    if (this.entries.removalOf(peer) === 'done') return true
+    if (hasDisk || this.cardOf(peer) !== undefined) return false
+    return this.#options.presence.hasLeft(peer) || this.absentMs(peer) > limits.memberAbsentMs
+  }
+
+  isUnreachable(peer: PeerId): boolean {
+    return this.#options.friends().isUnreachable(peer)
+  }
+
+  /**
+   * Returns the present and absent members. Omits members that are lost, and absent members that shut down gracefully.
+   * Also omits peers that run an older version, because they take no part in claims.
+   */
+  known(): KnownMember[] {
+    const present = this.cards().flatMap(({ peer, storage }) =>
+      storage === undefined ? [] : [{ peer, hasDisk: storage === 'disk', isPresent: true }],
+    )
+    const missed = [...this.#absences].flatMap(([peer, { isMissed }]) => (isMissed ? [{ peer, hasDisk: false }] : []))
+    const absent = [...this.entries.peers().map((peer) => ({ peer, hasDisk: true })), ...missed]
+      .filter(({ peer }) => this.cardOf(peer) === undefined && this.departureOf(peer) !== 'stopped')
+      .map((member) => ({ ...member, isPresent: false }))
+    return [...present, ...absent].filter(({ peer, hasDisk }) => !this.isLost(peer, hasDisk))
+  }
+
+  /**
+   * Returns the present members that are not leaving, except peers that run an older version. The order depends only on
+   * `name` and the peer ids, so all peers compute the same order.
+   */
+  ranked(name: TopicName): PeerId[] {
+    const staying = this.cards().filter(({ storage, isLeaving }) => storage !== undefined && !isLeaving)
+    return this.#options.presence.ranked(
+      name,
+      staying.map(({ peer }) => peer),
+    )
+  }
+
+  /**
+   * Returns the peers and addresses that this peer has not tried to reach yet. They come from `join`, from discovery,
+   * and from the peer's previous run.
+   */
+  untried(): string[] {
+    return this.#options.friends().untried()
+  }
+
+  /** Resolves when this peer has tried to reach every peer that it knows of, or when `signal` aborts. */
+  async met(signal?: AbortSignal): Promise<void> {
+    const { clock, searched } = this.#options
+    await searched()
+    while (!this.#isClosed && !signal?.aborted && this.untried().length > 0)
+      await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+  }
+
+  async #describe(isStopped: boolean): Promise<void> {
+    const { peer, name, zone, role, storage } = this.#options.presence.self()
+    const known = this.entries.recordOf(peer)
+    const isKnown = known?.isStopped === isStopped && known.name === name && known.zone === zone
+    if (role !== 'peer' || storage !== 'disk' || isKnown) return
+    // Ignore a failed write, because a peer must be able to start and stop on a full disk. The registry keeps the entry
+    // in memory and saves it later.
+    await this.entries.describe(peer, { name, zone, isStopped }).catch(() => undefined)
+  }
+
+  #onCard(peer: PeerId): void {
+    const card = this.cardOf(peer)
+    if (card === undefined) {
+      if (this.#inMemory.delete(peer)) this.#beginAbsence(peer, true)
+      return
+    }
+    this.#absences.delete(peer)
+    if (card.role === 'peer' && card.storage === 'memory') this.#inMemory.add(peer)
+  }
+
+  #beginAbsence(peer: PeerId, isMissed: boolean): Absence {
+    const absence = { ms: 0, isMissed }
+    this.#absences.set(peer, absence)
+    if (this.#absences.size > limits.absencesMax) this.#absences.delete(this.#absences.keys().next().value as PeerId)
+    if (!this.#isClosed) this.#ticking ??= this.#options.clock.every(tickMs, () => this.#tick())
+    return absence
+  }
+
+  #tick(): void {
+    const counting = [...this.#absences.values()].filter(({ ms }) => ms <= limits.memberAbsentMs)
+    for (const absence of counting) absence.ms += tickMs
+    if (counting.length > 0) return
+    this.#ticking?.cancel()
+    this.#ticking = undefined
+  }
+}

@@ -1,0 +1,103 @@
+/** Stores the rules of queues in the registry, together with protocol-specific settings such as SQS tags. */
+import type { z } from 'zod'
+import type { TopicName } from '../../base/types.ts'
+import { isTopicName } from '../../base/wire/topic.ts'
+import type { Entry } from './entry.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
+import type { Registry } from './registry.ts'
+import { deletionsOf, type TopicRegistry } from './topics.ts'
+
+const queueEntries = 'queue/'
+
+export const queueKind: EntryKind = {
+  prefix: queueEntries,
+  problemOf: (path) => {
+    const [queue = '', ...about] = path.split('/')
+    return isTopicName(queue) && about.length === 1 ? undefined : invalidName
+  },
+  deletionsOf: (path) => deletionsOf(path.split('/')[0] ?? ''),
+}
+
+/** If the entry holds a setting of a queue, returns the queue and the name of the setting. */
+export function queueSettingOf({ name }: Entry): { queue: TopicName; about: string } | undefined {
+  if (!name.startsWith(queueEntries)) return undefined
+  const [queue, about = ''] = name.slice(queueEntries.length).split('/')
+  return { queue: queue as TopicName, about }
+}
+
+export class QueueRegistry {
+  readonly #registry: Registry
+  readonly #topics: TopicRegistry
+  readonly #tell: (entry: Entry) => Promise<void>
+  readonly #shapes = new Map<string, z.ZodType>()
+  /** Caches whether each entry matches its schema, because gateways read the settings for every request. */
+  readonly #checked = new WeakMap<Entry, boolean>()
+
+  /** `tell` sends an entry to the connected peers, and resolves when they have it. */
+  constructor(registry: Registry, topics: TopicRegistry, tell: (entry: Entry) => Promise<void>) {
+    this.#registry = registry
+    this.#topics = topics
+    this.#tell = tell
+  }
+
+  /**
+   * Registers the schema of the setting `about`. `get` and `names` then skip and report values that do not match it.
+   */
+  expect(about: string, shape: z.ZodType): void {
+    this.#shapes.set(about, shape)
+  }
+
+  /**
+   * Returns one setting of a queue. `about` is the setting's name, such as `rules` or `sqs`. Returns undefined if the
+   * setting does not exist, or if the queue was deleted after the setting was written.
+   */
+  get(queue: TopicName, about: string): string | undefined {
+    return this.entry(queue, about)?.value
+  }
+
+  entry(queue: TopicName, about: string): Entry | undefined {
+    const entry = this.#registry.get(`${queueEntries}${queue}/${about}`)
+    if (entry === undefined || entry.time <= this.#topics.deletedAt(queue)) return undefined
+    return this.#hasShape(entry, this.#shapes.get(about)) ? entry : undefined
+  }
+
+  /** Whether the queue was deleted and has not been used since. */
+  isDeleted(queue: TopicName): boolean {
+    return this.#topics.isDeleted(queue)
+  }
+
+  /**
+   * Writes a setting, and recreates the queue if it was deleted. `later` is an optional second setting, which gets a
+   * later timestamp but is sent to other peers first. Rejects with `RegistryFull`, or with `InvalidOption` if a value
+   * is too large.
+   */
+  async set(queue: TopicName, about: string, value: string, later?: [about: string, value: string]): Promise<void> {
+    await this.#topics.use(queue)
+    const put = (about: string, value: string, after: number) =>
+      this.#registry.put(`${queueEntries}${queue}/${about}`, value, after)
+    const first = put(about, value, this.#topics.deletedAt(queue))
+    // `put` applies the entry in memory before its first await. If the value is not there now, the write was refused.
+    const written = this.entry(queue, about)
+    const second = later !== undefined && written?.value === value ? [put(...later, written.time)] : []
+    await Promise.all((await Promise.all([...second, first])).map(this.#tell))
+  }
+
+  /** Returns the queues that have the setting `about`. */
+  names(about: string): TopicName[] {
+    const end = `/${about}`
+    return [...this.#registry.names(queueEntries)]
+      .filter((name) => name.endsWith(end))
+      .map((name) => name.slice(queueEntries.length, -end.length) as TopicName)
+      .filter((queue) => this.get(queue, about) !== undefined)
+  }
+
+  #hasShape(entry: Entry, shape: z.ZodType | undefined): boolean {
+    if (shape === undefined) return true
+    const known = this.#checked.get(entry)
+    if (known !== undefined) return known
+    const isValid = parseValue(shape, entry.value) !== undefined
+    this.#checked.set(entry, isValid)
+    if (!isValid) this.#registry.alerts.skipped(entry, invalidValue)
+    return isValid
+  }
+}

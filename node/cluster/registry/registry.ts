@@ -1,0 +1,324 @@
+/**
+ * The registry is a table of signed entries that every peer stores. For each name, the newest entry wins. It refuses
+ * entries with an invalid signature, and refuses to add names when it is full. It hides malformed entries from readers.
+ * See docs/architecture/registry.md.
+ *
+ * - `table.ts` holds the live entries and the fingerprints in memory, and `stored.ts` holds all entries on disk.
+ * - `horizon.ts` forgets old tombstones, and `contact.ts` detects that this peer has missed forgotten deletions.
+ * - `exchange.ts` replicates entries between peers.
+ * - `kind.ts` describes the rules for each kind of entry.
+ */
+
+import { limits } from '../../base/limits.ts'
+import type { Clock, StateDb } from '../../base/ports.ts'
+import type { PeerId } from '../../base/types.ts'
+import { sameBytes } from '../../base/wire/bytes.ts'
+import { WireError } from '../../base/wire/error.ts'
+import type { SigningKey } from '../../base/wire/key.ts'
+import type { HybridClock } from '../../storage/feed/hlc.ts'
+import { storageError } from '../../storage/store/log-tail.ts'
+import { type AlertOptions, RegistryAlerts } from './alerts.ts'
+import { bucketOf } from './buckets.ts'
+import { Contact } from './contact.ts'
+import { checkOwnEntry, type Entry, isEntrySigned, isNewer, openEntry, signEntry } from './entry.ts'
+import { Horizon, horizonEntry } from './horizon.ts'
+import { type EntryKind, EntryKinds } from './kind.ts'
+import { StoredEntries } from './stored.ts'
+import { EntryTable } from './table.ts'
+
+export interface RegistryOptions extends AlertOptions {
+  key: SigningKey
+  state: StateDb
+  clock: Clock
+  hybrid: HybridClock
+  kinds: readonly EntryKind[]
+  /** Called for each new valid entry, before the entry is on disk. */
+  onEntry(entry: Entry): void
+  /** Called when the entry with this name no longer applies, and no readable entry replaces it. */
+  onDropped(name: string): void
+  isHere(peer: PeerId): boolean
+}
+
+/**
+ * What the sender knows about the entries that it sent. `ended` means that they are tombstones or obsolete. `unsure`
+ * means that the sender runs an older version, which keeps entries that newer peers have forgotten.
+ */
+export type Origin = 'live' | 'ended' | 'unsure'
+
+/** The prefix of the entries that record the deletion of a topic or a subscription. */
+export const goneEntries = 'gone/'
+
+export class Registry {
+  readonly #options: RegistryOptions
+  readonly #kinds: EntryKinds
+  readonly #stored: StoredEntries
+  readonly #table: EntryTable
+  readonly #malformed = new WeakSet<Entry>()
+  readonly alerts: RegistryAlerts
+  readonly horizon: Horizon
+  readonly contact: Contact
+  /** The last count of the temporary entries whose authors are absent. They do not count towards the size limits. */
+  #abandoned = { count: 0, bytes: 0 }
+  #tidying: Promise<Entry | undefined> | undefined
+
+  private constructor(options: RegistryOptions) {
+    const { state, clock } = options
+    this.#options = options
+    this.#kinds = new EntryKinds(options.kinds)
+    this.#stored = new StoredEntries(state, clock)
+    this.#table = new EntryTable(this.#stored, this.#kinds)
+    this.alerts = new RegistryAlerts(options)
+    this.horizon = new Horizon(this.#table, this.#stored, clock)
+    this.contact = new Contact({
+      table: this.#table,
+      horizon: this.horizon,
+      state,
+      clock,
+      onStale: (from, to) => this.alerts.stale(from, to),
+      onDropped: ({ name }) => options.onDropped(name),
+    })
+  }
+
+  static async open(options: RegistryOptions): Promise<Registry> {
+    const registry = new Registry(options)
+    await registry.#load()
+    return registry
+  }
+
+  get prints(): Uint8Array {
+    return this.#table.prints
+  }
+
+  /** The fingerprint of all entries. Each change produces a new object, so callers can detect changes by identity. */
+  get total(): Uint8Array {
+    return this.#table.total
+  }
+
+  get counts(): { live: number; ended: number } {
+    return { live: this.#table.live.size, ended: this.#table.endedCount }
+  }
+
+  /** Returns the entry with this name. That can be a tombstone or an obsolete entry, unless it has been forgotten. */
+  get(name: string): Entry | undefined {
+    const live = this.#table.live.get(name)
+    if (live !== undefined) return this.#malformed.has(live) ? undefined : live
+    try {
+      const ended = this.#table.find(name)
+      return ended !== undefined && this.#kinds.problemOf(ended) === undefined ? ended : undefined
+    } catch {
+      // The database is closed. Either the peer is closing, or its disk has failed, in which case writes fail too.
+      return undefined
+    }
+  }
+
+  /** Whether the name of any live entry or remembered tombstone begins with `prefix`. */
+  hasAny(prefix: string): Promise<boolean> {
+    return this.#stored.hasAny(prefix)
+  }
+
+  /** Yields the names of the live entries that begin with `prefix`. */
+  *names(prefix: string): Generator<string> {
+    for (const [name, entry] of this.#table.live) if (name.startsWith(prefix) && !this.#malformed.has(entry)) yield name
+  }
+
+  /** Yields the live entries in these buckets, except the entries that are withheld from friends (see `contact.ts`). */
+  *liveIn(buckets: ReadonlySet<number>): Generator<Entry> {
+    const { live, withheld } = this.#table
+    for (const entry of live.values()) if (buckets.has(bucketOf(entry.name)) && !withheld.has(entry)) yield entry
+  }
+
+  /**
+   * Yields the ended entries in these buckets that were written after `since`, in ms. Deletions come first, so that the
+   * receiver does not briefly treat an obsolete entry as live.
+   */
+  async *endedIn(buckets: ReadonlySet<number>, since: number): AsyncGenerator<Entry[]> {
+    for (const range of ['deletions', 'others'] as const) {
+      for await (const entries of this.#stored.read(range)) {
+        const after = Math.max(since, this.horizon.time)
+        const { live } = this.#table
+        yield entries.filter(({ name, time }) => time > after && !live.has(name) && buckets.has(bucketOf(name)))
+      }
+    }
+  }
+
+  /**
+   * Writes an entry. Its timestamp is later than `after` (in ms), and later than any known entry with this name.
+   *
+   * Rejects with `RegistryFull` if there is no room, unless `mayOverfill` is set or the entry is a tombstone. Also
+   * rejects with `StorageFailed`, `StorageFull` or `InvalidOption`.
+   */
+  async put(name: string, value: string, after = 0, { mayOverfill = false } = {}): Promise<Entry> {
+    try {
+      const entry = this.draft(name, value, after, { mayOverfill })
+      await this.#take(entry, this.#isLive(entry))
+      return entry
+    } catch (error) {
+      throw storageError(error, 'state')
+    }
+  }
+
+  /** Creates and signs an entry like `put`, but does not write it. Any peer can later pass the entry to `accept`. */
+  draft(name: string, value: string, after = 0, { mayOverfill = false } = {}): Entry {
+    const known = this.#table.find(name)
+    const stamp = this.#options.hybrid.stamp()
+    const time = Math.max(stamp.time, Math.max(known?.time ?? 0, after, this.horizon.time) + 1)
+    const entry = signEntry(name, value, { time, tick: stamp.tick }, this.#options.key)
+    checkOwnEntry(entry, this.#kinds.problemOf(entry))
+    if (this.#isLive(entry) && !mayOverfill && !this.#hasRoomFor(entry, 1)) throw this.alerts.full(name)
+    return entry
+  }
+
+  /**
+   * Stores entries from another peer. Resolves with the entries that were new to us. If any entry was malformed or had
+   * an invalid signature, `fault` is the first such error.
+   */
+  async accept(all: readonly Uint8Array[], origin: Origin): Promise<{ news: Entry[]; fault: WireError | undefined }> {
+    const news: Entry[] = []
+    const saving: Promise<void>[] = []
+    let fault: WireError | undefined
+    for (const bytes of all) {
+      try {
+        const entry = openEntry(bytes)
+        const verdict = this.#judge(entry, origin)
+        if (verdict === 'skip') continue
+        news.push(entry)
+        saving.push(this.#take(entry, verdict === 'live'))
+      } catch (error) {
+        // Skip the entry if the disk cannot be read. A later comparison with a friend brings the entry again.
+        if (error instanceof WireError) fault ??= error
+        else if (!String((error as { code?: unknown }).code).startsWith('LEVEL_')) throw error
+      }
+    }
+    await Promise.allSettled(saving)
+    return { news, fault }
+  }
+
+  /**
+   * Retries failed writes and forgets old ended entries. Call this periodically. If the call has moved the horizon (the
+   * time up to which entries are forgotten), it resolves with the new horizon entry.
+   */
+  tidy(): Promise<Entry | undefined> {
+    this.#tidying ??= this.#tidy().finally(() => {
+      this.#tidying = undefined
+    })
+    return this.#tidying
+  }
+
+  async #load(): Promise<void> {
+    const damaged: string[] = []
+    for (const range of ['deletions', 'others'] as const)
+      for await (const entries of this.#stored.read(range, (name) => damaged.push(name)))
+        for (const entry of entries) this.#add(entry, this.#isLive(entry))
+    for (const name of damaged) {
+      this.alerts.skipped({ name }, 'it is damaged on disk, and will be fetched again from other peers')
+      await this.#stored.write(name, null).catch(() => undefined)
+    }
+    await this.contact.load()
+    this.contact.onHorizon()
+  }
+
+  /** Decides whether to store a received entry as live or as ended, or to skip it. Throws `WireError`. */
+  #judge(entry: Entry, origin: Origin): 'live' | 'ended' | 'skip' {
+    const known = this.#table.find(entry.name)
+    if (known !== undefined && sameBytes(known.bytes, entry.bytes)) this.contact.onConfirmed(known)
+    if (!isNewer(entry, known)) return 'skip'
+    const isLive = this.#isLive(entry)
+    const isOld = entry.time <= this.horizon.time && entry.name !== horizonEntry
+    if (isOld && (!isLive || origin === 'ended' || this.#isAbandoned(entry))) return 'skip'
+    if (!isEntrySigned(entry)) throw new WireError('an entry of the registry is not signed by its author')
+    if (isOld && origin === 'unsure' && this.contact.time > 0) {
+      this.alerts.oldVersion()
+      return 'skip'
+    }
+    if (isLive && !this.#hasRoomFor(entry, limits.registryOverfillMax)) {
+      this.alerts.overfull(entry)
+      return 'skip'
+    }
+    if (isOld && known === undefined && this.contact.isCurrent() && !this.#kinds.isTemporary(entry))
+      this.alerts.late(entry)
+    return isLive ? 'live' : 'ended'
+  }
+
+  async #take(entry: Entry, isLive: boolean): Promise<void> {
+    const known = this.#table.find(entry.name)
+    if (known !== undefined) this.#table.remove(known)
+    const isValid = this.#add(entry, isLive)
+    const saving = this.#stored.write(entry.name, entry)
+    if (isValid) this.#apply(entry)
+    else this.#options.onDropped(entry.name)
+    await saving
+  }
+
+  #apply(entry: Entry): void {
+    for (const ended of this.#table.endedBy(entry)) this.#end(ended)
+    if (entry.name === horizonEntry) this.contact.onHorizon()
+    this.#options.onEntry(entry)
+  }
+
+  /**
+   * Adds the entry to the table, and returns false if it is malformed. A malformed entry is still stored and forwarded,
+   * because a later version may be able to read it.
+   */
+  #add(entry: Entry, isLive: boolean): boolean {
+    this.#table.add(entry, isLive)
+    const problem = this.#kinds.problemOf(entry)
+    if (problem === undefined) return true
+    this.#malformed.add(entry)
+    this.alerts.skipped(entry, problem)
+    return false
+  }
+
+  #end(entry: Entry): void {
+    if (entry.time <= this.horizon.time) return void this.#table.forget(entry)
+    this.#table.remove(entry)
+    this.#table.add(entry, false)
+  }
+
+  #isLive(entry: Entry): boolean {
+    return !this.#kinds.isRemoval(entry) && !this.#table.isDeleted(entry)
+  }
+
+  #isAbandoned(entry: Entry): boolean {
+    return this.#kinds.isTemporary(entry) && !this.#options.isHere(entry.author)
+  }
+
+  /** Whether the entry fits within the size limits, after they are multiplied by `factor`. */
+  #hasRoomFor(entry: Entry, factor: number): boolean {
+    const { live, liveBytes } = this.#table
+    const known = live.get(entry.name)
+    const moreBytes = entry.bytes.length - (known?.bytes.length ?? 0)
+    const fits = () =>
+      (known !== undefined || live.size - this.#abandoned.count < limits.registryEntriesMax * factor) &&
+      (moreBytes <= 0 || liveBytes - this.#abandoned.bytes + moreBytes <= limits.registryBytesMax * factor)
+    if (!fits() && factor === 1) this.#countAbandoned()
+    return fits()
+  }
+
+  #countAbandoned(): Entry[] {
+    const abandoned = [...this.#table.live.values()].filter((entry) => this.#isAbandoned(entry))
+    this.#abandoned = { count: abandoned.length, bytes: abandoned.reduce((sum, { bytes }) => sum + bytes.length, 0) }
+    return abandoned
+  }
+
+  async #tidy(): Promise<Entry | undefined> {
+    const { onDropped, key } = this.#options
+    for (const entry of this.#table.live.values()) {
+      if (entry.time > this.horizon.time || !this.#isAbandoned(entry)) continue
+      this.#end(entry)
+      onDropped(entry.name)
+    }
+    const abandoned = this.#countAbandoned()
+    if (this.#table.live.size - abandoned.length < limits.registryEntriesMax) this.alerts.onRoom()
+    await this.#stored.flush()
+    await this.contact.save()
+    await this.horizon.sweep()
+    const time = this.contact.isStale ? undefined : await this.horizon.next(abandoned)
+    if (time === undefined || time <= (this.horizon.entry?.time ?? 0)) return undefined
+    // We have seen the deletions that we are about to forget. Advance our contact time, even if we have no friends, so
+    // that our own new horizon does not mark us as having missed them.
+    this.contact.renew()
+    const entry = signEntry(horizonEntry, '', { time, tick: 0 }, key)
+    await this.#take(entry, true)
+    return entry
+  }
+}

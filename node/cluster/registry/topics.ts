@@ -1,0 +1,210 @@
+/** Reads and writes the registry entries for the settings and deletions of topics. */
+import { z } from 'zod'
+import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
+import { hasWildcard, isLogTopic, isTopicName, passingKindOf, passingTopicOf } from '../../base/wire/topic.ts'
+import type { Entry } from './entry.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
+import { goneEntries, type Registry } from './registry.ts'
+
+export interface Deletion {
+  topic: TopicName
+  /** If set, only the named subscription was deleted, and the topic remains. */
+  subscription: string | undefined
+  /** The cut-off time in ms. Records that were published up to this time are deleted. */
+  time: number
+  by: PeerId
+}
+
+const topicEntries = 'topic/'
+const copyEntries = 'copies/'
+
+const amounts = z.object({ maxAgeMs: z.number().min(0).optional(), maxBytes: z.number().min(0).optional() })
+/** The settings of a log that depend on what its groups have acknowledged. `LogChange` describes them. */
+const backlogRules = z.object({
+  acknowledged: amounts.optional(),
+  backlog: amounts.extend({ action: z.enum(['refuse', 'hold', 'evict']) }).optional(),
+  ttlMs: z.number().positive().optional(),
+})
+export type BacklogRules = z.infer<typeof backlogRules>
+
+/** The schema keeps unknown fields, so that an older peer does not drop a newer version's settings when it writes. */
+export const storedSettings = z.looseObject({
+  maxAgeMs: z.number().positive().optional(),
+  maxBytes: z.number().positive().optional(),
+  maxRecords: z.number().positive().optional(),
+  keep: z.number().int().min(0).optional(),
+  /**
+   * Enables compaction, and names the codec by which tombstones are recognised. False means that compaction was enabled
+   * earlier and is now off.
+   */
+  compact: z.union([z.literal(['json', 'text', 'bytes']), z.literal(false)]).optional(),
+  /** When retention was last relaxed. Some peers may already have removed records that are older than this. */
+  relaxedAt: z.number().optional(),
+  /** For a compacted log: whether retention also removes records with a key. */
+  expiresKeys: z.boolean().optional(),
+  /** For a compacted log: the shortest and the longest time for which a record stays uncompacted. */
+  compactAfterMs: z.number().min(0).optional(),
+  compactWithinMs: z.number().min(0).optional(),
+  /** For a log: settings that only a gateway interprets, such as the configs of a Kafka topic. */
+  properties: z.record(z.string(), z.string()).optional(),
+  ...backlogRules.shape,
+  /** If set, the log takes each setting that it lacks from its namespace, or else from this object. */
+  inherits: backlogRules.optional(),
+  /** For a terminated log: the end offset of each partition. */
+  terminatedAt: z.array(z.number()).optional(),
+  /** What only the gateway for Pulsar interprets. Kafka's clients replace `properties` as a whole. */
+  pulsar: z.record(z.string(), z.unknown()).optional(),
+})
+export type StoredSettings = z.infer<typeof storedSettings>
+
+const unset: StoredSettings = {}
+
+/**
+ * Compaction republishes the records that it keeps, so that their old segments can be removed. For each feed, this is
+ * the index up to which those copies are fully replicated, so that peers may remove the originals.
+ */
+type SafeCopies = Readonly<Record<FeedId, number>>
+const safeCopies = z.record(z.string().regex(/^[0-9a-f]{32}$/), z.int().min(0))
+const noCopies: SafeCopies = {}
+/** The maximum number of feeds that fit into one entry. Records in older feeds are copied again when necessary. */
+const copyFeedsMax = 50
+
+export const topicKinds: EntryKind[] = [
+  { prefix: goneEntries, problemOf: problemOfDeletion, isRemoval: () => true },
+  { prefix: topicEntries, problemOf: problemIn(storedSettings), deletionsOf },
+  { prefix: copyEntries, problemOf: problemIn(safeCopies), deletionsOf },
+]
+
+export class TopicRegistry {
+  readonly #registry: Registry
+  readonly #tell: (entry: Entry) => Promise<void>
+  readonly #newestTime: (topic: TopicName) => number
+  /** Caches the parsed settings, because retention reads them every few seconds. */
+  readonly #parsed = new WeakMap<Entry, StoredSettings>()
+  readonly #copies = new WeakMap<Entry, SafeCopies>()
+
+  /**
+   * `tell` sends an entry to the connected peers, and resolves when they have it. `newestTime` returns the timestamp of
+   * the topic's newest record on this peer. A deletion must be dated after that record, even if the publisher's clock
+   * is ahead of ours.
+   */
+  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>, newestTime: (topic: TopicName) => number) {
+    this.#registry = registry
+    this.#tell = tell
+    this.#newestTime = newestTime
+  }
+
+  /** Returns the time in ms up to which the topic's records are deleted, or 0 if the topic was never deleted. */
+  deletedAt(topic: TopicName): number {
+    const own = this.#registry.get(`${goneEntries}${topic}`)?.time ?? 0
+    const parent = parentOf(topic)
+    return parent === undefined ? own : Math.max(own, this.deletedAt(parent))
+  }
+
+  /** Returns the time in ms up to which the subscription's acknowledgements are void because of a deletion. */
+  subscriptionDeletedAt(topic: TopicName, name: string): number {
+    const own = this.#registry.get(`${goneEntries}${topic}/${name}`)?.time ?? 0
+    return Math.max(own, this.deletedAt(topic))
+  }
+
+  async deleteSubscription(topic: TopicName, name: string): Promise<void> {
+    const newest = this.#newestTime(passingTopicOf('$cursors.', topic))
+    await this.#tell(await this.#registry.put(`${goneEntries}${topic}/${name}`, '', newest))
+  }
+
+  /** Whether the topic was deleted and has not been used since. */
+  isDeleted(topic: TopicName): boolean {
+    const deletedAt = this.deletedAt(topic)
+    return deletedAt > 0 && (this.#registry.get(`${topicEntries}${topic}`)?.time ?? 0) <= deletedAt
+  }
+
+  async delete(topic: TopicName): Promise<void> {
+    const after = Math.max(this.#newestTime(topic), this.#registry.get(`${topicEntries}${topic}`)?.time ?? 0)
+    await this.#tell(await this.#registry.put(`${goneEntries}${topic}`, '', after))
+  }
+
+  /** If the topic was deleted, recreates it with default settings. */
+  async use(topic: TopicName): Promise<void> {
+    if (!this.isDeleted(topic)) return
+    // Ignore a full registry and a failed write, so that reading still works. The entry takes effect in memory, and is
+    // saved and replicated later.
+    const entry = await this.#write(topic, unset, { mayOverfill: true }).catch(() => undefined)
+    if (entry !== undefined) void this.#tell(entry)
+  }
+
+  settings(topic: TopicName): StoredSettings {
+    const entry = this.#registry.get(`${topicEntries}${topic}`)
+    if (entry === undefined || entry.time <= this.deletedAt(topic)) return unset
+    const known = this.#parsed.get(entry) ?? parseValue(storedSettings, entry.value) ?? unset
+    this.#parsed.set(entry, known)
+    return known
+  }
+
+  async configure(topic: TopicName, settings: StoredSettings): Promise<void> {
+    await this.#tell(await this.#write(topic, settings))
+  }
+
+  /** Returns the same object until the entry changes, so that callers can detect a change by identity. */
+  safeCopies(topic: TopicName): SafeCopies {
+    const entry = this.#registry.get(`${copyEntries}${topic}`)
+    if (entry === undefined || entry.time <= this.deletedAt(topic)) return noCopies
+    const known = this.#copies.get(entry) ?? parseValue(safeCopies, entry.value) ?? noCopies
+    this.#copies.set(entry, known)
+    return known
+  }
+
+  async addSafeCopies(topic: TopicName, more: SafeCopies): Promise<void> {
+    const others = Object.entries(this.safeCopies(topic)).filter(([feed]) => !(feed in more))
+    const all = Object.fromEntries([...others, ...Object.entries(more)].slice(-copyFeedsMax))
+    await this.#tell(await this.#registry.put(`${copyEntries}${topic}`, JSON.stringify(all), this.deletedAt(topic)))
+  }
+
+  #write(topic: TopicName, settings: StoredSettings, options?: { mayOverfill: boolean }): Promise<Entry> {
+    return this.#registry.put(`${topicEntries}${topic}`, JSON.stringify(settings), this.deletedAt(topic), options)
+  }
+}
+
+/** Returns the deletion that an entry describes, or undefined for any other entry. */
+export function deletionOf({ name, time, author }: Entry): Deletion | undefined {
+  if (!name.startsWith(goneEntries)) return undefined
+  const [topic, subscription] = name.slice(goneEntries.length).split('/')
+  return { topic: topic as TopicName, subscription, time, by: author }
+}
+
+/** If the entry holds the settings of a topic, returns the name of that topic. */
+export function configuredBy({ name }: Entry): TopicName | undefined {
+  return name.startsWith(topicEntries) ? (name.slice(topicEntries.length) as TopicName) : undefined
+}
+
+/**
+ * Returns the topic that a control topic belongs to, because deleting a topic also deletes its control topics. This
+ * does not work for a control topic that is named by a hash because its full name would be too long.
+ */
+export function parentOf(topic: TopicName): TopicName | undefined {
+  const kind = passingKindOf(topic)
+  if (kind === '$cursors.') return topic.slice(kind.length) as TopicName
+  if (kind === '$groups.') return topic.slice(kind.length, topic.lastIndexOf('.')) as TopicName
+  return undefined
+}
+
+/** Returns the names of the deletion entries that make a topic's other entries obsolete. */
+export function deletionsOf(topic: string): string[] {
+  const own = `${goneEntries}${topic}`
+  // A log's settings are stored under one name for the whole log, while each partition is a separate topic. Deleting
+  // partition 0 therefore also ends the settings.
+  if (isLogTopic(topic as TopicName) && topic.split('.').length === 2) return [own, `${own}.0`]
+  const parent = parentOf(topic as TopicName)
+  return parent === undefined ? [own] : [own, ...deletionsOf(parent)]
+}
+
+function problemOfDeletion(path: string): string | undefined {
+  const [topic = '', subscription] = path.split('/')
+  return isTopicName(topic) || (subscription !== undefined && hasWildcard(topic)) ? undefined : invalidName
+}
+
+function problemIn(shape: z.ZodType): (topic: string, value: string) => string | undefined {
+  return (topic, value) => {
+    if (!isTopicName(topic)) return invalidName
+    return parseValue(shape, value) === undefined ? invalidValue : undefined
+  }
+}

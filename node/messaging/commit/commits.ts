@@ -1,0 +1,190 @@
+/**
+ * Atomic commits of sends and acknowledgements over several queues. A commit is first written to the journal, a
+ * replicated topic, and is then applied. See docs/architecture/commits.md.
+ *
+ * - `format.ts` defines the journal's records, and `journal.ts` reads them.
+ * - `effects.ts` applies a commit.
+ * - `finisher.ts` applies the commits of peers that have stopped.
+ */
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Random, Timer } from '../../base/ports.ts'
+import { checkTexts } from '../../base/validate.ts'
+import { recordSize } from '../../base/wire/body.ts'
+import { commitsTopic } from '../../base/wire/topic.ts'
+import { Effects, type EffectsOptions } from './effects.ts'
+import { Finisher, type FinisherOptions } from './finisher.ts'
+import {
+  type CommitId,
+  type Finished,
+  finishedRecordOf,
+  partsOf,
+  type QueueReceipt,
+  textOf,
+  type Write,
+  withDedupIds,
+} from './format.ts'
+import { addFinished } from './journal.ts'
+
+export type { QueueReceipt, Write }
+
+/** A message that the committing client has received. */
+export interface CommitAck {
+  /** Undefined for a message of a temporary queue, which no other peer could acknowledge. */
+  readonly receipt: QueueReceipt | undefined
+  /** Whether the client still holds the message. */
+  isHeld(): boolean
+  ack(): Promise<void> | void
+}
+
+export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'effects' | 'isApplying' | 'onFinished'> {
+  random: Random
+}
+
+export class Commits {
+  readonly #options: CommitsOptions
+  readonly #effects: Effects
+  readonly #applying = new Set<number>()
+  /** The finished commits that the journal does not list yet. */
+  #unrecorded: Finished = new Map()
+  #recording: Timer | undefined
+  #finisher: Finisher | undefined
+  #recovery: Promise<void> | undefined
+  #run: string | undefined
+  #count = 0
+  #isRunning = false
+
+  constructor(options: CommitsOptions) {
+    this.#options = options
+    this.#effects = new Effects(options)
+  }
+
+  /** Call this once the peer has opened its stored topics. */
+  start(): void {
+    this.#isRunning = true
+    this.onStored()
+    const recovered = this.#finisher?.recovered
+    if (recovered === undefined) return
+    this.#recovery = new Promise<void>((resolve) => {
+      const timer = this.#options.clock.after(limits.commitRecoveryMs, resolve)
+      recovered.then(() => timer.cancel()).then(resolve, resolve)
+    })
+  }
+
+  /** Queues wait for this promise before they deliver, so that a restart does not redeliver a committed message. */
+  get recovery(): Promise<void> | undefined {
+    return this.#recovery
+  }
+
+  /** Call this when the peer has begun or ceased to store the journal. */
+  onStored(): void {
+    const log = this.#isRunning ? this.#options.placement.openedLog(commitsTopic) : undefined
+    if (log === this.#finisher?.journal.log) return
+    this.#finisher?.close()
+    this.#finisher =
+      log &&
+      new Finisher(log, {
+        ...this.#options,
+        effects: this.#effects,
+        isApplying: ({ run, number }) => run === this.#run && this.#applying.has(number),
+        onFinished: (id) => this.#onFinished(id),
+      })
+  }
+
+  /**
+   * Stores the writes and acknowledges the messages, either all or none. Rejects with `CommitUnknown` if the commit may
+   * have happened. After any other error, such as `TransactionAborted` or `RecordTooLarge`, nothing has happened.
+   */
+  async commit(writes: readonly Write[], acks: readonly CommitAck[]): Promise<void> {
+    for (const write of writes) {
+      checkTexts(write)
+      recordSize(write)
+    }
+    if (!acks.every((each) => each.isHeld())) {
+      const sentence = 'a message of the transaction has timed out or was redelivered: receive it again, and retry'
+      throw new GrapevineError('TransactionAborted', sentence, { id: '' })
+    }
+    const receipts = acks.flatMap(({ receipt }) => receipt ?? [])
+    const direct = this.#applyDirectly(writes, acks, receipts)
+    await (direct ?? this.#applyThroughJournal(writes, acks, receipts)).catch((cause) => {
+      const sentence = 'the commit was not confirmed: either all or none of the transaction takes effect'
+      throw new GrapevineError('CommitUnknown', sentence, { id: '' }, cause)
+    })
+  }
+
+  async close(): Promise<void> {
+    this.#isRunning = false
+    this.onStored()
+    await this.#record().catch(() => undefined)
+  }
+
+  /** Returns undefined unless the commit is atomic by itself, because it needs only one batch or control message. */
+  #applyDirectly(
+    writes: readonly Write[],
+    acks: readonly CommitAck[],
+    receipts: QueueReceipt[],
+  ): Promise<unknown> | undefined {
+    const ackAll = () => Promise.all(acks.map((each) => each.ack()))
+    const [write] = writes
+    if (write === undefined) {
+      const isOneMessage =
+        receipts.length <= limits.groupWorkMax && new Set(receipts.map(({ queue }) => queue)).size <= 1
+      return isOneMessage ? ackAll() : undefined
+    }
+    if (receipts.length > 0 || writes.some(({ topic }) => topic !== write.topic)) return undefined
+    return this.#effects.topic(write.topic).publishTogether(writes)?.then(ackAll)
+  }
+
+  async #applyThroughJournal(
+    writes: readonly Write[],
+    acks: readonly CommitAck[],
+    receipts: QueueReceipt[],
+  ): Promise<void> {
+    this.#run ??= Buffer.from(this.#options.random.bytes(8)).toString('hex')
+    const id = { run: this.#run, number: this.#count++ }
+    this.#applying.add(id.number)
+    try {
+      try {
+        await this.#effects.topic(commitsTopic).publishMany(partsOf(id, { writes, acks: receipts }))
+      } catch (error) {
+        // A commit that reached our own disk will be finished, so its messages must not be redelivered.
+        if (await this.#isStored(id)) await Promise.allSettled(acks.map(async (each) => each.ack()))
+        throw error
+      } finally {
+        this.onStored()
+      }
+      // The commit has happened. If applying it fails, the finisher tries again.
+      const applying = [this.#effects.write(withDedupIds(id, writes)), ...acks.map(async (each) => each.ack())]
+      if ((await Promise.allSettled(applying)).every(({ status }) => status === 'fulfilled')) this.#onFinished(id)
+    } finally {
+      this.#applying.delete(id.number)
+    }
+  }
+
+  async #isStored(id: CommitId): Promise<boolean> {
+    this.onStored()
+    const journal = this.#finisher?.journal
+    await journal?.read()
+    const commit = journal?.open.get(textOf(id))
+    return commit !== undefined && commit.offsets.size === commit.parts
+  }
+
+  #onFinished(id: CommitId): void {
+    this.#finisher?.journal.onFinished(id)
+    addFinished(this.#unrecorded, id)
+    if (this.#isRunning)
+      this.#recording ??= this.#options.clock.after(limits.commitRecordMs, () => {
+        this.#record().catch(() => undefined)
+      })
+  }
+
+  /** If this write fails, another peer checks the commits again, and finds nothing left to do. */
+  async #record(): Promise<void> {
+    const finished = this.#unrecorded
+    this.#unrecorded = new Map()
+    this.#recording?.cancel()
+    this.#recording = undefined
+    if (finished.size === 0) return
+    await this.#effects.topic(commitsTopic).publishMany([finishedRecordOf(finished)], { confirm: 0 })
+  }
+}

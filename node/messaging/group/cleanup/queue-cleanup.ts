@@ -1,0 +1,152 @@
+/**
+ * Removes acknowledged records from disk. This runs for every queue that this peer stores, even if the peer has no
+ * consumers. The queue's control topic shows which records are acknowledged. See docs/architecture/delivery.md,
+ * "Freeing the disk".
+ */
+import { limits } from '../../../base/limits.ts'
+import type { TopicName } from '../../../base/types.ts'
+import { isOwn } from '../../../base/wire/topic.ts'
+import type { TopicLog } from '../../../storage/store/topic-log.ts'
+import { controlOf, type GroupPlace } from '../control-topic.ts'
+import type { AttributesOf } from '../delivery/send-attributes.ts'
+import type { MemberParts } from '../member.ts'
+import { slotCount } from '../membership/slots.ts'
+import { type Overviews, openRecordsOf } from '../overview.ts'
+import { queueGroup } from '../settings.ts'
+import { DoneRemoval } from './done-removal.ts'
+import { KnownControls, OpenSubscriptions } from './other-readers.ts'
+
+/** The cleanup state of a log that is large enough to be worth cleaning. */
+interface Watched {
+  group: string
+  sweeps: number
+  /**
+   * `endOffset` is the end of the log at the last sweep. `idleSweeps` is the number of sweeps since the log last grew.
+   */
+  endOffset: number
+  idleSweeps: number
+  removal: DoneRemoval | undefined
+  isRunning: boolean
+}
+
+/**
+ * The number of sweeps to wait before the first cleanup. The wait gives this peer time to discover other readers of the
+ * topic.
+ */
+const settleSweeps = (2 * limits.groupLeaseMs) / limits.groupSweepMs
+const idleSweepsMax = limits.queueIdleMs / limits.groupSweepMs
+
+export class QueueCleanup {
+  readonly #parts: MemberParts
+  readonly #overviews: Overviews
+  readonly #attributesOf: AttributesOf
+  readonly #subscriptions: OpenSubscriptions
+  readonly #watched = new WeakMap<TopicLog, Watched>()
+
+  constructor(parts: MemberParts, overviews: Overviews, attributesOf: AttributesOf) {
+    this.#parts = parts
+    this.#overviews = overviews
+    this.#attributesOf = attributesOf
+    this.#subscriptions = new OpenSubscriptions(parts)
+  }
+
+  /**
+   * Starts the cleanup of large queues. Call this every `limits.groupSweepMs`. A sweep also looks for other groups and
+   * subscriptions that read a queue's topic. If `isThorough` is true, that search includes small queues.
+   */
+  sweep(isThorough: boolean): void {
+    const { placement, topics } = this.#parts
+    const subscribed = topics.subscribed()
+    const logs: TopicLog[] = []
+    for (const [topic, { log }] of placement.held())
+      if (!isOwn(topic) && (isThorough || isLarge(log) || subscribed.has(topic))) logs.push(log)
+    const controls = new KnownControls(logs.length > 0 ? placement.known() : new Set())
+    const queues = logs.filter(({ topic }) => controls.queues.has(topic))
+    this.#subscriptions.announce(new Set(queues.map(({ topic }) => topic).filter((topic) => subscribed.has(topic))))
+    for (const log of queues) {
+      const others = controls.othersOf(log.topic)
+      this.#remember(others)
+      if (others.length > 0 || subscribed.has(log.topic) || !isLarge(log)) this.#watched.delete(log)
+      else this.#watch(log, queueGroup)
+    }
+  }
+
+  /**
+   * Starts removing the acknowledged records of an internal queue, such as answered requests. The group must be open on
+   * this peer.
+   */
+  sweepInternal({ topic, group }: GroupPlace): void {
+    const log = this.#parts.placement.openedLog(topic)
+    if (log !== undefined && isLarge(log)) this.#watch(log, group)
+  }
+
+  /** Announces to other peers that this peer no longer has subscriptions to the topics of queues. */
+  close(): void {
+    this.#subscriptions.announce(new Set())
+  }
+
+  /**
+   * Starts storing the given control topics on this peer. Each control topic belongs to an additional reader of a
+   * queue's topic (another group or a subscription). The stored copy lets this peer remember that reader after a
+   * restart or during a network partition.
+   */
+  #remember(controls: readonly TopicName[]): void {
+    const { placement, registry } = this.#parts
+    for (const control of controls)
+      if (!placement.isCarried(control) && !registry.isDeleted(control))
+        placement.carryExtraCopy(control).catch(() => undefined)
+  }
+
+  #watch(log: TopicLog, group: string): void {
+    const watched = this.#watched.get(log) ?? {
+      group,
+      sweeps: 0,
+      endOffset: 0,
+      idleSweeps: 0,
+      removal: undefined,
+      isRunning: false,
+    }
+    this.#watched.set(log, watched)
+    const { endOffset } = watched
+    watched.idleSweeps = endOffset === log.endOffset ? watched.idleSweeps + 1 : 0
+    watched.endOffset = log.endOffset
+    if (++watched.sweeps <= settleSweeps || watched.isRunning) return
+    watched.isRunning = true
+    // Ignore errors, because the next sweep retries. A failing disk is still noticed, because publishing fails too.
+    this.#clean(log, watched, endOffset)
+      .catch(() => undefined)
+      .finally(() => {
+        watched.isRunning = false
+      })
+  }
+
+  /**
+   * Removes the acknowledged records before `endOffset`, which was the end of the log at the previous sweep. Newer
+   * records stay, because they may be needed by a subscriber that we have not discovered yet.
+   */
+  async #clean(log: TopicLog, watched: Watched, endOffset: number): Promise<void> {
+    const { group } = watched
+    const isLastSegmentLarge = (log.segmentRanges().at(-1)?.bytes ?? 0) >= limits.queueIdleBytes
+    if (isLastSegmentLarge && watched.idleSweeps >= idleSweepsMax) await log.endSegment().catch(() => undefined)
+    if (log.segmentCount < 2) return
+    const { state } = await this.#overviews.observe(controlOf(log.topic, group))
+    const { settings, progress } = state
+    if (settings === undefined || this.#subscriptions.isAnyElsewhere(state)) return
+    if (watched.removal?.parts.progress !== progress) {
+      const place = { group, type: settings.type, attributesOf: this.#attributesOf }
+      const open = openRecordsOf(log, this.#parts, state, place)
+      watched.removal = new DoneRemoval({
+        log,
+        clock: this.#parts.clock,
+        open,
+        progress,
+        slotCount: slotCount(settings.type),
+      })
+    }
+    await watched.removal.run(endOffset)
+  }
+}
+
+function isLarge(log: TopicLog): boolean {
+  return log.segmentCount > 1 || log.bytes >= limits.queueIdleBytes
+}

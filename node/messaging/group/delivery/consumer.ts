@@ -1,0 +1,381 @@
+/**
+ * The async iterator that `consume()` returns. It yields the records of this member's slots and, for a queue, records
+ * borrowed from other members. With a selector, or in a queue with message groups, all records come from a picker.
+ */
+
+import { limits } from '../../../base/limits.ts'
+import type { Selector } from '../../../base/message/selector/selector.ts'
+import { checkWhere } from '../../../base/message/where.ts'
+import type { ConsumeOptions } from '../../../base/types.ts'
+import { checkConcurrency, checkNames, checkSignal } from '../../../base/validate.ts'
+import type { Codec } from '../../topic/codec.ts'
+import { Borrower } from '../lending/borrower.ts'
+import type { Member } from '../member.ts'
+import { PickedRecords } from '../picking/picked-records.ts'
+import { DeliveredRecord, decode } from './delivered-record.ts'
+import type { Delivery, LoadedRecord } from './delivery.ts'
+import type { Dispatcher } from './dispatcher.ts'
+import type { LoadBudget } from './load-budget.ts'
+import type { LocalConsumer } from './local-consumers.ts'
+import { Prefetch } from './prefetch.ts'
+
+type Result<T> = IteratorResult<DeliveredRecord<T>, undefined>
+
+/**
+ * A consumer's registration with its queue. The queue uses registrations to count its consumers across the cluster, and
+ * to enforce rules such as an exclusive consumer.
+ */
+export interface Seat {
+  /**
+   * Resolves when the consumer may receive records. Rejects if the queue does not admit the consumer. The field is
+   * undefined if the consumer may receive records immediately.
+   */
+  readonly active: Promise<void> | undefined
+  /**
+   * Unregisters the consumer. That may trigger a queue rule such as `autoDelete`, and the promise resolves after the
+   * rule has been applied. Safe to call twice.
+   */
+  leave(): Promise<void>
+  /** Calls `act` if this consumer must stop because a consumer on another peer has the exclusive right to the queue. */
+  onEvicted(act: (error: unknown) => void): void
+}
+
+export class Consumer<T>
+  implements AsyncIterable<DeliveredRecord<T>>, AsyncIterator<DeliveredRecord<T>>, LocalConsumer
+{
+  /**
+   * How many records the consumer may borrow at once. A gateway raises this number, because its clients accept many
+   * records at a time.
+   */
+  loanSize = 1
+  /** The memory budget for large records. Gateways replace it with a budget that all consumers of one client share. */
+  budget: LoadBudget
+  #concurrency: number
+  readonly #member: Member
+  readonly #codec: Codec
+  readonly #signal: AbortSignal | undefined
+  readonly #waiters: PromiseWithResolvers<Result<T>>[] = []
+  readonly #borrower: Borrower
+  readonly #seat: Seat | undefined
+  readonly #selector: Selector | undefined
+  #joining: Promise<void> | undefined
+  #picked: PickedRecords | undefined
+  #prefetch: Prefetch
+  /**
+   * The buffer of records that the application has not received yet. A record may stay in this array for a while after
+   * the dispatcher has taken the record back.
+   */
+  #queue: LoadedRecord[] = []
+  #ready = 0
+  #inFlight = 0
+  #dispatcher: Dispatcher | undefined
+  #ended = false
+  #unaskedSince: number | undefined
+  #error: unknown
+
+  /** Throws `InvalidOption`. */
+  constructor(member: Member, codec: Codec, options: ConsumeOptions, takeSeat?: () => Seat) {
+    checkNames('consume', options)
+    const { concurrency = 1, signal } = options
+    checkConcurrency(concurrency, 'unlimited')
+    checkSignal(signal)
+    this.#selector = checkWhere(options.where)
+    this.#concurrency = concurrency
+    this.#prefetch = new Prefetch(concurrency)
+    this.#member = member
+    this.budget = member.newLoadBudget()
+    this.#codec = codec
+    this.#signal = signal
+    this.#borrower = new Borrower(member, () => {
+      this.#serve()
+      this.#dispatcher?.serve()
+      this.onOffer()
+    })
+    this.#seat = takeSeat?.()
+    this.#seat?.onEvicted((error) => this.fail(error))
+    signal?.addEventListener('abort', this.#onAbort)
+    if (signal?.aborted) this.end()
+    else this.#joining = this.#join()
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  /** How many records the dispatcher may assign to this consumer. Each borrowed record lowers this number by one. */
+  get concurrency(): number {
+    if (this.#picks) return 0
+    // Even with unlimited concurrency, buffer at most `groupConcurrencyMax` records for the application.
+    return this.#inFlight + Math.min(this.#room, limits.groupConcurrencyMax) + this.#prefetch.size
+  }
+
+  /** Records without a message group are picked too, so that they keep their order among the other records. */
+  get #picks(): boolean {
+    return this.#selector !== undefined || this.#member.queue.hasGroups
+  }
+
+  get #room(): number {
+    // With unlimited concurrency, avoid reading `#borrower.size`. That getter loops over all borrowed records, and such
+    // a consumer may have a very large number of them.
+    if (this.#concurrency === Number.POSITIVE_INFINITY) return this.#concurrency
+    return this.#concurrency - this.#inFlight - this.#borrower.size - (this.#picked?.size ?? 0)
+  }
+
+  /**
+   * Changes the concurrency, which may be 0. If the new value is lower, the consumer gives back all of its buffered
+   * records, so that other consumers can receive them.
+   */
+  limit(concurrency: number): void {
+    const isLower = concurrency < this.#concurrency
+    this.#concurrency = concurrency
+    this.#prefetch = new Prefetch(concurrency)
+    if (isLower) {
+      for (const { delivery } of this.takeBack()) this.#dispatcher?.returnUnused(delivery)
+      this.#borrower.returnUnread()
+    }
+    this.#dispatcher?.serve()
+    this.onOffer()
+  }
+
+  /** Whether the application has more records in flight than the current concurrency allows. */
+  get isOverLimit(): boolean {
+    return this.#room < 0
+  }
+
+  /**
+   * Resolves when the consumer has joined, and all members have had time to offer the records that they have now. The
+   * wait ends early if `isOver` returns true.
+   */
+  async offered(isOver: () => boolean): Promise<void> {
+    const isDone = () => this.#ended || isOver()
+    await this.#joining
+    if (!isDone()) await this.#member.settled('there')
+    if (!isDone()) await this.#member.queue.othersOffered(isDone).catch(() => undefined)
+    if (!isDone()) await this.#picked?.settled()
+  }
+
+  releasePrefetched(): void {
+    if (this.#room > 0) return
+    this.#prefetch = new Prefetch(this.#concurrency)
+    for (const { delivery } of this.takeBack()) this.#dispatcher?.returnUnused(delivery)
+  }
+
+  next(): Promise<Result<T>> {
+    this.#unaskedSince = undefined
+    this.#member.wake(this)
+    const record = this.#waiters.length === 0 && !this.#ended ? this.#nextRecord() : undefined
+    if (record !== undefined) return Promise.resolve({ done: false, value: record })
+    const waiter = Promise.withResolvers<Result<T>>()
+    this.#waiters.push(waiter)
+    this.#serve()
+    if (this.#waiters.length > 0) this.onOffer()
+    return waiter.promise
+  }
+
+  /**
+   * Returns the next record synchronously, or undefined if none is ready. Unlike `next()`, this creates no promise, so
+   * it is faster for reading many records.
+   */
+  nextReady(): DeliveredRecord<T> | undefined {
+    if (this.#waiters.length > 0 || this.#ended) return undefined
+    this.#unaskedSince = undefined
+    return this.#nextRecord()
+  }
+
+  onOffer(): void {
+    // This method also runs after a borrowed record is settled. A waiting `next()` call may then be within the
+    // concurrency limit again, so answer such calls first.
+    this.#serve()
+    this.#pick()
+    if (this.#picks) return
+    // Borrow in a later microtask. The dispatcher can then first assign records from the slots that our own member
+    // holds.
+    queueMicrotask(() => {
+      const free = this.concurrency - (this.#dispatcher?.assignedCount(this) ?? this.#concurrency)
+      // Borrow at most `loanSize` records for each waiting `next()` call, so that other consumers can have the rest.
+      const loanSize = Math.min(
+        this.loanSize,
+        Math.ceil(limits.groupLoadedBytesMax / this.#member.queue.recordBytesMax),
+      )
+      this.#borrower.ask(Math.min(free, this.#room, this.#waiters.length * loanSize))
+    })
+  }
+
+  async return(): Promise<Result<T>> {
+    this.end()
+    return { done: true, value: undefined }
+  }
+
+  push(loaded: LoadedRecord, now: number): void {
+    if (this.#ready === 0 && this.#waiters.length > 0 && this.#room > 0) this.#prefetch.onRefilled(now)
+    this.#queue.push(loaded)
+    loaded.delivery.heldBy = 'consumer'
+    this.#ready++
+    this.#serve()
+  }
+
+  isStalled(since: number): boolean {
+    return this.#unaskedSince !== undefined && this.#unaskedSince <= since
+  }
+
+  takeBack(): LoadedRecord[] {
+    this.#unaskedSince = undefined
+    this.#picked?.returnUnread()
+    const unused = this.#waiting()
+    this.#queue = []
+    for (const { delivery } of unused) this.#pass(delivery, undefined)
+    return unused
+  }
+
+  onRevoked(delivery: Delivery): void {
+    const wasInFlight = delivery.heldBy === 'application'
+    this.#pass(delivery, undefined)
+    // The application now has room, so deliver a prefetched record.
+    if (wasInFlight && this.#waiters.length > 0 && this.#ready > 0) queueMicrotask(() => this.#serve())
+    this.#picked?.wake()
+  }
+
+  onBeat(now: number): void {
+    // A borrowed record may have timed out, which makes room for another record.
+    this.#serve()
+    if ((this.#ready > 0 || this.#picked?.hasUnread) && this.#waiters.length === 0) this.#unaskedSince ??= now
+    const waiting = this.#waiting()
+    if (!this.#prefetch.isSlow(waiting[0]?.delivery)) return
+    for (const { delivery } of waiting.slice(Math.max(0, this.#room))) this.#dispatcher?.requeue(delivery)
+  }
+
+  fail(error: unknown): void {
+    if (this.#ended) return
+    this.#error = error
+    this.end()
+  }
+
+  end(): void {
+    if (this.#ended) return
+    this.#ended = true
+    this.#signal?.removeEventListener('abort', this.#onAbort)
+    this.#dispatcher?.leave(this, this.takeBack())
+    this.#borrower.end()
+    this.#picked?.end()
+    this.#member.leave(this)
+    this.#seat?.leave().catch(() => undefined)
+    this.#serve()
+  }
+
+  /** Like `end`, for a client that may open another consumer at once. */
+  endForNow(): void {
+    if (!this.#ended) this.#member.queue.beforeClientLeaves()
+    this.end()
+  }
+
+  readonly #onAbort = () => this.end()
+
+  async #join(): Promise<void> {
+    try {
+      if (this.#seat?.active !== undefined) await this.#seat.active
+      if (this.#ended) return
+      this.#dispatcher = await this.#member.join(this)
+      if (this.#dispatcher === undefined) this.end()
+      else this.#pick()
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  #pick(): void {
+    if (this.#picked !== undefined) {
+      this.#picked.wake()
+      return
+    }
+    const pickers = this.#ended || this.#dispatcher === undefined ? undefined : this.#member.pickersFor(this.#selector)
+    this.#picked =
+      pickers &&
+      new PickedRecords(pickers, {
+        selector: this.#selector,
+        // Records that were assigned to us before we began to pick come first.
+        room: () =>
+          this.#waiters.length > 0 && this.#dispatcher?.assignedCount(this) === this.#inFlight ? this.#room : 0,
+        onChange: () => {
+          this.#dispatcher?.serve()
+          this.onOffer()
+        },
+      })
+  }
+
+  #serve(): void {
+    while (this.#waiters.length > 0) {
+      const record = this.#nextRecord()
+      if (record === undefined && !this.#ended) return
+      const waiter = this.#waiters.shift()
+      const error = this.#error
+      this.#error = undefined
+      if (record !== undefined) waiter?.resolve({ done: false, value: record })
+      else if (error !== undefined) waiter?.reject(error)
+      else waiter?.resolve({ done: true, value: undefined })
+    }
+  }
+
+  #nextRecord(): DeliveredRecord<T> | undefined {
+    const dispatcher = this.#dispatcher
+    if (dispatcher === undefined) return undefined
+    const picked = this.#picked && this.#nextPicked(this.#picked)
+    if (picked !== undefined) return picked
+    while (this.#ready > 0 && this.#room > 0) {
+      const loaded = this.#queue.shift() as LoadedRecord
+      const { delivery } = loaded
+      if (delivery.heldBy !== 'consumer') continue
+      this.#pass(delivery, undefined)
+      const value = decode(this.#codec, loaded)
+      if (value === undefined) void dispatcher.onUndecodable(loaded)
+      else if (dispatcher.deliver(delivery)) {
+        this.#pass(delivery, 'application')
+        this.#prefetch.onDelivered()
+        if (this.#concurrency === Number.POSITIVE_INFINITY) this.#refill(dispatcher)
+        return new DeliveredRecord<T>(dispatcher, loaded, value.value as T)
+      }
+    }
+    return this.#ready > 0 ? undefined : this.#nextBorrowed()
+  }
+
+  /**
+   * Asks the dispatcher for more records if this consumer's buffer is empty or half empty. Normally an acknowledgement
+   * triggers a refill. This method is used only for a consumer with unlimited concurrency, which must keep receiving
+   * records even if it acknowledges none.
+   */
+  #refill(dispatcher: Dispatcher): void {
+    if (this.#ready === 0 || this.#ready === limits.groupConcurrencyMax / 2) dispatcher.serve()
+  }
+
+  #nextPicked(records: PickedRecords): DeliveredRecord<T> | undefined {
+    for (let picked = records.next(); picked !== undefined; picked = records.next()) {
+      const { loaded, handler } = picked
+      const value = decode(this.#codec, loaded)
+      if (value === undefined) handler.onUndecodable(loaded).catch((error) => this.fail(error))
+      else if (handler.deliver(loaded.delivery)) return new DeliveredRecord<T>(handler, loaded, value.value as T)
+      // The later records may belong to the same message group, and must not overtake this record.
+      else records.returnUnread()
+    }
+    return undefined
+  }
+
+  #nextBorrowed(): DeliveredRecord<T> | undefined {
+    const { borrowed } = this.#member.queue
+    for (let loaded = this.#borrower.next(); loaded && borrowed; loaded = this.#borrower.next()) {
+      const value = decode(this.#codec, loaded)
+      if (value === undefined) void borrowed.onUndecodable(loaded)
+      else if (borrowed.deliver(loaded.delivery)) return new DeliveredRecord<T>(borrowed, loaded, value.value as T)
+    }
+    return undefined
+  }
+
+  #waiting(): LoadedRecord[] {
+    return this.#queue.filter(({ delivery }) => delivery.heldBy === 'consumer')
+  }
+
+  #pass(delivery: Delivery, to: Delivery['heldBy']): void {
+    if (delivery.heldBy === 'consumer') this.#ready--
+    if (delivery.heldBy === 'application') this.#inFlight--
+    if (to === 'application') this.#inFlight++
+    delivery.heldBy = to
+  }
+}

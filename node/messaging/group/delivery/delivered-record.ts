@@ -1,0 +1,176 @@
+/** The record object that an application receives, with the methods that acknowledge, nack, reject or extend it. */
+import { isError } from '../../../base/errors.ts'
+import type { FeedId, QueueRecord, Settling, TopicName } from '../../../base/types.ts'
+import { checkExtension } from '../../../base/validate.ts'
+import type { Codec } from '../../topic/codec.ts'
+import { asOriginal } from '../../topic/compaction-copy.ts'
+import { OpenedRecord } from '../../topic/message.ts'
+import { checkNackOptions } from '../settings.ts'
+import type { AckHandler, Delivery, DeliveryId, LoadedRecord, Settler } from './delivery.ts'
+
+export function receiptOf({ feed, index, attempt, term }: DeliveryId): string {
+  return `${feed}/${index}/${attempt}/${term}`
+}
+
+const receiptPattern = /^([0-9a-f]{32})\/(\d{1,15})\/(\d{1,15})\/(\d{1,15})$/
+
+/** Parses a receipt. Returns undefined if the string is not a valid receipt. */
+export function parseReceipt(receipt: string): DeliveryId | undefined {
+  const [, feed, index, attempt, term] = receiptPattern.exec(receipt) ?? []
+  if (feed === undefined) return undefined
+  return { feed: feed as FeedId, index: Number(index), attempt: Number(attempt), term: Number(term) }
+}
+
+export function decode(codec: Codec, { batch: { records }, at }: LoadedRecord): { value: unknown } | undefined {
+  try {
+    return { value: codec.decode(records.value(at)) }
+  } catch (error) {
+    if (isError(error, 'CodecFailed')) return undefined
+    throw error
+  }
+}
+
+export class Settlement<D extends DeliveryId> implements Settling {
+  readonly #settler: Settler<D>
+  readonly #delivery: D
+
+  constructor(settler: Settler<D>, delivery: D) {
+    this.#settler = settler
+    this.#delivery = delivery
+  }
+
+  /** Acknowledges the record. If `isPatient` is true, the write may be delayed by a few milliseconds for batching. */
+  ack(isPatient?: boolean): Promise<void> {
+    try {
+      return this.#settler.ack(this.#delivery, isPatient)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  async nack(options: { delayMs?: number } = {}): Promise<void> {
+    const { delayMs } = checkNackOptions(options)
+    await this.#settler.nack(this.#delivery, delayMs)
+  }
+
+  async reject(): Promise<void> {
+    await this.#settler.reject(this.#delivery)
+  }
+
+  async extend(ms: number): Promise<void> {
+    checkExtension(ms)
+    await this.#settler.extend(this.#delivery, ms)
+  }
+
+  release(): Promise<void> {
+    return this.nack()
+  }
+}
+
+/** Settles a record that was delivered on this peer. */
+export class LocalSettlement extends Settlement<Delivery> {
+  readonly #handler: AckHandler
+  readonly #delivery: Delivery
+
+  constructor(handler: AckHandler, delivery: Delivery) {
+    super(handler, delivery)
+    this.#delivery = delivery
+    this.#handler = handler
+  }
+
+  get visibilityMs(): number {
+    return this.#handler.visibilityMs
+  }
+
+  get queueReceipt(): { queue: TopicName; receipt: string } {
+    return { queue: this.#handler.topic, receipt: receiptOf(this.#delivery) }
+  }
+
+  isHeld(): boolean {
+    return this.#handler.maySettle(this.#delivery)
+  }
+
+  ackPatiently(): Promise<void> {
+    return this.ack(true)
+  }
+
+  returnUnused(): void {
+    this.#handler.returnUnused(this.#delivery)
+  }
+}
+
+export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
+  readonly value: T
+  readonly firstReceivedAt: number | undefined
+  readonly #handler: AckHandler
+  readonly #delivery: Delivery
+  readonly #settlement: LocalSettlement
+
+  constructor(handler: AckHandler, { delivery, batch, at }: LoadedRecord, value: T) {
+    super(asOriginal(batch, at), at)
+    this.value = value
+    this.#handler = handler
+    // Copy the time of the first attempt now, because the group discards that time when the record is acknowledged.
+    this.firstReceivedAt = handler.firstAttemptAt(delivery)
+    this.#delivery = delivery
+    this.#settlement = new LocalSettlement(handler, delivery)
+  }
+
+  /** An object that can settle the record without keeping the record's batch in memory. */
+  get settlement(): LocalSettlement {
+    return this.#settlement
+  }
+
+  get attempt(): number {
+    return this.#delivery.attempt
+  }
+
+  get fencingToken(): number {
+    return this.#delivery.term
+  }
+
+  get receipt(): string {
+    return receiptOf(this.#delivery)
+  }
+
+  get queueReceipt(): LocalSettlement['queueReceipt'] {
+    return this.#settlement.queueReceipt
+  }
+
+  get visibilityMs(): number {
+    return this.#handler.visibilityMs
+  }
+
+  isHeld(): boolean {
+    return this.#settlement.isHeld()
+  }
+
+  ack(): Promise<void> {
+    return this.#settlement.ack()
+  }
+
+  ackPatiently(): Promise<void> {
+    return this.#settlement.ack(true)
+  }
+
+  nack(options?: { delayMs?: number }): Promise<void> {
+    return this.#settlement.nack(options)
+  }
+
+  reject(): Promise<void> {
+    return this.#settlement.reject()
+  }
+
+  extend(ms: number): Promise<void> {
+    return this.#settlement.extend(ms)
+  }
+
+  release(): Promise<void> {
+    return this.#settlement.release()
+  }
+
+  /** Gives back a record that was never passed on to a client. The delivery attempt is not counted. */
+  returnUnused(): void {
+    this.#handler.returnUnused(this.#delivery)
+  }
+}

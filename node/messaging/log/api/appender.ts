@@ -1,0 +1,326 @@
+/**
+ * Sends one application's records to the leader of one partition. Each record gets a sequence number. Until a response
+ * arrives, the record is resent to every new leader. Leaders deduplicate by sequence number, so a resent record is not
+ * appended twice. See docs/architecture/logs.md, "Appending".
+ */
+import { GrapevineError } from '../../../base/errors.ts'
+import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { PeerId } from '../../../base/types.ts'
+import { type RecordInput, recordSize } from '../../../base/wire/body.ts'
+import { stretchedMs } from '../../../network/host/round-trips.ts'
+import type { Append } from '../replica/lead.ts'
+import type { BlockRefusal } from '../state/producers.ts'
+import type { AppendOutcome, Closure } from '../transport/message.ts'
+
+/** The leader has refused a block, and has not appended it. */
+export class BlockRefused extends Error {
+  readonly refusal: BlockRefusal
+
+  constructor(refusal: BlockRefusal) {
+    super(`the leader refused a batch: ${refusal}`)
+    this.refusal = refusal
+  }
+}
+
+export interface AppenderOptions {
+  readonly log: string
+  readonly partition: number
+  /** The publisher's random id, 16 hex digits. */
+  readonly publisher: string
+  readonly clock: Pick<Clock, 'now'>
+  /** Sends records to the leader. Returns false if no leader is reachable or the leader's write queue is full. */
+  send(append: Append): boolean
+  /** Whether records are still being transmitted to the leader. */
+  isSending(): boolean
+  /** Returns the longest measured round trip to the partition's voters. */
+  roundTripMs(): number
+  noMajority(): Error
+  /** Called when the leader's response shows that all records before offset `end` are committed. */
+  onCommitted(end: number): void
+}
+
+type Expect = number | null | undefined
+
+interface Pending {
+  readonly record: Omit<RecordInput, 'time'>
+  readonly expect: Expect
+  /**
+   * The sequence number of the last record in this record's atomic group. For a record that is appended alone, this is
+   * the record's own sequence number.
+   */
+  readonly last: number
+  readonly endsAt: number
+  readonly timeoutMs: number
+  /** How often the record was sent. After the first time, a leader may have appended it. */
+  sends: number
+  resolve(offset: number): void
+  reject(error: unknown): void
+}
+
+/** The maximum number of records in one request to the leader. The value is an estimate. */
+const partMax = 5_000
+
+export class Appender {
+  readonly #options: AppenderOptions
+  /** The records that await a response. The map is keyed by sequence number, and is in ascending order. */
+  readonly #pending = new Map<number, Pending>()
+  #next = 1
+  /** The first sequence number that has not been sent to the current leader. */
+  #unsent = 1
+  #isFlushing = false
+  #answeredAt = 0
+  #leaderlessSince: number | undefined
+  #room: PromiseWithResolvers<void> | undefined
+  #failure: { error: unknown } | undefined
+
+  constructor(options: AppenderOptions) {
+    this.#options = options
+  }
+
+  get pending(): number {
+    return this.#pending.size
+  }
+
+  /** Whether records are pending, and all of them were sent to the current leader. */
+  get hasSentAll(): boolean {
+    return this.#pending.size > 0 && this.#unsent >= this.#next
+  }
+
+  /** Appends one record and resolves with its offset. Throws `RecordTooLarge` or `QueueFull`. */
+  append(record: Omit<RecordInput, 'time'>, expect: Expect, timeoutMs: number): Promise<number> {
+    recordSize(record)
+    if (this.#pending.size >= limits.logPendingMax) {
+      const message = `${limits.logPendingMax} appends to partition ${this.#options.partition} of log ${this.#options.log} are already pending. Await earlier appends, or use appendMany, which applies back-pressure`
+      throw new GrapevineError('QueueFull', message, { limitBytes: limits.publishQueueBytesMax })
+    }
+    return this.#enqueue(record, expect, this.#next, timeoutMs)
+  }
+
+  /**
+   * Appends the records atomically. The records must fit into one batch. If too many earlier records are still pending,
+   * this method first waits for room.
+   */
+  async appendAll(
+    records: readonly (Omit<RecordInput, 'time'> & { expect?: Expect })[],
+    timeoutMs: number,
+  ): Promise<void> {
+    while (this.#pending.size + records.length > limits.logPendingMax && this.#pending.size > 0) {
+      this.#room ??= Promise.withResolvers()
+      await this.#room.promise
+    }
+    const last = this.#next + records.length - 1
+    await Promise.all(records.map((record) => this.#enqueue(record, record.expect, last, timeoutMs)))
+  }
+
+  #enqueue(record: Omit<RecordInput, 'time'>, expect: Expect, last: number, timeoutMs: number): Promise<number> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure.error)
+    const now = this.#options.clock.now()
+    if (this.#pending.size === 0) this.#answeredAt = now
+    // Records that must be appended atomically share one deadline.
+    const before = this.#pending.get(this.#next - 1)
+    const endsAt = before?.last === last ? before.endsAt : now + timeoutMs
+    return new Promise((resolve, reject) => {
+      this.#pending.set(this.#next++, { record, expect, last, endsAt, timeoutMs, sends: 0, resolve, reject })
+      this.#flushSoon()
+    })
+  }
+
+  #onRoom(): void {
+    this.#room?.resolve()
+    this.#room = undefined
+  }
+
+  onOutcomes(outcomes: readonly AppendOutcome[]): void {
+    // Responses to later records do not postpone the resend, because the oldest record may have been lost.
+    const oldest = this.#pending.keys().next().value ?? this.#next
+    if (outcomes.some(({ number }) => number <= oldest)) this.#answeredAt = this.#options.clock.now()
+    let last = -1
+    for (const outcome of outcomes) {
+      if ('offset' in outcome || 'conflict' in outcome)
+        last = Math.max(last, 'offset' in outcome ? outcome.offset : (outcome.conflict ?? -1))
+      const pending = this.#pending.get(outcome.number)
+      if (pending === undefined) continue
+      const isOutOfOrder = 'refusal' in outcome && outcome.refusal === 'out-of-order'
+      if (isOutOfOrder && this.#pending.keys().next().value !== outcome.number) {
+        // The leader may have missed an earlier block, so send all blocks again.
+        this.onLeader()
+        continue
+      }
+      this.#pending.delete(outcome.number)
+      if ('offset' in outcome) pending.resolve(outcome.offset)
+      // The leader may still accept a later copy of the block, so the outcome is unknown.
+      else if (isOutOfOrder && pending.sends > 1) pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
+      else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
+      else if ('closure' in outcome) pending.reject(this.#closed(pending, outcome.closure))
+      else pending.reject(this.#conflict(pending, outcome.conflict))
+    }
+    this.#options.onCommitted(last + 1)
+    this.#onRoom()
+  }
+
+  /** Resends all pending records. Call it when the leader changes or the link to the leader is re-established. */
+  onLeader(): void {
+    this.#unsent = 1
+    this.#flushSoon()
+  }
+
+  /**
+   * Retries sending if the last attempt failed. Call this after each commit. Sending fails while the leader's write
+   * queue is full, and a commit frees space in that queue.
+   */
+  onCommit(): void {
+    if (this.#leaderlessSince !== undefined) this.#flushSoon()
+  }
+
+  /** Rejects the appends that have timed out, and retries the other appends. Call this every `limits.logTickMs`. */
+  tick(): void {
+    if (this.#pending.size === 0) return
+    const now = this.#options.clock.now()
+    for (const [number, pending] of this.#pending) {
+      if (now < pending.endsAt) continue
+      this.#pending.delete(number)
+      pending.reject(pending.sends > 0 ? this.#timeout(pending) : this.#options.noMajority())
+    }
+    if (this.#isLeaderless(now)) {
+      for (const [number, pending] of this.#pending) {
+        if (pending.sends > 0) continue
+        this.#pending.delete(number)
+        pending.reject(this.#options.noMajority())
+      }
+    }
+    this.#onRoom()
+    if (this.#options.isSending()) this.#answeredAt = now
+    // Resend everything after a long silence, because a message may have been lost when a link closed.
+    const silentMs = now - this.#answeredAt
+    if (silentMs > this.#leaseMs() && silentMs > this.#transferMs()) {
+      this.#answeredAt = now
+      this.#unsent = 1
+    }
+    this.#flush()
+  }
+
+  /** Rejects all pending and future appends with `error`. */
+  close(error: unknown): void {
+    this.#failure = { error }
+    this.#onRoom()
+    for (const { reject } of this.#pending.values()) reject(error)
+    this.#pending.clear()
+  }
+
+  #flushSoon(): void {
+    if (this.#isFlushing) return
+    this.#isFlushing = true
+    // Defer the flush, so that consecutive synchronous `append` calls share one request to the leader.
+    queueMicrotask(() => {
+      this.#isFlushing = false
+      this.#flush()
+    })
+  }
+
+  #flush(): void {
+    while (this.#unsent < this.#next && this.#pending.size > 0) {
+      const part = this.#nextPart()
+      if (part.length === 0) {
+        this.#unsent = this.#next
+        return
+      }
+      const floor = this.#pending.keys().next().value as number
+      if (!this.#options.send({ publisher: this.#options.publisher, floor, items: part })) {
+        this.#leaderlessSince ??= this.#options.clock.now()
+        return
+      }
+      this.#leaderlessSince = undefined
+      for (const { number } of part) {
+        const pending = this.#pending.get(number)
+        if (pending !== undefined) pending.sends++
+      }
+      this.#unsent = (part.at(-1)?.number ?? 0) + 1
+    }
+  }
+
+  /** Returns as many unsent records as fit into one request to the leader. An atomic group is never split. */
+  #nextPart(): Append['items'] {
+    const items: Append['items'][number][] = []
+    let bytes = 0
+    for (let number = this.#unsent, last = 0; number < this.#next; number++) {
+      const pending = this.#pending.get(number)
+      if (pending === undefined) continue
+      const { record, expect } = pending
+      bytes += recordSize(record)
+      const together = number > last ? pending.last - number + 1 : 0
+      const isFull = bytes > limits.batchBytesMax || items.length >= partMax
+      // An atomic group of several records always starts a new request. The group must not be split, and we do not know
+      // yet whether it would fit into the current request.
+      if (items.length > 0 && (together > 1 || (together === 1 && isFull))) break
+      last = pending.last
+      items.push({ number, record, ...(expect !== undefined && { expect }), ...(together > 1 && { together }) })
+    }
+    return items
+  }
+
+  /** Whether no leader has been reachable for longer than a normal failover takes. */
+  #isLeaderless(now: number): boolean {
+    if (this.#leaderlessSince === undefined) return false
+    const voteMs = stretchedMs(limits.logVoteMs, limits.logVoteTrips, this.#options.roundTripMs())
+    return now - this.#leaderlessSince > this.#leaseMs() + voteMs
+  }
+
+  /**
+   * Estimates how long the oldest request may need to reach the leader and its followers over lossy links. An earlier
+   * resend would only queue behind that request, and delay later records.
+   */
+  #transferMs(): number {
+    let bytes = 0
+    for (const { record } of this.#pending.values()) {
+      bytes += recordSize(record)
+      if (bytes >= limits.batchBytesMax) break
+    }
+    return Math.min(limits.logResendMsMax, (bytes / limits.logBytesPerTrip) * this.#options.roundTripMs())
+  }
+
+  #leaseMs(): number {
+    return stretchedMs(limits.logLeaseMs, limits.logLeaseTrips, this.#options.roundTripMs())
+  }
+
+  #conflict({ record: { key }, expect }: Pending, offset: number | null): GrapevineError<'Conflict'> {
+    const { log, partition } = this.#options
+    const what = key === undefined ? `partition ${partition} of log ${log}` : `key ${key} in log ${log}`
+    const shown = (place: number | null | undefined) => (place === null ? 'no record' : `record ${place}`)
+    const message =
+      offset === expect
+        ? `${what} was expected to have ${shown(expect)} as its latest, but an earlier record in the same batch changes that. Nothing was appended`
+        : `${what} has ${shown(offset)} as its latest, but the append expected ${shown(expect)}. Nothing was appended. Read the latest record and try again`
+    return new GrapevineError('Conflict', message, { log, partition, offset })
+  }
+
+  #closed(pending: Pending, closure: Closure): GrapevineError {
+    const { log, partition } = this.#options
+    if (closure === 'terminated')
+      return new GrapevineError('LogTerminated', `log ${log} is terminated, and accepts no more records`, { log })
+    // The backlog may shrink before the leader receives a later copy of the record, so the outcome is unknown.
+    if (pending.sends > 1) return this.#timeout(pending, 'has reached its backlog quota')
+    const message = `partition ${partition} of log ${log} has reached its backlog quota. Let its groups catch up, or raise the quota`
+    return new GrapevineError('BacklogFull', message, { log, partition })
+  }
+
+  #timeout(
+    { timeoutMs }: Pending,
+    reason = `did not commit the record within ${timeoutMs} ms`,
+  ): GrapevineError<'ConfirmTimeout'> {
+    const { log, partition } = this.#options
+    const message = `partition ${partition} of log ${log} ${reason}. The record may still be committed later`
+    return new GrapevineError('ConfirmTimeout', message, { wanted: 0, copies: 0, timeoutMs, feed: '', seq: 0 })
+  }
+}
+
+export function noMajority(log: string, partition: number, missing: PeerId[], voters: number): Error {
+  // Recovery can lose committed records, so it is advised only if the remaining voters cannot elect a leader.
+  const isMajorityMissing = missing.length > 0 && 2 * missing.length >= voters
+  const unreachable = `${missing.join(', ')} cannot be reached`
+  const why = isMajorityMissing
+    ? `${unreachable}. Reads still work. If these voters are permanently lost or were restored from backups, run \`grapevine log recover\``
+    : `no leader has been elected${missing.length > 0 ? `, and ${unreachable}` : ''}. Reads still work`
+  const message = `cannot append to partition ${partition} of log ${log} without a majority of its voters: ${why}`
+  return new GrapevineError('NoMajority', message, { log, partition, missing })
+}

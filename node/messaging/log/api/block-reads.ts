@@ -1,0 +1,179 @@
+/** Reads a replica's records as blocks, and finds records by time. See docs/architecture/log-blocks.md, "Reading". */
+import type { CodecName } from '../../../base/types.ts'
+import { blockAt, blockHeaderOf, encodeBlock, entryIn, recordsOfBlock } from '../../../base/wire/block.ts'
+import type { Partition } from '../replica/partition.ts'
+import { exactRecordOf } from '../state/block-part.ts'
+import { blocksOf, type LogPart } from '../state/log-part.ts'
+
+/** The readable range of a partition. */
+export interface Bounds {
+  readonly start: number
+  /** The offset that follows the last committed record. */
+  readonly end: number
+  /** All transactions with records before this offset have ended (Kafka's last stable offset). */
+  readonly stable: number
+}
+
+export interface BlockQuery {
+  readonly offset: number
+  /** The first block is returned even if it is larger, unless this is 0. */
+  readonly bytesMax: number
+  /** If true, reading stops at the stable offset. */
+  readonly isStableOnly: boolean
+}
+
+export interface BlockRange extends Bounds {
+  /** Consecutive blocks in the form that consumers receive. The first block may begin before the requested offset. */
+  readonly data: readonly Uint8Array[]
+  /** The aborted transactions among the blocks. Only listed if `isStableOnly` was set. */
+  readonly aborted: readonly { producer: number; first: number }[]
+}
+
+export interface TimedOffset {
+  readonly offset: number
+  readonly time: number
+}
+
+interface Found {
+  readonly parts: readonly Uint8Array[]
+  readonly next: number
+}
+
+const spanMax = 2 ** 31 - 1
+
+export function boundsOf({ start, stored }: Partition): Bounds {
+  return { start, end: stored.chain.committedEnd, stable: stored.stableEnd }
+}
+
+/** Returns no blocks if the offset is out of range, or if its records are damaged on this replica. */
+export async function readBlocks(
+  partition: Partition,
+  { offset, bytesMax, isStableOnly }: BlockQuery,
+  tombstones: CodecName | undefined,
+): Promise<BlockRange> {
+  const bounds = boundsOf(partition)
+  const { producers, chain } = partition.stored
+  const { base } = chain
+  const end = offset < bounds.start || bytesMax <= 0 ? 0 : isStableOnly ? bounds.stable : bounds.end
+  const data: Uint8Array[] = []
+  let [next, bytes] = [offset, 0]
+  for await (const found of blocksFrom(partition, offset, end, tombstones)) {
+    for (const { length } of found.parts) bytes += length
+    if (bytes > bytesMax && data.length > 0) break
+    data.push(...found.parts)
+    next = found.next
+  }
+  // A new base snapshot drops aborted transactions, which the blocks that were just read may belong to.
+  if (chain.base !== base) return readBlocks(partition, { offset, bytesMax, isStableOnly }, tombstones)
+  const aborted = isStableOnly && next > offset ? producers.abortedIn(offset, next) : []
+  // KafkaJS expects this order, and otherwise delivers aborted records if transactions have overlapped.
+  aborted.sort((a, b) => a.first - b.first)
+  return { ...bounds, data, aborted: aborted.map(({ producer, first }) => ({ producer, first })) }
+}
+
+async function* blocksFrom(
+  partition: Partition,
+  offset: number,
+  end: number,
+  tombstones: CodecName | undefined,
+): AsyncGenerator<Found> {
+  for (let next = offset; next < end; ) {
+    const stored = await partition.batchAt(next)
+    const blocks = stored && blocksOf(stored.batch)
+    if (stored === undefined || blocks === undefined) {
+      const found = await encodedFrom(partition, next, tombstones)
+      if (found === undefined) return
+      next = found.next
+      yield found
+      continue
+    }
+    let first = stored.offset
+    for (const block of blocks) {
+      const after = first + blockHeaderOf(block).span
+      if (after > next && first < end) yield { parts: forKafka(block, first), next: after }
+      first = after
+    }
+    next = first
+  }
+}
+
+/** Converts a block with a Pulsar entry to Kafka's format. Any other block is returned as it was stored. */
+function forKafka(block: Uint8Array, first: number): Uint8Array[] {
+  if (entryIn(block) === undefined) return blockAt(block, first)
+  const { span, isTransactional, producer, epoch } = blockHeaderOf(block)
+  const transaction = isTransactional && { isTransactional, producer, epoch, sequence: 0 }
+  return [encodeBlock(recordsOfBlock(block, first), { first, next: first + span, ...transaction })]
+}
+
+/**
+ * Encodes records that are not stored as a producer's block: appended records, and records that compaction has kept.
+ */
+async function encodedFrom(
+  partition: Partition,
+  offset: number,
+  tombstones: CodecName | undefined,
+): Promise<Found | undefined> {
+  const part = await partition.read(offset, partition.stored.chain.committedEnd)
+  if (part === undefined) return undefined
+  const records = []
+  for (let at = part.indexFrom(offset); at < part.count; at++) records.push(exactRecordOf(part, at, tombstones))
+  const first = records[0]?.offset ?? offset
+  // A block without records tells a consumer to skip offsets that compaction has emptied.
+  const next = Math.min(part.next, first + spanMax)
+  return { parts: [encodeBlock(records, { first, next })], next }
+}
+
+/**
+ * Finds the first record whose time is `time` or later. With `latest`, finds the first record that has the latest time.
+ * Returns null if there is no such record, and undefined if the records cannot be read now.
+ */
+export async function findByTime(
+  partition: Partition,
+  time: number | 'latest',
+): Promise<TimedOffset | null | undefined> {
+  const { chain, times } = partition.stored
+  const inBase = { from: 0, to: chain.endOf(chain.base), timeMax: Number.POSITIVE_INFINITY }
+  const ranges = [inBase, ...times.ranges]
+  if (time === 'latest') ranges.sort((a, b) => b.timeMax - a.timeMax)
+  let best: TimedOffset | null = null
+  for (const { from, to, timeMax } of ranges) {
+    const wanted = () => (time === 'latest' ? (best?.time ?? -1) : time)
+    for (let next = Math.max(from, partition.start); next < to && timeMax >= wanted(); ) {
+      const read = await timesFrom(partition, next, wanted())
+      if (read === undefined) return undefined
+      for (const found of read.found) {
+        if (found.offset < next || found.time < wanted()) continue
+        if (time !== 'latest') return found
+        if (best === null || found.time > best.time || found.offset < best.offset) best = found
+      }
+      next = read.next
+    }
+  }
+  return best
+}
+
+/** Lists the offsets and times of the next records. Omits blocks whose records are all older than `timeMin`. */
+async function timesFrom(
+  partition: Partition,
+  offset: number,
+  timeMin: number,
+): Promise<{ found: Iterable<TimedOffset>; next: number } | undefined> {
+  const stored = await partition.batchAt(offset)
+  const blocks = stored && blocksOf(stored.batch)
+  if (stored === undefined || blocks === undefined) {
+    const part = await partition.read(offset, partition.stored.chain.committedEnd)
+    return part && { found: timesIn(part), next: part.next }
+  }
+  let first = stored.offset
+  for (const block of blocks) {
+    const { span, timeMax } = blockHeaderOf(block)
+    if (first + span > offset && timeMax >= timeMin)
+      return { found: recordsOfBlock(block, first).map(({ offset, time }) => ({ offset, time })), next: first + span }
+    first += span
+  }
+  return { found: [], next: first }
+}
+
+function* timesIn(part: LogPart): Generator<TimedOffset> {
+  for (let at = 0; at < part.count; at++) yield { offset: part.offsetOf(at), time: part.timeOf(at) }
+}

@@ -1,0 +1,131 @@
+/** Creates logs, adds partitions to them, and deletes them. See docs/architecture/logs.md, "Names". */
+
+import { closedError, GrapevineError } from '../../../base/errors.ts'
+import { limits } from '../../../base/limits.ts'
+import type { TopicName } from '../../../base/types.ts'
+import type { Claims } from '../../../cluster/claim/claims.ts'
+import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
+import { type CheckedLogOptions, checkKeySettings, logConflict } from '../api/settings.ts'
+import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
+import type { Logs } from '../logs.ts'
+import type { Remotes } from '../transport/remotes.ts'
+import type { Waits } from '../waits.ts'
+import { founderOf, type LogEntry, topicsOf } from './entries.ts'
+import { forgetGrowth, type GrowthParts, grow } from './growth.ts'
+
+export interface CreationOptions {
+  readonly claims: Claims
+  readonly topicRegistry: TopicRegistry
+  readonly waits: Waits
+  remotes(): Remotes | undefined
+  desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[]
+}
+
+export class Creation {
+  readonly #logs: Logs
+  readonly #options: CreationOptions
+
+  constructor(logs: Logs, options: CreationOptions) {
+    this.#logs = logs
+    this.#options = options
+  }
+
+  async create(name: TopicName, options: CheckedLogOptions): Promise<LogEntry & { isNew: boolean }> {
+    const { settings, isGiven, change, codec, stored } = options
+    const { entry, unpublished, isNew = false } = await this.#logs.naming.claim(name, settings)
+    const topics = entry.creator === this.#logs.me && unpublished !== undefined ? topicsOf(entry) : []
+    await this.#found(entry, topics)
+    if (isNew && stored !== undefined) await this.#logs.store(entry, stored)
+    if (unpublished !== undefined) {
+      if (Object.keys(change).length > 0) await this.#logs.configure(entry, change, codec)
+      await this.#logs.entries.publish(unpublished)
+      this.#requestCopies(topics)
+    }
+    const conflict = isGiven ? logConflict(name, settings, entry) : undefined
+    if (conflict !== undefined) throw conflict
+    if (stored === undefined) checkKeySettings(name, settings, entry)
+    await this.#awaitVoters(topics)
+    this.#logs.naming.forget(name)
+    return { ...entry, isNew }
+  }
+
+  async grow(entry: LogEntry, partitions: number): Promise<void> {
+    const grown = await grow(this.#growthParts, entry, partitions)
+    const added = topicsOf(grown).slice(entry.partitions)
+    const topics = added.filter((topic) => founderOf(grown, topic) === this.#logs.me)
+    await this.#found(grown, topics)
+    this.#requestCopies(topics)
+    await this.#awaitVoters(topics)
+    // A repeated call completes the latest growth, in case the first call failed here.
+    const from = added.length > 0 ? entry.partitions : (grown.founders?.at(-1)?.from ?? grown.partitions)
+    await this.#logs.sharing.extend(topicsOf(grown), from)
+  }
+
+  async delete(entry: LogEntry): Promise<void> {
+    await this.#logs.entries.remove(entry)
+    await Promise.all(topicsOf(entry).map((topic) => this.#options.topicRegistry.delete(topic)))
+    await forgetGrowth(this.#growthParts, entry)
+    this.#logs.naming.release(entry).catch(() => undefined)
+  }
+
+  get #growthParts(): GrowthParts {
+    const hasOutdatedPeers = () =>
+      this.#options
+        .remotes()
+        ?.alive()
+        .some((each) => this.#options.remotes()?.isOutdated(peerOf(each))) === true
+    return { entries: this.#logs.entries, claims: this.#options.claims, me: () => this.#logs.me, hasOutdatedPeers }
+  }
+
+  /** Opens new partitions, and resolves when their first batches are on this peer's disk. */
+  async #found(entry: LogEntry, topics: readonly TopicName[]): Promise<void> {
+    // The first tick begins the partition's log.
+    await Promise.all(topics.map(async (topic) => (await this.#logs.open(topic, entry)).tick()))
+    const isOpen = () => topics.every((topic) => this.#logs.partition(topic)?.stored.chain.held.term !== 0)
+    if (await this.#options.waits.until(isOpen, limits.confirmTimeoutMs)) return
+    const { name } = entry
+    throw this.#logs.isClosed
+      ? closedError()
+      : new GrapevineError('StorageFailed', `log ${name} could not be written to disk`, { path: name })
+  }
+
+  /** Asks the voters of new partitions to open their replicas, which they can do once they know the log. */
+  #requestCopies(topics: readonly TopicName[]): void {
+    this.#options.remotes()?.gather(() => {
+      for (const topic of topics) this.#logs.partition(topic)?.requestCopies()
+    })
+  }
+
+  /** Waits for the full set of voters, so that the first appends are already replicated. */
+  async #awaitVoters(topics: readonly TopicName[]): Promise<void> {
+    // Many partitions take longer, so the timeout restarts whenever another partition is ready.
+    for (let waiting = topics, before = topics.length + 1; waiting.length > 0 && waiting.length < before; ) {
+      before = waiting.length
+      const hasProgress = () => {
+        waiting = waiting.filter((topic) => !this.#hasEnoughVoters(topic))
+        return waiting.length < before
+      }
+      await this.#options.waits.until(hasProgress, limits.logLeaseMs)
+      await new Promise<void>((resolve) =>
+        waiting.length > 1 ? void this.#logs.clock.after(limits.logTellMs, resolve) : resolve(),
+      )
+    }
+  }
+
+  /**
+   * Opens the partitions that this peer has founded. Another peer may have published their registry entry before this
+   * peer opened them.
+   */
+  openIfFounder(entry: LogEntry): void {
+    for (const topic of topicsOf(entry))
+      if (founderOf(entry, topic) === this.#logs.me) this.#logs.open(topic).catch(() => undefined)
+  }
+
+  #hasEnoughVoters(topic: TopicName): boolean {
+    const partition = this.#logs.partition(topic)
+    if (partition === undefined) return true
+    if (partition.stored.chain.committed.term === 0) return false
+    const desired = this.#options.desiredVoters(topic, partition.voters)
+    return desired.length <= partition.voters.length || desired.length === 2
+  }
+}

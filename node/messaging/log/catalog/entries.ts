@@ -1,0 +1,244 @@
+/**
+ * Stores the definitions of logs in the registry. Each log has a random id, so a log that is recreated under an old
+ * name starts empty. If two clusters each created a log with the same name and later merge, the older log keeps the
+ * name. The other log stays readable as `name@id`.
+ */
+import { z } from 'zod'
+import { limits } from '../../../base/limits.ts'
+import type { LogSettings, LogSummary, TopicName } from '../../../base/types.ts'
+import { isTopicName, logNameOf, logTopicOf } from '../../../base/wire/topic.ts'
+import { type Entry, openEntry } from '../../../cluster/registry/entry.ts'
+import { type EntryKind, invalidName, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
+import type { Registry } from '../../../cluster/registry/registry.ts'
+import { type ReplicaId, readReplicaId } from '../consensus/replica-id.ts'
+
+export interface LogEntry extends Readonly<LogSettings> {
+  /** The log's random id, 16 hex digits. */
+  readonly id: string
+  readonly name: TopicName
+  /** The replica that created the log. It writes the first feed of each partition. */
+  readonly creator: ReplicaId
+  readonly created: number
+  /** Set if a deleted log had the same name. */
+  readonly isRecreated?: true | undefined
+  /** For partitions that were added later: the replica that writes the first feed of the partitions from `from` on. */
+  readonly founders?: readonly { readonly from: number; readonly creator: ReplicaId }[]
+}
+
+const logEntries = 'log/'
+const stored = z.object({
+  partitions: z.number().int().positive().max(limits.logPartitionsMax),
+  replicas: z.union([z.literal(1), z.literal(3), z.literal(5)]),
+  creator: z.string().transform(readReplicaId),
+  created: z.number(),
+  isRecreated: z.literal(true).optional(),
+  keyHash: z.enum(['crc32', 'murmur2']).optional(),
+  keyIndex: z.boolean().optional(),
+})
+
+const growthEntries = 'log-partitions/'
+const growth = stored.pick({ partitions: true, creator: true })
+
+export const growthKind: EntryKind = {
+  prefix: growthEntries,
+  isRemoval: (value) => value === '',
+  problemOf: (path, value) => {
+    const from = /^[0-9a-f]{16}\/(\d{1,4})$/.exec(path)?.[1]
+    if (from === undefined) return invalidName
+    return value === '' || (parseValue(growth, value)?.partitions ?? 0) > Number(from) ? undefined : invalidValue
+  },
+}
+
+export const logKind: EntryKind = {
+  prefix: logEntries,
+  isRemoval: (value) => value === '',
+  problemOf: (path, value) => {
+    if (refOf(`${logEntries}${path}`) === undefined) return invalidName
+    return value === '' || parseValue(stored, value) !== undefined ? undefined : invalidValue
+  },
+}
+
+export class LogEntries {
+  readonly #registry: Registry
+  readonly #tell: (entry: Entry) => Promise<void>
+  readonly #parsed = new WeakMap<Entry, LogEntry>()
+  /**
+   * Caches the logs that have each name, because every append looks up its log by name. `#asOf` is the registry's
+   * fingerprint at the time when the cache was filled. A different fingerprint invalidates the cache.
+   */
+  readonly #byName = new Map<string, readonly LogEntry[]>()
+  #asOf: Uint8Array | undefined
+  /** A cache that maps log ids to the names of their registry entries. */
+  readonly #byId = new Map<string, string>()
+  readonly #listeners = new Set<() => void>()
+
+  /** `tell` sends an entry to the directly connected peers, and resolves when they have it. */
+  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
+    this.#registry = registry
+    this.#tell = tell
+  }
+
+  /** Finds a log by `name` or by `name@id`. */
+  find(name: string): LogEntry | undefined {
+    const [base = '', id] = name.split('@')
+    const all = this.#named(base)
+    return id === undefined ? all[0] : all.find((entry) => entry.id === id)
+  }
+
+  /** Returns the summary of a log. If several logs have the same name, all except the oldest are read-only. */
+  summaryOf({ name, id, partitions, replicas, keyHash, keyIndex }: LogEntry): LogSummary {
+    const isReadOnly = this.#named(name)[0]?.id !== id
+    const keys = { ...(keyHash !== undefined && { keyHash }), ...(keyIndex !== undefined && { keyIndex }) }
+    return { name: isReadOnly ? `${name}@${id}` : name, partitions, replicas, ...keys, isReadOnly }
+  }
+
+  /** An object that is replaced whenever the registry changes. */
+  get version(): object {
+    return this.#registry.total
+  }
+
+  /** Writes an entry about added partitions, and resolves when the connected peers have it. */
+  async put(name: string, value: string): Promise<void> {
+    await this.#tell(await this.#registry.put(name, value))
+  }
+
+  ofTopic(topic: TopicName): LogEntry | undefined {
+    const id = topic.split('.')[1] ?? ''
+    const name = this.#byId.get(id) ?? [...this.#registry.names(logEntries)].find((each) => each.endsWith(`/${id}`))
+    const entry = name === undefined ? undefined : this.#read(name)
+    if (name !== undefined && entry !== undefined) this.#byId.set(id, name)
+    else this.#byId.delete(id)
+    return entry
+  }
+
+  all(): LogEntry[] {
+    return [...this.#registry.names(logEntries)].flatMap((name) => this.#read(name) ?? [])
+  }
+
+  /**
+   * Signs the registry entry of a new log, but does not add it to the registry. Returns the entry as text. The caller
+   * attaches that text to its cluster-wide claim on the log's name. Throws `RegistryFull`.
+   */
+  draft({ name, id, ...rest }: LogEntry): string {
+    return Buffer.from(this.#registry.draft(`${logEntries}${name}/${id}`, JSON.stringify(rest)).bytes).toString(
+      'base64',
+    )
+  }
+
+  /** Decodes a signed entry that `draft()` returned. Returns undefined if the text is malformed. */
+  read(signed: string): LogEntry | undefined {
+    try {
+      return parse(openEntry(Buffer.from(signed, 'base64')))
+    } catch {
+      return undefined
+    }
+  }
+
+  /**
+   * Adds a signed entry that `draft()` returned to the registry. The entry keeps its original timestamp. If the log has
+   * been deleted in the meantime, the deletion is newer and therefore wins.
+   */
+  async publish(signed: string): Promise<void> {
+    const { news, fault } = await this.#registry.accept([Buffer.from(signed, 'base64')], 'live')
+    if (fault !== undefined) throw fault
+    await Promise.all(news.map((entry) => this.#tell(entry)))
+  }
+
+  /** Whether any log has had this name, as far as the registry remembers. */
+  wasUsed(name: string): Promise<boolean> {
+    return this.#registry.hasAny(`${logEntries}${name}/`)
+  }
+
+  isDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): boolean {
+    return this.#registry.get(`${logEntries}${name}/${id}`)?.value === ''
+  }
+
+  /** Handles a changed registry entry. Returns the log's name and id, or undefined if the entry is not about a log. */
+  onEntry({ name }: Entry): Pick<LogEntry, 'name' | 'id'> | undefined {
+    const isGrowth = name.startsWith(growthEntries)
+    const ref = isGrowth ? this.ofTopic(logNameOf(name.split('/')[1] ?? '')) : refOf(name)
+    if (ref === undefined) return undefined
+    if (!isGrowth) this.#byId.delete(ref.id)
+    for (const act of this.#listeners) act()
+    return ref
+  }
+
+  /** Calls `act` when a log is created, grown or deleted. Returns a function that removes this listener. */
+  onChange(act: () => void): () => void {
+    this.#listeners.add(act)
+    return () => void this.#listeners.delete(act)
+  }
+
+  async remove({ name, id }: LogEntry): Promise<void> {
+    await this.#tell(await this.#registry.put(`${logEntries}${name}/${id}`, ''))
+  }
+
+  /** Returns the logs with this name, oldest first. */
+  #named(name: string): readonly LogEntry[] {
+    // `total` is the registry's fingerprint. It is a new object after every change, so `!==` detects a change.
+    const { total } = this.#registry
+    if (total !== this.#asOf) this.#byName.clear()
+    this.#asOf = total
+    const known = this.#byName.get(name)
+    if (known !== undefined) return known
+    const entries = [...this.#registry.names(`${logEntries}${name}/`)].flatMap((each) => this.#read(each) ?? [])
+    entries.sort((a, b) => a.created - b.created || (a.id < b.id ? -1 : 1))
+    if (entries.length > 0) this.#byName.set(name, entries)
+    return entries
+  }
+
+  #read(entryName: string): LogEntry | undefined {
+    const entry = this.#registry.get(entryName)
+    if (entry === undefined || entry.value === '') return undefined
+    const known = this.#parsed.get(entry) ?? parse(entry)
+    if (known === undefined) return undefined
+    const grown = this.#grown(known)
+    this.#parsed.set(entry, grown)
+    return grown
+  }
+
+  /** Adds the partitions that were added after `log` was read. */
+  #grown(log: LogEntry): LogEntry {
+    const entry = this.#registry.get(growthNameOf(log.id, log.partitions))
+    const added = entry && parseValue(growth, entry.value)
+    if (added === undefined) return log
+    const founders = [...(log.founders ?? []), { from: log.partitions, creator: added.creator }]
+    return this.#grown({ ...log, partitions: added.partitions, founders })
+  }
+}
+
+export function growthNameOf(id: string, from: number): string {
+  return `${growthEntries}${id}/${from}`
+}
+
+/** Returns the replica that writes the first feed of a partition. */
+export function founderOf({ creator, founders }: LogEntry, topic: TopicName): ReplicaId {
+  return founders?.findLast(({ from }) => from <= partitionOf(topic))?.creator ?? creator
+}
+
+export function partitionOf(topic: TopicName): number {
+  return Number(topic.split('.')[2])
+}
+
+export function topicsOf({ id, partitions }: LogEntry): TopicName[] {
+  return Array.from({ length: partitions }, (_, partition) => logTopicOf(id, partition))
+}
+
+/**
+ * Returns the name under which the registry stores a log's changeable settings. It has the form of a topic name, but no
+ * such topic exists.
+ */
+export function settingsNameOf({ id }: LogEntry): TopicName {
+  return logNameOf(id)
+}
+
+function parse({ name, value }: Entry): LogEntry | undefined {
+  const [ref, settings] = [refOf(name), parseValue(stored, value)]
+  return ref && settings && { ...ref, ...settings }
+}
+
+function refOf(entryName: string): Pick<LogEntry, 'name' | 'id'> | undefined {
+  if (!entryName.startsWith(logEntries)) return undefined
+  const [, name = '', id] = /^([^/]+)\/([0-9a-f]{16})$/.exec(entryName.slice(logEntries.length)) ?? []
+  return id !== undefined && isTopicName(name) ? { name: name as TopicName, id } : undefined
+}

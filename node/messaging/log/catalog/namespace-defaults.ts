@@ -1,0 +1,43 @@
+/**
+ * The settings that a namespace gives to those of its logs that inherit settings, such as the policies of a Pulsar
+ * namespace. They are stored in the registry entry `log-defaults/NAMESPACE`.
+ */
+import type { Entry } from '../../../cluster/registry/entry.ts'
+import { type EntryKind, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
+import type { Registry } from '../../../cluster/registry/registry.ts'
+import { type StoredSettings, storedSettings } from '../../../cluster/registry/topics.ts'
+
+const prefix = 'log-defaults/'
+const none: StoredSettings = {}
+
+export const logDefaultsKind: EntryKind = {
+  prefix,
+  isRemoval: (value) => value === '',
+  problemOf: (_path, value) => (value === '' || parseValue(storedSettings, value) ? undefined : invalidValue),
+}
+
+export class NamespaceDefaults {
+  readonly #registry: Registry
+  readonly #tell: (entry: Entry) => Promise<void>
+  readonly #parsed = new WeakMap<Entry, StoredSettings>()
+
+  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
+    this.#registry = registry
+    this.#tell = tell
+  }
+
+  of(namespace: string): StoredSettings {
+    const entry = this.#registry.get(prefix + encodeURIComponent(namespace))
+    if (entry === undefined) return none
+    const known = this.#parsed.get(entry) ?? parseValue(storedSettings, entry.value) ?? none
+    this.#parsed.set(entry, known)
+    return known
+  }
+
+  /** Replaces the settings, or removes them if `settings` is undefined. */
+  async set(namespace: string, settings: StoredSettings | undefined): Promise<void> {
+    if (settings === undefined && this.of(namespace) === none) return
+    const value = settings === undefined ? '' : JSON.stringify(settings)
+    await this.#tell(await this.#registry.put(prefix + encodeURIComponent(namespace), value))
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Implements forced recovery, which restarts a partition that has permanently lost a majority of its voters. One peer
+ * handles all recovery requests for a given partition, so two concurrent commands cause only one recovery. See
+ * docs/architecture/logs.md, "Recovery".
+ */
+import { z } from 'zod'
+import { closedError, GrapevineError } from '../../../base/errors.ts'
+import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { PeerId, RecoveredPartition, TopicName } from '../../../base/types.ts'
+import type { Calls, Subject } from '../../../cluster/members/calls.ts'
+import type { Members } from '../../../cluster/members/members.ts'
+import type { Friends } from '../../../network/friends/friends.ts'
+import { within } from '../../../network/host/deadline.ts'
+import type { Presence } from '../../../network/presence/presence.ts'
+import type { Sync } from '../../../network/sync/sync.ts'
+import { type LogEntries, type LogEntry, topicsOf } from '../catalog/entries.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { Waits } from '../waits.ts'
+import { isMajority } from './majority.ts'
+import { peerOf, type ReplicaId } from './replica-id.ts'
+
+export interface RecoveryOptions {
+  readonly me: PeerId
+  readonly calls: Calls
+  readonly members: Members
+  readonly presence: Presence
+  readonly sync: Sync
+  readonly friends: Pick<Friends, 'reach'>
+  readonly clock: Clock
+  readonly waits: Waits
+  readonly entries: Pick<LogEntries, 'isDeleted'>
+  open(topic: TopicName): Promise<Partition>
+  isThere(replica: ReplicaId): boolean
+}
+
+const outcome = z.object({
+  stuck: z.object({ end: z.int().min(0), missing: z.array(z.string().regex(/^\w+$/)) }).optional(),
+  failure: z
+    .string()
+    .regex(/^\P{C}*$/u)
+    .optional(),
+})
+type Outcome = z.infer<typeof outcome>
+
+const recoverCalls: Subject<{ topic: string; isDryRun: boolean }, Outcome> = {
+  name: 'recover',
+  request: z.object({ topic: z.string(), isDryRun: z.boolean() }),
+  answer: outcome,
+}
+/** The number of partitions that are recovered concurrently. */
+const atOnce = 100
+
+export class Recovery {
+  readonly #options: RecoveryOptions
+
+  constructor(options: RecoveryOptions) {
+    this.#options = options
+    options.calls.serve(recoverCalls, ({ topic, isDryRun }) =>
+      this.#recoverHere(topic as TopicName, isDryRun).catch((error: Error) => ({ failure: error.message })),
+    )
+  }
+
+  /**
+   * Recovers each partition of the log that lacks a majority of its voters, and resolves with those partitions. Rejects
+   * with `NoMajority` if a recovery fails.
+   */
+  async recover(entry: LogEntry, isDryRun: boolean): Promise<RecoveredPartition[]> {
+    const { me, entries, calls, members, presence, clock, waits } = this.#options
+    await members.met()
+    const able = members.known().filter(({ peer, isPresent }) => isPresent && !members.departureOf(peer))
+    const withDisk = able.filter(({ hasDisk }) => hasDisk)
+    const peers = (withDisk.length > 0 ? withDisk : able).map(({ peer }) => peer)
+    const recoverOne = async (topic: TopicName, partition: number): Promise<RecoveredPartition[]> => {
+      const [peer = me] = presence.ranked(topic, peers)
+      const ask = (signal: AbortSignal) => calls.call(peer, recoverCalls, { topic, isDryRun }, signal)
+      let isAnswered = false
+      const answer = within(clock, limits.logRecoverMs, ask)
+      const onAnswer = () => {
+        isAnswered = true
+      }
+      answer.then(onAnswer, onAnswer)
+      // The other peer may wait a long time for the records of a partition that was deleted meanwhile.
+      await waits.until(() => isAnswered || entries.isDeleted(entry), limits.logRecoverMs)
+      if (entries.isDeleted(entry))
+        throw new GrapevineError('NoLog', `log ${entry.name} was deleted`, { log: entry.name })
+      const { stuck, failure } = (await answer) ?? { failure: 'the peer did not respond' }
+      if (waits.isClosed) throw closedError()
+      if (failure === undefined) return stuck ? [{ partition, end: stuck.end, missing: stuck.missing as PeerId[] }] : []
+      const message = `peer ${peer} could not recover partition ${partition} of log ${entry.name}: ${failure}`
+      throw new GrapevineError('NoMajority', message, { log: entry.name, partition, missing: [] })
+    }
+    const recovered: RecoveredPartition[] = []
+    const topics = topicsOf(entry)
+    for (let from = 0; from < topics.length; from += atOnce) {
+      const some = topics.slice(from, from + atOnce).map((topic, at) => recoverOne(topic, from + at))
+      recovered.push(...(await Promise.all(some)).flat())
+    }
+    return recovered
+  }
+
+  async #recoverHere(topic: TopicName, isDryRun: boolean): Promise<Outcome> {
+    const { open, isThere, friends, waits } = this.#options
+    const partition = await open(topic)
+    await this.#fetchAll(partition)
+    const missing = () => partition.electors.filter((voter) => !isThere(voter))
+    const hasMajority = () => isMajority(partition.electors, isThere)
+    const isWorking = () => missing().length === 0 || (partition.leader !== undefined && hasMajority())
+    for (const voter of missing()) friends.reach(peerOf(voter))
+    // Some voters may still be running. Give them time to connect and elect a leader, which would make the recovery
+    // unnecessary.
+    await waits.until(isWorking, limits.logKnownMs)
+    if (hasMajority()) await waits.until(isWorking, 2 * limits.logLeaseMs)
+    await this.#fetchAll(partition)
+    if (isWorking()) return {}
+    const { chain } = partition.stored
+    const stuck = { end: chain.endOf(chain.held), missing: missing().map(peerOf) }
+    if (isDryRun) return { stuck }
+    await partition.recover()
+    if (await waits.until(() => partition.isOpeningCommitted, limits.confirmTimeoutMs)) return { stuck }
+    return { failure: 'the first batch of the new term could not be written to disk' }
+  }
+
+  /** Fetches the batches of all surviving replicas, so that the local replica is the most complete one. */
+  async #fetchAll(partition: Partition): Promise<void> {
+    const { presence, members, friends, sync, waits } = this.#options
+    const { topic } = partition
+    const isLinked = (peer: PeerId) => {
+      friends.reach(peer)
+      return sync.friends().includes(peer) || members.isUnreachable(peer)
+    }
+    await waits.until(() => presence.carriersOf(topic).every(isLinked), limits.dialTimeoutMs)
+    const isFetched = await sync.settled(topic, limits.logRecoverMs, 'level')
+    await partition.refresh()
+    if (!isFetched) throw new Error('other replicas did not send their records in time')
+    // The other replicas may have replaced the oldest part of the log with a snapshot. If we need that snapshot, wait
+    // for it to arrive.
+    await waits.until(() => !partition.stored.lacksRemoved, limits.confirmTimeoutMs)
+  }
+}

@@ -1,0 +1,142 @@
+/**
+ * Chooses the voters of a partition. Also decides how long a departing peer must keep running, so that another peer can
+ * replace it as a voter.
+ */
+import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { LogSettings, PeerId, TopicName } from '../../../base/types.ts'
+import type { Members } from '../../../cluster/members/members.ts'
+import { evensOut } from '../../../cluster/members/spread.ts'
+import { chooseVoters } from '../../../cluster/members/voters.ts'
+import type { Presence } from '../../../network/presence/presence.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { Remotes } from '../transport/remotes.ts'
+import { isMajority } from './majority.ts'
+import { peerOf, type ReplicaId } from './replica-id.ts'
+
+export interface VoterChoiceOptions {
+  readonly hasDisk: boolean
+  readonly members: Members
+  readonly presence: Presence
+  readonly clock: Clock
+  me(): ReplicaId
+  remotes(): Remotes | undefined
+  isThere(replica: ReplicaId): boolean
+  /** Connects to the peer. */
+  reach(peer: PeerId): void
+}
+
+interface Needs {
+  readonly replicas: number
+  /** If true, peers that cannot store blocks are not candidates. */
+  readonly hasBlocks?: boolean | undefined
+}
+
+export class VoterChoice {
+  readonly #options: VoterChoiceOptions
+  readonly #silentSince = new Map<ReplicaId, number>()
+
+  constructor(options: VoterChoiceOptions) {
+    this.#options = options
+  }
+
+  /** Returns the voters that the partition should have, given its current `voters`. */
+  desiredVoters(topic: TopicName, voters: readonly ReplicaId[], { replicas, hasBlocks }: Needs): readonly ReplicaId[] {
+    const { hasDisk, members, presence, me, remotes, isThere } = this.#options
+    const all = [{ replica: me(), hasDisk }, ...(remotes()?.candidates() ?? [])]
+    const staying = all.filter(({ replica }) => members.departureOf(peerOf(replica)) === undefined)
+    // Peers without a disk are candidates only if no peer has a disk.
+    const withDisk = staying.filter(({ hasDisk }) => hasDisk)
+    const candidates = (withDisk.length > 0 ? withDisk : staying)
+      .map(({ replica }) => replica)
+      .filter((replica) => members.cardOf(peerOf(replica))?.role === 'peer')
+      .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
+    const ranks = presence.ranked(topic, candidates.map(peerOf))
+    candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
+    const desired = chooseVoters({
+      voters,
+      replicas,
+      candidates,
+      isThere,
+      zoneOf: (voter) => members.zoneOf(peerOf(voter)),
+      isGone: (voter) => this.#isGone(voter),
+      // A voter without a disk should be replaced once a peer with a disk is available. An unreachable voter is not
+      // replaced for this reason, because we do not know whether it has a disk.
+      isStopgap: (voter) => withDisk.length > 0 && all.some((each) => each.replica === voter && !each.hasDisk),
+      departureOf: (voter) => members.departureOf(peerOf(voter)),
+    })
+    this.#reachOtherZone(topic, desired.map(peerOf))
+    return desired
+  }
+
+  /**
+   * Returns the witnesses, which are the connected replicas in other zones. With three or more zones, a sole voter
+   * commits a batch only when a witness has the batch, so that the batch survives the loss of the voter's zone.
+   * Returns undefined if the voter may commit alone.
+   */
+  witnesses({ replicas }: Needs): readonly ReplicaId[] | undefined {
+    const { members, me, remotes } = this.#options
+    const own = members.zoneOf(peerOf(me()))
+    if (replicas === 1 || own === undefined) return undefined
+    const staying = members.known().filter(({ peer, hasDisk }) => hasDisk && members.departureOf(peer) === undefined)
+    if (new Set([own, ...staying.map(({ peer }) => members.zoneOf(peer) ?? own)]).size < 3) return undefined
+    const connected = (remotes()?.candidates() ?? []).map(({ replica }) => replica)
+    return connected.filter((replica) => members.zoneOf(peerOf(replica)) !== own)
+  }
+
+  /** Only connected peers are candidates. In a large cluster, this peer may have no connection into some zone. */
+  #reachOtherZone(topic: TopicName, voters: readonly PeerId[]): void {
+    const { members, presence, reach } = this.#options
+    const zoneOf = (peer: PeerId) => members.zoneOf(peer)
+    if (voters.length < 3 || !evensOut(undefined, voters, zoneOf)) return
+    const able = members.cards().filter(({ zone, storage }) => zone !== undefined && storage === 'disk')
+    const zones = new Set([...new Set(able.map(({ zone }) => zone))].filter((zone) => evensOut(zone, voters, zoneOf)))
+    const wanted = able
+      .filter(({ peer, zone }) => zones.has(zone) && !voters.includes(peer))
+      .map(({ peer }) => peer)
+      .filter((peer) => members.departureOf(peer) === undefined && !members.isUnreachable(peer))
+    const [best] = presence.ranked(topic, wanted)
+    if (best !== undefined) reach(best)
+  }
+
+  /**
+   * Whether this peer must delay its departure. It should keep running until the partition has the `desired` voters and
+   * a different leader.
+   */
+  isHandingOver({ voters, electors, leader, isLeading }: Partition, desired: readonly ReplicaId[]): boolean {
+    const { members, me, isThere } = this.#options
+    if ((!isLeading && !electors.includes(me())) || !isMajority(voters, isThere)) return false
+    // Do not wait if the leader runs an older version, because such a leader never replaces a departing voter. Older
+    // versions have no `storage` field in their presence cards.
+    if (leader !== undefined && members.cardOf(peerOf(leader))?.storage === undefined) return false
+    if (!desired.some((voter) => isThere(voter) && members.departureOf(peerOf(voter)) === undefined)) return false
+    const isOther = desired.length !== voters.length || desired.some((voter) => !voters.includes(voter))
+    // If `desired` has exactly two replicas, the second replica is a standby that never becomes a voter. In that case,
+    // a difference between `desired` and `voters` does not mean that the voters are about to change.
+    const isChanging = (isOther && desired.length !== 2) || electors.length !== voters.length
+    return isChanging || isLeading || leader === undefined
+  }
+
+  /**
+   * Returns the first voters of a new partition, which are the highest-ranked peers. In a cluster of one or two peers,
+   * and in a log with one partition and one replica, the founder starts alone.
+   */
+  foundingVoters(topic: TopicName, { replicas, partitions }: LogSettings): readonly ReplicaId[] {
+    const ranked = this.desiredVoters(topic, [], { replicas })
+    const isSpread = replicas === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
+    return isSpread ? ranked : [this.#options.me()]
+  }
+
+  #isGone(voter: ReplicaId): boolean {
+    const { clock, remotes, isThere } = this.#options
+    if (isThere(voter)) {
+      this.#silentSince.delete(voter)
+      return false
+    }
+    // The peer now uses a different data directory, for example after a restore, so the old replica will not return.
+    if ((remotes()?.replicaOf(peerOf(voter)) ?? voter) !== voter) return true
+    const since = this.#silentSince.get(voter) ?? clock.now()
+    this.#silentSince.set(voter, since)
+    return clock.now() - since > limits.logAbsentMs
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * Decides which records a leader admits: none after the partition was terminated, and none while its backlog is above
+ * its quota. Records that the log already has, and the markers that end transactions, always pass.
+ */
+import { blockHeaderOf } from '../../../base/wire/block.ts'
+import type { StoredChain } from '../state/stored-chain.ts'
+import type { Closure } from '../transport/message.ts'
+import type { Append } from './lead.ts'
+
+/** A partition that has this register accepts no more records. A register is ordered with the records. */
+export const terminatedRegister = 'terminated'
+
+export interface Verdict {
+  readonly admitted: Append
+  readonly refused: readonly { readonly number: number; readonly closure: Closure }[]
+}
+
+export class Admission {
+  /**
+   * The publishers whose records were held back. The leader drops such records without an answer, and the publisher
+   * sends them again. Until it does, its later records are dropped too, to preserve their order.
+   */
+  readonly #held = new Set<string>()
+
+  /** Returns undefined if all records are admitted. */
+  judge(append: Append, stored: StoredChain, blockage: 'refuse' | 'hold' | undefined): Verdict | undefined {
+    const { publisher, floor, items, hasBlocks } = append
+    const isTerminated = stored.registers.get(terminatedRegister) !== undefined
+    if (!isTerminated && blockage === undefined) {
+      if ((items[0]?.number ?? 0) <= floor) this.#held.delete(publisher)
+      if (!this.#held.has(publisher)) return undefined
+    }
+    const passes = ({ number, record }: Append['items'][number]) =>
+      number < floor ||
+      stored.contents.find(publisher, number) !== undefined ||
+      (hasBlocks === true && blockHeaderOf(record.value).marker !== undefined)
+    const admitted = { ...append, items: items.filter(passes) }
+    const others = items.filter((item) => !passes(item))
+    const closure = isTerminated ? 'terminated' : blockage === 'refuse' ? 'backlog' : undefined
+    if (closure !== undefined) return { admitted, refused: others.map(({ number }) => ({ number, closure })) }
+    if (others.length > 0) this.#held.add(publisher)
+    return { admitted, refused: [] }
+  }
+}

@@ -1,0 +1,718 @@
+/**
+ * One replica of one partition. The replica reads its log from disk, and acts as the leader if it wins an election.
+ * Elections are in `campaign.ts`. All access to the disk, the network and the clock goes through `PartitionOptions`.
+ * Rule numbers in this file refer to docs/architecture/logs.md, "Electing a leader".
+ */
+import { isError } from '../../../base/errors.ts'
+import { limits } from '../../../base/limits.ts'
+import type { Clock, Random } from '../../../base/ports.ts'
+import type { PeerId, TopicName } from '../../../base/types.ts'
+import type { Batch } from '../../../base/wire/head.ts'
+import type { SigningKey } from '../../../base/wire/key.ts'
+import type { Recipients } from '../../../network/sync/broadcast.ts'
+import { FeedWriter } from '../../../storage/feed/writer.ts'
+import { Campaign, type Promised, termsPerRecovery } from '../consensus/campaign.ts'
+import { isMajority } from '../consensus/majority.ts'
+import type { Opening } from '../consensus/opening.ts'
+import { isLater, type Position } from '../consensus/position.ts'
+import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
+import { RecordSources } from '../consensus/sources.ts'
+import type { PartitionSizes } from '../retention/backlogs.ts'
+import { bytesFrom, type LogRule, type Release, removalBy } from '../retention/removal.ts'
+import { Backlog, type BacklogSources } from '../retention/unacknowledged.ts'
+import type { Base } from '../snapshot/base.ts'
+import { BaseKeeper } from '../snapshot/base-keeper.ts'
+import { CheckpointKeeper } from '../snapshot/checkpoint-keeper.ts'
+import type { BaseFiles } from '../snapshot/stored-base.ts'
+import { nothingRemoved, removesMore } from '../state/batch-notes.ts'
+import { partOfRecords } from '../state/block-part.ts'
+import { type LogPart, partsOf } from '../state/log-part.ts'
+import type { Register } from '../state/registers.ts'
+import { type PartitionLog, StoredChain } from '../state/stored-chain.ts'
+import type { LogMessage, RegisterRequest } from '../transport/message.ts'
+import type { ReplicaCopy } from '../transport/views.ts'
+import { Admission } from './admission.ts'
+import { type Append, Lead, type OnOutcomes } from './lead.ts'
+
+export type { Promised }
+
+export interface PartitionOptions {
+  readonly topic: TopicName
+  readonly me: ReplicaId
+  readonly creator: ReplicaId
+  readonly hasKeyIndex: boolean
+  /** Whether a deleted log had the same name. */
+  readonly isRecreated?: boolean
+  readonly key: SigningKey
+  readonly log: PartitionLog
+  readonly clock: Clock
+  readonly random: Random
+  readonly promised: Promised
+  /**
+   * True if the replica may have lost data. For example, the store may have truncated the log because its end was
+   * damaged or incomplete.
+   */
+  readonly isCut: boolean
+  /** Persists the election state. Resolves when the state is synced to disk. */
+  save(promised: Promised): Promise<void>
+  readonly baseFiles: BaseFiles
+  /** Returns the current retention settings, and the time against which record ages are measured. */
+  retention(): { rule: LogRule; now: number }
+  readonly backlog?: BacklogSources
+  stamp(): { time: number; tick: number }
+  send(to: ReplicaId, message: LogMessage): void
+  /** Returns the other reachable replicas, both voters and non-voters. */
+  others(): readonly ReplicaId[]
+  /** Whether a message from the replica has arrived recently. */
+  isAlive(replica: ReplicaId): boolean
+  /** Returns the longest measured round trip to any of the replicas. */
+  roundTripMs(replicas: readonly ReplicaId[]): number
+  /** False if the replica is known to run a version that cannot store blocks. */
+  readsBlocks(replica: ReplicaId): boolean
+  /** Whether the replica's peer is shutting down or is being removed from the cluster. */
+  isLeaving(replica: ReplicaId): boolean
+  /**
+   * Sorts replicas by rank, highest first. The rank is a hash of peer and partition, so all peers get the same order.
+   */
+  ranked(replicas: readonly ReplicaId[]): ReplicaId[]
+  /** Returns the voters that the partition should have, given its current voters. */
+  desiredVoters(voters: readonly ReplicaId[]): readonly ReplicaId[]
+  /** See `VoterChoice.witnesses`. */
+  witnesses(): readonly ReplicaId[] | undefined
+  /** Returns the voters with which a new partition begins. */
+  foundingVoters(): readonly ReplicaId[]
+  /** Whether the leader may now hand over to a better replica. Such transfers are spread over time. */
+  mayTransfer(): boolean
+  /**
+   * Sends a batch to the peers that store the partition, and returns the peers that it was sent to. The leader calls
+   * this before it writes the batch to its own disk. See `Sync.sendToCarriers` for the arguments.
+   */
+  sendBatch(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
+  announce(batch: Batch, sent: ReadonlySet<PeerId>): void
+  /** Starts fetching missing batches from other replicas. */
+  fetch(): void
+  /** Resolves when this replica has fetched its missing batches from all reachable replicas. Never rejects. */
+  copiesFetched(): Promise<void>
+  /** Called when records are committed or the leader changes. */
+  onChange(): void
+  onFailed(error: unknown): void
+}
+
+export class Partition {
+  readonly #options: PartitionOptions
+  #stored: StoredChain
+  readonly #bases: BaseKeeper
+  readonly #checkpoints: CheckpointKeeper
+  readonly #campaign: Campaign
+  readonly #backlog: Backlog
+  #admission = new Admission()
+
+  #off: (() => void) | undefined
+
+  #lead: Lead | undefined
+  #leadSince = 0
+  readonly #sources = new RecordSources()
+  #reading: Promise<void> | undefined
+  #isStale = true
+  /** The latest term whose leader is known to have stepped down. */
+  #resignedTerm = 0
+  #lastTime = 0
+  #retainedAt = 0
+  #invitedAt = Number.NEGATIVE_INFINITY
+  #isClosed = false
+  /**
+   * A forced recovery can discard records that this replica had committed. For each such recovery, this list has the
+   * first discarded offset.
+   */
+  readonly rewinds: number[] = []
+
+  constructor(options: PartitionOptions) {
+    this.#options = options
+    const { topic, log, creator, clock, baseFiles: files, hasKeyIndex, send, others } = options
+    this.#stored = this.#storedFrom(undefined)
+    const onTaken = (base: Base) => this.#beginAt(base)
+    this.#bases = new BaseKeeper({ topic, creator, hasKeyIndex, files, log, clock, send, others, onTaken })
+    this.#backlog = new Backlog(() => this.#stored, log, options.backlog)
+    this.#checkpoints = new CheckpointKeeper(files)
+    this.#campaign = new Campaign(options, {
+      stored: () => this.#stored,
+      isLeading: () => this.isLeading,
+      isClosed: () => this.#isClosed,
+      electors: () => this.#electors(),
+      isFollowing: (opening) => this.#isFollowing(opening),
+      begin: (opening) => this.#begin(opening),
+      stepDown: () => this.#stepDown(),
+      onHeld: (held) => this.#onHeld(options.me, held, false),
+    })
+  }
+
+  #storedFrom(base: Base | undefined): StoredChain {
+    const { topic, log, creator, clock, hasKeyIndex } = this.#options
+    const breathe = () => clock.breathe()
+    return new StoredChain({ topic, log, creator, hasKeyIndex, publishersMax: limits.logPublishersMax, breathe, base })
+  }
+
+  /**
+   * Replaces the local log with a base snapshot that another replica sent. Does nothing unless the snapshot is ahead of
+   * the local log.
+   */
+  #beginAt(base: Base): void {
+    if (this.#isClosed || !isLater(base.position, this.#stored.chain.held)) return
+    this.#stored = this.#storedFrom(base)
+    this.#options.onChange()
+    this.#readInBackground()
+  }
+
+  /** Loads the base snapshot, the checkpoint and the rest of the log from disk. */
+  async open(): Promise<void> {
+    const base = await this.#bases.load()
+    this.#stored = await this.#checkpoints.open(() => this.#storedFrom(base))
+    // Listen only now, because a batch that arrived earlier would have started a read of the whole log.
+    this.#off = this.#options.log.onChange(() => this.#readInBackground())
+    await this.#read()
+    if (this.#campaign.noteDamage()) await this.#campaign.savePromise()
+    this.#campaign.reportHeld()
+    if (this.#campaign.isUnsure) this.#awaitCopies().catch(this.#onBackgroundError)
+  }
+
+  /**
+   * Blocks elections until this replica has fetched its missing batches from the other replicas. This matters if we are
+   * the only voter and have lost data. We could otherwise elect ourselves, and overwrite records that another replica
+   * still has. See docs/architecture/logs.md, "Electing a leader", rule 10.
+   */
+  async #awaitCopies(): Promise<void> {
+    this.#campaign.awaitsCopies = true
+    await this.#options.copiesFetched()
+    await this.#read().finally(() => {
+      this.#campaign.awaitsCopies = false
+    })
+  }
+
+  /** Resolves when the replica has processed every batch that is on disk now. */
+  refresh(): Promise<void> {
+    return this.#read()
+  }
+
+  /** Performs a forced recovery: this replica becomes the leader and the only voter, without an election. */
+  recover(): Promise<void> {
+    return this.#campaign.recover()
+  }
+
+  /** A number that increases with each forced recovery of the partition. */
+  get recoveryEpoch(): number {
+    return Math.floor(this.term / termsPerRecovery)
+  }
+
+  /**
+   * The replicas that take part in the next election. During a change of voters these are the old and the new voters.
+   * Before the first feed exists, only the log's creator takes part.
+   */
+  get electors(): readonly ReplicaId[] {
+    const { chain } = this.#stored
+    if (chain.held.term === 0) return [this.#options.creator]
+    return chain.committed.term === chain.held.term ? this.voters : this.#electors()
+  }
+
+  get topic(): TopicName {
+    return this.#options.topic
+  }
+
+  get stored(): StoredChain {
+    return this.#stored
+  }
+
+  /** The first offset that can be read. */
+  get start(): number {
+    return this.#stored.contents.start
+  }
+
+  /** The size on disk of the records that can be read. */
+  get bytes(): number {
+    return this.#bases.bytes + bytesFrom(this.#stored, this.#options.log, this.start)
+  }
+
+  get sizes(): PartitionSizes {
+    const { first, blockage } = this.#backlog
+    return { bytes: this.bytes, backlogBytes: bytesFrom(this.#stored, this.#options.log, first), blockage }
+  }
+
+  /** On the leader, the end of the records that have expired or were evicted. Subscriptions skip those records. */
+  get expiredEnd(): number {
+    return this.#backlog.expiredEnd
+  }
+
+  get isLeading(): boolean {
+    return this.#lead !== undefined
+  }
+
+  /** Whether this replica is the leader and the first batch of its term is committed. */
+  get isOpeningCommitted(): boolean {
+    return this.#lead?.isOpeningCommitted === true
+  }
+
+  /**
+   * Whether this replica can shut down without delaying the next election. This is always true for a follower. A leader
+   * must first announce its commit position. Otherwise the followers may not know that the latest change of voters is
+   * committed.
+   */
+  get isReplaceable(): boolean {
+    return this.#lead === undefined || (this.#lead.isOpeningCommitted && !this.#lead.hasUnannouncedCommit)
+  }
+
+  get isVoter(): boolean {
+    return this.#electors().includes(this.#options.me)
+  }
+
+  /** The newest known leader. Undefined if that leader is unreachable or has stepped down. */
+  get leader(): ReplicaId | undefined {
+    const { newest } = this.#stored.chain
+    if (this.isLeading) return this.#options.me
+    if (newest === undefined || !this.#isFollowing(newest)) return undefined
+    return newest.leader
+  }
+
+  get term(): number {
+    return this.#stored.chain.newest?.term ?? 0
+  }
+
+  /**
+   * The voters that are in effect. A leader lists new voters in the first batch of a term, and they take effect when
+   * that batch is committed.
+   */
+  get voters(): readonly ReplicaId[] {
+    const { newest, committed } = this.#stored.chain
+    return (newest?.term === committed.term ? newest?.voters : newest?.before) ?? []
+  }
+
+  /** The end offset that each replica has acknowledged. Empty unless this replica is the leader. */
+  get copies(): ReplicaCopy[] {
+    const { chain } = this.#stored
+    const lead = this.#lead
+    const term = lead?.opening?.term
+    if (lead === undefined || term === undefined) return []
+    return lead.holders.map((replica) => ({ replica, end: chain.endOf({ term, seq: lead.heldBy(replica) }) }))
+  }
+
+  /** Returns how many batches of the leader's feed a replica has acknowledged. Undefined on a follower. */
+  heldBy(replica: ReplicaId): number | undefined {
+    return this.#lead?.heldBy(replica)
+  }
+
+  get length(): number | undefined {
+    return this.#lead?.length
+  }
+
+  /**
+   * Adds records to the leader's write queue. Returns false if this replica is not the leader, or if the queue is full.
+   * Throws `RecordTooLarge`.
+   *
+   * `source` is the replica on the publisher's peer. We count the records from each source, so that leadership can move
+   * to the voter that publishes the most.
+   */
+  append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
+    if (this.#lead?.hasRoom !== true) return false
+    const verdict = this.#admission.judge(append, this.#stored, this.#backlog.blockage)
+    this.#lead.append(verdict?.admitted ?? append, onOutcomes)
+    // The refusal may be based on uncommitted changes, or on the outdated log of a leader that has been replaced.
+    if (verdict?.refused.length) this.#lead.confirm(() => onOutcomes([...verdict.refused]))
+    if (source !== undefined) this.#sources.add(source, append.items.length)
+    return true
+  }
+
+  /**
+   * Adds a change of a register (a named value of the partition) to the leader's write queue. Returns false if this
+   * replica is not the leader, or if the queue is full.
+   */
+  setRegister(request: RegisterRequest, onCommitted: (register: Register | undefined) => void): boolean {
+    if (this.#lead?.hasRoom !== true) return false
+    this.#lead.setRegister(request, onCommitted)
+    return true
+  }
+
+  /** Like `setRegister`, but changes several registers atomically and unconditionally. Also false without room. */
+  setRegisters(values: ReadonlyMap<string, Uint8Array>): boolean {
+    if (this.#lead?.hasRoom !== true) return false
+    this.#lead.setRegisters(values)
+    return true
+  }
+
+  /** Identifies this replica's time as the leader. Unlike the term, it stays the same during a change of voters. */
+  get leadership(): object | undefined {
+    return this.#lead
+  }
+
+  /**
+   * Commits one more batch, and then calls `act`. That proves that this replica was the leader at the time of the call,
+   * and that its earlier appends are committed. `act` is never called if this replica is not the leader, or steps down.
+   */
+  confirm(act: () => void): void {
+    this.#lead?.confirm(act)
+  }
+
+  /** Invites another voter to become the leader, because this leader cannot read its own records. */
+  handOver(): void {
+    const { clock, me, isAlive, random, send } = this.#options
+    const others = this.voters.filter((voter) => voter !== me && isAlive(voter) && this.#lead?.isCaughtUp(voter))
+    if (others.length === 0 || clock.now() - this.#invitedAt < limits.logVoteMs) return
+    this.#invitedAt = clock.now()
+    send(others[Math.floor(random.float() * others.length)] as ReplicaId, { type: 'invite', term: this.term })
+  }
+
+  /** Removes the records before `offset`, which must be committed. Has no effect unless this replica is the leader. */
+  removeBefore(offset: number): void {
+    const { newestRemoval } = this.#stored.contents
+    if (offset > newestRemoval.start) this.#lead?.remove({ ...newestRemoval, start: offset })
+  }
+
+  /**
+   * Reads the next committed records from `offset`, unless `offset` has reached `end`. Markers and aborted records are
+   * left out. Returns undefined if the records are damaged or have not arrived yet.
+   */
+  async read(offset: number, end = this.#stored.stableEnd): Promise<LogPart | undefined> {
+    if (offset >= end) return undefined
+    const { chain, producers } = this.#stored
+    const { base } = chain
+    const baseEnd = chain.endOf(base)
+    if (offset < baseEnd) {
+      const none = { ...partOfRecords([], baseEnd), author: peerOf(this.#options.me) }
+      return this.#bases.read(offset).then(
+        (kept) => kept ?? none,
+        () => undefined,
+      )
+    }
+    const found = await this.batchAt(offset)
+    // A new base snapshot may have replaced the batch, and dropped the aborted transactions in it.
+    if (chain.base !== base) return this.read(offset, end)
+    const isHidden = producers.isHidden.bind(producers)
+    return found && partsOf(found.batch, { offset: found.offset, from: offset }, isHidden).next().value
+  }
+
+  /** Reads the committed batch that contains `offset`. The result's `offset` is that of the batch's first record. */
+  async batchAt(offset: number): Promise<{ batch: Batch; offset: number } | undefined> {
+    const place = this.#stored.chain.find(offset)
+    const batch = place && (await this.#options.log.read(place.feed, place.position.seq))
+    return batch && { batch, offset: place.offset }
+  }
+
+  onMessage(from: ReplicaId, message: LogMessage): void {
+    if (this.#isClosed) return
+    switch (message.type) {
+      case 'claim':
+        this.#campaign.onVoteRequest(from, message).catch(this.#onBackgroundError)
+        return
+      case 'vote':
+        this.#campaign.onVote(from, message)
+        return
+      case 'held':
+        this.#onHeld(from, message.held, message.isUnsure)
+        return
+      case 'ahead':
+        this.#campaign.higherTerm = Math.max(this.#campaign.higherTerm, message.term)
+        return
+      case 'over':
+        this.#resignedTerm = Math.max(this.#resignedTerm, message.term)
+        return
+      case 'level':
+        this.#campaign.onCaughtUp(message.held)
+        return
+      case 'behind':
+        this.#bases.onBehind(from, message).catch(this.#onBackgroundError)
+        return
+      case 'base':
+        this.#bases.onBase(from, message, this.#stored)
+        return
+      case 'invite':
+        if (message.term === this.term && this.isVoter && !this.isLeading && !this.#campaign.election.isCandidate)
+          this.#campaign.startElection().catch(this.#onBackgroundError)
+        return
+      default:
+        // `logs.ts` handles the remaining message types.
+        return
+    }
+  }
+
+  /** Called when a link to a replica opens, for the first time or after a disconnect. */
+  onReachable(replica: ReplicaId): void {
+    const { newest } = this.#stored.chain
+    if (newest?.leader === replica) this.#campaign.reportHeld()
+    // If we were the latest leader and have stepped down, tell the replica. It may have missed that announcement while
+    // it was disconnected.
+    if (newest?.leader === this.#options.me && !this.isLeading) this.#options.send(replica, over(newest.term))
+  }
+
+  /**
+   * On the leader, asks the voters that have acknowledged nothing to open a replica. The voters of a new partition have
+   * no replica yet. They may seem absent, because a peer without any replica sends no heartbeats.
+   */
+  requestCopies(): void {
+    const { me, send } = this.#options
+    for (const voter of this.#lead?.opening?.voters ?? [])
+      if (voter !== me && this.heldBy(voter) === 0) send(voter, { type: 'copy' })
+  }
+
+  /** Does the periodic work for elections, leadership and retention. Call this every `limits.logTickMs`. */
+  tick(): void {
+    if (this.#isClosed) return
+    if (this.#lead !== undefined) this.#tickAsLeader(this.#lead)
+    else this.#campaign.tickAsFollower()
+    this.#bases.tick(this.#stored)
+    this.#checkpoints.tick(this.#stored)
+    this.#retain()
+  }
+
+  /** Applies retention. The leader decides which records to remove, and each replica deletes them from its own disk. */
+  #retain(): void {
+    const { clock, log, retention } = this.#options
+    if (clock.now() - this.#retainedAt < limits.logRetainMs) return
+    this.#retainedAt = clock.now()
+    const { rule: asked, now } = retention()
+    const rule = asked.compact ? { ...asked, segmentBytesMax: Math.max(limits.segmentBytesMin, log.bytes / 32) } : asked
+    const lead = this.#lead
+    const remove = (release?: Release) => {
+      if (lead !== this.#lead || !lead?.isOpeningCommitted || lead.isPaused) return
+      const removal = removalBy(this.#stored, log, rule, now, this.#bases.bytes, release)
+      if (removesMore(removal, this.#stored.contents.newestRemoval)) lead.remove(removal)
+    }
+    const rules = lead && this.#backlog.rules
+    if (this.#backlog.expire(rules)) this.#options.onChange()
+    if (rules === undefined) remove()
+    else
+      this.#backlog
+        .review(rules)
+        .then((release) => release && remove(release))
+        .catch(this.#onBackgroundError)
+    const isAsked = Object.values(rule).some((limit) => limit !== undefined)
+    if (isAsked || this.#stored.contents.removal !== nothingRemoved) this.#bases.removeFrom(this.#stored, rule, now)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#off?.()
+    this.#stepDown()
+    await this.#reading?.catch(() => undefined)
+    await this.#campaign.saving.catch(() => undefined)
+    await this.#bases.idle()
+    await this.#checkpoints.close(this.#stored)
+  }
+
+  #electors(): ReplicaId[] {
+    const { chain } = this.#stored
+    const { voters = [], before = [] } = chain.opening(chain.held.term) ?? {}
+    return [...new Set([...voters, ...before])]
+  }
+
+  #isFollowing({ leader, term }: Opening): boolean {
+    const { me, isAlive } = this.#options
+    return leader !== me && term > this.#resignedTerm && isAlive(leader)
+  }
+
+  /** Starts `#read` without waiting for it. If it fails, it is not retried until the stored log changes again. */
+  #readInBackground(): void {
+    this.#read().catch(this.#onBackgroundError)
+  }
+
+  /**
+   * Reports an error from background work. Errors are ignored after the log was closed or deleted, because reads are
+   * then expected to fail.
+   */
+  readonly #onBackgroundError = (error: unknown): void => {
+    if (!this.#isClosed && !isError(error, 'PeerClosed')) this.#options.onFailed(error)
+  }
+
+  /**
+   * Updates the replica's in-memory state from the batches that were newly stored on disk. Only one such read runs at a
+   * time, and it continues until no new batches are left.
+   */
+  #read(): Promise<void> {
+    this.#isStale = true
+    this.#reading ??= this.#readAll().finally(() => {
+      this.#reading = undefined
+    })
+    return this.#reading
+  }
+
+  async #readAll(): Promise<void> {
+    while (this.#isStale && !this.#isClosed) {
+      this.#isStale = false
+      await this.#stored.read()
+      const { chain } = this.#stored
+      const recovery = chain.voidedBy(chain.committed)
+      if (recovery === undefined) this.#onStored()
+      else await this.#rewind(recovery)
+    }
+  }
+
+  /**
+   * Rebuilds the state from disk. Called when a forced recovery has discarded records that this replica had already
+   * committed.
+   */
+  async #rewind({ offset }: Opening): Promise<void> {
+    const { chain } = this.#stored
+    this.#stepDown()
+    await this.#bases.idle()
+    if (chain.voidedBy(chain.base) !== undefined) await this.#bases.clear()
+    this.#stored = this.#storedFrom(await this.#bases.load())
+    this.rewinds.push(offset)
+    this.#isStale = true
+    this.#options.onChange()
+  }
+
+  #onStored(): void {
+    const { chain } = this.#stored
+    const led = this.#lead?.opening?.term
+    // Step down if we have stored a batch from the leader of a later term.
+    if (led !== undefined && chain.held.term > led) this.#stepDown()
+    // Acknowledge the stored batches before doing anything else, because the leader is waiting for that.
+    this.#campaign.reportHeld()
+    if (this.#stored.commit()) this.#options.onChange()
+    this.#campaign.openFeed()
+  }
+
+  #onHeld(from: ReplicaId, held: Position, isUnsure: boolean): void {
+    const lead = this.#lead
+    if (lead?.opening?.term !== held.term) return
+    lead.onHeld(from, held.seq)
+    // An unsure replica may have lost data, so its vote is restricted. Once it has our whole log, we send `level` to
+    // lift the restriction. See docs/architecture/logs.md, "Electing a leader", rule 10.
+    if (isUnsure && held.seq === lead.length) this.#options.send(from, { type: 'level', held })
+  }
+
+  #begin(opening: Omit<Opening, 'term' | 'leader'>): void {
+    const { me, key, topic, clock, random, onChange } = this.#options
+    const { term } = this.#campaign.election.ballot
+    this.#campaign.onElected()
+    this.#leadSince = clock.now()
+    if (this.#lead === undefined) {
+      this.#stored.addUncommitted()
+      this.#lead = this.#newLead()
+      this.#admission = new Admission()
+    }
+    const writer = new FeedWriter(key, topic, this.#stamp().time, random.bytes(8))
+    this.#lead.open({ ...opening, term, leader: me }, writer)
+    onChange()
+  }
+
+  #newLead(): Lead {
+    const { clock, log, sendBatch, announce, onChange, onFailed, readsBlocks, isRecreated } = this.#options
+    return new Lead({
+      isRecreated: isRecreated === true,
+      readsBlocks,
+      witnesses: this.#options.witnesses,
+      stored: this.#stored,
+      clock,
+      stamp: () => this.#stamp(),
+      send: sendBatch,
+      announce,
+      write: async (batch) => {
+        await log.append([batch])
+        await this.#read()
+      },
+      onFailed: (error) => {
+        this.#stepDown()
+        onFailed(error)
+      },
+      onCommitted: onChange,
+    })
+  }
+
+  /** Returns a timestamp that never decreases. If the time went back, `FeedWriter` would start a new feed. */
+  #stamp(): { time: number; tick: number } {
+    const stamp = this.#options.stamp()
+    this.#lastTime = Math.max(this.#lastTime, stamp.time)
+    return { ...stamp, time: this.#lastTime }
+  }
+
+  /**
+   * The leader's periodic work. It steps down if it has lost contact with a majority, changes the voters when needed,
+   * and transfers leadership if another voter is better suited.
+   */
+  #tickAsLeader(lead: Lead): void {
+    const { clock, me, isAlive, isLeaving, send, ranked, desiredVoters } = this.#options
+    const now = clock.now()
+    const { voters, term } = lead.opening as Opening
+    const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
+    this.requestCopies()
+    if (!isMajority(voters, isThere)) {
+      this.#campaign.silentSince ??= now
+      if (now - this.#campaign.silentSince >= limits.logLeaseMs) this.#stepDown()
+      return
+    }
+    this.#campaign.silentSince = undefined
+    const desired = desiredVoters(voters)
+    const isCaughtUp = (replica: ReplicaId) => replica === me || lead.isCaughtUp(replica)
+    lead.standbys = voters.length === 1 ? desired.filter((each) => !voters.includes(each) && isCaughtUp(each)) : []
+    lead.advanceCommit()
+    if (this.#campaign.election.isCandidate && now >= this.#campaign.nextAttemptAt) {
+      this.#campaign.election.giveUp()
+      this.#stepDown()
+      return
+    }
+    if (lead.isPaused) return
+    if (this.#campaign.higherTerm > term) {
+      this.#reelectSelf(lead, undefined).catch(this.#onBackgroundError)
+      return
+    }
+    const added = desired.filter((replica) => !voters.includes(replica))
+    // A sole voter may need a new replica as the witness of its first batch.
+    if (lead.isOpeningCommitted || voters.length === 1)
+      for (const replica of added) if (!isCaughtUp(replica)) send(replica, { type: 'copy' })
+    if (!lead.isOpeningCommitted) return
+    const isOther = desired.length !== voters.length || added.length > 0
+    const isReady = (replica: ReplicaId) => isThere(replica) && isCaughtUp(replica)
+    const mayChange = isOther && desired.length % 2 === 1 && added.every(isReady) && isMajority(desired, isReady)
+    if (mayChange) {
+      this.#reelectSelf(lead, desired).catch(this.#onBackgroundError)
+      return
+    }
+    const there = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
+    const first = there.find((voter) => voter === this.#sources.main) ?? ranked(there)[0]
+    const mustGo = !there.includes(me) && now - this.#invitedAt >= limits.logVoteMs
+    if (
+      first !== undefined &&
+      first !== me &&
+      (mustGo || now - this.#leadSince >= limits.logLeadMsMin) &&
+      isCaughtUp(first) &&
+      (isLeaving(me) || this.#options.mayTransfer())
+    ) {
+      this.#leadSince = this.#invitedAt = now
+      send(first, { type: 'invite', term })
+    }
+  }
+
+  /**
+   * Makes the leader run for election in the next term. There are two reasons to do so:
+   * - The leader wants to change the voters, which is possible only at the start of a term (docs/architecture/logs.md,
+   *   "Electing a leader", rule 9).
+   * - A voter has moved on to a later term, and no longer acknowledges batches of the current term.
+   */
+  async #reelectSelf(lead: Lead, desired: readonly ReplicaId[] | undefined): Promise<void> {
+    this.#campaign.desiredVoters = desired
+    await lead.pause()
+    await this.#read().catch(this.#onBackgroundError)
+    const { held } = this.#stored.chain
+    if (this.#lead !== lead) return
+    if (held.term !== lead.opening?.term || held.seq !== lead.length) {
+      this.#stepDown()
+      return
+    }
+    await this.#campaign.startElection()
+  }
+
+  /** Gives up the leadership, and immediately notifies the other voters and the local publishers. */
+  #stepDown(): void {
+    const lead = this.#lead
+    if (lead === undefined) return
+    this.#lead = undefined
+    this.#campaign.silentSince = undefined
+    lead.end()
+    const { me, send, onChange } = this.#options
+    const { term, voters, before } = lead.opening as Opening
+    this.#resignedTerm = Math.max(this.#resignedTerm, term)
+    for (const voter of new Set([...voters, ...before])) if (voter !== me) send(voter, over(term))
+    onChange()
+  }
+}
+
+function over(term: number): LogMessage {
+  return { type: 'over', term }
+}

@@ -1,0 +1,193 @@
+/** The calls from a consumer's peer to the leader that holds a shared group. See docs/architecture/log-sharing.md. */
+import type { LogGroupMode, PeerId } from '../../../base/types.ts'
+import type { OffsetRange } from '../group/offset-set.ts'
+import type { LeaderCall } from '../transport/leader-calls.ts'
+
+export type SharingMode = Exclude<LogGroupMode, 'partitions'>
+
+export type Position = 'earliest' | 'latest' | { readonly offset: number } | { readonly time: number }
+
+/** How a consumer wants to receive records. */
+export interface Terms {
+  readonly mode: SharingMode
+  readonly name: string
+  readonly leaseMs: number
+  /** Consumers with a lower number are served first. */
+  readonly priority: number
+  readonly unackedMax: number
+  /** The consumer is refused if the group has this many consumers in the partition. */
+  readonly consumersMax: number
+  /** Whether losing the consumer counts as a failed delivery of its first record, which may have crashed it. */
+  readonly countsLoss: boolean
+  /** For `failover`: the active consumer is the one at this position in the order of names, instead of the oldest. */
+  readonly position?: number | undefined
+  /** The key slots that the consumer wants. By default, the leader divides the slots. */
+  readonly slots?: readonly OffsetRange[] | undefined
+  /** For `keys`: whether a key may move to this consumer while another consumer still has records of that key. */
+  readonly isUnordered?: boolean | undefined
+  /** Text that is only shown in the group's description. */
+  readonly about?: Readonly<Record<string, string>> | undefined
+}
+
+/** The unacknowledged records of one consumer. */
+export interface HeldRecords {
+  readonly offsets: readonly OffsetRange[]
+  readonly keyed: readonly KeyedRange[]
+}
+
+export type KeyedRange = readonly [from: number, to: number, slot: number]
+
+export interface GroupRef {
+  readonly group: string
+}
+
+/** Each join starts a new session, and the leader ignores the calls of earlier sessions. */
+export interface ConsumerRef extends GroupRef {
+  readonly consumer: string
+  readonly session: number
+}
+
+export interface NewGroup {
+  readonly start: Position
+  /** A temporary group is deleted when its last consumer leaves. */
+  readonly isTemporary: boolean
+}
+
+export interface JoinRequest extends ConsumerRef, NewGroup {
+  readonly terms: Terms
+  /** Undefined until the consumer has joined for the first time. */
+  readonly generation?: number | undefined
+  readonly credit: number
+  readonly held: HeldRecords
+}
+
+/** One stored entry or record that is lent to a consumer. */
+export interface LoanHeader {
+  readonly first: number
+  readonly end: number
+  readonly isEntry?: true
+  /** The offsets that the consumer must process, if those are not all. */
+  readonly open?: readonly OffsetRange[]
+  readonly tries?: readonly (readonly [offset: number, failures: number])[]
+  readonly slot?: number
+}
+
+export interface Lent {
+  readonly loans: readonly LoanHeader[]
+  /** One block for each Pulsar entry, and one for each run of other records. */
+  readonly data: readonly Uint8Array[]
+  /** Undefined while a new leader waits for the consumers of its predecessor. */
+  readonly isActive?: boolean | undefined
+  readonly token: number
+  /** The group's first unacknowledged offset. */
+  readonly next: number
+}
+
+export interface Return {
+  readonly ranges: readonly OffsetRange[]
+  readonly delayMs: number
+  readonly isFailure: boolean
+}
+
+export interface TransactionId {
+  readonly producer: number
+  readonly transaction: number
+}
+
+export interface AcksInTransaction extends TransactionId {
+  /** Cumulative acknowledgements name all offsets up to a record, so only that record must be unfinished. */
+  readonly isCumulative?: boolean
+}
+
+export interface Settlements {
+  readonly acks: readonly OffsetRange[]
+  readonly returns: readonly Return[]
+  /** If set, the acknowledgements take effect when this transaction is committed. */
+  readonly transaction?: AcksInTransaction | undefined
+}
+
+export interface GroupDescription {
+  readonly mode: SharingMode | undefined
+  readonly isTemporary: boolean
+  readonly next: number
+  readonly end: number
+  readonly lag: number
+  readonly missed: number
+  readonly gaps: number
+  /** The first ranges of unacknowledged offsets. */
+  readonly open: readonly OffsetRange[]
+  readonly delayed: number
+  /** The counts since the partition's leader has held the group. */
+  readonly counts: { readonly lent: number; readonly lentBytes: number; readonly returned: number }
+  readonly consumers: readonly ConsumerDescription[]
+}
+
+export interface ConsumerDescription {
+  readonly id: string
+  readonly peer: PeerId
+  readonly terms: Terms
+  readonly isActive: boolean
+  readonly credit: number
+  readonly unacked: number
+}
+
+/** The offsets that were stored together with an offset. `isBatch` is set for a Pulsar entry that is a batch. */
+export type Extent = readonly [first: number, end: number, isBatch: boolean]
+
+export const sharingRefusals = {
+  busy: 'the group or the partition is in exclusive use',
+  'in-use': 'the group has consumers',
+  'other-mode': 'the group is in use with another mode',
+  'slots-taken': 'another consumer has some of the requested key ranges',
+  full: 'the group or the partition has reached a limit',
+  'no-group': 'the group does not exist',
+  moved: 'the group was moved to another position',
+  expired: "the consumer's lease has expired",
+  conflict:
+    'some of the records are already acknowledged, possibly by an open transaction, or the transaction has ended',
+  fenced: 'another producer has taken exclusive access',
+} as const
+export type SharingRefusal = keyof typeof sharingRefusals
+
+export class SharingRefused extends Error {
+  readonly refusal: SharingRefusal
+
+  constructor(refusal: SharingRefusal) {
+    super(sharingRefusals[refusal])
+    this.refusal = refusal
+  }
+}
+
+export function refuse(refusal: SharingRefusal): never {
+  throw new SharingRefused(refusal)
+}
+
+export type Refusable<A> = A | { readonly refusal: SharingRefusal }
+export type Call<R, A> = LeaderCall<R, Refusable<A>>
+
+/** A leader that does not know the consumer's session responds with `mustJoin`. */
+type ForConsumer<R, A> = Call<ConsumerRef & R, A | { readonly mustJoin: true }>
+
+export const joinCall: Call<JoinRequest, { generation: number }> = { name: 'group-join' }
+/** `turn` counts the responses that the consumer has received, so that the leader can repeat a lost response. */
+export const borrowCall: ForConsumer<{ turn: number; granted: number }, Lent> = { name: 'group-borrow' }
+/** `granted` is the total credit of the session. */
+export const grantCall: ForConsumer<{ granted: number }, { mustJoin?: never }> = { name: 'group-grant' }
+export const settleCall: ForConsumer<Settlements & { generation: number; number: number }, { mustJoin?: never }> = {
+  name: 'group-settle',
+}
+export const leaveCall: Call<Omit<ConsumerRef, 'session'>, object> = { name: 'group-leave' }
+export const createCall: Call<GroupRef & { start: Position }, { isNew: boolean }> = { name: 'group-create' }
+export const seekCall: Call<GroupRef & { to: Position }, object> = { name: 'group-seek' }
+/** Acknowledges all records before a position, or the first `count` unacknowledged records. The consumers stay. */
+export const skipCall: Call<GroupRef & { to: Position | { count: number }; id: string }, object> = {
+  name: 'group-skip',
+}
+/** Without `isForced`, the call is refused while the group has a consumer other than `except`. */
+export const deleteCall: Call<GroupRef & { isForced: boolean; except?: string }, object> = { name: 'group-delete' }
+export const describeCall: Call<GroupRef, GroupDescription> = { name: 'group-describe' }
+export const listCall: Call<object, { groups: string[] }> = { name: 'group-list' }
+/** `last` stands for the newest record that consumers can receive. The result is null for a record that is gone. */
+export const locateCall: Call<{ offsets: readonly (number | 'last')[] }, { extents: (Extent | null)[] }> = {
+  name: 'locate',
+}

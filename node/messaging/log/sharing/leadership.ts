@@ -1,0 +1,198 @@
+/** The shared groups and the registered producers of one partition, for one period in which this peer is its leader. */
+import { limits } from '../../../base/limits.ts'
+import { findByTime } from '../api/block-reads.ts'
+import { decodeMembers, groupsIn, memberPrefix } from '../group/members.ts'
+import type { OffsetRange } from '../group/offset-set.ts'
+import { Progress, progressPrefix } from '../group/progress.ts'
+import type { Logs } from '../logs.ts'
+import type { Partition } from '../replica/partition.ts'
+import { type JoinRequest, type NewGroup, type Position, refuse } from './calls.ts'
+import { Ledger } from './ledger.ts'
+import { Lender } from './lender.ts'
+import { Writers } from './writers.ts'
+
+interface Known {
+  readonly lender: Lender
+  /** When the group was last used. An unused group leaves memory, and an unused temporary group is deleted. */
+  usedAt: number
+}
+
+/** The methods resolve with undefined if the caller must try again, and throw `SharingRefused`. */
+export class Leadership {
+  readonly writers: Writers
+  /** The number of calls that are being handled. */
+  calls = 0
+  readonly #logs: Logs
+  readonly #partition: Partition
+  readonly #period: object | undefined
+  readonly #groups = new Map<string, Known>()
+  /** The ledgers that are being replaced or deleted. Their groups accept no calls until that is committed. */
+  readonly #replacing = new Map<string, { readonly ledger: Ledger; readonly saving: Promise<void> }>()
+  /** The ids of the latest requests to skip a number of records, which must not be repeated. */
+  #skips: string[] = []
+  #isClosed = false
+
+  constructor(logs: Logs, partition: Partition) {
+    this.#logs = logs
+    this.#partition = partition
+    this.#period = partition.leadership
+    this.writers = new Writers(logs, partition)
+    // Nobody may ever ask about these groups again, but their consumers must still expire.
+    for (const group of this.list()) {
+      const { registers } = partition.stored
+      const progress = registers.get(progressPrefix + group)
+      const { isTemporary, pending = [] } = (progress && Progress.decode(progress).shared) ?? {}
+      const hasMembers = decodeMembers(registers.get(memberPrefix + group)).members.length > 0
+      if (isTemporary !== undefined && (isTemporary || hasMembers || pending.length > 0)) this.find(group)
+    }
+  }
+
+  get isCurrent(): boolean {
+    return !this.#isClosed && this.#partition.leadership === this.#period
+  }
+
+  get isIdle(): boolean {
+    return this.calls === 0 && this.#groups.size === 0 && this.#replacing.size === 0 && this.writers.isIdle
+  }
+
+  list(): string[] {
+    const { registers } = this.#partition.stored
+    return groupsIn(registers.committedNames()).filter(
+      (group) => decodeMembers(registers.get(memberPrefix + group)).mode !== undefined,
+    )
+  }
+
+  /** Resolves when no seek or deletion of the group is in progress. */
+  async replaced(group: string): Promise<void> {
+    while (this.#replacing.has(group)) await this.#replacing.get(group)?.saving.catch(() => undefined)
+  }
+
+  find(group: string): Lender | undefined {
+    const known = this.#groups.get(group)
+    if (known !== undefined || this.#replacing.has(group)) return known?.lender
+    const ledger = Ledger.load(this.#partition, group)
+    return ledger && this.#add(group, ledger)
+  }
+
+  require(group: string): Lender {
+    return this.find(group) ?? refuse('no-group')
+  }
+
+  async open(group: string, { start, isTemporary }: NewGroup): Promise<{ lender: Lender; isNew: boolean } | undefined> {
+    const offset = this.find(group) === undefined ? await this.#offsetOf(start) : 0
+    if (offset === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
+    const found = this.find(group)
+    const lender = found ?? this.#add(group, Ledger.start(this.#partition, group, offset, isTemporary), { isNew: true })
+    return { lender, isNew: found === undefined }
+  }
+
+  async join(request: JoinRequest): Promise<{ generation: number } | undefined> {
+    const { group, generation, isTemporary } = request
+    const lender = generation === undefined ? (await this.open(group, request))?.lender : this.require(group)
+    if (lender === undefined || this.#groups.get(group)?.lender !== lender) return undefined
+    if (lender.ledger.shared.isTemporary !== isTemporary) refuse('other-mode')
+    if (lender.join(request) === undefined) return undefined
+    await lender.ledger.saved()
+    return { generation: lender.ledger.shared.generation }
+  }
+
+  async leave(group: string, consumer: string): Promise<object> {
+    const lender = this.find(group)
+    if (lender === undefined || !lender.roster.has(consumer)) return {}
+    lender.remove(consumer)
+    if (lender.roster.isEmpty && lender.ledger.shared.isTemporary) return this.delete(group)
+    await lender.ledger.saved()
+    return {}
+  }
+
+  /** Starts a new generation, so that the consumers must join again and their acknowledgements are ignored. */
+  async seek(group: string, to: Position): Promise<object | undefined> {
+    const offset = await this.#offsetOf(to)
+    if (offset === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
+    const { isTemporary } = this.require(group).ledger.shared
+    await this.#replace(group, Ledger.start(this.#partition, group, offset, isTemporary))
+    this.find(group)
+    return {}
+  }
+
+  async skip(group: string, to: Position | { count: number }, id: string): Promise<object | undefined> {
+    const isCounted = typeof to === 'object' && 'count' in to
+    const end = isCounted ? this.#partition.stored.chain.committedEnd : await this.#offsetOf(to)
+    if (end === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
+    const lender = this.require(group)
+    const open = this.#skips.includes(id) ? [] : lender.ledger.progress.openIn([0, end])
+    this.#skips = [...this.#skips.slice(-100), id]
+    lender.finish(isCounted ? firstOf(open, to.count) : open)
+    await lender.ledger.saved()
+    return {}
+  }
+
+  async delete(group: string): Promise<object> {
+    const { ledger } = this.require(group)
+    ledger.delete()
+    await this.#replace(group, ledger)
+    return {}
+  }
+
+  tick(pausedMs: number): void {
+    const now = this.#logs.steady.now()
+    this.writers.tick(pausedMs)
+    for (const { ledger } of this.#replacing.values()) ledger.save()
+    for (const [group, known] of this.#groups) {
+      const { lender } = known
+      const { isTemporary, pending } = lender.ledger.shared
+      lender.tick(pausedMs)
+      if (!lender.roster.isEmpty) {
+        // A reader whose lease has expired returns with a position of its own, so its group is deleted at once.
+        known.usedAt = isTemporary ? Number.NEGATIVE_INFINITY : now
+      } else if (now - known.usedAt < limits.logSharedIdleMs) continue
+      else if (isTemporary) this.delete(group).catch(() => undefined)
+      else if (lender.ledger.isSaved && pending.length === 0) this.#drop(group)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const group of this.#groups.keys()) this.#drop(group)
+  }
+
+  async #replace(group: string, ledger: Ledger): Promise<void> {
+    this.#drop(group, { except: ledger })
+    const saving = ledger.saved().finally(() => this.#replacing.delete(group))
+    this.#replacing.set(group, { ledger, saving })
+    await saving
+  }
+
+  #add(group: string, ledger: Ledger, options?: { isNew: boolean }): Lender {
+    const lender = new Lender(this.#logs, this.#partition, group, ledger, options)
+    this.#groups.set(group, { lender, usedAt: this.#logs.steady.now() })
+    return lender
+  }
+
+  #drop(group: string, { except }: { except?: Ledger } = {}): void {
+    const lender = this.#groups.get(group)?.lender
+    this.#groups.delete(group)
+    lender?.close()
+    if (lender?.ledger !== except) lender?.ledger.close()
+  }
+
+  async #offsetOf(position: Position): Promise<number | undefined> {
+    const { start, stored } = this.#partition
+    const end = stored.chain.committedEnd
+    if (position === 'earliest') return start
+    if (position === 'latest') return end
+    if ('offset' in position) return Math.max(start, Math.min(position.offset, end))
+    const found = await findByTime(this.#partition, position.time)
+    return found === null ? end : found?.offset
+  }
+}
+
+/** Returns the first `count` offsets of the ranges. */
+function firstOf(ranges: readonly OffsetRange[], count: number): OffsetRange[] {
+  let left = count
+  return ranges.flatMap(([from, to]) => {
+    const taken = Math.min(left, to - from)
+    left -= taken
+    return taken > 0 ? [[from, from + taken] as const] : []
+  })
+}

@@ -1,0 +1,248 @@
+/**
+ * Manages a replica's base snapshot, which replaces the batches that retention has removed. The class has three tasks:
+ * - It writes a newer snapshot before the store deletes old batches.
+ * - It sends the snapshot to replicas that lag behind.
+ * - It downloads a snapshot if this replica lags behind, like Raft's InstallSnapshot.
+ *
+ * See docs/architecture/logs.md, "Removing records".
+ */
+import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { TopicName } from '../../../base/types.ts'
+import type { RetentionRule } from '../../../storage/store/topic-log.ts'
+import { beginning, isLater, latest, type Position } from '../consensus/position.ts'
+import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
+import { keptPartOf, type LogPart } from '../state/log-part.ts'
+import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
+import type { LogMessage } from '../transport/message.ts'
+import { type Base, type BaseState, decodeBase, encodeBase, isBaseElected, openingOf } from './base.ts'
+import { BaseMove } from './base-move.ts'
+import { type BaseFiles, type BaseWriter, StoredBase } from './stored-base.ts'
+
+export interface BaseKeeperOptions {
+  readonly topic: TopicName
+  readonly creator: ReplicaId
+  readonly hasKeyIndex: boolean
+  readonly files: BaseFiles
+  readonly log: PartitionLog
+  readonly clock: Pick<Clock, 'now' | 'breathe'>
+  send(to: ReplicaId, message: LogMessage): void
+  /** Returns the other reachable replicas. */
+  others(): readonly ReplicaId[]
+  /** Called after a downloaded snapshot has been written to disk. The snapshot is ahead of the local log. */
+  onTaken(base: Base): void
+}
+
+/** The state of a snapshot download, which proceeds one piece at a time. */
+interface Fetching {
+  readonly from: ReplicaId
+  askedAt: number
+  position: Position
+  /** Undefined until the first piece arrives. */
+  writer: BaseWriter | undefined
+  /** The metadata pieces that have arrived so far. The pieces that contain records are not kept here. */
+  readonly state: Uint8Array[]
+}
+
+export class BaseKeeper {
+  readonly #options: BaseKeeperOptions
+  readonly #stored: StoredBase
+  #base: BaseState | undefined
+  #fetching: Fetching | undefined
+  #tries = 0
+  #working: Promise<void> | undefined
+
+  constructor(options: BaseKeeperOptions) {
+    this.#options = options
+    this.#stored = new StoredBase(options.files)
+  }
+
+  /** The size of the base snapshot on disk. */
+  get bytes(): number {
+    return this.#stored.bytes
+  }
+
+  /** Loads the base snapshot. Returns undefined if this replica has no snapshot or the snapshot is damaged. */
+  async load(): Promise<Base | undefined> {
+    if (!(await this.#stored.open())) return undefined
+    const pieces = await this.#stored.state()
+    try {
+      this.#base = pieces && decodeBase(pieces)
+      return this.#base && { ...this.#base, keys: await this.#keys() }
+    } catch {
+      this.#base = undefined
+      return undefined
+    }
+  }
+
+  /** Deletes the base snapshot. Call this if a forced recovery has discarded batches that the snapshot covers. */
+  async clear(): Promise<void> {
+    this.#base = undefined
+    await this.#stored.clear()
+  }
+
+  async #keys(): Promise<Map<string, number>> {
+    const keys = new Map<string, number>()
+    if (!this.#options.hasKeyIndex) return keys
+    for await (const { records, count, offsetOf } of this.#stored.parts())
+      for (let at = 0; at < count; at++) {
+        const key = records.key(at)
+        if (key !== undefined) keys.set(key, offsetOf(at))
+      }
+    return keys
+  }
+
+  /**
+   * Reads the snapshot's records, starting at `offset`. Only the snapshot of a compacted log contains records. Rejects
+   * if the records are damaged.
+   */
+  async read(offset: number): Promise<LogPart | undefined> {
+    const part = await this.#stored.partFrom(offset)
+    return part && this.#base && { ...part, author: peerOf(openingOf(this.#base).leader) }
+  }
+
+  /** Resolves when no snapshot write is in progress. */
+  async idle(): Promise<void> {
+    await this.#working
+  }
+
+  /** Frees the disk space of the records that the leader has marked as removed. Only whole segments can be deleted. */
+  removeFrom(stored: StoredChain, rule: RetentionRule, now: number): void {
+    if (this.#fetching?.writer === undefined) this.#work(() => this.#remove(stored, rule, now))
+  }
+
+  /**
+   * Starts the disk operation `act`, unless an earlier operation is still running. Returns whether `act` was started.
+   */
+  #work(act: () => Promise<void>): boolean {
+    if (this.#working !== undefined) return false
+    this.#working = act()
+      // Ignore the error, because the work is retried later. By then, a full disk may have space again, or a damaged
+      // batch may have been repaired.
+      .catch(() => undefined)
+      .finally(() => {
+        this.#working = undefined
+      })
+    return true
+  }
+
+  async #remove(stored: StoredChain, rule: RetentionRule, now: number): Promise<void> {
+    const { log } = this.#options
+    const { start, compacted } = stored.contents.removal
+    const removed = endBefore(stored, start)
+    const isWorthwhile = removed !== undefined && this.#canRemove(stored.neededFrom(removed), now)
+    // Choose the position at which the next snapshot ends. Retention advances that position only if a segment can then
+    // be deleted. Compaction always advances it. All replicas must compact up to the same offset, so that readers get
+    // the same records from every replica.
+    const to = latest((isWorthwhile && removed) || beginning, endBefore(stored, compacted) ?? beginning)
+    if (to.term > 0) await this.#move(stored, to)
+    const needed = stored.neededFrom(stored.chain.base)
+    await log.retain({ ...rule, beforeOffset: needed, keepFrom: needed }, now)
+  }
+
+  /**
+   * Whether the store could delete at least one whole segment before the offset `needed`. `needed` is an offset in this
+   * peer's arrival log. It is not one of the partition offsets that applications see.
+   */
+  #canRemove(needed: number, now: number): boolean {
+    const { log } = this.#options
+    return log.removable({ beforeOffset: needed, keepFrom: needed }, now) > log.startOffset
+  }
+
+  async #move(stored: StoredChain, to: Position): Promise<void> {
+    const { topic, log, clock } = this.#options
+    const { chain, contents, producers } = stored
+    const { removal } = contents
+    const breathe = () => clock.breathe()
+    const move = new BaseMove({ topic, base: this.#base, chain, producers, log, removal, to, breathe })
+    const state = await move.state()
+    if (state === undefined) return
+    const writer = await this.#stored.write()
+    for (const piece of encodeBase(state)) await writer.add(piece)
+    for await (const piece of move.kept(this.#stored.parts())) await writer.add(piece.encode(), piece.first)
+    await writer.finish(to, state.offset)
+    this.#base = state
+    stored.startAfter(to)
+    for (const { key, offset } of move.forgotten) contents.forgetKey(key, offset)
+  }
+
+  /**
+   * Starts a snapshot download if this replica lacks batches that the other replicas may already have removed. Each
+   * attempt asks a different replica. Call this on every tick.
+   */
+  tick({ lacksRemoved, chain }: StoredChain): void {
+    const { clock, others, send } = this.#options
+    if (!lacksRemoved) {
+      this.#fetching = undefined
+      return
+    }
+    const now = clock.now()
+    if (this.#fetching !== undefined && now - this.#fetching.askedAt < limits.logVoteMs) return
+    const all = others()
+    const from = all[this.#tries++ % all.length]
+    if (from === undefined) return
+    this.#fetching = { from, askedAt: now, position: beginning, writer: undefined, state: [] }
+    send(from, { type: 'behind', held: chain.held, base: beginning, piece: 0 })
+  }
+
+  async onBehind(from: ReplicaId, { held, base, piece: at }: LogMessage & { type: 'behind' }): Promise<void> {
+    const asked = base.term > 0 ? await this.#stored.piece(base, at) : undefined
+    if (asked !== undefined) {
+      this.#options.send(from, { type: 'base', base, piece: at, ...asked })
+      return
+    }
+    // The replica is starting a download, or has requested a snapshot that no longer exists. In both cases, send the
+    // first piece of the current snapshot.
+    const { position } = this.#stored
+    const first = position && isLater(position, held) ? await this.#stored.piece(position, 0) : undefined
+    if (first !== undefined && position !== undefined)
+      this.#options.send(from, { type: 'base', base: position, piece: 0, ...first })
+  }
+
+  /** Stores a received piece of a snapshot and requests the next piece. Throws `WireError`. */
+  onBase(from: ReplicaId, message: LogMessage & { type: 'base' }, { chain }: StoredChain): void {
+    const fetching = this.#fetching
+    if (fetching?.from !== from) return
+    const { base: position, piece: at, count, bytes } = message
+    const isSame = !isLater(position, fetching.position) && !isLater(fetching.position, position)
+    // The sender has switched to a newer snapshot, so abandon this download.
+    if (!isSame && fetching.writer !== undefined) this.#fetching = undefined
+    if (at !== (fetching.writer?.count ?? 0) || (at > 0 && !isSame)) return
+    const part = keptPartOf(bytes, 0)
+    if (part === undefined) fetching.state.push(bytes)
+    fetching.position = position
+    fetching.askedAt = this.#options.clock.now()
+    this.#work(async () => {
+      fetching.writer ??= await this.#stored.write()
+      const { writer } = fetching
+      await writer.add(bytes, part?.offsetOf(0))
+      if (writer.bytes > limits.logBaseBytesMax || this.#fetching !== fetching) return
+      if (writer.count === count) await this.#take(fetching, writer, chain.held)
+      else this.#options.send(from, { type: 'behind', held: chain.held, base: position, piece: at + 1 })
+    })
+  }
+
+  async #take({ position, state }: Fetching, writer: BaseWriter, held: Position): Promise<void> {
+    this.#fetching = undefined
+    const { topic, creator, onTaken } = this.#options
+    const base = decodeBase(state)
+    const isRight = !isLater(position, base.position) && !isLater(base.position, position)
+    if (!isRight || !isBaseElected(topic, creator, base) || !isLater(position, held)) return
+    await writer.finish(position, base.offset)
+    this.#base = base
+    onTaken({ ...base, keys: await this.#keys() })
+  }
+}
+
+/**
+ * Returns the position at which the next base snapshot should end. The snapshot ends just before the batch that
+ * contains `offset`. Returns undefined if that position is not later than the end of the current snapshot.
+ *
+ * A snapshot never includes the newest committed batch, because new replicas learn the term from that batch.
+ */
+function endBefore({ chain }: StoredChain, offset: number): Position | undefined {
+  const first = chain.find(offset)?.position ?? chain.committed
+  if (offset <= chain.endOf(chain.base) || !isLater(first, chain.base)) return undefined
+  const before = chain.before(first)
+  return isLater(before, chain.base) ? before : undefined
+}

@@ -1,0 +1,186 @@
+/** Computes a replica's next base snapshot from the current snapshot and the batches that follow it. */
+import { limits } from '../../../base/limits.ts'
+import type { FeedId, TopicName } from '../../../base/types.ts'
+import type { Batch } from '../../../base/wire/head.ts'
+import { isRemoval } from '../../topic/compaction-scan.ts'
+import type { Opening } from '../consensus/opening.ts'
+import { beginning, type Position } from '../consensus/position.ts'
+import type { Removal } from '../state/batch-notes.ts'
+import { exactRecordOf } from '../state/block-part.ts'
+import type { Chain } from '../state/chain.ts'
+import { Contents } from '../state/contents.ts'
+import { KeptBlock, type KeptPart, KeptPiece, partsOf } from '../state/log-part.ts'
+import { Producers } from '../state/producers.ts'
+import type { RegisterChange } from '../state/registers.ts'
+import { StorageTimes } from '../state/storage-times.ts'
+import { describe, type PartitionLog, placed } from '../state/stored-chain.ts'
+import { type BaseState, withOpening } from './base.ts'
+
+export interface BaseMoveOptions {
+  readonly topic: TopicName
+  readonly base: BaseState | undefined
+  readonly chain: Chain
+  /** The partition's current producers, which know the aborted transactions. */
+  readonly producers: Producers
+  readonly log: Pick<PartitionLog, 'read'>
+  /** The offsets up to which the leader has applied retention and compaction, as of the newest commit. */
+  readonly removal: Removal
+  /** The position of the last batch that the new snapshot covers. That batch must be committed. */
+  readonly to: Position
+  breathe(): Promise<void> | undefined
+}
+
+interface Step {
+  readonly feed: FeedId
+  readonly seq: number
+  readonly opening: Opening | undefined
+}
+
+const noKeys: ReadonlyMap<string, number> = new Map()
+
+export class BaseMove {
+  readonly #options: BaseMoveOptions
+  readonly #steps: readonly Step[]
+  /** For each key, the offset of its newest record. Only the batches that the new snapshot replaces are considered. */
+  readonly #newest = new Map<string, number>()
+  /**
+   * The key and offset of each expired tombstone that we left out of the new snapshot. The snapshot has no record for
+   * these keys. The method `kept` fills this list.
+   */
+  readonly forgotten: { key: string; offset: number }[] = []
+  #endTime = 0
+  #hasBlocks = false
+  readonly #times: StorageTimes
+
+  constructor(options: BaseMoveOptions) {
+    this.#options = options
+    const { chain, base, to } = options
+    this.#times = new StorageTimes(base?.storageTimes)
+    this.#steps = chain.between(base?.position ?? beginning, to).map(({ term, seq }) => {
+      return { feed: chain.feed(term) as FeedId, seq, opening: seq === 1 ? chain.opening(term) : undefined }
+    })
+  }
+
+  /**
+   * Computes the new snapshot's metadata. Call this before the method `kept`, which yields the snapshot's records.
+   * Returns undefined if a batch is damaged. The caller can try again after the batch is repaired.
+   */
+  async state(): Promise<BaseState | undefined> {
+    const { topic, base, log, removal, to, breathe } = this.#options
+    const contents = new Contents(limits.logPublishersMax, base && { ...base, keys: noKeys })
+    const registers = new Map(base?.registers.map((register) => [register.name, register]))
+    const producers = new Producers(base?.producers)
+    this.#hasBlocks = base?.producers !== undefined
+    let openings = base?.openings ?? []
+    for (const { feed, seq, opening } of this.#steps) {
+      if (opening !== undefined) openings = withOpening(topic, openings, opening)
+      const batch = await log.read(feed, seq)
+      const described = batch && describe(batch, false)
+      if (batch === undefined || described === undefined) return undefined
+      const { notes, blocks } = described
+      this.#endTime = Math.max(this.#endTime, batch.head.fields.time)
+      this.#hasBlocks ||= blocks !== undefined
+      if (removal.compacted > 0) for (const part of this.#partsOf(batch, contents.end)) this.#noteKeys(part)
+      for (const { header, offset } of placed(blocks, contents.end)) producers.commit(header, offset)
+      contents.addBatch({ offset: contents.end, runs: notes.runs, keys: undefined, blocks })
+      contents.settle(contents.end)
+      this.#times.add(contents.end, batch.head.fields.time)
+      for (const change of notes.changes) addChange(registers, change)
+      await breathe()
+    }
+    const changes = [...registers.values()]
+    return {
+      position: to,
+      feed: (this.#steps.at(-1) as Step).feed,
+      offset: contents.end,
+      removal,
+      openings,
+      known: contents.known(),
+      ...(this.#hasBlocks && { producers: producers.base, storageTimes: this.#times.entries }),
+      // Leave out deleted registers, which have an empty value. But always keep the last entry, because it has the
+      // highest version number, and the snapshot must preserve that number.
+      registers: changes.filter(({ value }, at) => value.length > 0 || at === changes.length - 1),
+    }
+  }
+
+  /**
+   * Yields the pieces with the records that survive compaction, in offset order. The parameter `before` supplies the
+   * records of the current snapshot. Throws if a batch is damaged.
+   */
+  async *kept(before: AsyncIterable<KeptPart>): AsyncGenerator<KeptPiece | KeptBlock> {
+    // A snapshot contains records only if the log is compacted.
+    if (this.#options.removal.compacted === 0) return
+    let piece: KeptPiece | undefined
+    let block: KeptBlock | undefined
+    for await (const part of this.#parts(before))
+      for (const at of this.#survivorsOf(part)) {
+        if (this.#hasBlocks) {
+          const record = exactRecordOf(part, at, this.#codec)
+          if (block?.hasRoomFor(record) === false) yield block
+          if (!block?.hasRoomFor(record)) block = new KeptBlock(record)
+          block.add(record)
+          continue
+        }
+        const { records } = part
+        const [offset, time] = [part.offsetOf(at), part.timeOf(at)]
+        const record = { offset, time, key: records.key(at), headers: records.headers(at), value: records.value(at) }
+        if (piece?.hasRoom === false) yield piece
+        if (!piece?.hasRoom) piece = new KeptPiece(record)
+        piece.add(record)
+      }
+    const last = block ?? piece
+    if (last !== undefined) yield last
+  }
+
+  get #codec(): 'json' | 'bytes' {
+    return this.#options.removal.isJson ? 'json' : 'bytes'
+  }
+
+  async *#parts(before: AsyncIterable<KeptPart>): AsyncGenerator<KeptPart> {
+    const { log, base, breathe } = this.#options
+    yield* before
+    let offset = base?.offset ?? 0
+    for (const { feed, seq } of this.#steps) {
+      const batch = await log.read(feed, seq)
+      if (batch === undefined) throw new Error('a batch cannot be read')
+      for (const part of this.#partsOf(batch, offset)) {
+        yield part
+        offset = part.next
+      }
+      await breathe()
+    }
+  }
+
+  #partsOf(batch: Batch, offset: number): Iterable<KeptPart> {
+    return partsOf(batch, { offset, from: offset }, (header, at) => this.#options.producers.isHidden(header, at))
+  }
+
+  #noteKeys(part: KeptPart): void {
+    for (let at = 0; at < part.count; at++) {
+      const key = part.records.key(at)
+      if (key !== undefined) this.#newest.set(key, part.offsetOf(at))
+    }
+  }
+
+  /** Yields the indexes of the records that compaction keeps. */
+  *#survivorsOf(part: KeptPart): Generator<number> {
+    const { start, keylessStart } = this.#options.removal
+    for (let at = part.indexFrom(start); at < part.count; at++) {
+      const [offset, key] = [part.offsetOf(at), part.records.key(at)]
+      if (key === undefined ? offset < keylessStart : (this.#newest.get(key) ?? offset) > offset) continue
+      const isTombstone = part.exact ? part.exact[at]?.value === null : isRemoval(part.records.value(at), this.#codec)
+      const isOver = this.#hasBlocks
+        ? offset < this.#times.expiredEnd
+        : part.timeOf(at) < this.#endTime - limits.logRemovalMsMin
+      if (key !== undefined && isOver && isTombstone) this.forgotten.push({ key, offset })
+      else yield at
+    }
+  }
+}
+
+/** Moves the changed register to the end of the map, so that the map stays ordered by version. */
+function addChange(registers: Map<string, RegisterChange>, { name, version, value }: RegisterChange): void {
+  registers.delete(name)
+  // Copy the value, because it shares the batch's buffer and would keep the whole batch in memory.
+  registers.set(name, { name, version, value: value.slice() })
+}

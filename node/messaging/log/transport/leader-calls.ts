@@ -1,0 +1,183 @@
+/**
+ * Request-response calls to the leader of a partition, which may be this peer. A call is sent again to each new leader
+ * until a response arrives, so handlers must tolerate a repeated request. Requests and responses are JSON. A response
+ * can also have binary `data`.
+ */
+import { closedError, GrapevineError } from '../../../base/errors.ts'
+import type { Clock, Random } from '../../../base/ports.ts'
+import type { TopicName } from '../../../base/types.ts'
+import { buffer } from '../../../base/wire/bytes.ts'
+import { WireError } from '../../../base/wire/error.ts'
+import type { ReplicaId } from '../consensus/replica-id.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { LogMessage } from './message.ts'
+
+/** Identifies one kind of call. The field `types` is never set, and only carries the types. */
+export interface LeaderCall<Request, Answer> {
+  readonly name: string
+  readonly types?: [Request, Answer]
+}
+
+export interface LeaderCallsOptions {
+  readonly clock: Pick<Clock, 'now'>
+  readonly random: Random
+  me(): ReplicaId
+  partition(topic: TopicName): Partition | undefined
+  /** Returns the partition's leader if it is reachable. Otherwise starts to look for the leader. */
+  findLeader(topic: TopicName): ReplicaId | undefined
+  send(to: ReplicaId, topic: TopicName, message: LogMessage): boolean
+  /** Tells a caller which replica leads the partition. */
+  redirect(to: ReplicaId, topic: TopicName): void
+  lateError(topic: TopicName): Error
+  onFailed(topic: TopicName, error: unknown): void
+}
+
+interface Answer {
+  readonly data?: readonly Uint8Array[]
+}
+
+/** Resolves with undefined to decline the call, which the caller then sends again. */
+type Handler<R, A> = (partition: Partition, request: R) => Promise<A | undefined> | A | undefined
+
+interface Pending {
+  readonly topic: TopicName
+  readonly name: string
+  readonly request: unknown
+  readonly endsAt: number
+  sentTo: ReplicaId | undefined
+  resolve(answer: Answer): void
+  reject(error: unknown): void
+}
+
+export class LeaderCalls {
+  readonly #options: LeaderCallsOptions
+  readonly #handlers = new Map<string, Handler<never, object>>()
+  readonly #pending = new Map<number, Pending>()
+  /** For each partition, one function for each call that is being handled. The function declines the call. */
+  readonly #running = new Map<TopicName, Set<() => void>>()
+  /** The ids begin at a random number, so that a response to a call from before a restart matches no new call. */
+  #next: number | undefined
+  #isClosed = false
+
+  constructor(options: LeaderCallsOptions) {
+    this.#options = options
+  }
+
+  serve<R, A extends object>({ name }: LeaderCall<R, A>, handler: Handler<R, A>): void {
+    this.#handlers.set(name, handler)
+  }
+
+  /** Rejects with `NoMajority` if no leader responds in time. The call may then still have taken effect. */
+  ask<R, A extends object>(topic: TopicName, { name }: LeaderCall<R, A>, request: R, timeoutMs: number): Promise<A> {
+    if (this.#isClosed) return Promise.reject(closedError())
+    const { promise, resolve, reject } = Promise.withResolvers<Answer>()
+    this.#next ??= Math.floor(this.#options.random.float() * 2 ** 48)
+    const id = this.#next++
+    const endsAt = this.#options.clock.now() + timeoutMs
+    const pending = { topic, name, request, endsAt, sentTo: undefined, resolve, reject }
+    this.#pending.set(id, pending)
+    this.#send(id, pending)
+    return promise as Promise<A>
+  }
+
+  /** Throws `WireError`. */
+  onCall(from: ReplicaId, topic: TopicName, { id, name, json }: LogMessage & { type: 'call' }): void {
+    const { send, redirect } = this.#options
+    this.#handle(topic, name, parsed(json), (answer) => {
+      if (answer === undefined) redirect(from, topic)
+      const { data, ...rest } = answer ?? {}
+      send(from, topic, { type: 'called', id, json: answer && JSON.stringify(rest), data: data && Buffer.concat(data) })
+    })
+  }
+
+  /** Throws `WireError`. */
+  onCalled(from: ReplicaId, { id, json, data }: LogMessage & { type: 'called' }): void {
+    const answer = json === undefined ? undefined : { ...parsed(json), ...(data && { data: [buffer(data)] }) }
+    this.#onAnswer(from, id, answer)
+  }
+
+  /** Call this when a partition has a new leader. */
+  onLeader(topic: TopicName): void {
+    if (!this.#options.partition(topic)?.isLeading) for (const decline of this.#running.get(topic) ?? []) decline()
+    for (const [id, pending] of this.#pending) if (pending.topic === topic) this.#send(id, pending)
+  }
+
+  /** Call this when a link has reopened, because messages on the old link may have been lost. */
+  onReachable(replica: ReplicaId): void {
+    for (const pending of this.#pending.values()) if (pending.sentTo === replica) pending.sentTo = undefined
+  }
+
+  /** Rejects the calls that have timed out, and retries the other calls. Call this every `limits.logTickMs`. */
+  tick(): void {
+    const now = this.#options.clock.now()
+    for (const [id, pending] of this.#pending) {
+      if (now < pending.endsAt) this.#send(id, pending)
+      else this.#fail(id, this.#options.lateError(pending.topic))
+    }
+  }
+
+  /** Rejects the calls to the partitions for which `isAffected` returns true. */
+  fail(isAffected: (topic: TopicName) => boolean, error: unknown): void {
+    for (const [id, { topic }] of this.#pending) if (isAffected(topic)) this.#fail(id, error)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.fail(() => true, closedError())
+  }
+
+  #fail(id: number, error: unknown): void {
+    this.#pending.get(id)?.reject(error)
+    this.#pending.delete(id)
+  }
+
+  #send(id: number, pending: Pending): void {
+    const { me, findLeader, send } = this.#options
+    const { topic, name, request } = pending
+    const leader = findLeader(topic)
+    if (leader === pending.sentTo) return
+    pending.sentTo = leader
+    if (leader === me()) this.#handle(topic, name, request, (answer) => this.#onAnswer(leader, id, answer))
+    else if (leader !== undefined && !send(leader, topic, { type: 'call', id, name, json: JSON.stringify(request) }))
+      pending.sentTo = undefined
+  }
+
+  #onAnswer(from: ReplicaId, id: number, answer: Answer | undefined): void {
+    const pending = this.#pending.get(id)
+    if (pending === undefined) return
+    if (answer !== undefined) {
+      this.#pending.delete(id)
+      pending.resolve(answer)
+    } else if (pending.sentTo === from) pending.sentTo = undefined
+  }
+
+  #handle(topic: TopicName, name: string, request: unknown, respond: (answer: Answer | undefined) => void): void {
+    const partition = this.#options.partition(topic)
+    const handler = this.#handlers.get(name)
+    if (!partition?.isLeading || handler === undefined) {
+      respond(undefined)
+      return
+    }
+    const running = this.#running.get(topic) ?? new Set()
+    const end = (answer?: Answer) => {
+      if (!running.delete(decline)) return
+      if (running.size === 0) this.#running.delete(topic)
+      respond(answer)
+    }
+    const decline = () => end()
+    this.#running.set(topic, running.add(decline))
+    const run = async () => handler(partition, request as never)
+    run().then(end, (error) => {
+      if (!(error instanceof GrapevineError)) this.#options.onFailed(topic, error)
+      decline()
+    })
+  }
+}
+
+function parsed(json: string): object {
+  try {
+    return Object(JSON.parse(json))
+  } catch (cause) {
+    throw new WireError('a call is not JSON', { cause })
+  }
+}

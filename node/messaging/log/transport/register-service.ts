@@ -1,0 +1,133 @@
+/**
+ * Carries register requests to the leader of a partition, and answers them on the leader. The heartbeats of group
+ * members travel as register requests, so this file also runs the groups' coordinator.
+ */
+import type { TopicName } from '../../../base/types.ts'
+import type { ReplicaId } from '../consensus/replica-id.ts'
+import { Coordinator } from '../group/coordinator.ts'
+import type { Logs } from '../logs.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { Register } from '../state/registers.ts'
+import type { Leaders } from './leaders.ts'
+import type { LogMessage, RegisterRequest } from './message.ts'
+import { RegisterRequests } from './register-requests.ts'
+import type { Remotes } from './remotes.ts'
+
+export interface RegisterServiceOptions {
+  readonly leaders: Leaders
+  remotes(): Remotes | undefined
+  roundTripMs(topic: TopicName): number
+  lateError(topic: TopicName): Error
+}
+
+/**
+ * A reserved request id, which tells a peer that a group's member list has changed. The leader sends this id in an
+ * unsolicited `registered` response. The ids of real requests start at 1.
+ */
+const membersChanged = 0
+
+export class RegisterService {
+  readonly #logs: Logs
+  readonly #options: RegisterServiceOptions
+  readonly requests: RegisterRequests
+  readonly #coordinator: Coordinator
+
+  constructor(logs: Logs, options: RegisterServiceOptions) {
+    this.#logs = logs
+    this.#options = options
+    this.requests = new RegisterRequests({
+      clock: logs.clock,
+      send: (topic, id, request) => this.#sendRegister(topic, id, request),
+      roundTripMs: options.roundTripMs,
+      lateError: options.lateError,
+    })
+    this.#coordinator = new Coordinator({
+      clock: logs.steady,
+      committed: (topic, name) => this.#logs.partition(topic)?.stored.registers.committed(name),
+      termOf: (topic) => {
+        const partition = this.#logs.partition(topic)
+        return partition?.isOpeningCommitted ? partition.term : undefined
+      },
+      partitionsOf: (topic) => this.#logs.entries.ofTopic(topic)?.partitions ?? 0,
+      set: (topic, name, expect, value) => this.#logs.setRegister(topic, { name, expect, value }),
+      silentMs: (peer) => this.#options.remotes()?.silentMs(peer),
+      onChanged: (topic, peers) => {
+        for (const peer of peers) {
+          const replica = this.#options.remotes()?.replicaOf(peer)
+          if (replica === undefined) this.#onMembersChanged(topic)
+          else
+            this.#options
+              .remotes()
+              ?.send(replica, topic, { type: 'registered', id: membersChanged, register: undefined })
+        }
+      },
+    })
+  }
+
+  tick(): void {
+    this.requests.tick()
+    this.#coordinator.tick()
+  }
+
+  onMessage(from: ReplicaId, topic: TopicName, message: LogMessage & { type: 'register' | 'registered' }): void {
+    if (message.type === 'registered') {
+      if (message.id === membersChanged) this.#onMembersChanged(topic)
+      this.requests.onAnswer(topic, message.id, message.register)
+      return
+    }
+    const { id, request } = message
+    const partition = this.#logs.partition(topic)
+    const answer = (register: Register | undefined) =>
+      void this.#options.remotes()?.send(from, topic, { type: 'registered', id, register })
+    if (partition === undefined || !this.#onRegister(partition, request, answer))
+      this.#options.leaders.sendView(from, topic)
+  }
+
+  #sendRegister(topic: TopicName, id: number, request: RegisterRequest): void {
+    const partition = this.#logs.partition(topic)
+    const leader = this.#options.leaders.leaderOf(topic)
+    const answer = (register: Register | undefined) => this.requests.onAnswer(topic, id, register)
+    if (partition?.isLeading) this.#onRegister(partition, request, answer)
+    else if (leader === undefined || leader === this.#logs.me || !this.#logs.isThere(leader))
+      this.#options.leaders.ask(topic)
+    else if (!this.#options.remotes()?.send(leader, topic, { type: 'register', id, request }))
+      this.#options.leaders.ask(topic)
+  }
+
+  /**
+   * Handles a request to read or change a register (a named value of the partition). Returns false if this peer is not
+   * the partition's leader or its write queue is full.
+   */
+  #onRegister(
+    partition: Partition,
+    request: RegisterRequest,
+    answer: (register: Register | undefined) => void,
+  ): boolean {
+    const { name, expect, member, isNews } = request
+    const look = { name, value: new Uint8Array(0) }
+    if (expect !== undefined)
+      return partition.setRegister(request, (register) => {
+        answer(register)
+        // If `isNews` is set, the other replicas must learn of this commit immediately. They learn the commit position
+        // from the next batch. So send `look`, a request that changes nothing but makes the leader write a batch.
+        if (isNews) partition.setRegister(look, () => undefined)
+      })
+    if (!partition.isLeading) return false
+    // A new leader does not know the commit position until its first batch is committed. So wait for a commit, and then
+    // retry the read. The request `look` changes nothing, and completes at the next commit.
+    if (!partition.isOpeningCommitted)
+      return partition.setRegister(look, () => void this.#onRegister(partition, request, answer))
+    // Answer a read only if a majority of the voters has responded recently. Otherwise another replica may have become
+    // the leader. This check also applies to the heartbeats of group members, which arrive as read requests. A member
+    // stops delivering records when its heartbeats get no answer.
+    if (!this.#logs.hearsMajority(partition)) return true
+    if (member === undefined) answer(partition.stored.registers.committed(name))
+    // If the report fails, the member gets no answer and repeats its heartbeat.
+    else this.#coordinator.onReport(partition.topic, name, member).then(answer, () => undefined)
+    return true
+  }
+
+  #onMembersChanged(topic: TopicName): void {
+    for (const member of this.#logs.members) member.onMembersChanged?.(topic)
+  }
+}

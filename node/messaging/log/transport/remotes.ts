@@ -1,0 +1,223 @@
+/**
+ * Tracks the peers that speak the protocol `/grapevine/log/1`, with each peer's replica id and the time of its last
+ * message. A peer that stores partitions sends one heartbeat per second on each link. All of the peer's partitions
+ * share that heartbeat.
+ */
+
+import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { PeerId, TopicName } from '../../../base/types.ts'
+import { WireError } from '../../../base/wire/error.ts'
+import type { Host } from '../../../network/host/host.ts'
+import { type FrameBytes, type Link, type Links, links } from '../../../network/host/link.ts'
+import { type RoundTrips, stretchedMs } from '../../../network/host/round-trips.ts'
+import { peerOf, type ReplicaId, replicaIdOf } from '../consensus/replica-id.ts'
+import { type Beat, decodeLogFrame, encodeLogFrame, type LogMessage } from './message.ts'
+import { Assembly, Outbox } from './outbox.ts'
+
+export interface RemotesOptions {
+  host: Host
+  folder: string
+  hasDisk: boolean
+  roundTrips: RoundTrips
+  /** Whether the last attempt to dial the peer has failed. */
+  isUnreachable(peer: PeerId): boolean
+  onMessage(from: ReplicaId, partition: TopicName, message: LogMessage): void
+  /** Called when a link to a replica opens, for the first time or after a disconnect. */
+  onReachable(replica: ReplicaId): void
+  onMisbehaved(peer: PeerId, reason: string): void
+}
+
+interface Remote {
+  link: Link
+  outbox: Outbox
+  assembly: Assembly
+  beat: Beat | undefined
+  /** Known from the first heartbeat on. */
+  replica: ReplicaId | undefined
+  heardAt: number
+  closedAt: number | undefined
+  /** The state of the previous link. It decides whether the peer is alive until this link's first heartbeat. */
+  earlier: Remote | undefined
+}
+
+const heartbeatMs = 1_000
+/** These messages go through the outbox even if they are small, so that they stay in order. */
+const queuedTypes = new Set<LogMessage['type']>(['append', 'blocks', 'base'])
+
+export class Remotes {
+  readonly #options: RemotesOptions
+  /** A monotonic clock. */
+  readonly #clock: Clock
+  readonly #remotes = new Map<PeerId, Remote>()
+  readonly #links: Links
+  #heartbeatAt = 0
+  #gathered: Map<Link, Uint8Array[]> | undefined
+
+  constructor(options: RemotesOptions) {
+    this.#options = options
+    this.#clock = options.host.clock
+    this.#links = links(
+      options.host,
+      '/grapevine/log/1',
+      {
+        onOpen: (link) => this.#onOpen(link),
+        onFrame: (link, frame) => this.#onFrame(link, frame),
+        onClose: (link, _reason, fault) => {
+          if (fault === 'oversize') options.onMisbehaved(link.peer, 'sent an oversized log message')
+          const remote = this.#remotes.get(link.peer)
+          if (remote?.link === link) remote.closedAt = this.#clock.now()
+        },
+      },
+      limits.logLinkRetryMsMax,
+    )
+  }
+
+  /** Sends heartbeats when they are due. Call it on every tick while this peer stores partitions. */
+  tick(): void {
+    const now = this.#clock.now()
+    if (now - this.#heartbeatAt < heartbeatMs) return
+    this.#heartbeatAt = now
+    for (const link of this.#links.all()) this.#sendHeartbeat(link)
+    this.#forgetGone()
+  }
+
+  /** Sends a message. Returns false if there is no open link to the peer. */
+  send(to: ReplicaId, partition: TopicName, message: LogMessage): boolean {
+    const remote = this.#remotes.get(peerOf(to))
+    if (remote === undefined || !remote.link.open) return false
+    // A new append must not overtake the appends that the previous link lost. `onReachable` resends those first.
+    if (remote.beat === undefined && queuedTypes.has(message.type)) return false
+    const frame = encodeLogFrame({ type: 'message', partition, message })
+    const isLargeCall = (message.type === 'call' || message.type === 'called') && frame.length > limits.chunkBytes
+    if (queuedTypes.has(message.type) || isLargeCall) remote.outbox.send(frame)
+    else if (this.#gathered === undefined) remote.link.send(frame)
+    else if (this.#gathered.get(remote.link)?.push(frame) === undefined) this.#gathered.set(remote.link, [frame])
+    return true
+  }
+
+  /** Calls `act`, and sends the small messages of that call with one write per peer. */
+  gather(act: () => void): void {
+    const gathered = new Map<Link, Uint8Array[]>()
+    this.#gathered = gathered
+    try {
+      act()
+    } finally {
+      this.#gathered = undefined
+      for (const [link, frames] of gathered) link.sendMany(frames)
+    }
+  }
+
+  /** Whether a large message, such as an append, is still being transmitted to the peer. */
+  isSending(to: ReplicaId): boolean {
+    return this.#remotes.get(peerOf(to))?.outbox.isSending === true
+  }
+
+  /**
+   * Whether the replica has sent a message recently. After a disconnect, the replica still counts as alive for
+   * `limits.logReturnMs`, which gives it time to reconnect. A distant replica gets more time, unless a dial has failed.
+   */
+  isAlive(replica: ReplicaId): boolean {
+    const peer = peerOf(replica)
+    const remote = this.#identified(peer)
+    if (remote?.replica !== replica) return false
+    const now = this.#clock.now()
+    const roundTripMs = this.#options.roundTrips.longestMs([peer])
+    const leaseEndsAt = remote.heardAt + stretchedMs(limits.logLeaseMs, limits.logLeaseTrips, roundTripMs)
+    if (remote.closedAt === undefined) return now < leaseEndsAt
+    // Closing a silent link must not revive the replica, because the voters would then abandon their pre-votes.
+    if (remote.closedAt >= leaseEndsAt) return false
+    const mayReturn = now < leaseEndsAt && !this.#options.isUnreachable(peer)
+    return now - remote.closedAt < stretchedMs(limits.logReturnMs, limits.logReturnTrips, mayReturn ? roundTripMs : 0)
+  }
+
+  /** Returns the state of the latest link on which the peer has sent a heartbeat. */
+  #identified(peer: PeerId): Remote | undefined {
+    const remote = this.#remotes.get(peer)
+    return remote?.beat === undefined ? remote?.earlier : remote
+  }
+
+  /** Returns the milliseconds since a peer's last message, or since its link closed. Undefined for an unknown peer. */
+  silentMs(peer: PeerId): number | undefined {
+    const remote = this.#remotes.get(peer)
+    return remote && this.#clock.now() - (remote.closedAt ?? remote.heardAt)
+  }
+
+  /** Returns the connected peers that could store a replica. */
+  candidates(): { replica: ReplicaId; hasDisk: boolean }[] {
+    const candidates = []
+    for (const { replica, link, beat } of this.#remotes.values())
+      if (replica !== undefined && link.open) candidates.push({ replica, hasDisk: beat?.hasDisk === true })
+    return candidates
+  }
+
+  /** Whether the peer is known to run a version that cannot store blocks. */
+  isOutdated(peer: PeerId): boolean {
+    const beat = this.#remotes.get(peer)?.beat
+    return beat !== undefined && beat.readsBlocks !== true
+  }
+
+  /** Lists the replicas that are alive. */
+  alive(): ReplicaId[] {
+    return [...this.#remotes.values()].flatMap(({ replica }) => replica ?? []).filter((each) => this.isAlive(each))
+  }
+
+  replicaOf(peer: PeerId): ReplicaId | undefined {
+    return this.#remotes.get(peer)?.replica
+  }
+
+  async close(): Promise<void> {
+    await this.#links.close()
+  }
+
+  #sendHeartbeat(link: Link): void {
+    const { folder, hasDisk } = this.#options
+    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, readsBlocks: true }))
+  }
+
+  #onOpen(link: Link): void {
+    this.#remotes.set(link.peer, {
+      link,
+      outbox: new Outbox(link),
+      assembly: new Assembly(),
+      beat: undefined,
+      replica: undefined,
+      heardAt: this.#clock.now(),
+      closedAt: undefined,
+      earlier: this.#identified(link.peer),
+    })
+    this.#sendHeartbeat(link)
+  }
+
+  #onFrame(link: Link, bytes: FrameBytes): void {
+    const remote = this.#remotes.get(link.peer)
+    if (remote?.link !== link) return
+    try {
+      remote.heardAt = this.#clock.now()
+      let frame = decodeLogFrame(bytes.subarray())
+      if (frame?.type === 'piece') {
+        const whole = remote.assembly.add(frame)
+        frame = whole && decodeLogFrame(whole)
+      }
+      if (frame === undefined || frame.type === 'piece') return
+      if (frame.type === 'beat') {
+        const isNew = remote.beat === undefined
+        remote.beat = frame
+        remote.earlier = undefined
+        remote.replica = replicaIdOf(link.peer, frame.folder)
+        if (isNew) this.#options.onReachable(remote.replica)
+        return
+      }
+      if (remote.replica !== undefined) this.#options.onMessage(remote.replica, frame.partition, frame.message)
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error
+      this.#options.onMisbehaved(link.peer, `sent an invalid log message: ${error.message}`)
+    }
+  }
+
+  #forgetGone(): void {
+    const now = this.#clock.now()
+    for (const [peer, { closedAt = now }] of this.#remotes)
+      if (now - closedAt > limits.logAbsentMs) this.#remotes.delete(peer)
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * Tracks which durable queues exist and which rules they have. A declared queue has an entry in the registry. An
+ * application can also open a queue without declaring it. Such a queue has no rules, and the only sign that it exists
+ * is its control topic.
+ */
+import type { z } from 'zod'
+import type { Clock } from '../../base/ports.ts'
+import type { TopicName } from '../../base/types.ts'
+import { forwardingQueue, nameOf } from '../../base/wire/namespace.ts'
+import type { Entry } from '../../cluster/registry/entry.ts'
+import type { FirstSync } from '../../cluster/registry/first-sync.ts'
+import { parseValue } from '../../cluster/registry/kind.ts'
+import type { QueueRegistry } from '../../cluster/registry/queues.ts'
+import { placeOf } from '../group/control-topic.ts'
+import { queueGroup } from '../group/settings.ts'
+import type { Policies } from './policies.ts'
+import { type Rules, storedRules } from './rules.ts'
+
+export interface CatalogOptions {
+  registry: QueueRegistry
+  policies: Policies
+  /** A monotonic clock. */
+  clock: Clock
+  /** True if this peer has opened the queue, or if any peer stores the queue's control topic. */
+  isOpened(queue: TopicName): boolean
+  /** Returns the topics of the cluster, and the queues that are open on this peer. */
+  known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
+  /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
+  met(): Promise<void>
+  firstSync: FirstSync
+  onRules(queue: TopicName): void
+}
+
+/** Derives the rules of a queue from the protocol-specific settings that a gateway has stored for the queue. */
+export type RulesReader = (queue: TopicName, settings: string) => Rules
+
+const rulesEntry = 'rules'
+/**
+ * A queue counts as declared if it has any of these registry entries. Version 0.1.0 wrote only the `amqp` or `sqs`
+ * entry.
+ */
+const declaringEntries = [rulesEntry, 'amqp', 'sqs']
+/** The minimum interval between registry syncs, so that lookups of many unknown names cannot flood the friends. */
+const refreshMs = 250
+
+export class Catalog {
+  /** A counter that increases whenever a queue is declared or changed. */
+  changes = 0
+  readonly #options: CatalogOptions
+  readonly #parsed = new WeakMap<Entry, Rules | undefined>()
+  readonly #readers = new Map<string, RulesReader>()
+  /** For each queue whose rules are being written, the write that is in progress. */
+  readonly #writes = new Map<TopicName, Promise<void>>()
+  #refreshing: Promise<void> | undefined
+  #askedAt = Number.NEGATIVE_INFINITY
+
+  constructor(options: CatalogOptions) {
+    this.#options = options
+    options.registry.expect(rulesEntry, storedRules)
+  }
+
+  /**
+   * Fetches the latest registry entries from friends. Call this before reporting that a queue does not exist. Returns
+   * undefined, and fetches nothing, if a fetch has just completed.
+   */
+  refresh(): Promise<void> | undefined {
+    const { clock, met } = this.#options
+    if (clock.now() - this.#askedAt < refreshMs) return this.#refreshing
+    this.#askedAt = clock.now()
+    const refreshing: Promise<void> = met().finally(() => {
+      if (this.#refreshing === refreshing) this.#refreshing = undefined
+    })
+    this.#refreshing = refreshing
+    return refreshing
+  }
+
+  /** Resolves when a new peer has the rules and bindings of the cluster. Undefined if there is nothing to wait for. */
+  get loading(): Promise<void> | undefined {
+    return this.#options.firstSync.pending
+  }
+
+  has(queue: TopicName): boolean {
+    const { registry, isOpened } = this.#options
+    return this.isDeclared(queue) || (!registry.isDeleted(queue) && isOpened(queue))
+  }
+
+  isDeclared(queue: TopicName): boolean {
+    return declaringEntries.some((about) => this.#options.registry.entry(queue, about) !== undefined)
+  }
+
+  /** Returns the time at which the queue was last declared or changed, in ms. */
+  declaredAt(queue: TopicName): number | undefined {
+    return this.#options.registry.entry(queue, rulesEntry)?.time
+  }
+
+  /** Returns the name of the queue within its namespace. */
+  nameOf(queue: TopicName): string {
+    return this.rulesOf(queue)?.name ?? nameOf(queue)
+  }
+
+  /** Returns the protocol-specific settings of the queue, or undefined if `protocol` has not declared the queue. */
+  settingsOf(queue: TopicName, protocol: string): string | undefined {
+    return this.#options.registry.get(queue, protocol)
+  }
+
+  /** Returns the names of all durable queues, sorted. */
+  names(): TopicName[] {
+    const { registry, known } = this.#options
+    const { topics, open } = known()
+    const names = new Set([...open, ...this.declared()])
+    for (const topic of topics) {
+      const place = placeOf(topic)
+      if (place?.group === queueGroup) names.add(place.topic)
+    }
+    return [...names].filter((name) => name !== forwardingQueue && !registry.isDeleted(name)).sort()
+  }
+
+  declared(): TopicName[] {
+    return [...new Set(declaringEntries.flatMap((about) => this.#options.registry.names(about)))]
+  }
+
+  /**
+   * Returns the rules of the queue merged with the rules of its policy, or undefined if the queue is not declared.
+   * Returns the same object until the rules change, so callers can compare by identity.
+   */
+  rulesOf(queue: TopicName): Rules | undefined {
+    const own = this.ownRulesOf(queue)
+    return own && this.#options.policies.applyTo(queue, own)
+  }
+
+  ownRulesOf(queue: TopicName): Rules | undefined {
+    const entry = this.#options.registry.entry(queue, rulesEntry)
+    if (entry === undefined) return undefined
+    if (!this.#parsed.has(entry)) this.#parsed.set(entry, parseValue(storedRules, entry.value))
+    return this.#parsed.get(entry)
+  }
+
+  /**
+   * Creates the queue, or replaces its rules. `settings` holds the queue's protocol-specific settings, which only the
+   * gateway for `protocol` interprets. Rejects with `RegistryFull` if the registry has no room.
+   */
+  async declare(queue: TopicName, rules: Rules, protocol: string, settings: string): Promise<void> {
+    // Write the rules after the settings. A peer of version 0.1.0 writes only the settings. So if the settings are
+    // newer than the rules, other peers assume that such a peer changed the queue. They then overwrite the rules with
+    // rules derived from the settings.
+    await this.#options.registry.set(queue, protocol, settings, [rulesEntry, JSON.stringify(rules)])
+  }
+
+  /**
+   * Calls `change` with the queue's own rules, which exclude the defaults from a policy. Stores the result as the new
+   * rules, unless it is undefined. Rejects with `RegistryFull` if the registry has no room.
+   */
+  async changeRules(queue: TopicName, change: (own: Rules | undefined) => Rules | undefined): Promise<void> {
+    // Wait for any earlier write, because a write is not visible at once. Otherwise this change would start from the
+    // old rules, and undo the earlier change.
+    while (this.#writes.has(queue)) await this.#writes.get(queue)?.catch(() => undefined)
+    const rules = change(this.ownRulesOf(queue))
+    if (rules === undefined) return
+    const written = this.#options.registry.set(queue, rulesEntry, JSON.stringify(rules))
+    const ended = written.finally(() => this.#writes.delete(queue))
+    this.#writes.set(queue, ended)
+    await ended
+  }
+
+  /**
+   * Adds support for queues that a peer of version 0.1.0 has declared through `protocol`. Such a peer writes the
+   * protocol's settings but no rules. The catalog calls `reader` to derive the rules from those settings. It does so
+   * now for the existing queues, and again whenever such a peer writes settings.
+   */
+  async adopt(protocol: string, shape: z.ZodType, reader: RulesReader): Promise<void> {
+    if (this.#readers.has(protocol)) return
+    this.#options.registry.expect(protocol, shape)
+    this.#readers.set(protocol, reader)
+    await Promise.all(this.#options.registry.names(protocol).map((queue) => this.addRules(queue)))
+  }
+
+  /**
+   * Updates the queue's rules if a 0.1.0 peer has declared or changed the queue. Such a peer stores only the protocol's
+   * settings, so this method derives the rules from those settings.
+   */
+  async addRules(queue: TopicName): Promise<void> {
+    if (this.#missingRules(queue) === undefined) return
+    // Fetch the latest registry entries first, because the queue may have been deleted while this peer was offline.
+    await this.refresh()
+    await this.changeRules(queue, () => this.#missingRules(queue))
+  }
+
+  onSetting(queue: TopicName, about: string): void {
+    this.changes++
+    if (about === rulesEntry) this.#options.onRules(queue)
+    // Ignore a failure of `addRules`, because it is called again when the queue is next used.
+    else if (this.#readers.has(about)) this.addRules(queue).catch(() => undefined)
+  }
+
+  #missingRules(queue: TopicName): Rules | undefined {
+    const { registry } = this.#options
+    const current = registry.entry(queue, rulesEntry)
+    for (const [protocol, reader] of this.#readers) {
+      const entry = registry.entry(queue, protocol)
+      if (entry === undefined || (current !== undefined && entry.time <= current.time)) continue
+      const rules = { ...this.ownRulesOf(queue), ...reader(queue, entry.value) }
+      if (JSON.stringify(storedRules.parse(rules)) !== JSON.stringify(this.ownRulesOf(queue))) return rules
+    }
+    return undefined
+  }
+}

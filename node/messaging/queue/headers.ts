@@ -1,0 +1,125 @@
+/**
+ * Encodes a record's delay, priority, expiry and deduplication id as headers, and decodes those headers. The group
+ * member that holds the record's slot enforces these attributes.
+ */
+
+import { limits } from '../../base/limits.ts'
+import { deadLetterHeaders, deathsHeader, earlierPrefix, sendHeaders } from '../../base/message/headers.ts'
+import type { Headers } from '../../base/types.ts'
+import type { RecordBatch } from '../../base/wire/record.ts'
+import type { SendAttributes } from '../group/delivery/send-attributes.ts'
+
+const { notBefore, expires, expiresDead, priority, level, tenant: tenantHeader, dedup, dedupScope } = sendHeaders
+
+/**
+ * A special value of the `notBefore` header. A client in another process sends it to opt out of the queue's default
+ * delay. The peer removes the header before it stores the record.
+ */
+export const noDelay = '0'
+
+export interface RequestedAttributes {
+  delayMs?: number | undefined
+  priority?: number | undefined
+  /** The exact priority in a queue with more than ten priority levels. If set, it overrides `priority`. */
+  level?: number | undefined
+  tenant?: string | undefined
+  stickyGroup?: string | undefined
+  expiresMs?: number | undefined
+  expiresDead?: boolean | number | undefined
+  dedupId?: string | undefined
+  dedupScope?: 'group' | 'queue' | undefined
+}
+
+/**
+ * Encodes the attributes as headers. Delays and expiries are converted to absolute times, using the sender's clock.
+ * Other peers correct a fast clock only if it is more than a minute ahead. A smaller error lengthens delays and
+ * postpones expiries.
+ */
+export function headersOf(requested: RequestedAttributes, now: number): Headers {
+  const { delayMs = 0, priority: urgency = limits.queuePriority, expiresMs, dedupId, dedupScope: scope } = requested
+  return {
+    ...(delayMs > 0 && { [notBefore]: String(Math.ceil(now + delayMs)) }),
+    ...(expiresMs !== undefined && { [expires]: String(Math.ceil(now + expiresMs)) }),
+    ...(typeof requested.expiresDead === 'number' && { [expiresDead]: String(Math.ceil(now + requested.expiresDead)) }),
+    ...(expiresMs !== undefined && requested.expiresDead === true && { [expiresDead]: 'true' }),
+    ...(urgency !== limits.queuePriority && { [priority]: String(urgency) }),
+    ...(requested.level !== undefined && { [level]: String(requested.level) }),
+    ...(requested.tenant !== undefined && { [tenantHeader]: requested.tenant }),
+    ...(requested.stickyGroup !== undefined && { [sendHeaders.group]: requested.stickyGroup }),
+    ...(dedupId !== undefined && { [dedup]: dedupId }),
+    ...(dedupId !== undefined && scope === 'queue' && { [dedupScope]: scope }),
+  }
+}
+
+/**
+ * Decodes the send attributes of a record, and ignores invalid values. If the record is a dead letter, its delay and
+ * deduplication id are ignored too. A dead letter expires only if it has the `expiresDead` header.
+ */
+export function attributesOf(records: RecordBatch, at: number): SendAttributes {
+  const headers = records.headers(at, 'grapevine-')
+  if (headers !== last.headers) last = { headers, attributes: readAttributes(headers) }
+  return last.attributes
+}
+
+/** The last decoded result. It is cached because consecutive records usually share one headers object. */
+let last: { headers: Headers; attributes: SendAttributes } = { headers: {}, attributes: {} }
+
+function readAttributes(headers: Headers): SendAttributes {
+  const urgency = upTo(limits.queueLevelMax, headers[level]) ?? upTo(limits.queuePriorityMax, headers[priority])
+  const isDead = headers[deadLetterHeaders.reason] !== undefined
+  const hasOwnTime = isDead && headers[expiresDead] !== 'true'
+  const until = numberIn(headers[hasOwnTime ? expiresDead : expires])
+  const asked = {
+    ...(urgency !== undefined && { priority: urgency }),
+    ...(headers[tenantHeader] !== undefined && { tenant: headers[tenantHeader] }),
+    ...(until !== undefined && { expires: until }),
+  }
+  if (isDead) return asked
+  const from = numberIn(headers[notBefore])
+  return {
+    ...asked,
+    ...(from !== undefined && { notBefore: from }),
+    ...(headers[dedup] !== undefined && { dedupId: headers[dedup] }),
+    ...(headers[sendHeaders.group] && { group: headers[sendHeaders.group] }),
+    ...(headers[dedupScope] === 'queue' && { isForAllKeys: true }),
+  }
+}
+
+/**
+ * Headers that are removed when a record is sent again. Otherwise the record could expire at its old time, or be
+ * dropped as a duplicate of itself.
+ */
+const perSendHeaders: string[] = [notBefore, expires, expiresDead, dedup, dedupScope]
+const headersNotResent = new Set<string>([...Object.values(deadLetterHeaders), deathsHeader, level, ...perSendHeaders])
+
+export function headersToResend(headers: Headers): Headers {
+  return Object.fromEntries(
+    Object.entries(headers).filter(([name]) => !headersNotResent.has(name) && !name.startsWith(earlierPrefix)),
+  )
+}
+
+/**
+ * Returns the headers that a dead letter gets when it is sent back to a queue. The record may already have been a dead
+ * letter in that queue. Its dead-letter headers from that time were saved under the prefix `earlierPrefix`, and this
+ * function restores their original names.
+ */
+export function headersBeforeDeath(headers: Headers): Headers {
+  const had = Object.entries(headers).filter(([name]) => name.startsWith(earlierPrefix))
+  return {
+    ...headersToResend(headers),
+    ...Object.fromEntries(had.map(([name, value]) => [name.slice(earlierPrefix.length), value])),
+  }
+}
+
+export function headersWithoutTimes(headers: Headers): Headers {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !perSendHeaders.includes(name)))
+}
+
+function numberIn(text: string | undefined): number | undefined {
+  return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined
+}
+
+function upTo(max: number, text: string | undefined): number | undefined {
+  const value = numberIn(text)
+  return value !== undefined && value <= max ? value : undefined
+}

@@ -1,0 +1,90 @@
+/**
+ * Picks one winner when several peers want the same name at the same time. The peers compete for a cluster-wide claim
+ * on the name. The winner writes a registry entry, and keeps the claim briefly so that the entry can reach the other
+ * peers. From then on, the entry says who owns the name.
+ *
+ * A claim needs a majority of the cluster's members. Without a majority, every peer proceeds as if it had won. When the
+ * peers reconnect, the newest registry entry wins.
+ */
+
+import { limits } from '../../base/limits.ts'
+import type { Clock } from '../../base/ports.ts'
+import { sha256 } from '../../base/wire/bytes.ts'
+import type { Claims } from '../../cluster/claim/claims.ts'
+import type { Members } from '../../cluster/members/members.ts'
+
+export interface NameRaceOptions {
+  claims: Claims
+  members: Members
+  clock: Clock
+}
+
+/** The interval at which a peer that lost the claim checks for the winner's registry entry. */
+const lookMs = 25
+/**
+ * A peer that loses the claim pauses and then retries. Each pause is `pauseFactor` times as long as the previous pause,
+ * up to `pauseMsMax`.
+ *
+ * The loser's retry can collide with the winner's attempt to release the claim. The winner then backs off and tries
+ * again. The loser's pauses must become longer than the winner's back-off, so that the release eventually succeeds.
+ */
+const pauseFactor = 4
+const pauseMsMax = 2 * limits.claimRetryMsMax
+
+export class NameRace {
+  readonly #options: NameRaceOptions
+  readonly #releases = new Set<() => void>()
+
+  constructor(options: NameRaceOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Competes with other peers for the right to write the registry entry named `entry`.
+   * - If this peer wins, the caller must write the entry. The result is a function that releases the claim. If that
+   *   function is not called, the claim is released after `limits.nameHeldMs`.
+   * - If the callback `isTaken` reports that the name is already in use, the result is undefined.
+   * - If this peer closes, the call rejects with `PeerClosed`.
+   */
+  async enter(entry: string, isTaken: () => boolean): Promise<(() => void) | undefined> {
+    const { claims, members } = this.#options
+    const name = `entry/${Buffer.from(sha256(Buffer.from(entry))).toString('base64url')}`
+    for (let pauseMs = lookMs; !isTaken(); pauseMs = Math.min(pauseFactor * pauseMs, pauseMsMax)) {
+      const known = members.known()
+      const present = known.filter(({ isPresent }) => isPresent).length
+      if (known.length <= 1 || 2 * present <= known.length) return () => undefined
+      const result = await claims.claim(name, {
+        value: '',
+        leaseMs: 2 * limits.nameHeldMs,
+        timeoutMs: limits.nameRaceMs,
+      })
+      if (result.outcome === 'lost') await this.#pause(pauseMs, isTaken)
+      else {
+        const release = result.outcome === 'won' ? this.#holdBriefly(result.release) : () => undefined
+        if (!isTaken()) return release
+        release()
+      }
+    }
+    return undefined
+  }
+
+  close(): void {
+    for (const release of this.#releases) release()
+  }
+
+  async #pause(ms: number, isOver: () => boolean): Promise<void> {
+    for (let waitedMs = 0; waitedMs < ms && !isOver(); waitedMs += lookMs)
+      await new Promise<void>((resolve) => void this.#options.clock.after(lookMs, resolve))
+  }
+
+  #holdBriefly(free: () => Promise<void>): () => void {
+    const release = () => {
+      timer.cancel()
+      // A failure is ignored, because the claim also ends when its lease expires.
+      if (this.#releases.delete(release)) free().catch(() => undefined)
+    }
+    const timer = this.#options.clock.after(limits.nameHeldMs, release)
+    this.#releases.add(release)
+    return release
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * A policy provides default rules for queues. It applies within one namespace, to each queue whose name matches the
+ * policy's pattern. If several policies match a queue, only the policy with the highest priority applies. Policies are
+ * stored in the registry.
+ */
+import { z } from 'zod'
+import { sha256 } from '../../base/wire/bytes.ts'
+import { NamePattern } from '../../base/wire/name-pattern.ts'
+import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
+import type { Entry } from '../../cluster/registry/entry.ts'
+import { type EntryKind, invalidValue, parseValue } from '../../cluster/registry/kind.ts'
+import type { Registry } from '../../cluster/registry/registry.ts'
+import { deadLetterRouteOf, type Rules, storedRules } from './rules.ts'
+
+const storedPolicy = z.object({
+  namespace: z.string(),
+  name: z.string(),
+  /** A regular expression. The policy applies to the queues whose names match it. */
+  pattern: z.string().refine((text) => new NamePattern(text) !== undefined),
+  priority: z.int(),
+  rules: storedRules.pick({
+    expiresMs: true,
+    maxLength: true,
+    maxBytes: true,
+    overflow: true,
+    maxReceives: true,
+    deadLetter: true,
+    unusedMs: true,
+  }),
+  /** The original definition of the policy, in the format of the protocol that created it. */
+  source: z.record(z.string(), z.json()),
+})
+export type Policy = z.infer<typeof storedPolicy>
+
+const prefix = 'policy/'
+
+export const policyKind: EntryKind = {
+  prefix,
+  isRemoval: (value) => value === '',
+  problemOf: (_, value) => (value === '' || parseValue(storedPolicy, value) !== undefined ? undefined : invalidValue),
+}
+
+interface Compiled {
+  readonly policy: Policy
+  readonly pattern: NamePattern
+}
+
+export class Policies {
+  readonly #registry: Registry
+  readonly #tell: (entry: Entry) => Promise<void>
+  /** A cache of all policies, highest priority first. It is cleared when a policy changes, and rebuilt on demand. */
+  #all: Compiled[] | undefined
+  #merged = new WeakMap<Rules, { queue: string; rules: Rules }>()
+
+  /** `tell` sends a registry entry to the friends of this peer, and resolves when they have it. */
+  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
+    this.#registry = registry
+    this.#tell = tell
+  }
+
+  list(): Policy[] {
+    return this.#compiled().map(({ policy }) => policy)
+  }
+
+  /** Stores a policy, or removes it if `policy` is undefined. Rejects with `RegistryFull`. */
+  async write(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
+    const id = Buffer.from(sha256(Buffer.from(JSON.stringify([namespace, name])))).toString('hex', 0, 16)
+    const value = policy === undefined ? '' : JSON.stringify(policy)
+    if ((this.#registry.get(`${prefix}${id}`)?.value ?? '') === value) return
+    await this.#tell(await this.#registry.put(`${prefix}${id}`, value))
+  }
+
+  /** Handles a changed registry entry. If the entry is a policy, clears the caches and returns true. */
+  onEntry({ name }: Entry): boolean {
+    if (!name.startsWith(prefix)) return false
+    this.#all = undefined
+    this.#merged = new WeakMap()
+    return true
+  }
+
+  /**
+   * Returns the queue's own rules merged with the matching policy, or `own` itself if no policy matches. The result is
+   * cached until a policy changes, so repeated calls return the same object.
+   */
+  applyTo(queue: string, own: Rules): Rules {
+    const all = this.#compiled()
+    if (all.length === 0) return own
+    const known = this.#merged.get(own)
+    if (known?.queue === queue) return known.rules
+    const found = all.find((each) => matches(each, queue, own))
+    const rules = found === undefined ? own : merged(own, found.policy.rules)
+    this.#merged.set(own, { queue, rules })
+    return rules
+  }
+
+  #compiled(): Compiled[] {
+    this.#all ??= [...this.#registry.names(prefix)]
+      .flatMap((name) => parseValue(storedPolicy, this.#registry.get(name)?.value ?? '') ?? [])
+      .sort((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1))
+      .map((policy) => ({ policy, pattern: new NamePattern(policy.pattern) }))
+    return this.#all
+  }
+}
+
+/** As in RabbitMQ, a policy with an empty pattern matches every name. */
+function matches({ policy, pattern }: Compiled, queue: string, own: Rules): boolean {
+  return policy.namespace === namespaceOf(queue) && (pattern.text === '' || pattern.matches(own.name ?? nameOf(queue)))
+}
+
+/**
+ * Merges a queue's own rules with those of its policy. As in RabbitMQ, if both set a limit, the lower limit applies.
+ * For all other rules, the queue's own value wins.
+ */
+function merged(own: Rules, policy: Policy['rules']): Rules {
+  const lower = (a: number | undefined, b: number | undefined) => (a === undefined ? b : Math.min(a, b ?? a))
+  return {
+    ...own,
+    expiresMs: lower(own.expiresMs, policy.expiresMs),
+    maxLength: lower(own.maxLength, policy.maxLength),
+    maxBytes: lower(own.maxBytes, policy.maxBytes),
+    unusedMs: lower(own.unusedMs, policy.unusedMs),
+    // A `maxReceives` of 0 means no limit, so leave 0 out when choosing the lower value.
+    maxReceives: lower(own.maxReceives || undefined, policy.maxReceives) ?? own.maxReceives,
+    overflow: own.overflow ?? policy.overflow,
+    deadLetter: deadLetterRouteOf(own) ?? policy.deadLetter ?? own.deadLetter,
+  }
+}

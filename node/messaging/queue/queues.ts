@@ -1,0 +1,334 @@
+/**
+ * Implements work queues, which have the same guarantees as consumer groups (G7). See docs/architecture/delivery.md,
+ * "Queues and requests".
+ */
+import { GrapevineError, isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Clock } from '../../base/ports.ts'
+import type {
+  CodecName,
+  GroupSettings,
+  Headers,
+  Queue,
+  QueueOptions,
+  QueueSummary,
+  TopicName,
+} from '../../base/types.ts'
+import { forwardingQueue } from '../../base/wire/namespace.ts'
+import type { RecordBatch } from '../../base/wire/record.ts'
+import { isTopicName, parseTopic } from '../../base/wire/topic.ts'
+import type { Groups } from '../group/groups.ts'
+import type { DeadLetters, Member } from '../group/member.ts'
+import { type CheckedGroupOptions, type GroupChange, queueGroup } from '../group/settings.ts'
+import { type Codec, codecOf } from '../topic/codec.ts'
+import { findRecord } from '../topic/find.ts'
+import type { ReplicaPlacement } from '../topic/placement.ts'
+import type { Topics } from '../topic/topics.ts'
+import { rulesWith } from './asked-rules.ts'
+import { browse } from './browse.ts'
+import type { EarlySends } from './early-sends.ts'
+import { attributesOf } from './headers.ts'
+import { type Bindings, browseMax, countsOf, type OpenQueue, PublicQueue, type QueueCounts, sharesOf } from './queue.ts'
+import { Receiver } from './receiver.ts'
+import { isFrom, type RedriveParts, redrive } from './redrive.ts'
+import { RuleKeeping, type RuleKeepingOptions } from './rule-keeping.ts'
+import { groupSettingsOf, noRules, type Rules } from './rules.ts'
+import { checkMax, checkQueueOptions } from './settings.ts'
+
+export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
+  groups: Groups
+  topics: Topics
+  placement: ReplicaPlacement
+  clock: Clock
+  bindings: Bindings
+  earlySends: EarlySends
+  isTemporary(name: string): boolean
+}
+
+export class Queues {
+  readonly rules: RuleKeeping
+  readonly #options: QueuesOptions
+  readonly #open = new Map<TopicName, OpenQueue>()
+  readonly #rules = new WeakMap<Member, Rules>()
+
+  constructor(options: QueuesOptions) {
+    this.#options = options
+    this.rules = new RuleKeeping({ ...options, queues: this })
+    options.groups.cleanQueues(attributesOf)
+  }
+
+  /** Returns this peer's member of the queue's group, or undefined if the queue is not open on this peer. */
+  memberOf(name: TopicName): Member | undefined {
+    return this.#open.get(name)?.member
+  }
+
+  openNames(): Iterable<TopicName> {
+    return this.#open.keys()
+  }
+
+  /** Returns the rules of the member's queue. For a deleted queue, returns the last rules that it had. */
+  rulesOf(member: Member): Rules | undefined {
+    return this.#rules.get(member)
+  }
+
+  /**
+   * Updates the settings of a queue's group after the queue's rules have changed. `earlier` holds the rules from before
+   * the change. It is needed only if the queue was not open on this peer at that time.
+   */
+  onRules(name: TopicName, earlier?: Rules): void {
+    const member = this.memberOf(name)
+    const rules = this.rules.catalog.rulesOf(name)
+    if (member === undefined || rules === undefined) return
+    const before = groupSettingsOf(name, (queue) => (queue === name ? (earlier ?? this.#rules.get(member)) : undefined))
+    this.#rules.set(member, rules)
+    const defaults: GroupChange = { ...settingsWithoutRules, ...defaultSettingsOf(name) }
+    const ended = Object.keys(before).map((setting) => [setting, defaults[setting as keyof GroupChange]])
+    member.change({ ...Object.fromEntries(ended), ...this.#settingsByRules(name) })
+  }
+
+  #settingsByRules(name: TopicName): GroupChange {
+    return groupSettingsOf(name, (queue) => this.rules.catalog.rulesOf(queue))
+  }
+
+  queue<T>(text: string, options: QueueOptions<CodecName> = {}): Queue<T> {
+    const name = parseTopic(text)
+    const { codec, ...checked } = checkQueueOptions(name, options)
+    if (!this.rules.catalog.has(name) && this.#options.isTemporary(name)) throw inMemoryError(name)
+    const isNews = this.memberOf(name)?.isNews(checked.asked) ?? true
+    const queue = this.#queue<T>(name, checked, codecOf(codec))
+    // Ignore a failure to store the requested settings in the queue's rules. The settings still take effect, but only
+    // until the next change to the rules.
+    if (isNews) this.#mergeIntoRules(name, checked.asked).catch(() => undefined)
+    return queue
+  }
+
+  async #mergeIntoRules(name: TopicName, asked: GroupChange): Promise<void> {
+    const { catalog } = this.rules
+    // Store `reject-publish` as a rule, even if the queue has no rules yet. Senders need this setting, but they do not
+    // open the queue's group, so they can see only the queue's rules.
+    const needsRules = asked.overflow === 'reject-publish' && catalog.ownRulesOf(name) === undefined
+    if (needsRules) await Promise.all([this.memberOf(name)?.open(), catalog.refresh()])
+    const hasRules = needsRules ? catalog.has(name) : catalog.ownRulesOf(name) !== undefined
+    if (!hasRules) return this.rules.applyPolicyTo(name)
+    await catalog.changeRules(name, (own = noRules) => {
+      const byRules = groupSettingsOf(name, (queue) => (queue === name ? own : catalog.rulesOf(queue)))
+      return rulesWith(own, { ...settingsWithoutRules, ...defaultSettingsOf(name), ...byRules }, asked)
+    })
+  }
+
+  /** Returns the message counts of each queue that is open on this peer. Dead letters are not counted. */
+  async counts(): Promise<QueueCounts[]> {
+    const open = [...this.#open].filter(([, { member }]) => member.isOpen)
+    const found = await Promise.all(open.map(([name, { member }]) => countsOf(name, member).catch(() => undefined)))
+    return found.filter((counts) => counts !== undefined)
+  }
+
+  /**
+   * Returns how many unsettled records each client has. A client is identified by the `holder` object that it passed to
+   * `receive`.
+   */
+  held(): Map<object, number> {
+    const held = new Map<object, number>()
+    for (const { receiver } of this.#open.values()) receiver.countHeld(held)
+    return held
+  }
+
+  /**
+   * Lists the queues in the cluster, including queues that were declared but never opened. `known` holds the names of
+   * all topics that this peer knows about.
+   */
+  async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
+    const { groups } = this.#options
+    const opened = groups.topicsOf(known, queueGroup).filter((name) => name !== forwardingQueue)
+    const declared = new Set(this.rules.catalog.declared().filter((name) => !this.rules.isOpened(name)))
+    const names = [...new Set([...opened, ...declared])].sort()
+    const deadOf = async (text: string) => {
+      const name = parseTopic(text)
+      return opened.includes(name)
+        ? (await groups.summary(name, queueGroup, attributesOf))?.lag
+        : this.#unopenedCount(name, known)
+    }
+    const summaryOf = (name: TopicName) =>
+      declared.has(name) ? this.#declared(name, known) : this.#summary(name, deadOf)
+    const found = await Promise.all(names.slice(0, limits.groupsListedMax).map(summaryOf))
+    return found.filter((summary) => summary !== undefined)
+  }
+
+  async #summary(
+    name: TopicName,
+    deadOf: (name: string) => Promise<number | undefined>,
+  ): Promise<QueueSummary | undefined> {
+    const summary = (await this.#options.groups.summary(name, queueGroup, attributesOf)) ?? (await this.#unopened(name))
+    if (summary === undefined) return undefined
+    const { settings, members, lag: records, inFlight, delayed } = summary
+    return {
+      name,
+      settings,
+      members,
+      records,
+      ...(records === undefined ? { ready: undefined, inFlight, delayed } : sharesOf(records, inFlight, delayed)),
+      // Counting the dead letters can fail, because another peer may have set an invalid name for the dead-letter
+      // queue.
+      dead: await deadOf(settings.deadLetter).catch(() => undefined),
+    }
+  }
+
+  /** Summarises a declared queue that no peer has opened. All of its records are ready. */
+  async #declared(name: TopicName, known: ReadonlySet<TopicName>): Promise<QueueSummary> {
+    const settings = { ...defaultSettingsOf(name), ...this.#settingsByRules(name) }
+    const records = await this.#unopenedCount(name, known)
+    return { name, settings, members: [], records, ready: records, inFlight: 0, delayed: 0, dead: 0 }
+  }
+
+  /** Summarises a queue to which this peer has sent records, but from which it has not received any. */
+  async #unopened(name: TopicName) {
+    const settings = this.#open.get(name)?.member.options.settings
+    if (settings === undefined) return undefined
+    const { records } = await this.#options.placement.openLog(name)
+    return { settings, members: [], lag: records, inFlight: 0, delayed: 0 }
+  }
+
+  /** Counts the records of a queue that no peer has opened. Returns undefined if this peer cannot know the count. */
+  async #unopenedCount(name: TopicName, known: ReadonlySet<TopicName>): Promise<number | undefined> {
+    const { placement } = this.#options
+    const here = placement.endOffset(name) > 0 ? (await placement.openLog(name)).records : 0
+    // If this peer does not store the topic, an empty local log proves nothing: other peers may have records.
+    return here > 0 || placement.isCarried(name) || !known.has(name) ? here : undefined
+  }
+
+  #queue<T>(name: TopicName, checked: CheckedGroupOptions, codec: Codec): PublicQueue<T> {
+    const { groups, topics, clock, bindings } = this.#options
+    return new PublicQueue<T>({
+      name,
+      codec,
+      topics,
+      clock,
+      bindings,
+      rules: this.rules,
+      earlySends: this.#options.earlySends,
+      original: this.#original,
+      open: () => this.#openQueue(name, checked),
+      delete: () => groups.deleteQueue(name),
+      dead: (member) => this.#deadOf(member),
+      deadCount: (member) => this.#deadCount(member),
+    })
+  }
+
+  /**
+   * Gives access to the dead letters of one group. Other groups may share the dead-letter queue, and their dead letters
+   * are skipped.
+   */
+  deadOf(member: Member): DeadLetters {
+    const { topic: name, group } = member.options
+    const { topics } = this.#options
+    return {
+      browse: async (codec, options) => {
+        const max = checkMax('browse', options, browseMax)
+        const isWanted = (records: RecordBatch, at: number) =>
+          isFrom({ name, group }, records.headers(at, 'grapevine-'))
+        return browse({ member: (await this.#deadOf(member)).member, codec, max, isWanted })
+      },
+      redrive: async (options) => {
+        const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
+        const dead = await this.#deadOf(member)
+        await topics.catchUp(dead.member.options.topic)
+        const topic = topics.own<Uint8Array>(name, codecOf('bytes'))
+        const targetOf = (headers: Headers) => (isFrom({ name, group }, headers) ? { topic, group } : undefined)
+        return redrive({ dead, targetOf, original: this.#original }, max)
+      },
+    }
+  }
+
+  async #deadOf(member: Member): Promise<RedriveParts['dead']> {
+    // Open the member first, because only then does it know which dead-letter topic the group has agreed on.
+    await member.open()
+    return this.openWithCurrentSettings(parseTopic(member.options.settings.deadLetter))
+  }
+
+  /**
+   * Returns the number of dead letters. The dead-letter queue is opened only if it exists, because counting must not
+   * create it.
+   */
+  async #deadCount(member: Member): Promise<number> {
+    await member.caughtUp()
+    const name = parseTopic(member.options.settings.deadLetter)
+    if (!this.#open.has(name) && !this.#options.placement.known().has(name)) return 0
+    const { member: dead } = await this.#deadOf(member)
+    await dead.caughtUp()
+    return (await dead.status()).lag
+  }
+
+  readonly #original: RedriveParts['original'] = async ({ name, feed, index }, isNeeded) => {
+    const { topics, placement } = this.#options
+    if (isNeeded) await topics.meet(name, 'level')
+    const found = await findRecord(await placement.openLog(name), feed, index)
+    if (found === undefined) return undefined
+    const { records, at } = found
+    return { value: records.value(at), key: records.key(at), headers: records.headers(at) }
+  }
+
+  #openQueue(name: TopicName, checked: CheckedGroupOptions, asOf?: number): OpenQueue {
+    const { groups, clock } = this.#options
+    const rules = this.rules.catalog.rulesOf(name)
+    const settings = rules && { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
+    const member = groups.member(name, queueGroup, settings ? { ...checked, settings } : checked, attributesOf)
+    if (rules !== undefined) this.#rules.set(member, rules)
+    // Ignore a failure here. Our caller also calls `member.open()`, and gets the same error.
+    if (asOf !== undefined) member.open(asOf).catch(() => undefined)
+    member.queue.attend()
+    const known = this.#open.get(name)
+    // Normally an ended receiver is replaced. While the peer drains, we keep the ended receiver instead, because it
+    // knows the receipts of the records that are still in flight.
+    if (known?.member === member && (!known.receiver.hasEnded || groups.isDraining)) return known
+    if (known?.member !== member) member.onGone(() => this.#open.delete(name))
+    const openQueue = { member, receiver: new Receiver(member, clock) }
+    this.#open.set(name, openQueue)
+    return openQueue
+  }
+
+  /** Opens a queue with its existing settings, or with the defaults if it is new. */
+  async openWithCurrentSettings(name: TopicName): Promise<{ member: Member; queue: PublicQueue<Uint8Array> }> {
+    const known = this.#open.get(name)
+    let settings = known?.member.options.settings ?? defaultSettingsOf(name)
+    for (;;) {
+      const checked: CheckedGroupOptions = { settings, asked: {}, from: 'earliest' }
+      try {
+        // Pass the time at which the queue was declared. If another peer has deleted the queue since that time,
+        // `open()` then fails instead of recreating the queue.
+        const { member } = this.#openQueue(name, checked, this.rules.catalog.declaredAt(name))
+        await member.open()
+        return { member, queue: this.#queue<Uint8Array>(name, checked, codecOf('bytes')) }
+      } catch (error) {
+        if (!isError(error, 'GroupConflict')) throw error
+        settings = error.data.has
+      }
+    }
+  }
+}
+
+/**
+ * A queue rule can determine a setting of the queue's group. When the rule is removed, the setting is reset to the
+ * value in this object.
+ */
+const settingsWithoutRules: GroupChange = {
+  keepPlace: false,
+  dropDead: false,
+  keepDropped: false,
+  strictPriority: false,
+  maxLength: 0,
+  maxBytes: 0,
+  overflow: 'drop-head',
+}
+
+/**
+ * Returns a queue's default settings. The dead-letter queue is `NAME.dead`. If that name would be too long, dead
+ * letters go to the forwarding queue, `amqp-dead-letters`.
+ */
+function defaultSettingsOf(name: TopicName): GroupSettings {
+  return checkQueueOptions(name, isTopicName(`${name}.dead`) ? {} : { deadLetter: forwardingQueue }).settings
+}
+
+function inMemoryError(topic: TopicName): GrapevineError<'InvalidTopic'> {
+  const sentence = `${topic} is a temporary queue in memory that an AMQP client has declared: use it through AMQP or an exchange, or choose another name`
+  return new GrapevineError('InvalidTopic', sentence, { topic })
+}

@@ -1,0 +1,231 @@
+/**
+ * Wires together the parts that enforce the rules of durable queues across the cluster. The logic is in these files:
+ * - rules.ts defines the rules.
+ * - catalog.ts tracks the existing queues and their rules.
+ * - intake.ts applies the rules to each incoming message.
+ * - usage.ts tracks the use of each queue across all peers.
+ * - seats.ts enforces exclusive consumers and the single active consumer.
+ * - duties.ts expires messages and deletes unused queues, even if no client is connected.
+ * See docs/architecture/queue-rules.md.
+ */
+
+import type { Clock, Random } from '../../base/ports.ts'
+import type { PeerId, TopicName } from '../../base/types.ts'
+import { forwardingQueue } from '../../base/wire/namespace.ts'
+import type { Calls } from '../../cluster/members/calls.ts'
+import type { Members } from '../../cluster/members/members.ts'
+import type { Entry } from '../../cluster/registry/entry.ts'
+import type { FirstSync } from '../../cluster/registry/first-sync.ts'
+import { type QueueRegistry, queueSettingOf } from '../../cluster/registry/queues.ts'
+import type { Registry } from '../../cluster/registry/registry.ts'
+import { deletionOf } from '../../cluster/registry/topics.ts'
+import { controlOf } from '../group/control-topic.ts'
+import type { Groups } from '../group/groups.ts'
+import type { Member } from '../group/member.ts'
+import { queueGroup } from '../group/settings.ts'
+import { recordsOf } from '../topic/message.ts'
+import type { ReplicaPlacement } from '../topic/placement.ts'
+import { Catalog } from './catalog.ts'
+import { Duties } from './duties.ts'
+import { attributesOf } from './headers.ts'
+import { Intake, type IntakeOptions } from './intake.ts'
+import type { NameRace } from './name-race.ts'
+import type { Policies, Policy } from './policies.ts'
+import type { Queues } from './queues.ts'
+import { noRules } from './rules.ts'
+import { Seats } from './seats.ts'
+import { Usage } from './usage.ts'
+
+export interface RuleKeepingOptions {
+  me: PeerId
+  queues: Queues
+  groups: Groups
+  placement: ReplicaPlacement
+  registry: Registry
+  queueRegistry: QueueRegistry
+  members: Members
+  calls: Calls
+  race: NameRace
+  policies: Policies
+  clock: Clock
+  /** A monotonic clock. */
+  steady: Clock
+  random: Random
+  isHere(peer: PeerId): boolean
+  tell(entry: Entry): Promise<void>
+  met(): Promise<void>
+  firstSync: FirstSync
+  onDead: IntakeOptions['onDead']
+  /**
+   * Called when this peer has messages in the forwarding queue. These messages are dead letters from peers of version
+   * 0.1.0, and must still be routed to their exchanges.
+   */
+  onForwarding(): void
+}
+
+export class RuleKeeping {
+  readonly catalog: Catalog
+  readonly intake: Intake
+  readonly usage: Usage
+  readonly seats: Seats
+  readonly #duties: Duties
+  readonly #options: RuleKeepingOptions
+
+  constructor(options: RuleKeepingOptions) {
+    this.#options = options
+    const { queues, groups, placement, steady } = options
+    const rulesOf = (queue: TopicName) => catalog.rulesOf(queue)
+    const catalog: Catalog = new Catalog({
+      registry: options.queueRegistry,
+      policies: options.policies,
+      clock: steady,
+      isOpened: (queue) => this.isOpened(queue),
+      known: () => ({ topics: placement.known(), open: queues.openNames() }),
+      met: options.met,
+      firstSync: options.firstSync,
+      onRules: (queue) => this.#onRules(queue),
+    })
+    const usage = new Usage({
+      ...options,
+      clock: steady,
+      rulesOf,
+      carriersOf: (queue) => placement.carriers(controlOf(queue, queueGroup)),
+      receiversOf: async (queue) => (await (await this.#memberOf(queue)).status()).members.map(({ peer }) => peer),
+      deadLettersSent: async (queue) => queues.memberOf(queue)?.queue.deadLettersSent(),
+      unsettledHere: async (queue) => (await queues.memberOf(queue)?.queue.unsettledHere()) ?? 0,
+      onAbandoned: (queue) => this.#duties.onAbandoned(queue),
+    })
+    this.catalog = catalog
+    this.usage = usage
+    this.seats = new Seats({ ...options, usage, rulesOf })
+    this.intake = new Intake({
+      ...options,
+      catalog,
+      hasRoom: async (queue, ...more) => (await queues.openWithCurrentSettings(queue)).queue.hasRoom(...more),
+      mayRefuse: (queue) => {
+        const member = queues.memberOf(queue)
+        return member?.isOpen ? member.options.settings.overflow === 'reject-publish' : !catalog.isDeclared(queue)
+      },
+      hasConsumers: async (queue) => usage.consumersHere(queue) > 0 || (await usage.survey(queue)).consumers > 0,
+    })
+    this.#duties = new Duties({
+      ...options,
+      catalog,
+      usage,
+      clock: steady,
+      attend: (queues) => this.#attend(queues),
+      hasExpired: (queue) => this.#hasExpired(queue),
+      delete: (queue) => groups.deleteQueue(queue),
+    })
+  }
+
+  /**
+   * Removes the registry entries that this peer's consumers left behind before a restart. Then starts the background
+   * work for each declared queue.
+   */
+  start(): void {
+    this.seats.sole.withdrawLeftovers()
+    for (const queue of this.catalog.declared()) this.#duties.onRules(queue)
+  }
+
+  /** Whether any peer, including this one, has opened the queue. */
+  isOpened(queue: TopicName): boolean {
+    const { queues, placement } = this.#options
+    if (queues.memberOf(queue) !== undefined) return true
+    const control = controlOf(queue, queueGroup)
+    return (
+      (placement.openedLog(control) !== undefined || placement.carriers(control).length > 0) &&
+      !placement.isDeleted(control)
+    )
+  }
+
+  /**
+   * Stores a policy and applies it to the existing queues. If `policy` is undefined, removes the policy instead. Fails
+   * with `RegistryFull` if the registry has reached its size limit.
+   */
+  async setPolicy(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
+    const { policies, queues } = this.#options
+    await this.catalog.refresh()
+    const before = new Map(this.catalog.declared().map((queue) => [queue, this.catalog.rulesOf(queue)]))
+    await policies.write(namespace, name, policy)
+    for (const queue of this.catalog.names().filter((each) => !before.has(each))) {
+      await this.applyPolicyTo(queue)
+      before.set(queue, undefined)
+    }
+    // Open each queue whose rules have changed. New rules reach the queue's group only when a member announces them,
+    // and the queue may not be open on any peer.
+    for (const [queue, rules] of before) {
+      const isChanged = JSON.stringify(rules) !== JSON.stringify(this.catalog.rulesOf(queue))
+      if (!isChanged || queues.memberOf(queue) !== undefined || !this.isOpened(queue)) continue
+      await this.#memberOf(queue)
+      queues.onRules(queue, rules)
+    }
+  }
+
+  /**
+   * Declares the queue if a policy matches it. This is necessary because policies apply only to declared queues.
+   * Rejects with `RegistryFull` if the registry has reached its size limit.
+   */
+  async applyPolicyTo(queue: TopicName): Promise<void> {
+    const isMatched = this.#options.policies.applyTo(queue, noRules) !== noRules
+    if (isMatched) await this.catalog.changeRules(queue, () => (this.catalog.isDeclared(queue) ? undefined : noRules))
+  }
+
+  /** Call this when the policies have changed. */
+  onPolicies(): void {
+    for (const queue of this.catalog.declared()) this.#onRules(queue)
+  }
+
+  #onRules(queue: TopicName): void {
+    this.#options.queues.onRules(queue)
+    this.#duties.onRules(queue)
+  }
+
+  onEntry(entry: Entry): void {
+    this.seats.sole.onEntry(entry)
+    const setting = queueSettingOf(entry)
+    if (setting !== undefined) this.catalog.onSetting(setting.queue, setting.about)
+    const deletion = deletionOf(entry)
+    if (deletion === undefined || deletion.subscription !== undefined) return
+    if (this.catalog.rulesOf(deletion.topic) !== undefined) return
+    this.usage.onDeleted(deletion.topic)
+    this.#duties.onRules(deletion.topic)
+  }
+
+  /** Call this when a peer has joined or left the cluster. */
+  onPeer(peer: PeerId): void {
+    this.usage.onPeer(peer)
+    this.seats.onPeer()
+  }
+
+  close(): void {
+    this.#duties.close()
+    this.usage.close()
+  }
+
+  #attend(attended: Iterable<TopicName>): void {
+    const { queues, placement, onForwarding } = this.#options
+    const isKeptHere = (queue: TopicName) =>
+      (placement.openedLog(queue)?.records ?? 0) > 0 &&
+      (placement.isCarried(queue) || placement.carriers(queue).length === 0)
+    // Ignore a failure to open a queue, because the next sweep tries again.
+    for (const queue of attended)
+      if (queues.memberOf(queue) === undefined && isKeptHere(queue)) this.#memberOf(queue).catch(() => undefined)
+    if (isKeptHere(forwardingQueue)) onForwarding()
+  }
+
+  async #hasExpired(queue: TopicName): Promise<boolean> {
+    const member = await this.#memberOf(queue)
+    await member.caughtUp()
+    const now = this.#options.clock.now()
+    for await (const { at, open } of member.openRecords()) {
+      const records = recordsOf(at.batch)
+      if (records !== undefined && open.some((i) => (attributesOf(records, i).expires ?? now) < now)) return true
+    }
+    return false
+  }
+
+  async #memberOf(queue: TopicName): Promise<Member> {
+    return (await this.#options.queues.openWithCurrentSettings(queue)).member
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Defines the rules of a queue, such as the time to live and the length limit. The same rules apply to durable and
+ * temporary queues.
+ */
+import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
+import type { TopicName } from '../../base/types.ts'
+import { forwardingQueue, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
+import { isTopicName } from '../../base/wire/topic.ts'
+import type { GroupChange } from '../group/settings.ts'
+import type { RequestedAttributes } from './headers.ts'
+
+const count = z.int().min(0).optional()
+const flag = z.boolean().optional()
+
+export const storedRules = z.object({
+  /** The queue's real name, if the queue is stored under a hash of that name. */
+  name: z.string().optional(),
+  /** The time to live of a message. With 0, a message is delivered only if a consumer is ready for it. */
+  expiresMs: count,
+  /** The default delay, for messages that set no delay of their own. */
+  delayMs: count,
+  /**
+   * `maxLength` limits the number of ready messages, and `maxBytes` limits the total size of their values. Neither
+   * limit includes messages in flight.
+   */
+  maxLength: count,
+  maxBytes: count,
+  /**
+   * What happens when the queue is full, as in RabbitMQ's `x-overflow`. The default is `drop-head`. With
+   * `reject-publish-dlx`, the rejected message is also dead-lettered.
+   */
+  overflow: z.enum(['drop-head', 'reject-publish', 'reject-publish-dlx']).optional(),
+  /** The highest priority. If set, the queue delivers strictly by priority, from this value down to 0. */
+  maxPriority: z.int().min(0).max(limits.queueLevelMax).optional(),
+  /** A message is dead-lettered after this many deliveries. 0 means no limit. */
+  maxReceives: count,
+  /** If true, a requeued message goes back to its original position instead of to the end of the queue. */
+  keepPlace: flag,
+  /**
+   * The destination of dead letters.
+   * - `exchange` is the internal name of an exchange. If it is omitted, the routing key is used as the name of a queue.
+   * - `route` is the routing key. If it is omitted, each message keeps its own routing key.
+   * - `onlyPersistent` drops the messages that a JMS client has sent as non-persistent, as ActiveMQ does.
+   */
+  deadLetter: z
+    .union([
+      z.literal('drop'),
+      z.object({ exchange: z.string().optional(), route: z.string().optional(), onlyPersistent: flag }),
+    ])
+    .optional(),
+  /**
+   * The topic name of the dead-letter queue, if an application or an SQS client has set one. If the rule `deadLetter`
+   * is also set, that rule takes precedence.
+   */
+  deadLetterQueue: z.string().refine(isTopicName).optional(),
+  /** The queue is deleted when no peer has used it for this long. */
+  unusedMs: z.int().positive().optional(),
+  /** If true, the queue is deleted when its last consumer leaves. */
+  autoDelete: flag,
+  /** If true, only one consumer in the whole cluster receives messages. The other consumers stand by. */
+  singleActive: flag,
+})
+export type Rules = Readonly<z.infer<typeof storedRules>>
+export type DeadLetterRoute = Exclude<Rules['deadLetter'], 'drop' | undefined>
+
+export const noRules: Rules = {}
+
+export function deadLetterRouteOf({ deadLetter }: Rules): DeadLetterRoute | undefined {
+  return typeof deadLetter === 'object' ? deadLetter : undefined
+}
+
+export function isRefusing({ overflow = 'drop-head' }: Rules): boolean {
+  return overflow !== 'drop-head'
+}
+
+/** Whether the message must be delivered immediately or not at all, because a time to live or length limit is 0. */
+export function isImmediate(rules: Rules, expiresMs: number | undefined): boolean {
+  return expiresMs === 0 || rules.expiresMs === 0 || hasNoRoom(rules)
+}
+
+export function hasNoRoom({ maxLength, maxBytes }: Rules): boolean {
+  return maxLength === 0 || maxBytes === 0
+}
+
+export interface Wishes extends RequestedAttributes {
+  /** The priority that the sender requested. Only a queue with `maxPriority` uses it. */
+  rank?: number | undefined
+}
+
+/** Combines the sender's options with the rules of a durable queue. Returns the message's resulting attributes. */
+export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes {
+  const { rank, delayMs = rules.delayMs ?? 0 } = requested
+  const lifeMs = Math.min(requested.expiresMs ?? Number.POSITIVE_INFINITY, rules.expiresMs ?? Number.POSITIVE_INFINITY)
+  // A message that must be delivered immediately still gets a short time to live, because it needs time to reach a
+  // consumer on another peer.
+  const expiresMs = isImmediate(rules, requested.expiresMs)
+    ? Math.min(lifeMs || Infinity, limits.queueImmediateMs)
+    : lifeMs
+  return {
+    ...requested,
+    delayMs,
+    expiresMs: expiresMs === Number.POSITIVE_INFINITY ? undefined : expiresMs,
+    ...(rank !== undefined && rules.maxPriority !== undefined && priorityOf(rank, rules.maxPriority)),
+  }
+}
+
+/**
+ * Converts the requested priority `rank` into message attributes. Peers of version 0.1.0 read only the attribute
+ * `priority`, which has ten possible values. A queue with more than ten priorities therefore stores the exact value in
+ * a second attribute, `level`. In that case, `priority` is scaled down to fit.
+ */
+function priorityOf(rank: number, highest: number): Pick<RequestedAttributes, 'priority' | 'level'> {
+  const level = Math.min(rank, highest)
+  if (highest <= limits.queuePriorityMax) return { priority: level }
+  return { priority: Math.floor((level * limits.queuePriorityMax) / highest), level }
+}
+
+/**
+ * If the `deadLetter` rule has a routing key but no exchange, the routing key is the name of a queue. Returns that
+ * queue, or undefined in all other cases.
+ */
+export function deadLetterQueueOf(queue: TopicName, rules: Rules): TopicName | undefined {
+  const { exchange, route } = deadLetterRouteOf(rules) ?? {}
+  return exchange === undefined && route !== undefined ? storedNameOf(namespaceOf(queue), route) : undefined
+}
+
+/**
+ * Translates the rules of a durable queue into settings for its group. `rulesOf` returns the rules of any queue, or
+ * undefined if no durable queue has that name.
+ */
+export function groupSettingsOf(queue: TopicName, rulesOf: (queue: TopicName) => Rules | undefined): GroupChange {
+  const rules = rulesOf(queue) ?? noRules
+  const { maxReceives, keepPlace, maxLength, maxBytes, maxPriority, deadLetter, deadLetterQueue } = rules
+  const target = deadLetterQueueOf(queue, rules)
+  // Peers of version 0.1.0 append a dead letter to a queue without applying that queue's rules. So they may use the
+  // real destination, `target`, only if none of its rules would affect a dead letter. Otherwise they use the forwarding
+  // queue, from which newer peers route each dead letter to its destination.
+  const olderPeersUse = target !== undefined && target !== queue && isPlain(rulesOf(target)) ? target : forwardingQueue
+  return {
+    ...(maxReceives !== undefined && { maxReceives }),
+    ...(keepPlace !== undefined && { keepPlace }),
+    ...(maxLength !== undefined && { maxLength }),
+    ...(maxBytes !== undefined && { maxBytes }),
+    ...(isRefusing(rules) && { overflow: 'reject-publish' }),
+    ...(maxPriority !== undefined && { strictPriority: true }),
+    ...(deadLetterQueue !== undefined && { dropDead: false, deadLetter: deadLetterQueue }),
+    ...(deadLetter === 'drop' && { dropDead: true }),
+    ...(typeof deadLetter === 'object' && { dropDead: false, keepDropped: true, deadLetter: olderPeersUse }),
+  }
+}
+
+function isPlain(rules: Rules | undefined): boolean {
+  return rules !== undefined && (rules.expiresMs ?? rules.maxPriority ?? deadLetterRouteOf(rules)) === undefined
+}

@@ -1,0 +1,174 @@
+/**
+ * Forwards dead letters. A dead letter goes to the dead-letter exchange if its queue has one, and otherwise to the
+ * dead-letter queue or topic of its group. The peer on which a message becomes a dead letter does this, even if that
+ * peer runs no gateway. See docs/architecture/queue-rules.md, "Dead letters".
+ */
+
+import { isCycle, withDeath } from '../../base/message/deaths.ts'
+import { deadLetterHeaders, deathsHeader, jmsHeaders, routingHeaders, sendHeaders } from '../../base/message/headers.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
+import type { RecordInput } from '../../base/wire/body.ts'
+import { forwardingQueue, nameOf, namespaceOf } from '../../base/wire/namespace.ts'
+import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
+import type { Member } from '../group/member.ts'
+import { headersWithoutTimes } from '../queue/headers.ts'
+import type { Letter } from '../queue/intake.ts'
+import type { Queues } from '../queue/queues.ts'
+import { deadLetterQueueOf, deadLetterRouteOf, hasNoRoom, type Rules } from '../queue/rules.ts'
+import type { Topics } from '../topic/topics.ts'
+import type { Routing } from './routing.ts'
+
+export interface DeadLettersOptions {
+  topics: Topics
+  queues: Queues
+  routing: Routing
+  clock: Clock
+}
+
+const forwardedAtOnce = 100
+const forwardAgainMs = 1_000
+
+export class DeadLetters {
+  readonly #options: DeadLettersOptions
+  #met: Promise<void> | undefined
+  #isForwarding = false
+
+  constructor(options: DeadLettersOptions) {
+    this.#options = options
+  }
+
+  /** Forwards a dead letter of a consumer group or a durable queue. Rejects if the dead letter could not be stored. */
+  sendOfGroup(member: Member, { value, key, headers = {} }: RecordInput, reason: DeadReason): Promise<void> {
+    const { topic, settings } = member.options
+    const rules = this.#options.queues.rulesOf(member)
+    // Use the dead-letter exchange only if no application has set a different `deadLetter` queue in the meantime.
+    const isRouted =
+      rules !== undefined &&
+      deadLetterRouteOf(rules) !== undefined &&
+      [forwardingQueue, deadLetterQueueOf(topic, rules)].includes(settings.deadLetter as TopicName)
+    // A queue with a length limit of 0 gives each message a short time to reach a consumer. If such a message expires,
+    // the real cause is the length limit, so report `maxlen`.
+    if (isRouted)
+      return this.send(
+        topic,
+        rules,
+        { value, key, headers },
+        reason === 'expired' && hasNoRoom(rules) ? 'maxlen' : reason,
+      )
+    const hasHistory = headers[deathsHeader] !== undefined
+    const history = hasHistory && {
+      [deathsHeader]: this.#historyOf(rules?.name ?? nameOf(topic), headers, reason),
+    }
+    return this.#append(settings.deadLetter as TopicName, { value, key, headers: { ...headers, ...history } })
+  }
+
+  /**
+   * Routes a dead letter through the queue's dead-letter exchange. Resolves when the durable destination queues have
+   * stored it. Dead letters that are sent in the same turn of the event loop keep their order.
+   */
+  async send(queue: string, rules: Rules, letter: Letter, reason: DeadReason): Promise<void> {
+    const route = deadLetterRouteOf(rules)
+    if (route === undefined || (route.onlyPersistent && letter.headers[jmsHeaders.isTransient] !== undefined)) return
+    const { queues, routing } = this.#options
+    // Fetch the latest registry once, because a peer that has just started may not know the bindings yet.
+    this.#met ??= Promise.resolve(queues.rules.catalog.refresh())
+    await this.#met
+    const name = rules.name ?? nameOf(queue)
+    const routes = route.route === undefined ? routesOf(name, letter.headers) : [route.route]
+    const exchange = route.exchange as TopicName | undefined
+    const headers = {
+      ...keptHeaders(letter.headers, rules),
+      ...routingHeadersOf(exchange, routes),
+      [deadLetterHeaders.reason]: reason,
+      [deadLetterHeaders.topic]: queue,
+      [deathsHeader]: this.#historyOf(name, letter.headers, reason),
+    }
+    const found = routing.route({ exchange, namespace: namespaceOf(queue), routes }, headers)
+    // Ignore failures of temporary queues, because a full temporary queue is meant to drop the dead letter.
+    const others = Promise.allSettled(
+      found.sendToOthers?.(new Uint8Array(letter.value), { headers })?.filter((sent) => sent !== 'stored') ?? [],
+    )
+    const targets = [...found.queues].filter((target) => !isCycle(headers, queues.rules.catalog.nameOf(target)))
+    await Promise.all([others, ...targets.map((target) => this.#append(target, { ...letter, headers }))])
+  }
+
+  /** Starts to route the dead letters that peers of version 0.1.0 put into the queue `amqp-dead-letters`. */
+  forward(): void {
+    if (this.#isForwarding) return
+    this.#isForwarding = true
+    this.#forward()
+      .catch(() => undefined)
+      .finally(() => {
+        this.#isForwarding = false
+      })
+  }
+
+  async #forward(): Promise<void> {
+    const queue = this.#options.queues.queue<Uint8Array>(forwardingQueue, { codec: 'bytes', maxReceives: 0 })
+    for await (const record of queue.consume({ concurrency: forwardedAtOnce }))
+      this.#forwardOne(record)
+        .then(
+          (isDone) => (isDone ? record.ack() : record.nack({ delayMs: forwardAgainMs })),
+          () => record.nack({ delayMs: forwardAgainMs }),
+        )
+        .catch(() => undefined)
+  }
+
+  /** Routes one dead letter. Resolves with false if it must be retried, because its original queue has no rules yet. */
+  async #forwardOne({ value, key, headers }: Letter): Promise<boolean> {
+    const { catalog } = this.#options.queues.rules
+    const queue = (headers[deadLetterHeaders.topic] ?? '') as TopicName
+    if (!catalog.isDeclared(queue)) await catalog.refresh()
+    const rules = catalog.rulesOf(queue)
+    if (rules === undefined) return !catalog.isDeclared(queue)
+    await this.send(queue, rules, { value, key, headers }, headers[deadLetterHeaders.reason] as DeadReason)
+    return true
+  }
+
+  #append(queue: TopicName, letter: Letter): Promise<void> {
+    const { topics, queues } = this.#options
+    const headers = queues.rules.intake.headersOfDead(queue, letter.headers)
+    return appendDeadLetter(topics, queue, { value: letter.value, key: letter.key, headers })
+  }
+
+  #historyOf(queue: string, headers: Headers, reason: DeadReason): string {
+    const [route = ''] = routesOf(queue, headers)
+    const exchange = this.#options.routing.nameOf(headers[routingHeaders.exchange] ?? '')
+    return withDeath(headers, {
+      queue,
+      exchange,
+      route,
+      reason,
+      time: Math.floor(this.#options.clock.now()),
+    })
+  }
+}
+
+/** Returns the headers that record the exchange and the routing keys to which a message was published. */
+export function routingHeadersOf(exchange: TopicName | undefined, routes: readonly string[]): Headers {
+  const [route = '', ...more] = routes
+  return {
+    ...(exchange !== undefined && { [routingHeaders.exchange]: exchange }),
+    ...(exchange !== undefined && route !== '' && { [routingHeaders.route]: route }),
+    ...(exchange !== undefined && more.length > 0 && { [routingHeaders.moreRoutes]: JSON.stringify(more) }),
+  }
+}
+
+/** Returns the routing keys with which a message reached its queue. */
+function routesOf(queue: string, headers: Headers): string[] {
+  if (headers[routingHeaders.exchange] === undefined) return [queue]
+  const first = headers[routingHeaders.route] ?? ''
+  try {
+    return [first, ...JSON.parse(headers[routingHeaders.moreRoutes] ?? '[]').map(String)]
+  } catch {
+    return [first]
+  }
+}
+
+/** Returns a dead letter's headers, without the headers that its last queue and exchange added. */
+function keptHeaders(headers: Headers, { maxPriority }: Rules): Headers {
+  const ended: string[] = [...Object.values(routingHeaders), sendHeaders.level]
+  if (maxPriority !== undefined) ended.push(sendHeaders.priority)
+  return Object.fromEntries(Object.entries(headersWithoutTimes(headers)).filter(([name]) => !ended.includes(name)))
+}

@@ -1,0 +1,471 @@
+/**
+ * Implements exchanges. A publisher sends a message to an exchange, and the exchange's bindings select the queues.
+ *
+ * Every peer has all exchanges and bindings in its registry, so the publisher's own peer routes each message. The
+ * routing table is built on first use, so it costs nothing on a peer that uses no exchanges. See
+ * docs/architecture/registry.md, "Exchanges".
+ */
+import { GrapevineError } from '../../base/errors.ts'
+import { routingHeaders } from '../../base/message/headers.ts'
+import type { TypedBindOptions } from '../../base/message/properties.ts'
+import type { Clock } from '../../base/ports.ts'
+import type {
+  Exchange,
+  ExchangeOptions,
+  ExchangeSettings,
+  ExchangeSummary,
+  Headers,
+  PeerId,
+  PublishOptions,
+  Routed,
+  RouteOptions,
+  TopicName,
+} from '../../base/types.ts'
+import { invalidOption } from '../../base/validate.ts'
+import { nameOf, storedNameOf } from '../../base/wire/namespace.ts'
+import { parseTopic } from '../../base/wire/topic.ts'
+import type { Entry } from '../../cluster/registry/entry.ts'
+import type { Registry } from '../../cluster/registry/registry.ts'
+import type { TopicRegistry } from '../../cluster/registry/topics.ts'
+import { headersOf, headersToResend } from '../queue/headers.ts'
+import type { Letter } from '../queue/intake.ts'
+import type { Bindings } from '../queue/queue.ts'
+import type { RuleKeeping } from '../queue/rule-keeping.ts'
+import type { TemporaryQueue } from '../queue/temporary/queue.ts'
+import { refusedError, type TemporaryQueues } from '../queue/temporary/queues.ts'
+import type { TemporarySendOptions } from '../queue/temporary/shared-queue.ts'
+import { type Codec, codecOf } from '../topic/codec.ts'
+import type { Topics } from '../topic/topics.ts'
+import { AutoDeletion } from './auto-deletion.ts'
+import {
+  type Binding,
+  bindingEntryOf,
+  type Destination,
+  type ExchangeFlags,
+  type Existence,
+  exchangeEntries,
+  existenceIn,
+  goneExchangeEntries,
+  type PeerDestination,
+  printOf,
+} from './entries.ts'
+import {
+  checkBinding,
+  checkExchangeChange,
+  checkExchangeOptions,
+  checkRouteOptions,
+  exchangeConflict,
+  noExchange,
+} from './settings.ts'
+import { RoutingTable } from './table.ts'
+import { TemporaryBindings } from './temporary-bindings.ts'
+
+export interface RoutingOptions {
+  me: PeerId
+  registry: Registry
+  topicRegistry: TopicRegistry
+  topics: Topics
+  clock: Clock
+  temporary(): TemporaryQueues
+  rules(): Pick<RuleKeeping, 'catalog' | 'intake'>
+  isHere(peer: PeerId): boolean
+  /** Sends the entry to the connected peers, and resolves when they have it. */
+  tell(entry: Entry): Promise<void>
+  /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
+  met(): Promise<void>
+}
+
+const stored = ['stored'] as const
+
+export class Routing {
+  /** Caches the routes to this peer's temporary queues, because request-reply clients need one for every message. */
+  readonly #localRoutes = new WeakMap<TemporaryQueue, { route: Route; changes: number }>()
+  readonly #options: RoutingOptions
+  /** Binds queues to exchanges. */
+  readonly queues: Bindings = {
+    bind: (name, ...binding) => this.#bind({ to: 'queue', name }, ...binding),
+    unbind: (name, ...binding) => this.#unbind({ to: 'queue', name }, ...binding),
+  }
+  /** Binds exchanges to other exchanges. */
+  readonly links: Bindings = {
+    bind: (name, ...binding) => this.#bind({ to: 'exchange', name }, ...binding),
+    unbind: (name, ...binding) => this.#unbind({ to: 'exchange', name }, ...binding),
+  }
+  readonly temporary: TemporaryBindings
+  readonly autoDeletion: AutoDeletion
+  readonly #existence: Existence
+  #known: RoutingTable | undefined
+  #met: Promise<void> | undefined
+
+  constructor(options: RoutingOptions) {
+    this.#options = options
+    this.#existence = existenceIn(options.registry, options.topicRegistry, options.isHere)
+    this.autoDeletion = new AutoDeletion({
+      ...options,
+      unboundEntryOf: (name) =>
+        this.flags(name)?.isAutoDelete && !this.isBound(name)
+          ? options.registry.get(`${exchangeEntries}${name}`)
+          : undefined,
+      delete: (name) => this.delete(name),
+    })
+    this.temporary = new TemporaryBindings({
+      me: options.me,
+      registry: options.registry,
+      entryOf: (queue, source, asked) => this.#temporaryEntry(queue, source, asked),
+      binding: (entry) => this.#table.binding(entry),
+      withdraw: (entry) => this.#put(entry, undefined, 0),
+    })
+  }
+
+  get #table(): RoutingTable {
+    this.#known ??= new RoutingTable(this.#options.registry, this.#existence, (name) =>
+      this.autoDeletion.onUnbound(name),
+    )
+    return this.#known
+  }
+
+  onEntry(entry: Entry): void {
+    this.#known?.onChange(entry.name)
+    this.autoDeletion.onEntry(entry)
+    this.temporary.onEntry(entry)
+  }
+
+  onDropped(entry: string): void {
+    this.#known?.onChange(entry)
+  }
+
+  /** Call this when a peer has become present or absent. */
+  onPeer(peer: PeerId): void {
+    this.#known?.onPeer(peer)
+  }
+
+  /**
+   * Returns the timestamp of the queue's newest binding, in ms. A deletion of the queue must be dated after this time,
+   * so that it removes all bindings.
+   */
+  newestTime(queue: TopicName): number {
+    return this.#table.newestTime({ to: 'queue', name: queue })
+  }
+
+  /** Returns the exchange's settings, or undefined if this peer knows of no such exchange. */
+  settings(exchange: TopicName): ExchangeSettings | undefined {
+    return this.#table.settings(exchange)
+  }
+
+  flags(exchange: TopicName): ExchangeFlags | undefined {
+    return this.#table.flags(exchange)
+  }
+
+  /** Converts an exchange's stored name to its name without the namespace's prefix. */
+  nameOf(exchange: string): string {
+    return this.#table.flags(exchange as TopicName)?.name ?? nameOf(exchange)
+  }
+
+  isBound(exchange: TopicName): boolean {
+    return this.#table.isBound(exchange)
+  }
+
+  /**
+   * Returns the queues that receive a message, without duplicates. Pass the headers in the form in which they are
+   * stored.
+   */
+  route({ exchange, namespace, routes }: Address, headers: Headers): Route {
+    if (exchange === undefined) return this.#routeByName(namespace, routes)
+    const routables = routes.map((route) => ({ route, key: route, headers }))
+    const { queues, temporary } = this.#table.route(exchange, routables)
+    if (temporary.length === 0) return { queues }
+    return {
+      queues,
+      sendToOthers: (...sent) => [...this.#sendToTemporary(temporary, ...sent)].map(({ copies }) => copies),
+    }
+  }
+
+  #routeByName(namespace: string, routes: readonly string[]): Route {
+    const { catalog } = this.#options.rules()
+    const temporary = this.#options.temporary()
+    const only = routes.length === 1 ? storedNameOf(namespace, routes[0] as string) : undefined
+    const here = only && temporary.get(only)
+    const known = here && this.#localRoutes.get(here)
+    if (known?.changes === catalog.changes) return known.route
+    const [queues, others] = [new Set<TopicName>(), new Set<TopicName>()]
+    for (const name of routes.flatMap((route) => storedNameOf(namespace, route) ?? [])) {
+      if (!catalog.isDeclared(name) && temporary.has(name)) others.add(name)
+      else if (catalog.has(name)) queues.add(name)
+    }
+    if (others.size === 0) return { queues }
+    if (here !== undefined) {
+      const route: Route = {
+        queues,
+        sendToOthers: (value, options) =>
+          here.send(value, options) ? stored : [Promise.reject(refusedError(here.name))],
+      }
+      this.#localRoutes.set(here, { route, changes: catalog.changes })
+      return route
+    }
+    const send = async (name: TopicName, ...sent: Parameters<NonNullable<Route['sendToOthers']>>) => {
+      if ((await temporary.send(name, ...sent)) === false) throw refusedError(name)
+      return 0
+    }
+    return { queues, sendToOthers: (...sent) => [...others].map((name) => send(name, ...sent)) }
+  }
+
+  /**
+   * Creates the exchange unless it exists. `flags` are stored only if the exchange has no flags yet. Rejects with
+   * `ExchangeConflict`.
+   */
+  async declare(name: TopicName, settings: ExchangeSettings, flags?: ExchangeFlags): Promise<void> {
+    await this.#meet()
+    const has = this.#table.settings(name)
+    const conflict = has && exchangeConflict(name, settings, has)
+    if (conflict !== undefined) throw conflict
+    if (has === undefined || (flags !== undefined && this.#table.flags(name) === undefined))
+      await this.#put(`${exchangeEntries}${name}`, { ...settings, flags }, this.#existence.exchange(name))
+  }
+
+  async exchange<T>(text: string, options: ExchangeOptions = {}): Promise<Exchange<T>> {
+    const name = parseTopic(text)
+    const { codec, settings } = checkExchangeOptions(options)
+    await (settings === undefined ? this.#meet() : this.declare(name, settings))
+    if (settings === undefined && this.#table.settings(name) === undefined) throw noExchange(name)
+    const itself: Destination = { to: 'exchange', name }
+    return {
+      name,
+      publish: (value, asked) => this.#publish(name, codecOf(codec), value, asked),
+      bind: (source, asked) => this.#bind(itself, source, asked),
+      unbind: (source, asked) => this.#unbind(itself, source, asked),
+      configure: async (change = {}) => this.#setAlternate(name, checkExchangeChange(change).alternate),
+      delete: () => this.delete(name),
+    }
+  }
+
+  /** Sets the alternate exchange. `null` removes it, and undefined leaves it unchanged. */
+  async #setAlternate(name: TopicName, alternate: string | null | undefined): Promise<ExchangeSettings> {
+    const has = this.#table.settings(name)
+    if (has === undefined) throw noExchange(name)
+    if (alternate === undefined) return { ...has }
+    const settings = { type: has.type, ...(alternate !== null && { alternate }) }
+    await this.#put(`${exchangeEntries}${name}`, { ...settings, flags: this.flags(name) }, 0)
+    return settings
+  }
+
+  async exchanges(): Promise<ExchangeSummary[]> {
+    await this.#meet()
+    return [...this.#table.exchanges()]
+      .map(([name, settings, bindings]) => ({
+        name,
+        ...settings,
+        // Temporary queues that share a binding are shown as one queue, whose name is the id of their peer.
+        bindings: [...bindings].map(({ entry: _, source: __, time: ___, to, name, ...binding }) => ({
+          to: to === 'peer' ? 'queue' : to,
+          name: name as TopicName,
+          ...binding,
+        })),
+      }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  async #bind(destination: Destination, source: string, options: TypedBindOptions = {}): Promise<void> {
+    const { topicRegistry } = this.#options
+    const { entry, binding } = await this.#bindingOf(destination, source, options)
+    const { to, name } = destination
+    parseTopic(name)
+    if (to === 'exchange' && this.#table.settings(name) === undefined) throw noExchange(name)
+    const known = this.#table.binding(entry)
+    if (known !== undefined && (known.types !== undefined || binding.types === undefined)) return
+    if (to === 'queue') await topicRegistry.use(name)
+    const after = Math.max(this.#existence[to](name), this.#existence.exchange(parseTopic(source)))
+    await this.#put(entry, binding, after)
+  }
+
+  async #unbind(destination: Destination, source: string, options: TypedBindOptions = {}): Promise<void> {
+    const { entry, binding } = await this.#bindingOf(destination, source, options)
+    // Version 0.1.0 stored bindings without the types of their header values, so also look for that form.
+    const untyped = bindingEntryOf(parseTopic(source), destination, { ...binding, types: undefined })
+    if (this.#table.binding(entry) !== undefined) await this.#put(entry, undefined, 0)
+    else if (this.#table.binding(untyped)?.types === undefined && this.#table.binding(untyped) !== undefined)
+      await this.#put(untyped, undefined, 0)
+    await this.autoDeletion.done()
+  }
+
+  async #temporaryEntry({ name }: TemporaryQueue, source: string, options: TypedBindOptions = {}) {
+    const to: PeerDestination = { to: 'peer', name: this.#options.me }
+    const { entry: shared, binding, type } = await this.#bindingOf(to, source, options)
+    // A consistent-hash exchange picks one queue for each message, so its queues cannot share a binding.
+    const entry = type === 'consistent-hash' ? `${shared}-${printOf(name)}` : shared
+    return { entry, write: () => this.#put(entry, binding, this.#existence.exchange(parseTopic(source))) }
+  }
+
+  async #bindingOf(destination: Destination | PeerDestination, source: string, options: TypedBindOptions) {
+    const exchange = parseTopic(source)
+    await this.#meet()
+    const settings = this.#table.settings(exchange)
+    if (settings === undefined) throw noExchange(exchange)
+    const binding = checkBinding(settings.type, options)
+    return { entry: bindingEntryOf(exchange, destination, binding), binding, type: settings.type }
+  }
+
+  async delete(name: TopicName): Promise<void> {
+    const settings = this.#options.registry.get(`${exchangeEntries}${name}`)
+    const newest = Math.max(settings?.time ?? 0, this.#table.newestTime({ to: 'exchange', name }))
+    if (this.#table.settings(name) !== undefined) await this.#put(`${goneExchangeEntries}${name}`, undefined, newest)
+  }
+
+  /** A message that does not fit the schema of one queue reaches none of its queues. */
+  async #publish(exchange: TopicName, codec: Codec, value: unknown, options: RouteOptions = {}): Promise<Routed> {
+    const { gate } = this.#options.topics
+    if (gate.required.size === 0) return this.#publishChecked(exchange, codec, value, options)
+    const { route, key } = checkRouteOptions(options)
+    const own = { ...options, headers: { ...options.headers } }
+    const bytes = new Uint8Array(codec.encode(value))
+    const { queues } = this.#table.route(exchange, [{ route, key, headers: own.headers }])
+    const check = () => gate.check([...queues], bytes, own.headers)
+    return gate.pass(exchange, bytes.length, check, () => this.#publishChecked(exchange, codecOf('bytes'), bytes, own))
+  }
+
+  async #publishChecked(exchange: TopicName, codec: Codec, value: unknown, options: RouteOptions): Promise<Routed> {
+    const { route, mandatory, refuseWhenFull, key, sending } = checkRouteOptions(options)
+    const { clock } = this.#options
+    if (this.#table.settings(exchange) === undefined) throw noExchange(exchange)
+    const bytes = codec.encode(value)
+    const found = this.#table.route(exchange, [{ route, key, headers: options.headers ?? {} }])
+    const { groupId, headers: given, confirm, timeoutMs, expiresMs } = sending
+    const common: Record<string, string> = given === undefined ? {} : headersToResend(given)
+    common[routingHeaders.exchange] = exchange
+    if (route !== '') common[routingHeaders.route] = route
+    const settings: PublishOptions = {}
+    if (groupId !== undefined) settings.key = groupId
+    if (confirm !== undefined) settings.confirm = confirm
+    if (timeoutMs !== undefined) settings.timeoutMs = timeoutMs
+    const { intake } = this.#options.rules()
+    const wishes = { ...sending, delayMs: options.delayMs }
+    const sent = Array.from(found.queues, (queue) => {
+      const all = { ...settings, headers: { ...common, ...intake.headersFor(queue, wishes) } }
+      if (!refuseWhenFull) return this.#sendToQueue(queue, bytes, all)
+      // Copy the bytes, because the application may reuse its buffer while we wait for the length check.
+      const letter = { value: new Uint8Array(bytes), headers: all.headers, key: groupId }
+      return {
+        queue,
+        copies: intake.requireRoom(queue, letter).then(() => this.#sendToQueue(queue, letter.value, all).copies),
+      }
+    })
+    if (found.temporary.length > 0) {
+      // Copy the bytes, because temporary queues keep them and the application may reuse its buffer.
+      const kept = bytes === value ? new Uint8Array(bytes) : bytes
+      const headers = { ...common, ...headersOf(sending, clock.now()) }
+      sent.push(...this.#sendToTemporary(found.temporary, kept, { ...settings, headers, expiresMs }))
+    }
+    if (sent.length > 0) return outcomeOf(exchange, sent)
+    if (!mandatory) return { queues: 0, copies: 0 }
+    const sentence = `no queue is bound to exchange ${exchange} for routing key ${JSON.stringify(route)}, so the message was discarded`
+    throw new GrapevineError('NoRoute', sentence, { exchange, route })
+  }
+
+  /** Prepares a destination for the records of a log: creates the queue, or checks that the exchange exists. */
+  async prepare({ to, name }: Destination): Promise<void> {
+    await this.#meet()
+    if (to === 'exchange' && this.#table.settings(name) === undefined) throw noExchange(name)
+    if (to === 'exchange') return
+    if (this.#options.temporary().has(name)) throw invalidOption('queue', `is ${name}, which is not a durable queue`)
+    await this.#options.topicRegistry.use(name)
+  }
+
+  /** Returns the time at which a queue or an exchange was last deleted, or 0. */
+  deletedAt({ to, name }: Destination): number {
+    return this.#existence[to](name)
+  }
+
+  /** Sends a record of a log. Rejects with `QueueTooLong` if the destination is a queue that refuses messages. */
+  async sendTo({ to, name }: Destination, letter: Letter, route: string): Promise<void> {
+    const { value, key, headers } = letter
+    const { intake } = this.#options.rules()
+    if (to === 'exchange') {
+      await this.#publish(name, codecOf('bytes'), value, { route, key, groupId: key, headers })
+      return
+    }
+    const store = async () => {
+      if (intake.mustAdmit(name, undefined)) await intake.requireRoom(name, letter)
+      await this.#sendToQueue(name, value, { key, headers: { ...headers, ...intake.headersFor(name, {}) } }).copies
+    }
+    const { gate } = this.#options.topics
+    await (gate.guards(name) ? gate.pass(name, value.length, () => gate.check([name], value, headers), store) : store())
+  }
+
+  #sendToQueue(queue: TopicName, value: Uint8Array, options: PublishOptions): Sent {
+    const topic = this.#options.topics.own<Uint8Array>(queue, codecOf('bytes'))
+    return { queue, copies: topic.publish(value, options).then(({ copies }) => copies) }
+  }
+
+  *#sendToTemporary(
+    bindings: readonly Binding[],
+    value: Uint8Array,
+    { key: _, ...options }: PublishOptions & TemporarySendOptions,
+  ): Generator<Sent> {
+    const here = new Set<TemporaryQueue>()
+    const elsewhere = new Map<PeerId, string[]>()
+    for (const binding of bindings) {
+      const peer = binding.name as PeerId
+      const targets = elsewhere.get(peer) ?? []
+      if (peer === this.#options.me) for (const queue of this.temporary.queuesOf(binding)) here.add(queue)
+      else elsewhere.set(peer, [...targets, this.temporary.targetOf(binding)])
+    }
+    for (const queue of here) {
+      const isSent = queue.send(value, options)
+      yield { queue: queue.name, copies: isSent ? Promise.resolve(0) : Promise.reject(refusedError(queue.name)) }
+    }
+    for (const [peer, targets] of elsewhere)
+      yield { queue: `of ${peer}`, copies: this.#options.temporary().sendTo(peer, targets, value, options) }
+  }
+
+  #meet(): Promise<void> {
+    this.#met ??= this.#options.met()
+    return this.#met
+  }
+
+  async #put(name: string, value: object | undefined, after: number): Promise<void> {
+    const { registry, tell } = this.#options
+    await tell(await registry.put(name, value === undefined ? '' : JSON.stringify(value), after))
+  }
+}
+
+/**
+ * The address of a message. Without an exchange, each routing key in `routes` is the name of a queue in the namespace.
+ */
+export interface Address {
+  readonly exchange: TopicName | undefined
+  readonly namespace: string
+  readonly routes: readonly string[]
+}
+
+export interface Route {
+  queues: ReadonlySet<TopicName>
+  /**
+   * Sends the message to the temporary queues. They keep `value` without copying it. The result has one item for each
+   * queue or remote peer: a promise, or `'stored'` if the queue has already accepted the message.
+   */
+  sendToOthers?(
+    value: Uint8Array,
+    options: PublishOptions & TemporarySendOptions,
+  ): readonly (Promise<number> | 'stored')[]
+}
+
+/** A pending send to one queue, or to the temporary queues of one peer. */
+interface Sent {
+  queue: string
+  copies: Promise<number>
+}
+
+async function outcomeOf(exchange: TopicName, sent: readonly Sent[]): Promise<Routed> {
+  const [only] = sent
+  if (sent.length === 1 && only !== undefined) return { queues: 1, copies: await only.copies }
+  const results = await Promise.allSettled(sent.map(({ copies }) => copies))
+  const failed = sent.filter((_, at) => results[at]?.status === 'rejected').map(({ queue }) => queue)
+  const stored = sent.filter((_, at) => results[at]?.status === 'fulfilled').map(({ queue }) => queue)
+  if (failed.length === 0) {
+    const copies = results.map((result) => (result.status === 'fulfilled' ? result.value : 0))
+    return { queues: sent.length, copies: copies.reduce((least, each) => Math.min(least, each)) }
+  }
+  const cause = results.find((result) => result.status === 'rejected')?.reason
+  if (stored.length === 0) throw cause
+  const sentence = `${stored.length} of ${sent.length} queues stored the message, but queue ${failed[0]} did not: ${cause?.message}`
+  throw new GrapevineError('PartlyPublished', sentence, { exchange, stored, failed }, cause)
+}

@@ -1,0 +1,192 @@
+/** An in-memory index of all exchanges and their bindings, for routing. It reads the registry and never writes it. */
+
+import type { ExchangeSettings, PeerId, TopicName } from '../../base/types.ts'
+import { goneEntries, type Registry } from '../../cluster/registry/registry.ts'
+import {
+  type Binding,
+  bindingEntries,
+  bindingIn,
+  type Destination,
+  type ExchangeFlags,
+  type Existence,
+  exchangeEntries,
+  exchangeIn,
+  flagsIn,
+  goneExchangeEntries,
+  isOver,
+} from './entries.ts'
+import { type Matcher, matcherOf, type Routable } from './matcher.ts'
+
+interface Known {
+  /** Undefined if we know only bindings of this exchange. They can arrive before the exchange's own entry. */
+  settings: ExchangeSettings | undefined
+  flags?: ExchangeFlags | undefined
+  readonly bindings: Set<Binding>
+  matcher: Matcher | undefined
+}
+
+export class RoutingTable {
+  readonly #registry: Registry
+  readonly #existence: Existence
+  readonly #exchanges = new Map<string, Known>()
+  readonly #bindings = new Map<string, Binding>()
+  readonly #byDestination = new Map<string, Set<Binding>>()
+  /** The absent peers that have bindings for temporary queues. Those bindings apply again if the peer returns. */
+  readonly #absent = new Set<PeerId>()
+
+  readonly #onUnbound: (exchange: TopicName) => void
+
+  /** `onUnbound` is called when an exchange loses its last binding, unless the only cause is that a peer is absent. */
+  constructor(registry: Registry, existence: Existence, onUnbound: (exchange: TopicName) => void = () => {}) {
+    this.#onUnbound = onUnbound
+    this.#registry = registry
+    this.#existence = existence
+    for (const prefix of [exchangeEntries, bindingEntries])
+      for (const name of registry.names(prefix)) this.onChange(name)
+  }
+
+  /** Call this when the registry entry with this name was written or dropped. */
+  onChange(name: string): void {
+    if (name.startsWith(bindingEntries)) this.#readBinding(name)
+    else if (name.startsWith(exchangeEntries)) this.#readExchange(name.slice(exchangeEntries.length))
+    else if (name.startsWith(goneEntries)) this.#readBindingsOf(`queue/${name.slice(goneEntries.length)}`)
+    else if (name.startsWith(goneExchangeEntries)) {
+      const exchange = name.slice(goneExchangeEntries.length)
+      this.#readExchange(exchange)
+      for (const { entry } of [...(this.#exchanges.get(exchange)?.bindings ?? [])]) this.#readBinding(entry)
+      this.#readBindingsOf(`exchange/${exchange}`)
+    }
+  }
+
+  /** Call this when a peer has become present or absent. */
+  onPeer(peer: PeerId): void {
+    if (!this.#existence.isHere(peer)) this.#readBindingsOf(`peer/${peer}`)
+    else if (this.#absent.delete(peer))
+      for (const entry of this.#registry.names(`${bindingEntries}peer/${peer}/`)) this.#readBinding(entry)
+  }
+
+  settings(exchange: TopicName): ExchangeSettings | undefined {
+    return this.#exchanges.get(exchange)?.settings
+  }
+
+  flags(exchange: TopicName): ExchangeFlags | undefined {
+    return this.#exchanges.get(exchange)?.flags
+  }
+
+  /** Whether the exchange is the source of any binding. Bindings of temporary queues count too. */
+  isBound(exchange: TopicName): boolean {
+    return (this.#exchanges.get(exchange)?.bindings.size ?? 0) > 0
+  }
+
+  *exchanges(): Generator<[name: TopicName, settings: ExchangeSettings, bindings: Iterable<Binding>]> {
+    for (const [name, { settings, bindings }] of this.#exchanges)
+      if (settings !== undefined) yield [name as TopicName, settings, bindings]
+  }
+
+  binding(entry: string): Binding | undefined {
+    return this.#bindings.get(entry)
+  }
+
+  /** Returns the timestamp of the newest binding from or to this queue or exchange, in ms. */
+  newestTime({ to, name }: Destination): number {
+    let newest = 0
+    const from = to === 'exchange' ? this.#exchanges.get(name)?.bindings : undefined
+    for (const bindings of [from, this.#byDestination.get(`${to}/${name}`)])
+      for (const { time } of bindings ?? []) newest = Math.max(newest, time)
+    return newest
+  }
+
+  /**
+   * Returns the destinations of a message: the durable queues, and the bindings of temporary queues. `routables` has
+   * one item for each routing key of the message, and every exchange on the way matches all of them.
+   *
+   * As in RabbitMQ, an exchange uses its alternate exchange only if none of its own bindings matches. A binding to
+   * another exchange counts as a match, even if that exchange then routes the message nowhere.
+   */
+  route(exchange: TopicName, routables: readonly Routable[]): { queues: Set<TopicName>; temporary: Binding[] } {
+    const queues = new Set<TopicName>()
+    const temporary: Binding[] = []
+    const seen = new Set<string>([exchange])
+    // The loop adds further exchanges to `seen`, and the iteration visits those too.
+    for (const name of seen) {
+      const known = this.#exchanges.get(name)
+      if (known?.settings === undefined) continue
+      const found = new Set<Binding>()
+      for (const routable of routables) this.#matcherOf(known, known.settings).match(routable, found)
+      for (const binding of found) {
+        if (binding.to === 'queue') queues.add(binding.name)
+        else if (binding.to === 'peer') temporary.push(binding)
+        else seen.add(binding.name)
+      }
+      if (found.size === 0 && known.settings.alternate !== undefined) seen.add(known.settings.alternate)
+    }
+    return { queues, temporary }
+  }
+
+  #matcherOf(known: Known, { type }: ExchangeSettings): Matcher {
+    if (known.matcher === undefined) {
+      known.matcher = matcherOf(type)
+      for (const binding of known.bindings) known.matcher.add(binding)
+    }
+    return known.matcher
+  }
+
+  #readExchange(name: string): void {
+    const entry = this.#registry.get(`${exchangeEntries}${name}`)
+    const known = this.#open(name)
+    known.settings = entry === undefined || isOver(entry, this.#existence) ? undefined : exchangeIn(entry)
+    known.flags = entry && known.settings && flagsIn(entry)
+    known.matcher = undefined
+    this.#forgetEmpty(name)
+  }
+
+  #readBindingsOf(destination: string): void {
+    for (const { entry } of [...(this.#byDestination.get(destination) ?? [])]) this.#readBinding(entry)
+  }
+
+  #readBinding(name: string): void {
+    const entry = this.#registry.get(name)
+    const binding = entry === undefined || isOver(entry, this.#existence) ? undefined : bindingIn(entry)
+    const isAway =
+      name.startsWith(`${bindingEntries}peer/`) && entry !== undefined && !this.#existence.isHere(entry.author)
+    if (isAway) this.#absent.add(entry.author)
+    const old = this.#bindings.get(name)
+    if (old !== undefined) this.#remove(old)
+    if (binding !== undefined) this.#add(binding)
+    if (old !== undefined && !isAway && !this.isBound(old.source)) this.#onUnbound(old.source)
+  }
+
+  #add(binding: Binding): void {
+    const { entry, source, to, name } = binding
+    this.#bindings.set(entry, binding)
+    const destination = `${to}/${name}`
+    const others = this.#byDestination.get(destination) ?? new Set()
+    this.#byDestination.set(destination, others.add(binding))
+    const exchange = this.#open(source)
+    exchange.bindings.add(binding)
+    exchange.matcher?.add(binding)
+  }
+
+  #remove(binding: Binding): void {
+    const { entry, source, to, name } = binding
+    this.#bindings.delete(entry)
+    const others = this.#byDestination.get(`${to}/${name}`)
+    others?.delete(binding)
+    if (others?.size === 0) this.#byDestination.delete(`${to}/${name}`)
+    const exchange = this.#exchanges.get(source)
+    exchange?.bindings.delete(binding)
+    exchange?.matcher?.remove(binding)
+    this.#forgetEmpty(source)
+  }
+
+  #open(name: string): Known {
+    const known = this.#exchanges.get(name) ?? { settings: undefined, bindings: new Set(), matcher: undefined }
+    this.#exchanges.set(name, known)
+    return known
+  }
+
+  #forgetEmpty(name: string): void {
+    const { settings, bindings } = this.#open(name)
+    if (settings === undefined && bindings.size === 0) this.#exchanges.delete(name)
+  }
+}

@@ -1,0 +1,135 @@
+/** Finds the schema of a value, and checks or decodes the value with it. See docs/schemas.md, "Requiring a schema". */
+import { limits } from '../../base/limits.ts'
+import type { Headers } from '../../base/types.ts'
+import { buffer } from '../../base/wire/bytes.ts'
+import { framedIdOf, framingBytes, schemaVersionHeader } from '../../base/wire/schema.ts'
+import type { SchemaJudge, Violation } from '../topic/schema-gate.ts'
+import type { Version } from './catalog.ts'
+import { Budget, type Compiled, jsonIn, Misfit, TooComplex } from './compiled.ts'
+import type { Compiler } from './compiler.ts'
+import type { Journal } from './journal.ts'
+
+/** One way to read a value. */
+interface Attempt {
+  readonly version: Version
+  readonly isFramed: boolean
+}
+
+export class Values implements SchemaJudge {
+  readonly #journal: Journal
+  readonly #compiler: Compiler
+
+  constructor(journal: Journal, compiler: Compiler) {
+    this.#journal = journal
+    this.#compiler = compiler
+  }
+
+  fitsNow(subject: string, value: Uint8Array, named?: number): boolean {
+    const budget = new Budget()
+    return this.#attemptsFor(subject, value, named).some(({ version, isFramed }) => {
+      const compiled = this.#compiler.cached(version)
+      return compiled !== undefined && misfitOf(compiled, value, isFramed, budget) === undefined
+    })
+  }
+
+  async violationOf(subject: string, value: Uint8Array, named?: number): Promise<Violation | undefined> {
+    // Another peer may just have registered the version that this value fits.
+    const isConfirmed = await this.#journal.refresh()
+    const violation = await this.#violationOf(subject, value, named)
+    if (violation === undefined || isConfirmed || violation.field !== '') return violation
+    await this.#journal.confirm()
+    return this.#violationOf(subject, value, named)
+  }
+
+  /** Returns the value as JSON text, or null if it names no known schema or does not fit that schema. */
+  async decode(subject: string, value: Uint8Array, headers: Headers = {}): Promise<string | null> {
+    const { catalog } = this.#journal
+    const named = headers[schemaVersionHeader]
+    const version = named ? catalog.find(subject, Number(named) + 1) : catalog.withId(framedIdOf(value) ?? -1)[0]
+    if (version === undefined) return null
+    const compiled = await this.#compiler.of(version, catalog)
+    const payload = buffer(value).subarray(named ? 0 : framingBytes)
+    try {
+      const decoded = compiled.read(payload, new Budget(), !named)
+      // The text of a JSON value is kept, so that long numbers keep their digits.
+      const isJson = version.format === 'json' || compiled.kind === 'Pulsar JSON'
+      return isJson ? payload.toString().replace(/[\r\n]+/g, ' ') : JSON.stringify(decoded)
+    } catch (error) {
+      asMisfit(error)
+      return null
+    }
+  }
+
+  async #violationOf(subject: string, value: Uint8Array, named: number | undefined): Promise<Violation | undefined> {
+    const { catalog } = this.#journal
+    const attempts = this.#attemptsFor(subject, value, named)
+    const budget = new Budget()
+    let first: Violation | undefined
+    for (const { version, isFramed } of attempts) {
+      const misfit = misfitOf(await this.#compiler.of(version, catalog), value, isFramed, budget)
+      if (misfit === undefined) return undefined
+      first ??= { field: misfit.field, reason: misfit.reason }
+    }
+    const id = framedIdOf(value)
+    if (named === undefined && id !== undefined && id <= catalog.lastId && id > 0 && !attempts[0]?.isFramed)
+      return { field: '', reason: `names the schema with the id ${id}, which is not a version of the subject` }
+    return first ?? { field: '', reason: named === undefined ? 'has no schema to fit' : 'names an unknown version' }
+  }
+
+  /** A value that names its version must fit that version. Any other value may fit one of the newest versions. */
+  #attemptsFor(subject: string, value: Uint8Array, named: number | undefined): Attempt[] {
+    const { catalog } = this.#journal
+    if (named !== undefined) {
+      const version = catalog.find(subject, named)
+      return version === undefined || version.isDeleted ? [] : [{ version, isFramed: false }]
+    }
+    const framed = catalog.withId(framedIdOf(value) ?? -1).find((each) => each.subject === subject && !each.isDeleted)
+    if (framed !== undefined) return [{ version: framed, isFramed: true }]
+    const attempts: Attempt[] = []
+    const all = catalog.subjects.get(subject) ?? []
+    for (let at = all.length - 1; at >= 0 && attempts.length < limits.schemaVersionsTriedMax; at--) {
+      const version = all[at] as Version
+      if (!version.isDeleted) attempts.push({ version, isFramed: false })
+    }
+    return attempts
+  }
+}
+
+function misfitOf(compiled: Compiled, value: Uint8Array, isFramed: boolean, budget: Budget): Misfit | undefined {
+  const bytes = buffer(value)
+  try {
+    const json = isFramed || compiled.checkJson === undefined ? undefined : parsed(bytes)
+    if (json === undefined) compiled.read(bytes.subarray(isFramed ? framingBytes : 0), budget, isFramed)
+    else if (typeof json === 'object' || !isReadable(compiled, bytes, budget)) compiled.checkJson?.(json, budget)
+    return undefined
+  } catch (error) {
+    return asMisfit(error)
+  }
+}
+
+/** A short binary value can look like a number in JSON. */
+function isReadable(compiled: Compiled, bytes: Buffer, budget: Budget): boolean {
+  try {
+    compiled.read(bytes, budget)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Returns undefined if the bytes are not JSON. The first character spares most binary values the cost of an error. */
+function parsed(bytes: Buffer): unknown {
+  try {
+    return /^\s*(\{\s*["}]|[["\d-]|true|false|null|$)/.test(bytes.toString('latin1', 0, 64)) ? jsonIn(bytes) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Throws the error again if it is a programming mistake. */
+function asMisfit(error: unknown): Misfit {
+  if (error instanceof Misfit) return error
+  if (error instanceof TooComplex) return new Misfit(`is too complex: ${error.message}`)
+  if (error instanceof RangeError) return new Misfit('nests too deeply')
+  throw error
+}

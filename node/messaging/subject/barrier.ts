@@ -1,0 +1,58 @@
+/**
+ * Lets a peer read what was confirmed on any other peer. It asks its friends what they have of a topic, fetches that,
+ * and waits for the topic's follower. Concurrent callers share the next round, so a storm of connections is cheap.
+ */
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Sync } from '../../network/sync/sync.ts'
+import type { TopicLog } from '../../storage/store/topic-log.ts'
+import type { LogFollower } from './follower.ts'
+
+export class ReadBarrier {
+  readonly #sync: Sync
+  readonly #follower: LogFollower
+  #last: Promise<unknown> = Promise.resolve()
+  /** The queued round, which has not started yet. */
+  #next: Promise<boolean> | undefined
+
+  constructor(sync: Sync, follower: LogFollower) {
+    this.#sync = sync
+    this.#follower = follower
+  }
+
+  /** Resolves with false if a friend did not answer or deliver in time, or if the log is damaged. */
+  pass(): Promise<boolean> {
+    this.#next ??= this.#last.then(() => {
+      this.#next = undefined
+      return this.#round()
+    })
+    this.#last = this.#next
+    return this.#next
+  }
+
+  /** Throws `ReadTimeout` while damage hides the newer records. The store repairs the damage, or soon skips it. */
+  requireReadable(): void {
+    if (this.#follower.isBlocked) throw damagedError(this.#follower.log)
+  }
+
+  async #round(): Promise<boolean> {
+    const { log } = this.#follower
+    const isHeard = await this.#sync.settled(log.topic, limits.subjectAskMs, 'heard')
+    const targets = [...this.#sync.targets(log.topic)]
+    const isFetched = () => targets.every(([feed, last]) => (log.feeds.get(feed)?.last ?? 0) >= last)
+    // Stop waiting for batches that no friend offers any more, because they were removed or their peer has died.
+    const isOver = () => isFetched() || !targets.some(([feed]) => this.#sync.targets(log.topic).has(feed))
+    await this.#sync.until(isOver, limits.subjectAskMs)
+    await this.#follower.caughtUp()
+    if (this.#follower.isBlocked) {
+      await this.#sync.until(() => !this.#follower.isBlocked, limits.subjectAskMs)
+      await this.#follower.caughtUp()
+    }
+    return isHeard && isOver() && log.isWhole && !this.#follower.isBlocked
+  }
+}
+
+export function damagedError({ topic }: TopicLog): GrapevineError {
+  const sentence = `this peer is repairing damaged records of ${topic}: try again, or use another peer`
+  return new GrapevineError('ReadTimeout', sentence, { topic, waitingFor: [] })
+}

@@ -1,0 +1,21 @@
+/**
+ * Remembers where the log has messages that were published again after a peer failed. The originals appear when that
+ * peer returns, and can be far more than each subscriber remembers. See docs/architecture/subjects.md, "Exactly once".
+ */
+import { limits } from '../../base/limits.ts'
+
+export class Retries {
+  /** The offset of the first retry with each deduplication id. */
+  readonly #offsets = new Map<string, number>()
+
+  add(id: string, offset: number): void {
+    if (this.hasBefore(id, offset)) return
+    this.#offsets.set(id, offset)
+    if (this.#offsets.size > limits.subjectRetriesMax) this.#offsets.delete(this.#offsets.keys().next().value as string)
+  }
+
+  /** Subscribers read the log in order, so a subscriber at `offset` has already passed an earlier retry. */
+  hasBefore(id: string, offset: number): boolean {
+    return (this.#offsets.get(id) ?? offset) < offset
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Counts how many other peers have stored our batches, and resolves the publishes that wait for them. A peer can
+ * confirm only for itself.
+ */
+import { GrapevineError } from '../../base/errors.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
+import type { FeedId, PeerId } from '../../base/types.ts'
+
+/** How many other peers must store the record. `auto` means one, or none if this peer is alone. */
+export type Confirm = number | 'auto'
+
+export interface ConfirmOptions {
+  readonly confirm: Confirm
+  readonly timeoutMs: number
+  readonly among?: readonly PeerId[] | undefined
+  /** If set, a copy in another zone is awaited only while a friend in another zone carries the topic. */
+  readonly mayStayInZone?: true | undefined
+  /** If set, the record is dropped when its topic has been deleted. By default, publishing recreates the topic. */
+  readonly needsTopic?: true
+  /**
+   * If set, the record is written without a sync, and this is called once the kernel has it. The caller then uses
+   * `TopicLog.sync` to make it durable. By default, the write is synced.
+   */
+  readonly onWritten?: () => void
+}
+
+/** Makes one of the copies be outside the publisher's zone. */
+export interface ZoneRule {
+  isNeeded(options: ConfirmOptions): boolean
+  isElsewhere(peer: PeerId): boolean
+}
+
+export interface ConfirmationsOptions {
+  /** True if this peer loses its records when it stops. */
+  readonly isMemory?: boolean
+  readonly zoneRule?: ZoneRule
+  /** Called when the first wait begins and when the last wait ends. */
+  readonly onWaits?: (isWaiting: boolean) => void
+}
+
+interface Waiting extends ConfirmOptions {
+  feed: FeedId
+  seq: number
+  /** The batch's timestamp in ms. */
+  time: number
+  timer: Timer | undefined
+  resolve(copies: number): void
+  reject(error: GrapevineError): void
+}
+
+export class Confirmations {
+  readonly #clock: Clock
+  readonly #options: ConfirmationsOptions
+  readonly #autoNeed: () => number
+  readonly #have = new Map<FeedId, Map<PeerId, number>>()
+  readonly #waiting = new Set<Waiting>()
+  #closed = false
+  #deleted: { time: number; error: GrapevineError } | undefined
+  ended = 0
+
+  /** `autoNeed` returns the number of peers that `auto` currently requires. */
+  constructor(clock: Clock, autoNeed: () => number, options: ConfirmationsOptions = {}) {
+    this.#clock = clock
+    this.#autoNeed = autoNeed
+    this.#options = options
+  }
+
+  get waiting(): number {
+    return this.#waiting.size
+  }
+
+  get wanted(): number {
+    let wanted = 0
+    for (const { confirm } of this.#waiting) wanted = Math.max(wanted, this.#need(confirm))
+    return wanted
+  }
+
+  copies(feed: FeedId, seq: number, among?: readonly PeerId[]): number {
+    let copies = 0
+    for (const [peer, have] of this.#have.get(feed) ?? [])
+      if (have >= seq && (among === undefined || among.includes(peer))) copies++
+    return copies
+  }
+
+  /**
+   * Resolves with the number of other peers that have stored the batch, once there are enough. `time` is the batch's
+   * timestamp. Rejects with `ConfirmTimeout`, `PeerClosed` or `TopicDeleted`.
+   */
+  wait(feed: FeedId, seq: number, confirmOptions: ConfirmOptions, time = Number.POSITIVE_INFINITY): Promise<number> {
+    this.#forgetBehind(feed, seq)
+    // The topic was deleted while the batch was being written.
+    if (this.#deleted !== undefined && time <= this.#deleted.time) return Promise.reject(this.#deleted.error)
+    const copies = this.copies(feed, seq, confirmOptions.among)
+    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))
+      return Promise.resolve(copies)
+    if (this.#closed) return Promise.reject(this.#closedError())
+    return new Promise((resolve, reject) => {
+      const { confirm, timeoutMs, among, mayStayInZone } = confirmOptions
+      const waiting: Waiting = {
+        feed,
+        seq,
+        time,
+        confirm,
+        timeoutMs,
+        among,
+        mayStayInZone,
+        timer: undefined,
+        resolve,
+        reject,
+      }
+      waiting.timer = this.#clock.after(timeoutMs, () => this.#onTimeout(waiting))
+      this.#waiting.add(waiting)
+      if (this.#waiting.size === 1) this.#options.onWaits?.(true)
+    })
+  }
+
+  onConfirmed(peer: PeerId, feed: FeedId, seq: number): void {
+    const peers = this.#have.get(feed) ?? new Map<PeerId, number>()
+    this.#have.set(feed, peers)
+    if ((peers.get(peer) ?? 0) >= seq) return
+    peers.set(peer, seq)
+    this.recheck()
+  }
+
+  recheck(): void {
+    for (const waiting of this.#waiting) {
+      const copies = this.copies(waiting.feed, waiting.seq, waiting.among)
+      if (copies < this.#need(waiting.confirm) || this.#lacksZone(waiting.feed, waiting.seq, waiting)) continue
+      this.#end(waiting)
+      waiting.resolve(copies)
+    }
+  }
+
+  /** Rejects the waits for batches with a timestamp up to `time` (ms), because those batches were deleted. */
+  onDeleted(time: number, error: GrapevineError): void {
+    this.#deleted = { time, error }
+    for (const waiting of this.#waiting) {
+      if (waiting.time > time) continue
+      this.#end(waiting)
+      waiting.reject(error)
+    }
+  }
+
+  /** Rejects all waits with `PeerClosed`, including waits that begin later because a write is still in progress. */
+  close(): void {
+    this.#closed = true
+    for (const waiting of this.#waiting) {
+      this.#end(waiting)
+      waiting.reject(this.#closedError())
+    }
+  }
+
+  /** Discards confirmations that no wait needs: for other feeds, or for batches before the oldest awaited batch. */
+  #forgetBehind(feed: FeedId, seq: number): void {
+    const [oldest = { feed, seq }] = this.#waiting
+    if (oldest.feed !== feed) return
+    for (const other of this.#have.keys()) if (other !== feed) this.#have.delete(other)
+    const peers = this.#have.get(feed)
+    for (const [peer, have] of peers ?? []) if (have < oldest.seq) peers?.delete(peer)
+  }
+
+  #need(confirm: Confirm): number {
+    return confirm === 'auto' ? this.#autoNeed() : confirm
+  }
+
+  /** A wait for certain peers (`among`) is a vote, in which zones do not matter. */
+  #lacksZone(feed: FeedId, seq: number, wait: ConfirmOptions): boolean {
+    const { zoneRule } = this.#options
+    if (wait.confirm === 0 || wait.among !== undefined || !zoneRule?.isNeeded(wait)) return false
+    for (const [peer, have] of this.#have.get(feed) ?? []) if (have >= seq && zoneRule.isElsewhere(peer)) return false
+    return true
+  }
+
+  #onTimeout(waiting: Waiting): void {
+    const { feed, seq, timeoutMs, among } = waiting
+    const wanted = this.#need(waiting.confirm)
+    const copies = this.copies(feed, seq, among)
+    this.#end(waiting)
+    const found = copies < wanted ? `${copies} of ${wanted} other peers have` : 'no peer in another zone has'
+    const message = `${found} the record on disk after ${timeoutMs} ms. It is stored here and stays on its way to other peers. Run \`grapevine status\` and \`grapevine topic list\` to see which peers store the topic`
+    waiting.reject(new GrapevineError('ConfirmTimeout', message, { wanted, copies, timeoutMs, feed, seq }))
+  }
+
+  #closedError(): GrapevineError {
+    const message = this.#options.isMemory
+      ? 'the peer stopped before the record was confirmed, and had it in memory only: publish it again'
+      : 'the peer stopped before the record was confirmed. It is on its disk and stays on its way: others get it when the peer runs again'
+    return new GrapevineError('PeerClosed', message, {})
+  }
+
+  #end(waiting: Waiting): void {
+    this.ended++
+    waiting.timer?.cancel()
+    if (this.#waiting.delete(waiting) && this.#waiting.size === 0) this.#options.onWaits?.(false)
+  }
+}

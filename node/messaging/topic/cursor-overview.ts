@@ -1,0 +1,98 @@
+/** Lists a topic's named subscriptions from their shared cursors, without opening any subscription. */
+import type { Clock } from '../../base/ports.ts'
+import type { FeedId, TopicName } from '../../base/types.ts'
+import type { TopicRegistry } from '../../cluster/registry/topics.ts'
+import type { FeedRange, TopicLog } from '../../storage/store/topic-log.ts'
+import type { Cursor } from './cursor.ts'
+import { cursorIn, statesIn } from './cursor-log.ts'
+import type { ReplicaPlacement } from './placement.ts'
+import { controlTopicOf } from './subscription-start.ts'
+import type { Topics } from './topics.ts'
+
+export interface SubscriptionSummary {
+  name: string
+  /** The approximate number of unacknowledged records. Undefined if this peer does not store the topic. */
+  lag: number | undefined
+}
+
+interface Parts {
+  registry: TopicRegistry
+  placement: ReplicaPlacement
+  topics: Topics
+  clock: Clock
+}
+
+export async function subscriptionsOf(topic: TopicName, parts: Parts): Promise<SubscriptionSummary[]> {
+  const { placement, topics } = parts
+  const control = controlTopicOf(topic)
+  if (!placement.known().has(control)) return []
+  const cursors = new Map<string, Cursor>()
+  const wasCarried = placement.isCarried(control)
+  const log = await placement.carry(control, 'subscribed')
+  try {
+    // Fetch everything that friends have first, or the list could be incomplete.
+    await topics.fill({ log, wasCarried, ended: new Promise(() => undefined) })
+    await readCursors(log, cursors, { ...parts, topic })
+  } finally {
+    placement.drop(control, 'subscribed')
+  }
+  const records = placement.isCarried(topic) ? await placement.openLog(topic) : undefined
+  const summaries: SubscriptionSummary[] = []
+  for (const [name, cursor] of cursors)
+    summaries.push({ name, lag: records && (await lagOf(cursor, records, topics.latestBy)) })
+  return summaries.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+async function readCursors(
+  log: TopicLog,
+  cursors: Map<string, Cursor>,
+  { topic, registry, clock }: Parts & { topic: TopicName },
+): Promise<void> {
+  for (let offset = log.startOffset; ; ) {
+    await clock.breathe()
+    const at = await log.at(offset)
+    if (at === undefined) return
+    offset = at.nextOffset
+    if ('damaged' in at) continue
+    const { time } = at.batch.head.fields
+    for (const [name, state] of statesIn(at.batch))
+      if (time > registry.subscriptionDeletedAt(topic, name)) cursorIn(cursors, name).merge(state)
+  }
+}
+
+type LatestBy = Topics['latestBy']
+
+async function lagOf(cursor: Cursor, log: TopicLog, latestBy: LatestBy): Promise<number> {
+  let lag = 0
+  for (const [feed, range] of log.feeds) {
+    const acks = cursor.state([feed], Number.POSITIVE_INFINITY).feeds[feed]
+    if (acks !== undefined && acks.low >= range.nextIndex) continue
+    const first = await firstWanted(cursor, log, feed, range, latestBy)
+    if (first === undefined) continue
+    const done = (acks?.ranges ?? []).reduce((sum, [from, to]) => sum + Math.max(0, to - Math.max(from, first)), 0)
+    lag += Math.max(0, range.nextIndex - Math.max(first, acks?.low ?? 0) - done)
+  }
+  return lag
+}
+
+/** Finds by binary search the feed's first batch that the subscription wants, and returns its first record index. */
+async function firstWanted(
+  cursor: Cursor,
+  log: TopicLog,
+  feed: FeedId,
+  { base, last, author }: FeedRange,
+  latestBy: LatestBy,
+): Promise<number | undefined> {
+  let [from, to] = [base, last + 1]
+  let first: number | undefined
+  while (from < to) {
+    const middle = Math.floor((from + to) / 2)
+    const head = (await log.head(feed, middle))?.fields
+    const since = cursor.wantedSince(feed, middle, (time) => latestBy(author, time))
+    if (head !== undefined && head.time >= since) {
+      first = head.firstIndex
+      to = middle
+    } else from = middle + 1
+  }
+  return first
+}

@@ -1,0 +1,346 @@
+/**
+ * The cursor of a named subscription. It is saved in the state database, and shared with other peers through a control
+ * topic. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
+ */
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import type { FeedId, TopicName } from '../../base/types.ts'
+import { storageError } from '../../storage/store/log-tail.ts'
+import type { TopicLog } from '../../storage/store/topic-log.ts'
+import { Cursor, type CursorState, parseCursorState } from './cursor.ts'
+import { CursorLogReader } from './cursor-log.ts'
+
+export interface NamedCursorOptions {
+  topic: TopicName
+  name: string
+  db: StateDb
+  clock: Clock
+  /** Returns when the subscription was deleted, in ms. Cursors saved or shared up to that time are ignored. */
+  deletedAt?: () => number
+  /** Publishes the state. Resolves on confirmation or on timeout. Rejects if this peer could not store it. */
+  share(name: string, state: CursorState): Promise<void>
+  onFailed(error: unknown): void
+  isOver(): boolean
+}
+
+/** Limits the size of a write, because the database copies a whole write synchronously and would block the peer. */
+const feedsPerWrite = 1_000
+
+/** The key prefix that marks subscriptions whose acknowledgements are saved but not yet shared with other peers. */
+const unsharedPrefix = 'untold/'
+
+export async function findUnshared(db: StateDb): Promise<[topic: TopicName, name: string][]> {
+  const keys = await db.keys({ gte: unsharedPrefix, lt: `${unsharedPrefix}\uffff` }).all()
+  return keys.map((key) => key.split('/').slice(1) as [topic: TopicName, name: string])
+}
+
+/** Deletes the saved cursors of the topic's subscriptions whose names satisfy `isGone`. */
+export async function forgetCursors(db: StateDb, topic: TopicName, isGone: (name: string) => boolean): Promise<void> {
+  for (const prefix of [`cursor/${topic}/`, `${unsharedPrefix}${topic}/`]) {
+    const keys = await db.keys({ gt: prefix, lt: `${prefix}\uffff` }).all()
+    const gone = keys.filter((key) => isGone(key.slice(prefix.length).split('/')[0] ?? ''))
+    await db.batch(gone.map((key) => ({ type: 'del', key })))
+  }
+}
+
+type FindFeeds = () => Promise<(feed: FeedId) => boolean>
+
+/** An acknowledgement that is deferred until older records are acknowledged, because the cursor has too many gaps. */
+interface WaitingAck {
+  index: number
+  resolve(saved: Promise<void>): void
+  reject(error: unknown): void
+}
+
+export class NamedCursor {
+  readonly name: string
+  readonly topic: TopicName
+  readonly cursor = new Cursor()
+  readonly #options: NamedCursorOptions
+  readonly #unsaved = new Set<FeedId>()
+  readonly #unshared = new Set<FeedId>()
+  #lastSave = Promise.resolve()
+  #nextSave: Promise<void> | undefined
+  #shareTimer: Timer | undefined
+  #controlLog: CursorLogReader | undefined
+  #isClosed = false
+  #isDiscarded = false
+  #following = Promise.resolve()
+  readonly #waiting = new Map<FeedId, WaitingAck[]>()
+  #acked = 0
+  #onMerged: (() => void) | undefined
+  readonly #loaded = Promise.withResolvers<boolean>()
+  #since: number
+
+  constructor(options: NamedCursorOptions) {
+    this.#options = options
+    this.name = options.name
+    this.topic = options.topic
+    this.cursor.starts = {}
+    this.#since = Math.max(options.clock.now(), this.#deletedAt + 1)
+  }
+
+  /** When this subscription was created on this peer, in ms. Always later than the last deletion of the same name. */
+  get since(): number {
+    return this.#since
+  }
+
+  /** Loads the cursor from the state database. Returns false if the subscription is new on this peer. */
+  async load(): Promise<boolean> {
+    const { db } = this.#options
+    const prefix = this.#prefix()
+    const range = { gte: prefix, lt: `${prefix}\uffff` }
+    const first = await db.get(prefix)
+    const since = first && sinceIn(first)
+    // The entry at `prefix` is written last, so if it is missing, a write was interrupted and the rest is cleared.
+    // `clear` is called only if there are keys, because it fails on a full disk.
+    const isValid = since !== undefined && (this.#deletedAt === 0 || since > this.#deletedAt)
+    if (isValid) this.#since = since
+    else if ((await db.keys({ ...range, limit: 1 }).all()).length > 0)
+      await db.clear(range).catch((cause) => {
+        throw storageError(cause, 'state')
+      })
+    let known = false
+    for await (const [, value] of db.iterator(range)) {
+      const state = parseCursorState(Buffer.from(value).toString())
+      if (state === undefined) continue
+      known = true
+      this.cursor.merge(state)
+    }
+    this.#loaded.resolve(true)
+    return known
+  }
+
+  /** Merges the cursors that other peers share, until `close`. Returns true if this name has been shared before. */
+  async follow(log: TopicLog, findFeeds: FindFeeds): Promise<boolean> {
+    this.#controlLog = CursorLogReader.of(log, this.#options.clock)
+    const history = await this.#controlLog.follow(
+      this.name,
+      (states) => {
+        this.#following = this.#merge(states, findFeeds).catch(() => undefined)
+        return this.#following
+      },
+      this.#deletedAt,
+    )
+    const shared = new Cursor()
+    shared.starts = {}
+    await this.#merge(history?.parts(undefined, Number.POSITIVE_INFINITY) ?? [], findFeeds, shared)
+    await this.#shareMissing(shared)
+    return history !== undefined
+  }
+
+  async #shareMissing(shared: Cursor): Promise<void> {
+    if (Object.keys(this.cursor.starts).length === 0) return
+    const { starts } = shared
+    const missing: FeedId[] = []
+    for (const state of this.cursor.parts()) {
+      await this.#options.clock.breathe()
+      missing.push(...shared.merge(state))
+    }
+    for (const feed of missing) this.#unshared.add(feed)
+    if (missing.length > 0 || shared.starts !== starts) this.#shareSoon()
+  }
+
+  async shareStored(): Promise<void> {
+    await this.load()
+    for (const feed of this.cursor.feeds()) this.#unshared.add(feed)
+    void this.#share()
+  }
+
+  /**
+   * Acknowledges a record, and resolves when that is saved. If the cursor has too many gaps (`ackRangesMax`), saving
+   * waits until older records are acknowledged.
+   */
+  ack(feed: FeedId, index: number): Promise<void> {
+    if (!this.cursor.done(feed, index, index + 1)) {
+      return new Promise((resolve, reject) => this.#wait(feed, { index, resolve, reject }))
+    }
+    this.#acked++
+    this.#unsaved.add(feed)
+    this.#unshared.add(feed)
+    this.#shareSoon()
+    const saved = this.save()
+    this.#ackWaiting(feed, saved)
+    // After `close`, share at once, because the next subscription with this name, on any peer, resumes from this state.
+    return this.#isClosed ? saved.then(() => this.#share()) : saved
+  }
+
+  /** The number of acknowledgements so far if any acknowledgement is deferred, and undefined otherwise. */
+  get ackedWhenFull(): number | undefined {
+    for (const { length } of this.#waiting.values()) if (length > 0) return this.#acked
+    return undefined
+  }
+
+  /**
+   * Acknowledges a record that was delivered by an earlier subscription with this name. The current subscription is
+   * notified, because it may have delivered the record too.
+   */
+  async ackLate(feed: FeedId, index: number): Promise<void> {
+    if (!(await this.#loaded.promise)) throw closedEarly()
+    const saved = this.ack(feed, index)
+    this.#onMerged?.()
+    await saved
+  }
+
+  #wait(feed: FeedId, ack: WaitingAck): void {
+    const waiting = this.#waiting.get(feed) ?? []
+    this.#waiting.set(feed, waiting)
+    let [from, to] = [0, waiting.length]
+    while (from < to) {
+      const middle = (from + to) >>> 1
+      if ((waiting[middle] as WaitingAck).index > ack.index) to = middle
+      else from = middle + 1
+    }
+    waiting.splice(from, 0, ack)
+  }
+
+  #ackWaiting(feed: FeedId, saved: Promise<void>): void {
+    const waiting = this.#waiting.get(feed)
+    while (waiting?.[0] !== undefined && this.cursor.done(feed, waiting[0].index, waiting[0].index + 1))
+      waiting.shift()?.resolve(saved)
+  }
+
+  /** Saves all unsaved changes. Calls made during a save share the next save. */
+  save(): Promise<void> {
+    this.#nextSave ??= this.#lastSave
+      .catch(() => undefined)
+      .then(() => {
+        this.#nextSave = undefined
+        const feeds = [...this.#unsaved]
+        this.#unsaved.clear()
+        this.#lastSave = this.#write(feeds).catch((error) => {
+          for (const feed of feeds) this.#unsaved.add(feed)
+          throw error
+        })
+        return this.#lastSave
+      })
+    return this.#nextSave
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#loaded.resolve(false)
+    this.#controlLog?.leave(this.name)
+    await this.#following
+    if (this.#unsaved.size > 0) await this.save()
+    if (this.#shareTimer !== undefined) await this.#share()
+    for (const ack of [...this.#waiting.values()].flat()) ack.reject(closedEarly())
+    this.#waiting.clear()
+  }
+
+  /** Stops all saving and sharing. Call it when the topic or the subscription has been deleted. */
+  discard(): void {
+    this.#isDiscarded = true
+    this.#shareTimer?.cancel()
+  }
+
+  /** Calls `act` when the cursor changes because of state shared by another peer, or because of `ackLate`. */
+  onMerged(act: () => void): void {
+    this.#onMerged = act
+  }
+
+  /** Saves the start position before the first delivery. Does nothing if the subscription already started elsewhere. */
+  async begin(start: Cursor): Promise<void> {
+    if (Object.keys(this.cursor.starts).length > 0) return
+    this.cursor.merge(start.state(undefined, Number.POSITIVE_INFINITY))
+    for (const feed of this.cursor.feeds()) {
+      this.#unsaved.add(feed)
+      this.#unshared.add(feed)
+    }
+    await this.save()
+    void this.#share()
+  }
+
+  #shareSoon(): void {
+    if (this.#isDiscarded || this.#options.isOver()) return
+    this.#shareTimer ??= this.#options.clock.after(limits.cursorShareMs, () => void this.#share())
+  }
+
+  async #share(): Promise<void> {
+    this.#shareTimer?.cancel()
+    this.#shareTimer = undefined
+    if (this.#isDiscarded) return
+    const feeds = [...this.#unshared]
+    this.#unshared.clear()
+    const { name, share, db } = this.#options
+    try {
+      await Promise.all([...this.cursor.parts(feeds)].map((state) => share(name, state)))
+      if (this.#unshared.size === 0) await db.del(this.#unsharedKey())
+    } catch {
+      for (const feed of feeds) this.#unshared.add(feed)
+    }
+  }
+
+  async #write(feeds: FeedId[]): Promise<void> {
+    if (this.#isDiscarded) return
+    const { db, clock, onFailed } = this.#options
+    for (let at = 0; at === 0 || at < feeds.length; at += feedsPerWrite) {
+      await clock.breathe()
+      const changes = feeds.slice(at, at + feedsPerWrite).map((feed) => this.#entryOf(feed))
+      if (at + feedsPerWrite >= feeds.length) {
+        changes.push(this.#entryOf())
+        if (this.#unshared.size > 0) changes.push({ type: 'put', key: this.#unsharedKey(), value: Buffer.alloc(0) })
+      }
+      await db.batch(changes).catch((cause) => {
+        const error = storageError(cause, 'state')
+        onFailed(error)
+        throw error
+      })
+    }
+  }
+
+  #entryOf(feed?: FeedId) {
+    const key = `${this.#prefix()}${feed ?? ''}`
+    const state = this.cursor.state(feed === undefined ? [] : [feed], Number.POSITIVE_INFINITY)
+    if (feed !== undefined && state.feeds[feed] === undefined) return { type: 'del' as const, key }
+    const entry = feed === undefined ? { ...state, cursorSince: this.#since } : state
+    return { type: 'put' as const, key, value: Buffer.from(JSON.stringify(entry)) }
+  }
+
+  async #merge(states: Iterable<CursorState>, findFeeds: FindFeeds, shared?: Cursor): Promise<void> {
+    const { starts } = this.cursor
+    let isNew = false
+    for (const state of states) {
+      await this.#options.clock.breathe()
+      shared?.merge(state)
+      for (const feed of this.cursor.merge(state)) {
+        this.#unsaved.add(feed)
+        isNew = true
+      }
+      // Limit the number of feeds in the cursor, because any peer can invent feeds.
+      if (!this.cursor.isOverfull) continue
+      const exists = await findFeeds()
+      shared?.forgetGone(exists)
+      for (const feed of this.cursor.forgetGone(exists)) this.#unsaved.add(feed)
+    }
+    if (!isNew && this.cursor.starts === starts) return
+    void this.save().catch(() => undefined)
+    this.#onMerged?.()
+  }
+
+  get #deletedAt(): number {
+    return this.#options.deletedAt?.() ?? 0
+  }
+
+  #unsharedKey(): string {
+    return `${unsharedPrefix}${this.#options.topic}/${this.#options.name}`
+  }
+
+  #prefix(): string {
+    return `cursor/${this.#options.topic}/${this.#options.name}/`
+  }
+}
+
+/** Reads the cursor's creation time from its main entry. Returns 0 for entries from versions without deletion. */
+function sinceIn(entry: Uint8Array): number {
+  try {
+    return Number(JSON.parse(Buffer.from(entry).toString()).cursorSince ?? 0)
+  } catch {
+    return 0
+  }
+}
+
+function closedEarly(): GrapevineError<'PeerClosed'> {
+  return new GrapevineError('PeerClosed', 'the subscription was closed before the acknowledgement was saved', {})
+}

@@ -1,0 +1,149 @@
+/**
+ * Retention: decides which records this peer removes, and when. `#ruleOf` chooses the rule for each kind of topic.
+ * See docs/architecture/topics.md, "Retention".
+ */
+import { limits } from '../../base/limits.ts'
+import type { Clock, StateDb } from '../../base/ports.ts'
+import type { TopicName } from '../../base/types.ts'
+import { commitsTopic, isLogTopic, isOwn, isSummed, passingKindOf, schedulesTopic } from '../../base/wire/topic.ts'
+import type { StoredSettings } from '../../cluster/registry/topics.ts'
+import type { RetentionRule, TopicLog } from '../../storage/store/topic-log.ts'
+import { AgeClock } from './age-clock.ts'
+import type { OnLimit } from './stall-alerts.ts'
+
+export interface RetentionOptions {
+  rule: RetentionRule
+  /** Returns the topic's cluster-wide settings. */
+  settings(topic: TopicName): StoredSettings
+  totalBytesMax: number | undefined
+  logs(): Iterable<TopicLog>
+  clock: Clock
+  state: StateDb
+  onLimit: OnLimit
+}
+
+/** The total size of all topics is checked whenever one topic has grown by this fraction of `totalBytesMax`. */
+const growthShare = 1 / 32
+/** The maximum age of requests and replies, which are useless after a day. */
+const passingMaxAgeMs = 86_400_000
+
+export class Retention {
+  readonly #options: RetentionOptions
+  readonly #ageClock: AgeClock
+  /** The time against which the age of records is measured, as of the last `apply`. */
+  #ageNow: number
+  #hasWarned = false
+  #lastPass: Promise<void> = Promise.resolve()
+  /** The queued pass, which has not started yet. */
+  #nextPass: Promise<void> | undefined
+
+  constructor(options: RetentionOptions) {
+    this.#options = options
+    this.#ageNow = options.clock.now()
+    this.#ageClock = new AgeClock(this.#ageNow, options.rule.maxAgeMs)
+  }
+
+  resume(): Promise<void> {
+    return this.#ageClock.resume(this.#options.state)
+  }
+
+  #ruleOf(log: TopicLog): RetentionRule {
+    const { topic } = log
+    // Ordered logs are exempt, because voters must keep the records that they have acknowledged.
+    if (isLogTopic(topic)) return {}
+    if (topic === commitsTopic || topic === schedulesTopic) return {}
+    const kind = passingKindOf(topic)
+    const settings = this.#options.settings(topic)
+    // `topic/compaction` shortens compacted topics, and applies the retention rules to their records without a key.
+    if (settings.compact) return { segmentBytesMax: compactSegmentBytes(log) }
+    if (kind === undefined) return stricter(this.#options.rule, settings)
+    // `group/journal/compaction` and `topic/cursor-compaction` shorten control topics.
+    if (isSummed(kind)) return {}
+    // On an in-memory peer, this allowance comes on top of `totalBytesMax`.
+    const share = Math.max(limits.passingBytesMin, (this.#options.totalBytesMax ?? Number.POSITIVE_INFINITY) / 16)
+    return { maxBytes: Math.min(limits.passingBytesMax, share), maxAgeMs: passingMaxAgeMs }
+  }
+
+  /**
+   * Applies the age and size limits to every topic. Call it every few seconds. Calls made during a pass share the next
+   * pass, because every deletion calls this method, and overlapping passes would slow each other down without limit.
+   */
+  apply(): Promise<void> {
+    this.#nextPass ??= this.#lastPass.then(() => {
+      this.#nextPass = undefined
+      return this.#pass()
+    })
+    this.#lastPass = this.#nextPass.catch(() => undefined)
+    return this.#nextPass
+  }
+
+  async #pass(): Promise<void> {
+    const { clock, state, rule, logs } = this.#options
+    this.#ageNow = this.#ageClock.look(clock.now())
+    if (rule.maxAgeMs !== undefined) void this.#ageClock.save(state)
+    // Iterate over a copy, so that the pass ends even if topics are opened faster than it visits them.
+    for (const log of [...logs()]) {
+      const { maxAgeMs, maxBytes, maxRecords, segmentBytesMax } = this.#ruleOf(log)
+      if ((maxAgeMs ?? maxBytes ?? maxRecords ?? segmentBytesMax) !== undefined || log.hasHidden)
+        await this.#applyTo(log)
+    }
+    await this.#limitTotal()
+  }
+
+  watch(log: TopicLog): void {
+    const { maxBytes = Number.POSITIVE_INFINITY } = this.#ruleOf(log)
+    const { totalBytesMax = Number.POSITIVE_INFINITY } = this.#options
+    if (Math.min(maxBytes, totalBytesMax) === Number.POSITIVE_INFINITY) return
+    let checkedBytes = 0
+    const check = () => {
+      if (log.bytes > maxBytes) void this.#applyTo(log)
+      checkedBytes = Math.min(checkedBytes, log.bytes)
+      if (log.bytes - checkedBytes < totalBytesMax * growthShare) return
+      checkedBytes = log.bytes
+      void this.#limitTotal()
+    }
+    log.onChange(check, { isPatient: true })
+  }
+
+  async #applyTo(log: TopicLog): Promise<void> {
+    await log.retain(this.#ruleOf(log), this.#ageNow).catch(() => undefined)
+  }
+
+  /** Removes the oldest records of the largest topics until all topics together fit into `totalBytesMax`. */
+  async #limitTotal(): Promise<void> {
+    const { totalBytesMax, logs } = this.#options
+    if (totalBytesMax === undefined) return
+    const largest = [...logs()].filter(({ topic }) => !isOwn(topic)).sort((a, b) => b.bytes - a.bytes)
+    let excess = largest.reduce((sum, { bytes }) => sum + bytes, -totalBytesMax)
+    for (const log of largest) {
+      if (excess <= 0) return
+      const before = log.bytes
+      await log.retain({ maxBytes: before - excess }, this.#ageNow).catch(() => undefined)
+      excess -= before - log.bytes
+      if (log.bytes < before) this.#warnOnce()
+    }
+  }
+
+  #warnOnce(): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const reason =
+      'This in-memory peer has reached its memory limit and is removing the oldest records of its largest topics, even if they are unread. Start it with a data directory, or set a retention limit.'
+    this.#options.onLimit('memoryShareMax', reason)
+  }
+}
+
+/** Returns a compacted topic's segment size: small enough to free space soon, and large enough to need few files. */
+export function compactSegmentBytes({ bytes }: TopicLog): number {
+  return Math.max(limits.segmentBytesMin, bytes / 32)
+}
+
+export function stricter(rule: RetentionRule, { maxAgeMs, maxBytes, maxRecords }: StoredSettings): RetentionRule {
+  if ((maxAgeMs ?? maxBytes ?? maxRecords) === undefined) return rule
+  const least = (one = Number.POSITIVE_INFINITY, other = Number.POSITIVE_INFINITY) => Math.min(one, other)
+  return {
+    maxAgeMs: least(rule.maxAgeMs, maxAgeMs),
+    maxBytes: least(rule.maxBytes, maxBytes),
+    maxRecords: least(maxRecords),
+  }
+}

@@ -1,0 +1,468 @@
+/**
+ * A subscription to one topic. It consists of a read position in the local log, and a cursor that lists the records to
+ * skip. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
+ */
+import { limits } from '../../base/limits.ts'
+import type { Selector } from '../../base/message/selector/selector.ts'
+import type { FeedId, Message, PeerId, Subscription } from '../../base/types.ts'
+import type { Batch, SignedHead } from '../../base/wire/head.ts'
+import type { RecordBatch } from '../../base/wire/record.ts'
+import type { ListenOptions, StoredBatch, TopicLog } from '../../storage/store/topic-log.ts'
+import type { Codec } from './codec.ts'
+import { asOriginal, type Original, originalOf } from './compaction-copy.ts'
+import { Cursor } from './cursor.ts'
+import { DeliveredMessage, type Delivery, OpenedRecord, openBatch } from './message.ts'
+import { isForOthers } from './recipient.ts'
+import { UnackedWindow } from './unacked-window.ts'
+
+/** The log, cursor and offset that a subscription reads from. They are available once its start has been found. */
+export interface ReadSource {
+  log: TopicLog
+  cursor: Cursor
+  offset: number
+  /** Whether the subscription reads batches that are still being written. */
+  isEarly: boolean
+  /** If set, `batches()` yields one empty batch when it reaches this offset. */
+  end?: number
+  /** Acknowledges a record durably. Undefined for an unnamed subscription. */
+  ack: ((feed: FeedId, index: number) => Promise<void>) | undefined
+  latestBy(author: PeerId, since: number): number
+  /** Needed for compacted topics, in which compaction republishes old records as copies. */
+  copies?: {
+    areMade(): boolean
+    /** Returns the topic's deletion time in ms. A copy is skipped if its original is no later than this time. */
+    deletedAt(): number
+  }
+  onMissed?: () => void
+  selector?: Selector | undefined
+  /** Registers a callback for when the cursor has merged acknowledgements from other peers. */
+  onMerged?: (act: () => void) => void
+}
+
+/** A non-blocking view of one topic, for a subscription that reads many topics. */
+export interface TopicReader<T> {
+  /** Reads the next records. Returns an empty array if all were skipped, or undefined if none are available yet. */
+  next(): Promise<Message<T>[] | undefined>
+  /** Whether the current batch is only partly delivered. It stays in memory until `next` has returned the rest. */
+  readonly isInBatch: boolean
+  isAcked(message: Message<unknown>): boolean
+  /** The error that ended the subscription, if any. */
+  readonly failure: unknown
+}
+
+/** One iterator over the subscription. `inHand` holds the records last delivered to it, until it asks for more. */
+interface Iteration {
+  inHand: readonly Message<unknown>[]
+}
+
+const nothing: readonly never[] = []
+
+export class TopicSubscription<T> implements Subscription<T> {
+  readonly #opening: Promise<ReadSource>
+  readonly #codec: Codec
+  readonly #onClose: () => Promise<void>
+  readonly #signal: AbortSignal | undefined
+  #offset = 0
+  #hasDelivered = false
+  #hasMarkedEnd = false
+  /**
+   * The batch that is partly delivered. It bypasses the shared cache, because measurements show that its memory is then
+   * reused sooner.
+   */
+  #partial: { batch: Batch; records: RecordBatch } | undefined
+  /**
+   * Records that must not be delivered again: those that were read early and whose write then failed. If the topic may
+   * contain compaction copies, it holds all delivered records.
+   */
+  #delivered: Cursor | undefined
+  #hasCopies = false
+  /** The value of `cursor.starts` when reading last began. If the starts change, the log is read again. */
+  #starts: Cursor['starts'] | undefined
+  #off: (() => void) | undefined
+  #wake: PromiseWithResolvers<void> | undefined
+  #changed = false
+  #closed = false
+  /** Resolves on close. It is released once the start is found, to save memory in thousands of idle subscriptions. */
+  #ended: PromiseWithResolvers<undefined> | undefined = Promise.withResolvers()
+  #source: ReadSource | undefined
+  #closing: Promise<void> | undefined
+  #failure: unknown
+  #unacked: UnackedWindow | undefined
+  /** The most recent call of `next`. Concurrent calls are chained to it, so that each receives a different batch. */
+  #turn: Promise<unknown> | undefined
+  #iterations: readonly Iteration[] = nothing
+  #onAbort: (() => void) | undefined
+  #onChange: (() => void) | undefined
+
+  /** `open` finds the start position. Its argument `ended` resolves if the subscription is closed in the meantime. */
+  constructor(
+    open: (ended: Promise<void>) => Promise<ReadSource>,
+    codec: Codec,
+    signal: AbortSignal | undefined,
+    onClose: () => Promise<void>,
+  ) {
+    this.#codec = codec
+    this.#onClose = onClose
+    this.#signal = signal
+    this.#opening = open(this.#ended?.promise as Promise<undefined>).then((source) => {
+      this.#offset = source.offset
+      this.#starts = source.cursor.starts
+      if (source.ack !== undefined) this.#unacked = new UnackedWindow(source.cursor)
+      source.onMerged?.(() => {
+        this.#unacked?.onMerged()
+        this.#notify()
+      })
+      const early: ListenOptions = { isPatient: true, onRollback: (batches) => this.#goBack(batches) }
+      this.#off = source.log.onChange(() => this.#notify(), source.isEarly ? early : {})
+      if (this.#closed) this.#off()
+      this.#source = source
+      this.#ended = undefined
+      return source
+    })
+    this.#opening.catch(this.#onFailed)
+    if (signal === undefined) return
+    this.#onAbort = () => this.close().catch(() => undefined)
+    if (signal.aborted) this.#onAbort()
+    signal.addEventListener('abort', this.#onAbort)
+  }
+
+  get ready(): Promise<void> {
+    return this.#opening.then(() => undefined)
+  }
+
+  /**
+   * Returns a non-blocking reader. Calls `onChange` when there may be more to read, and when a record is acknowledged
+   * while the peer drains.
+   */
+  reader(onChange: () => void): TopicReader<T> {
+    const isInBatch = () => this.#partial !== undefined
+    const failure = () => this.#failure
+    this.#onChange = onChange
+    this.ready.then(onChange, onChange)
+    return {
+      next: async () => (this.#source === undefined || this.#closed ? undefined : this.#readNext(this.#source)),
+      get isInBatch() {
+        return isInBatch()
+      },
+      get failure() {
+        return failure()
+      },
+      isAcked: ({ feed, index }) => this.#source?.cursor.isDone(feed, index) === true,
+    }
+  }
+
+  batches(): AsyncIterable<Message<T>[]> {
+    return { [Symbol.asyncIterator]: () => this.#batches() }
+  }
+
+  #batches(): AsyncIterator<Message<T>[]> {
+    const iteration = this.#iterate()
+    return {
+      next: async () => {
+        this.#emptyHand(iteration)
+        const result = await this.#nextResult()
+        if (this.#unacked !== undefined) iteration.inHand = result.value ?? nothing
+        return result
+      },
+      return: () => this.#return<Message<T>[]>(iteration),
+    }
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<Message<T>> {
+    let batch: Message<T>[] = []
+    let at = 0
+    let turn: Promise<unknown> = Promise.resolve()
+    const iteration = this.#iterate()
+    const next = async (): Promise<IteratorResult<Message<T>, undefined>> => {
+      while (at >= batch.length || this.#closed) {
+        const result = await this.#nextResult()
+        if (result.done) return result
+        batch = result.value
+        at = 0
+      }
+      const value = batch[at++] as Message<T>
+      if (this.#unacked !== undefined) iteration.inHand = [value]
+      return { done: false, value }
+    }
+    return {
+      next: () => {
+        this.#emptyHand(iteration)
+        const result = turn.then(next, next)
+        turn = result
+        return result
+      },
+      return: () => this.#return<Message<T>>(iteration),
+    }
+  }
+
+  get ackedWhenFull(): number | undefined {
+    return this.#unacked?.hasRoom() === false ? this.#unacked.acked : undefined
+  }
+
+  /** Stops delivery. Resolves when all records in flight are acknowledged, or when `late` resolves. */
+  async finish(late: Promise<void>): Promise<void> {
+    if (this.#source === undefined) {
+      void this.#opening.then(() => this.finish(late)).catch(() => undefined)
+      return
+    }
+    const { cursor } = this.#source
+    if (this.#unacked === undefined) return
+    this.#closed = true
+    this.#notify()
+    const isOpen = ({ feed, index }: Message<unknown>) => !cursor.isDone(feed, index)
+    const isAtWork = () => this.#iterations.some(({ inHand }) => inHand.some(isOpen))
+    let isOver = false
+    const end = () => {
+      isOver = true
+      this.#notify()
+    }
+    void late.then(end)
+    const isWaiting = () => !isOver && this.#closing === undefined
+    for (this.#changed = false; isWaiting() && isAtWork(); this.#changed = false) await this.#change()
+  }
+
+  #iterate(): Iteration {
+    const iteration = { inHand: nothing }
+    this.#iterations = [...this.#iterations, iteration]
+    return iteration
+  }
+
+  #emptyHand(iteration: Iteration): void {
+    iteration.inHand = nothing
+    if (this.#closed) this.#notify()
+  }
+
+  /** Closes the subscription, and makes its iterators throw this error. */
+  fail(error: unknown): void {
+    this.#failure ??= error
+    void this.close().catch(() => undefined)
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    this.#closed = true
+    this.#ended?.resolve(undefined)
+    if (this.#onAbort !== undefined) this.#signal?.removeEventListener('abort', this.#onAbort)
+    this.#off?.()
+    this.#notify()
+    await this.#opening.catch(() => undefined)
+    await this.#onClose()
+  }
+
+  /** Closes the subscription after a failure, because `for await` does not call `return` when `next` rejects. */
+  readonly #onFailed = () => void this.close().catch(() => undefined)
+
+  async #return<V>(iteration: Iteration): Promise<IteratorResult<V, undefined>> {
+    this.#emptyHand(iteration)
+    this.#iterations = this.#iterations.filter((other) => other !== iteration)
+    await this.close()
+    return { done: true, value: undefined }
+  }
+
+  #nextResult(): Promise<IteratorResult<Message<T>[], undefined>> {
+    const next = () => this.#nextBatch()
+    const result = this.#turn === undefined ? next() : this.#turn.then(next, next)
+    result.catch(this.#onFailed)
+    this.#turn = result
+    return result
+  }
+
+  async #nextBatch(): Promise<IteratorResult<Message<T>[], undefined>> {
+    const source = this.#source ?? (await Promise.race([this.#opening, this.#ended?.promise]))
+    while (source !== undefined && !this.#closed) {
+      this.#changed = false
+      if (!this.#hasMarkedEnd && source.end !== undefined && this.#offset >= source.end) {
+        this.#hasMarkedEnd = true
+        return { done: false, value: [] }
+      }
+      const messages = await this.#readNext(source)
+      if (this.#closed) break
+      if (messages === undefined) await this.#change()
+      else if (messages.length > 0) return { done: false, value: messages }
+    }
+    if (this.#failure !== undefined) throw this.#failure
+    return { done: true, value: undefined }
+  }
+
+  async #readNext(source: ReadSource): Promise<Message<T>[] | undefined> {
+    return this.#unacked?.hasRoom() === false ? undefined : this.#read(source)
+  }
+
+  async #read(source: ReadSource): Promise<Message<T>[] | undefined> {
+    const { log, cursor, isEarly } = source
+    if (!this.#hasCopies && source.copies?.areMade()) await this.#expectCopies(source)
+    if (cursor.starts !== this.#starts) this.#startAgain(source)
+    if (this.#offset < log.startOffset) {
+      this.#offset = log.startOffset
+      // Report only after a first delivery. Before that, the removed records may all have been acknowledged already.
+      if (this.#hasDelivered) this.#onMissed(source)
+    }
+    const at = (await log.at(this.#offset)) ?? (isEarly ? log.pendingAt(this.#offset) : undefined)
+    if (at === undefined || 'damaged' in at) return undefined
+    const { head } = at.batch
+    const { seq, firstIndex, count } = head.fields
+    // `from` is above 0 if the subscription starts in the middle of the batch, or has delivered part of it.
+    const from = Math.max(0, this.#offset - at.offset)
+    this.#offset = at.nextOffset
+    if (this.#unacked?.isFirstOf(head.feed) && cursor.endsBefore(head.feed, firstIndex)) this.#onMissed(source)
+    if (cursor.coversBatch(head.feed, seq, firstIndex, count)) return []
+    const records = this.#partial?.batch === at.batch ? this.#partial.records : openBatch(at.batch)
+    this.#partial = undefined
+    if (records === undefined) return []
+    const to = Math.min(count, from + limits.deliveredMax)
+    this.#offset = at.offset + to
+    if (to < count) this.#partial = { batch: at.batch, records }
+    const delivery: Delivery = {
+      head,
+      records,
+      offset: at.offset,
+      codec: this.#codec,
+      ack: (feed, index) => this.#ack(source, feed, index),
+    }
+    const messages: Message<T>[] = []
+    let first = to
+    const isWanted = this.#wanted(source, head, records)
+    for (let i = from; i < to; i++) {
+      if (!isWanted(i)) continue
+      const original = originalOf(records, i)
+      const isUnwanted = isForOthers(records, i) || source.selector?.matches(new OpenedRecord(delivery, i)) === false
+      if (isUnwanted || (original !== undefined && !this.#wantsCopyOf(source, original))) {
+        void source.ack?.(head.feed, firstIndex + i).catch(() => undefined)
+        continue
+      }
+      messages.push(original ? this.#copied(source, delivery, i, original) : new DeliveredMessage<T>(delivery, i))
+      first = Math.min(first, i)
+    }
+    this.#hasDelivered ||= first < to
+    if (first < to) this.#unacked?.onDelivered(head.feed, [firstIndex + first, firstIndex + to], messages.length)
+    if (this.#hasCopies && this.#unacked === undefined)
+      this.#delivered?.done(head.feed, firstIndex + from, firstIndex + to)
+    return messages
+  }
+
+  /** Reports missed records. On a compacted topic nothing was missed, because newer records replace removed records. */
+  #onMissed({ onMissed }: ReadSource): void {
+    if (!this.#hasCopies) onMissed?.()
+  }
+
+  /**
+   * Starts tracking delivered records, so that their copies can be skipped. A named subscription already tracks them.
+   */
+  async #expectCopies({ log, offset, isEarly }: ReadSource): Promise<void> {
+    this.#hasCopies = true
+    this.#delivered ??= this.#unacked?.delivered ?? new Cursor()
+    // A reader that starts at an offset is assumed to have read all earlier records in a previous run.
+    if (this.#unacked !== undefined || (isEarly && this.#offset === offset)) return
+    for (const [feed, { base, last }] of log.feeds) {
+      let read = last
+      while (read >= base && (log.offsetOf(feed, read) ?? 0) >= this.#offset) read--
+      // Mark only the last contiguous run of batches, because the batches in a gap of the feed were never delivered.
+      let from = read
+      while (from > base && log.firstFrom(feed, from - 1) < from) from--
+      const [first, end] = [await log.head(feed, from), await log.head(feed, read)]
+      if (first !== undefined && end !== undefined)
+        this.#delivered.done(feed, first.fields.firstIndex, end.fields.firstIndex + end.fields.count)
+    }
+  }
+
+  /**
+   * Whether to deliver a copy. It is skipped if the original or another copy was delivered, or if the original was
+   * deleted or precedes the subscription's start.
+   */
+  #wantsCopyOf({ cursor, copies, latestBy }: ReadSource, { feed, index, seq, time, publisher }: Original): boolean {
+    if (cursor.isDone(feed, index) || this.#delivered?.isDone(feed, index) || time <= (copies?.deletedAt() ?? 0))
+      return false
+    return time >= cursor.wantedSince(feed, seq, (since) => latestBy(publisher, since))
+  }
+
+  #copied(source: ReadSource, delivery: Delivery, at: number, original: Original): Message<T> {
+    this.#delivered?.done(original.feed, original.index, original.index + 1)
+    const { feed, fields: head } = delivery.head
+    const ack = (...acked: [FeedId, number]) => {
+      void source.ack?.(feed, head.firstIndex + at).catch(() => undefined)
+      return this.#ack(source, ...acked)
+    }
+    return new DeliveredMessage<T>(asOriginal({ ...delivery, ack }, at, original), at)
+  }
+
+  /**
+   * Rereads the log, because the subscription was also started on another peer. That start may include records that we
+   * skipped, and the other peer may no longer be there to deliver them.
+   */
+  #startAgain({ log, cursor }: ReadSource): void {
+    this.#starts = cursor.starts
+    this.#delivered = this.#unacked?.delivered
+    this.#offset = log.startOffset
+    this.#partial = undefined
+  }
+
+  /**
+   * Rewinds after the write of these batches failed. Their offsets will be reused, and the batches will arrive again,
+   * so the records that were already delivered are remembered.
+   */
+  #goBack(batches: readonly StoredBatch[]): void {
+    for (const { offset, batch } of batches) {
+      const { feed, fields: head } = batch.head
+      const count = Math.min(head.count, this.#offset - offset)
+      if (count <= 0) continue
+      this.#delivered ??= new Cursor()
+      this.#delivered.done(feed, head.firstIndex, head.firstIndex + count)
+    }
+    this.#offset = Math.min(this.#offset, batches[0]?.offset ?? this.#offset)
+    this.#partial = undefined
+  }
+
+  /** Returns a filter for the records of a batch. In the usual case all are wanted, and no per-record check is made. */
+  #wanted(
+    { cursor, latestBy }: ReadSource,
+    { feed, author, fields: head }: SignedHead,
+    records: RecordBatch,
+  ): (i: number) => boolean {
+    const wantedSince = cursor.wantedSince(feed, head.seq, (since) => latestBy(author, since))
+    // No record is older than its head, so if the head is recent enough, every record is.
+    const since = head.time >= wantedSince ? 0 : wantedSince
+    const delivered = this.#delivered
+    const isNew = delivered === undefined || delivered.isOpen(feed, head.firstIndex, head.count)
+    if (since === 0 && isNew && cursor.isOpen(feed, head.firstIndex, head.count)) return () => true
+    return (i) =>
+      !cursor.isDone(feed, head.firstIndex + i) &&
+      !delivered?.isDone(feed, head.firstIndex + i) &&
+      (since === 0 || head.time + records.timeDelta(i) >= since)
+  }
+
+  #ack({ cursor, ack }: ReadSource, feed: FeedId, index: number): Promise<void> {
+    if (ack === undefined) return Promise.resolve()
+    if (cursor.isDone(feed, index)) return ack(feed, index)
+    const saved = ack(feed, index)
+    // If the cursor has too many gaps, the acknowledgement is deferred, and the record counts as unacknowledged
+    // meanwhile.
+    if (cursor.isDone(feed, index)) this.#onAcked()
+    else void saved.then(() => this.#onAcked()).catch(() => undefined)
+    return saved
+  }
+
+  #onAcked(): void {
+    if (this.#unacked?.onAcked() || this.#closed) this.#notify()
+  }
+
+  #notify(): void {
+    this.#changed = true
+    this.#wake?.resolve()
+    this.#wake = undefined
+    this.#onChange?.()
+  }
+
+  async #change(): Promise<void> {
+    if (this.#changed) return
+    this.#wake ??= Promise.withResolvers()
+    await this.#wake.promise
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Decides whether a publish must wait for a copy outside the publisher's zone, and which peers can provide that copy.
+ * See docs/architecture/topics.md, "Confirmation across zones".
+ */
+
+import type { PeerId } from '../../base/types.ts'
+import type { Members } from '../../cluster/members/members.ts'
+import { knowsZones } from '../../network/presence/ranking.ts'
+
+export interface ZoneCopyOptions {
+  me: PeerId
+  members: Pick<Members, 'cardOf' | 'cards' | 'known' | 'zoneOf'>
+}
+
+/**
+ * `absent` means that the only other zone has crashed or is unreachable. If that is true of several other zones, this
+ * zone is probably the one that is failing, and the state is `cut-off`.
+ */
+export type OtherZones = 'none' | 'absent' | 'cut-off' | 'running'
+
+export class ZoneCopy {
+  readonly #options: ZoneCopyOptions
+  #others: OtherZones | undefined
+
+  constructor(options: ZoneCopyOptions) {
+    this.#options = options
+  }
+
+  /** Cached until `refresh`, because each confirmation asks. */
+  get others(): OtherZones {
+    this.#others ??= this.#findOthers()
+    return this.#others
+  }
+
+  refresh(): void {
+    this.#others = undefined
+  }
+
+  /** A member without a zone counts as a zone of its own. A guest without a zone may run anywhere, so it does not. */
+  isElsewhere(peer: PeerId): boolean {
+    const { me, members } = this.#options
+    const zone = members.zoneOf(peer)
+    return zone === undefined ? members.cardOf(peer)?.role === 'peer' : zone !== members.zoneOf(me)
+  }
+
+  #findOthers(): OtherZones {
+    const { me, members } = this.#options
+    const own = members.zoneOf(me)
+    // The keepers are not spread over zones while a peer of an earlier release runs.
+    if (own === undefined || !members.cards().every(knowsZones)) return 'none'
+    const others = members.known().filter(({ peer }) => (members.zoneOf(peer) ?? own) !== own)
+    if (others.length === 0) return 'none'
+    if (others.some(({ peer }) => members.cardOf(peer)?.role === 'peer')) return 'running'
+    return new Set(others.map(({ peer }) => members.zoneOf(peer))).size > 1 ? 'cut-off' : 'absent'
+  }
+}

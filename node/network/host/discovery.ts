@@ -1,0 +1,25 @@
+import { createHash } from 'node:crypto'
+import type { JoinStatus, PeerId } from '../../base/types.ts'
+
+/**
+ * Called when a peer is discovered, and again when its addresses change. Returns whether we hold a live presence card
+ * of the peer.
+ */
+export type OnFound = (peer: PeerId, addresses: string[]) => boolean
+
+export interface Discovery {
+  /** Never rejects. If the discovery mechanism is unavailable, it simply finds no peers. */
+  start(self: { id: PeerId; addresses: string[] }, onFound: OnFound): Promise<void>
+  stop(): Promise<void>
+  /** Returns the status of each DNS name in the `join` option. */
+  joins?(): JoinStatus[]
+  /**
+   * Resolves when the peers of the first lookup have been dialled. Set only if `start` does not wait for that lookup.
+   */
+  readonly firstLook?: Promise<void> | undefined
+}
+
+/** Returns a hash that identifies the cluster in public without revealing the cluster secret. */
+export function tagOf(mesh: string): string {
+  return createHash('sha256').update('grapevine rendezvous 1\n').update(mesh).digest('hex').slice(0, 32)
+}

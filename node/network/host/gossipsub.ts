@@ -1,0 +1,227 @@
+/**
+ * Configures gossipsub with limits, and works around its faults. See docs/architecture/peers.md, "Connections and
+ * encryption".
+ */
+import { type GossipSub, type GossipSubComponents, gossipsub, StrictNoSign } from '@chainsafe/libp2p-gossipsub'
+import type { Connection, PeerId as LibPeerId, Stream } from '@libp2p/interface'
+import { limits } from '../../base/limits.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
+import { sha256 } from '../../base/wire/bytes.ts'
+import type { GossipTopics } from './gossip-topics.ts'
+import { Heartbeat } from './heartbeat.ts'
+import { requireParts } from './library.ts'
+
+interface Internals {
+  allowedTopics: Set<string> | null
+  status: { heartbeatTimeout?: NodeJS.Timeout }
+  streamsOutbound: Map<string, { rawStream: Stream }>
+  streamsInbound: Map<string, { rawStream: Stream }>
+  score: { rejectInvalidMessage(from: string, topic: string): void }
+  handleReceivedRpc(from: LibPeerId, rpc: Rpc): Promise<void>
+  handleReceivedSubscription(from: LibPeerId, topic: string, subscribe: boolean): boolean
+  handleReceivedMessage(from: LibPeerId, message: RpcMessage): Promise<void>
+  onPeerConnected(peer: LibPeerId, connection: Connection): void
+  onPeerDisconnected(peer: LibPeerId): void
+  heartbeat(): Promise<void>
+  publish(topic: string, data: Uint8Array): Promise<unknown>
+  subscribe(topic: string): void
+  unsubscribe(topic: string): void
+  stop(): Promise<void>
+}
+const parts = [
+  'allowedTopics',
+  'status',
+  'streamsOutbound',
+  'streamsInbound',
+  'score.rejectInvalidMessage',
+  'handleReceivedRpc',
+  'handleReceivedSubscription',
+  'handleReceivedMessage',
+  'onPeerConnected',
+  'onPeerDisconnected',
+  'heartbeat',
+  // `node/network/sync` uses the next two parts.
+  'topics',
+  'reportMessageValidationResult',
+]
+
+interface Rpc {
+  subscriptions?: { topic?: string; subscribe?: boolean }[]
+}
+
+interface RpcMessage {
+  topic: string
+  from?: Uint8Array
+  key?: Uint8Array
+  seqno?: Uint8Array
+  signature?: Uint8Array
+}
+
+export function boundedGossipsub(
+  allowedTopics: GossipTopics,
+  clock: Clock,
+): (components: GossipSubComponents) => GossipSub {
+  const create = gossipsub({
+    globalSignaturePolicy: StrictNoSign,
+    msgIdFn: (message) => sha256(message.data),
+    allowedTopics,
+    asyncValidation: true,
+    floodPublish: true,
+    batchPublish: true,
+    allowPublishToZeroTopicPeers: true,
+    ignoreDuplicatePublishError: true,
+    emitSelf: false,
+    fallbackToFloodsub: false,
+    doPX: false,
+    // `node/network/friends` decides which connections to close, so tags are unused. Each tag would cost a peer store
+    // write.
+    tagMeshPeers: false,
+    // Batch heads are small, so an extra copy costs little, whereas a gossipsub mesh with few links loses messages.
+    D: 4,
+    Dlo: 3,
+    Dhi: 6,
+    Dscore: 1,
+    Dout: 1,
+    // gossipsub's default back-off times are meant for networks of thousands of peers.
+    pruneBackoff: 10_000,
+    unsubcribeBackoff: 2_000,
+    // Disables IDONTWANT, because no message reaches this size.
+    idontwantMinDataSize: limits.gossipRpcBytesMax,
+    idontwantMaxMessages: 512,
+    maxInboundStreams: 4,
+    maxOutboundStreams: 4,
+    maxInboundDataLength: limits.gossipRpcBytesMax,
+    maxOutboundBufferSize: limits.gossipBufferBytesMax,
+    maxTopicBytesPerPeer: limits.gossipTopicBytesMax,
+    decodeRpcLimits: {
+      maxSubscriptions: limits.topicsMax,
+      maxMessages: 5_000,
+      maxIhaveMessageIDs: 5_000,
+      maxIwantMessageIDs: 5_000,
+      maxControlMessages: 5_000,
+      maxIdontwantMessageIDs: 512,
+      maxPeerInfos: 0,
+    },
+    // Do not penalise peers for sharing an IP address, because many peers may run on one host. Tolerate a few GRAFT
+    // messages during back-off, because they come from races rather than attacks.
+    scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyThreshold: 6 },
+  })
+  return (components) => {
+    const pubsub = create(components)
+    const inner = pubsub as unknown as Internals
+    requireParts('@chainsafe/libp2p-gossipsub', pubsub, parts)
+    inner.allowedTopics = allowedTopics
+    const handle = inner.handleReceivedMessage.bind(pubsub)
+    inner.handleReceivedMessage = async (from, message) => {
+      if (message.from ?? message.key ?? message.seqno ?? message.signature) {
+        inner.score.rejectInvalidMessage(from.toString(), message.topic)
+        return
+      }
+      await handle(from, message)
+    }
+    keepOtherSubscriptions(inner, allowedTopics)
+    beatWhileActive(inner, clock)
+    const stop = inner.stop.bind(pubsub)
+    inner.stop = async () => {
+      const { status } = inner
+      await stop()
+      clearTimeout(status.heartbeatTimeout)
+    }
+    return pubsub
+  }
+}
+
+function beatWhileActive(inner: Internals, clock: Clock): void {
+  const heartbeat = new Heartbeat(clock, inner.heartbeat.bind(inner))
+  inner.heartbeat = async () => void (await heartbeat.beat())
+  const noting = <A extends unknown[], R>(act: (...given: A) => R) => {
+    const bound = act.bind(inner)
+    return (...given: A) => {
+      heartbeat.onActivity()
+      return bound(...given)
+    }
+  }
+  inner.handleReceivedRpc = noting(inner.handleReceivedRpc)
+  inner.publish = noting(inner.publish)
+  inner.subscribe = noting(inner.subscribe)
+  inner.unsubscribe = noting(inner.unsubscribe)
+  inner.onPeerConnected = noting(inner.onPeerConnected)
+  inner.onPeerDisconnected = noting(inner.onPeerDisconnected)
+}
+
+/** Remembers the subscriptions that gossipsub ignores, and replays them to gossipsub when we join their topic. */
+function keepOtherSubscriptions(inner: Internals, topics: GossipTopics): void {
+  const receive = inner.handleReceivedRpc.bind(inner)
+  inner.handleReceivedRpc = async (from, rpc) => {
+    for (const { topic, subscribe = false } of rpc.subscriptions ?? []) {
+      if (topic === undefined || topics.has(topic)) continue
+      topics.onSubscription(from, topic, subscribe)
+      // If we joined this topic earlier and have left it, gossipsub may still list the peer as a subscriber.
+      if (!subscribe) inner.handleReceivedSubscription(from, topic, false)
+    }
+    await receive(from, rpc)
+  }
+  const disconnected = inner.onPeerDisconnected.bind(inner)
+  inner.onPeerDisconnected = (peer) => {
+    topics.onDisconnect(peer)
+    disconnected(peer)
+  }
+  topics.onJoin = (peer, topic) => inner.handleReceivedSubscription(peer, topic, true)
+}
+
+export function repairGossipStreams(pubsub: GossipSub, clock: Clock, connections: () => Iterable<Connection>): Timer {
+  const inner = pubsub as unknown as Internals
+  const attempts = new Map<string, { at: number; times: number }>()
+  let orphans = new Set<Stream>()
+  return clock.every(limits.gossipTendMs, () => {
+    const now = clock.now()
+    const open = [...connections()].filter(({ status }) => status === 'open')
+    orphans = resetOrphans(orphans, unreadStreams(inner, pubsub.protocols, open))
+    const withoutStream = new Map<string, Connection>()
+    for (const connection of open) {
+      const peer = connection.remotePeer.toString()
+      const status = inner.streamsOutbound.get(peer)?.rawStream.status
+      if (status === 'open' || status === 'closing') continue
+      inner.streamsOutbound.delete(peer)
+      withoutStream.set(peer, connection)
+    }
+    for (const peer of attempts.keys()) if (!withoutStream.has(peer)) attempts.delete(peer)
+    for (const [peer, connection] of withoutStream) {
+      const earlier = attempts.get(peer)
+      // On first sight, only note the peer, because gossipsub is probably opening the stream already.
+      if (earlier === undefined) attempts.set(peer, { at: now, times: 0 })
+      else if (now - earlier.at >= Math.min(limits.backoffMsMax, limits.gossipTendMs * 2 ** earlier.times)) {
+        attempts.set(peer, { at: now, times: earlier.times + 1 })
+        inner.onPeerConnected(connection.remotePeer, connection)
+      }
+    }
+  })
+}
+
+function unreadStreams(
+  inner: Internals,
+  protocols: readonly string[],
+  connections: readonly Connection[],
+): Set<Stream> {
+  const found = new Set<Stream>()
+  for (const { remotePeer, streams } of connections) {
+    const read = inner.streamsInbound.get(remotePeer.toString())?.rawStream
+    for (const stream of streams) {
+      if (stream.direction === 'inbound' && protocols.includes(stream.protocol) && stream !== read) found.add(stream)
+    }
+  }
+  return found
+}
+
+/**
+ * Resets the streams that were unread in two consecutive checks, and returns the remaining unread streams. One check is
+ * not enough, because every new stream is unread for a moment.
+ */
+function resetOrphans(before: ReadonlySet<Stream>, now: ReadonlySet<Stream>): Set<Stream> {
+  const rest = new Set<Stream>()
+  for (const stream of now) {
+    if (before.has(stream)) stream.abort(new Error('nobody reads this stream'))
+    else rest.add(stream)
+  }
+  return rest
+}

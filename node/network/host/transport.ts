@@ -1,0 +1,214 @@
+/**
+ * Wraps libp2p's transports to count bytes, report failed handshakes, and limit the bytes read before encryption.
+ *
+ * The limit is needed because libp2p keeps parsing a length prefix for as long as its bytes are above 0x7f
+ * (@libp2p/utils 7.4.1). Any host that could reach the port could block the peer for half a second with a megabyte of
+ * such bytes.
+ */
+import { Socket } from 'node:net'
+import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
+import { limits } from '../../base/limits.ts'
+import type { Clock, NetworkParts } from '../../base/ports.ts'
+import { isRelayed, withoutPeerId } from './address.ts'
+import { onWritten } from './frame-memory.ts'
+
+export interface Traffic {
+  sent: number
+  received: number
+}
+
+/**
+ * Received bytes per connection, stored under two keys: the dialled address, and the connection's `timeline`. The
+ * timeline is the only object that libp2p's raw connection and upgraded connection have in common.
+ */
+export type TrafficOf = WeakMap<object, Pick<Traffic, 'received'>>
+
+export type OnRefused = (address: string, reason: string) => void
+
+/** Explanations of a failed handshake. The accepting side sees only that the handshake broke off, and not why. */
+const reasons = {
+  mesh: 'does not share our cluster secret, or is not a Grapevine peer',
+  brokenOff: 'does not share our cluster secret, or was looking for another peer',
+  identity: 'is another peer than the address names: take a new invite',
+  greeting: 'is not a Grapevine peer',
+}
+
+export interface ConnectionWatch {
+  traffic: Traffic
+  trafficOf: TrafficOf
+  /** Connections that have begun the encryption handshake. From then on, their frames have a limited length. */
+  encrypted: WeakSet<object>
+  twins: WeakSet<object>
+  /** Connections that reached a different peer than the peer id in the dialled address. */
+  wrongPeers: WeakSet<object>
+  onTwin: () => void
+  onRefused: OnRefused
+}
+
+type TransportFactory = NonNullable<NetworkParts['transports']>[number]
+type EncrypterFactory = NonNullable<NetworkParts['connectionEncrypters']>[number]
+type Secure = (connection: object, options: object | undefined) => Promise<never>
+
+export class TwinError extends Error {
+  constructor() {
+    super('it has the same identity as this peer, because it runs on a copy of this data directory')
+  }
+}
+
+class WrongPeerError extends Error {
+  readonly address: string
+
+  constructor(address: string, cause: unknown) {
+    super(`it ${reasons.identity}`, { cause })
+    this.address = withoutPeerId(address)
+  }
+}
+
+/** Returns the addresses, without their peer ids, at which a failed dial met another peer than it expected. */
+export function takenAddressesIn(failure: unknown): string[] {
+  if (failure instanceof AggregateError) return failure.errors.flatMap(takenAddressesIn)
+  return failure instanceof WrongPeerError ? [failure.address] : []
+}
+
+export function watchEncrypters(
+  factories: readonly EncrypterFactory[],
+  { encrypted, twins, wrongPeers }: ConnectionWatch,
+): EncrypterFactory[] {
+  return factories.map((factory) => (components) => {
+    const encrypter = factory(components)
+    const [inbound, outbound] = [encrypter.secureInbound.bind(encrypter), encrypter.secureOutbound.bind(encrypter)]
+    const noting = (secure: Secure): Secure => {
+      return async (connection, options) => {
+        encrypted.add(connection)
+        const secured: { isTwin?: boolean } = await secure(connection, options).catch((error) => {
+          if (error.name === 'UnexpectedPeerError') wrongPeers.add(connection)
+          throw error
+        })
+        if (secured.isTwin) twins.add(connection)
+        return secured as never
+      }
+    }
+    encrypter.secureInbound = noting(inbound as Secure)
+    encrypter.secureOutbound = noting(outbound as Secure)
+    return encrypter
+  })
+}
+
+export function watchTransports(factories: readonly TransportFactory[], watch: ConnectionWatch): TransportFactory[] {
+  return factories.map((factory) => (components) => watchTransport(factory(components), watch))
+}
+
+export function watchTransport(transport: Transport, watch: ConnectionWatch): Transport {
+  const dial = transport.dial.bind(transport)
+  const createListener = transport.createListener.bind(transport)
+  transport.dial = (address, options) => dial(address, { ...options, upgrader: watchUpgrader(options.upgrader, watch) })
+  transport.createListener = (options) =>
+    createListener({ ...options, upgrader: watchUpgrader(options.upgrader, watch) })
+  return transport
+}
+
+export function watchUpgrader(upgrader: Upgrader, watch: ConnectionWatch): Upgrader {
+  const outbound = upgrader.upgradeOutbound.bind(upgrader) as (c: MultiaddrConnection, o: object) => Promise<never>
+  const inbound = upgrader.upgradeInbound.bind(upgrader) as (c: MultiaddrConnection, o: object) => Promise<never>
+  return {
+    upgradeOutbound: (connection: MultiaddrConnection, options: object) =>
+      upgrade(outbound, connection, options, watch),
+    upgradeInbound: (connection: MultiaddrConnection, options: object) => upgrade(inbound, connection, options, watch),
+    createInboundAbortSignal: (signal) => upgrader.createInboundAbortSignal(signal),
+    getConnectionEncrypters: () => upgrader.getConnectionEncrypters(),
+    getStreamMuxers: () => upgrader.getStreamMuxers(),
+  }
+}
+
+async function upgrade<T>(
+  act: (connection: MultiaddrConnection, options: object) => Promise<T>,
+  connection: MultiaddrConnection,
+  options: { signal?: AbortSignal },
+  watch: ConnectionWatch,
+): Promise<T> {
+  const own = countBytes(connection, watch)
+  joinWrites(connection)
+  try {
+    return await act(connection, options)
+  } catch (error) {
+    if (watch.twins.has(connection)) {
+      watch.onTwin()
+      throw new TwinError()
+    }
+    // Report only real refusals. A remote side that sent nothing is a port probe or an aborted dial, and a remote side
+    // that timed out may be a slow peer of our own cluster.
+    const failed = error instanceof Error && error.name === 'EncryptionFailedError'
+    if (!failed || own.received === 0 || options.signal?.aborted) throw error
+    const address = connection.remoteAddr.toString()
+    // The relay has checked the secret of both sides, so a relayed handshake fails only because the circuit broke.
+    if (isRelayed(address)) throw new Error('the relayed connection broke off', { cause: error })
+    const reason = reasonOf(connection, watch)
+    watch.onRefused(address, reason)
+    if (watch.wrongPeers.has(connection)) throw new WrongPeerError(address, error)
+    throw new Error(`it ${reason}`, { cause: error })
+  }
+}
+
+function reasonOf(connection: MultiaddrConnection, { encrypted, wrongPeers }: ConnectionWatch): string {
+  if (wrongPeers.has(connection)) return reasons.identity
+  if (!encrypted.has(connection)) return reasons.greeting
+  return connection.direction === 'inbound' ? reasons.brokenOff : reasons.mesh
+}
+
+function countBytes(
+  connection: MultiaddrConnection,
+  { traffic: total, trafficOf, encrypted }: ConnectionWatch,
+): { received: number } {
+  const own = { received: 0 }
+  trafficOf.set(connection.timeline, own)
+  trafficOf.set(connection.remoteAddr, own)
+  const send = connection.send.bind(connection)
+  connection.send = (data) => {
+    total.sent += data.byteLength
+    return send(data)
+  }
+  // Wrap `onData` instead of adding a 'message' listener. A listener would start the flow of data before the handshake
+  // is listening, and bytes would be lost.
+  const receiver = connection as MultiaddrConnection & { onData?: (data: { byteLength: number }) => void }
+  const onData = receiver.onData?.bind(connection)
+  if (onData !== undefined) {
+    receiver.onData = (data) => {
+      own.received += data.byteLength
+      total.received += data.byteLength
+      if (own.received <= limits.helloBytesMax || encrypted.has(connection)) onData(data)
+      else connection.abort(new Error('says too much before it encrypts'))
+    }
+  }
+  return own
+}
+
+/** Writes each frame with one system call. @libp2p/tcp 11.0 needs four calls for a frame of 64 KiB. */
+function joinWrites(connection: MultiaddrConnection): void {
+  const { socket } = connection as { socket?: unknown }
+  if (!(socket instanceof Socket)) return
+  const writer = connection as MultiaddrConnection & {
+    sendData(data: Iterable<Uint8Array> & { byteLength: number }): { sentBytes: number; canSendMore: boolean }
+  }
+  writer.sendData = (data) => {
+    const sentBytes = data.byteLength
+    socket.cork()
+    for (const piece of data) socket.write(piece, () => onWritten(piece))
+    socket.uncork()
+    return { sentBytes, canSendMore: socket.writableLength < socket.writableHighWaterMark }
+  }
+}
+
+export function rateLimited(clock: Clock, act: OnRefused): OnRefused {
+  const told = new Map<string, number>()
+  return (address, reason) => {
+    const now = clock.now()
+    // Ignore the port, because it differs for each incoming connection.
+    const host = address.split('/').slice(0, 3).join('/')
+    const last = told.get(host)
+    if (last !== undefined && now - last < limits.refusedEveryMs) return
+    told.delete(host)
+    told.set(host, now)
+    if (told.size > limits.refusedRemembered) told.delete(told.keys().next().value as string)
+    act(address, reason)
+  }
+}

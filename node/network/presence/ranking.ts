@@ -1,0 +1,47 @@
+/** Ranks peers as the replicas of a topic. See docs/architecture/topics.md, "Keepers". */
+import { hash } from 'node:crypto'
+import type { PeerId, TopicName } from '../../base/types.ts'
+import type { Card } from './card.ts'
+
+export type Placed = Pick<Card, 'peer' | 'zone' | 'storage'>
+
+/**
+ * Sorts peers by rendezvous hashing, highest rank first. All peers that hold the same cards compute the same order.
+ */
+export function rankByHash(topic: TopicName, peers: readonly PeerId[]): PeerId[] {
+  return peers
+    .map((peer) => ({ peer, rank: hash('sha256', `${peer}\n${topic}`) }))
+    .sort((a, b) => (a.rank < b.rank ? 1 : -1))
+    .map(({ peer }) => peer)
+}
+
+/**
+ * Returns the peers in the order in which they become replicas of the topic: the best peer of each zone, then the
+ * second best of each zone, and so on. A peer without a zone counts as a zone of its own.
+ */
+export function rankReplicas(topic: TopicName, cards: readonly Placed[]): PeerId[] {
+  const ranked = rankByHash(
+    topic,
+    cards.map(({ peer }) => peer),
+  )
+  if (cards.every(({ zone }) => zone === undefined) || !cards.every(knowsZones)) return ranked
+  const zones = new Map(cards.map(({ peer, zone }) => [peer, zone]))
+  const taken = new Map<string, number>()
+  const rounds: PeerId[][] = []
+  for (const peer of ranked) {
+    const zone = zones.get(peer)
+    const round = zone === undefined ? 0 : (taken.get(zone) ?? 0)
+    if (zone !== undefined) taken.set(zone, round + 1)
+    rounds[round] ??= []
+    rounds[round].push(peer)
+  }
+  return rounds.flat()
+}
+
+/**
+ * Peers of the earlier releases rank by the hash alone, and their cards have no `storage`. While such a peer runs, all
+ * peers must use its order. Otherwise each peer could leave a topic to another peer, and replicas would be missing.
+ */
+export function knowsZones({ zone, storage }: Placed): boolean {
+  return zone !== undefined || storage !== undefined
+}

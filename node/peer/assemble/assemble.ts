@@ -1,0 +1,149 @@
+import { isError } from '../../base/errors.ts'
+import type { PeerId } from '../../base/types.ts'
+import { schedulesTopic } from '../../base/wire/topic.ts'
+import { Application } from '../../broker/application.ts'
+import { Broker } from '../../broker/broker.ts'
+import { Connections } from '../../broker/connections.ts'
+import { Endpoints } from '../../broker/endpoints.ts'
+import { storedSizes } from '../../broker/namespace-contents.ts'
+import { MeshNamespaces } from '../../broker/namespaces.ts'
+import { Scheduler } from '../../broker/schedules.ts'
+import { MeshTenants } from '../../broker/tenants.ts'
+import { Usage } from '../../broker/usage.ts'
+import { MeshUsers } from '../../broker/users.ts'
+import type { Entry } from '../../cluster/registry/entry.ts'
+import { MeshSecret } from '../../cluster/secret/secret.ts'
+import { Membership } from '../mesh/membership.ts'
+import { Mesh } from '../mesh/mesh.ts'
+import { describeRecord } from '../mesh/record-info.ts'
+import { findPeer } from '../mesh/removal.ts'
+import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
+import { assembleMessaging } from './messaging.ts'
+import { assembleNetwork } from './network.ts'
+
+/** How long the events from the peer's start are buffered for the application's first listener. */
+const earlyEventsMs = 1_000
+
+export async function assemble(assembly: Assembly): Promise<void> {
+  const network = await assembleNetwork(assembly)
+  assembly.rooms = withAdministration(assembly, { ...network, ...assembleMessaging(assembly, network) })
+  await resume(assembly, assembly.rooms)
+}
+
+function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
+  const { clock, random } = ports
+  const { store, host, presence, entries, exchange, calls, members, claims, friends, sync } = rooms
+  const { placement, topics, groups, logs } = rooms
+  const tell = (entry: Entry) => exchange.publish(entry)
+  const met = () => topics.joined().then(() => exchange.level())
+  const known = () => [...presence.cards()].map((card) => card.peer)
+  const mesh = new Mesh({
+    friends,
+    clock,
+    known,
+    describePeer: () => peer.about(),
+    describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, groups }),
+  })
+  const membership = new Membership({
+    me: host.id,
+    members,
+    claims,
+    calls,
+    presence,
+    placement,
+    sync,
+    friends,
+    logs,
+    state: store.state,
+    clock: host.clock,
+    isExcluded: (id) => rooms.gate?.keyring.excluded.includes(id) === true,
+    drain: () => peer.drain(),
+    onRemoved: () => {
+      events.emit({ type: 'removed' })
+      // Close in a later turn, so that listeners receive the event before closing ends their iteration.
+      clock.after(0, () => void peer.close().catch(() => undefined))
+    },
+  })
+  onClose(() => membership.close())
+  const users = new MeshUsers({ registry: entries, random, clock, tell, met })
+  onClose(() => users.close())
+  const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
+  const connections = new Connections({ me: host.id, calls, clock, others })
+  const { tenancy } = users.accounts
+  const usage = new Usage({ tenancy, connections, clock: host.clock, stored: () => storedSizes(rooms) })
+  onClose(() => usage.close())
+  const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
+  const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
+  const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
+  const namespaces = new MeshNamespaces({ ...rooms, users, tell })
+  const hasNamespace = (name: string) => namespaces.has(name)
+  const administration = { users, connections, tenancy, usage, hasNamespace }
+  const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
+  const scheduler = new Scheduler({
+    parts,
+    registry: entries,
+    tell,
+    isUsed: () => placement.known().has(schedulesTopic),
+  })
+  onClose(() => scheduler.close())
+  const [broker, application] = [new Broker(parts), new Application(parts, scheduler)]
+  return {
+    ...rooms,
+    mesh,
+    membership,
+    broker,
+    scheduler,
+    application,
+    namespaces,
+    tenants: new MeshTenants(users, namespaces),
+    secret: new MeshSecret({
+      ...rooms,
+      me: host.id,
+      clock: host.clock,
+      wallClock: clock,
+      random,
+      addresses: () => host.addresses(),
+      caughtUp: () => exchange.current(),
+      find: (name, among) => findPeer(name, among, 'without'),
+    }),
+  }
+}
+
+/** Resumes the work that the peer was doing before it last stopped, and starts to look for other peers. */
+async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
+  const { options, ports, events, onClose } = assembly
+  const { store, members, friends, placement, routing, temporary, queues, logs, membership } = rooms
+  await placement.resume(store.state)
+  for (const [topic] of placement.held()) rooms.subjects.onHeld(topic)
+  await logs.start()
+  await members.join()
+  membership.departure.look()
+  // Finish any deletion of a topic that a crash interrupted.
+  await placement.onDeleted()
+  // If the peer crashed, the registry can still have entries for its old temporary queues and their bindings.
+  routing.temporary.withdrawLeftovers()
+  temporary.withdrawLeftovers()
+  rooms.commits.start()
+  rooms.scheduler.start()
+  queues.rules.start()
+  for (const topic of options.carry) {
+    await placement.carry(topic, 'carried').catch((error) => {
+      // `FolderInvalid` means that this topic's directory holds another topic's records. That is reported as an event,
+      // and must not prevent the other topics from starting.
+      if (!isError(error, 'FolderInvalid')) throw error
+    })
+  }
+  for (const address of options.join) friends.join(address)
+  await discover(assembly, rooms)
+  const forgetting = ports.clock.after(earlyEventsMs, () => events.stream.forget())
+  onClose(() => forgetting.cancel())
+}
+
+async function discover(assembly: Assembly, { host, friends, gate }: Rooms): Promise<void> {
+  assembly.discoveries = assembly.discovery(host, gate?.keyring.mesh ?? '')
+  for (const discovery of assembly.discoveries) {
+    const self = { id: host.id, addresses: host.addresses() }
+    await discovery.start(self, (peer, addresses) => friends.found(peer, addresses))
+    assembly.onClose(() => discovery.stop())
+  }
+}

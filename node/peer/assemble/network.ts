@@ -1,0 +1,321 @@
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import { version } from '../../base/version.ts'
+import { signingKeyOf } from '../../base/wire/key.ts'
+import { endpointKind } from '../../broker/endpoints.ts'
+import { namespaceKind } from '../../broker/namespaces.ts'
+import { quotaKind } from '../../broker/quotas.ts'
+import { cancelledScheduleKind } from '../../broker/schedules.ts'
+import { tenantKind } from '../../broker/tenancy.ts'
+import { userKinds } from '../../broker/user-entries.ts'
+import { Claims } from '../../cluster/claim/claims.ts'
+import { Calls } from '../../cluster/members/calls.ts'
+import { MemberEntries, memberKinds } from '../../cluster/members/entries.ts'
+import { Members } from '../../cluster/members/members.ts'
+import type { Entry } from '../../cluster/registry/entry.ts'
+import { RegistryExchange } from '../../cluster/registry/exchange.ts'
+import { QueueRegistry, queueKind } from '../../cluster/registry/queues.ts'
+import { Registry } from '../../cluster/registry/registry.ts'
+import { TopicRegistry, topicKinds } from '../../cluster/registry/topics.ts'
+import { createGate } from '../../cluster/secret/start.ts'
+import { Pulses } from '../../messaging/group/membership/pulses.ts'
+import { logBindingKind } from '../../messaging/log/binding/entries.ts'
+import { growthKind, logKind } from '../../messaging/log/catalog/entries.ts'
+import { logDefaultsKind } from '../../messaging/log/catalog/namespace-defaults.ts'
+import { policyKind } from '../../messaging/queue/policies.ts'
+import { soleConsumerKind } from '../../messaging/queue/sole-consumers.ts'
+import { Absences } from '../../messaging/queue/temporary/absences.ts'
+import { routingKinds } from '../../messaging/routing/entries.ts'
+import { subjectBindingKind } from '../../messaging/subject/bindings.ts'
+import { requiredSchemaKind } from '../../messaging/topic/schema-gate.ts'
+import { encodeFriendFrame } from '../../network/friends/frame.ts'
+import { createFriends, type Friends } from '../../network/friends/friends.ts'
+import { createHost } from '../../network/host/host.ts'
+import { RoundTrips } from '../../network/host/round-trips.ts'
+import { advertiseRetention } from '../../network/presence/advertised-retention.ts'
+import { Presence } from '../../network/presence/presence.ts'
+import { Sync } from '../../network/sync/sync.ts'
+import { HybridClock } from '../../storage/feed/hlc.ts'
+import { identityOf } from '../../storage/store/identity.ts'
+import { openStore } from '../../storage/store/store.ts'
+import { type Assembly, type NetworkRooms, roomsOf } from './assembly.ts'
+import { onRegistryEntry } from './registry-entries.ts'
+
+export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms> {
+  const { options, ports, events, onClose } = assembly
+  const { clock, random, meter, tracer } = ports
+  const later = () => roomsOf(assembly)
+  const store = await openStore(
+    { ...ports, disk: assembly.disk },
+    {
+      data: options.data,
+      topicBytesMax: Math.min(options.retention.maxBytes ?? Infinity, ports.disk.bytesMax ?? Infinity),
+      onDamage: (event) => events.emit(event),
+    },
+  )
+  onClose(() => store.close())
+  for (const found of store.found) events.emit({ type: 'damage-found', ...found })
+
+  const { seed, isNew } = await identityOf(ports, options.data)
+  if (isNew && store.topics().length > 0) events.emit({ type: 'identity-new' })
+  const key = signingKeyOf(seed)
+  const onRefused = (address: string, reason: string) => events.emit({ type: 'refused', address, reason })
+  let isShared = false
+  const onTwin = () => {
+    if (!isShared) events.emit({ type: 'identity-shared' })
+    isShared = true
+  }
+  const gate = await createGate({
+    credentials: options,
+    ports,
+    state: store.state,
+    seed,
+    onInvited: assembly.onInvited,
+  })
+  const mesh = gate?.keyring.mesh ?? ''
+  const host = await createHost({
+    seed,
+    listen: options.listen,
+    announce: options.announce,
+    mesh,
+    ports: gate?.ports ?? ports,
+    onRefused,
+    onTwin,
+  })
+  onClose(() => host.stop())
+
+  const { rule, since } = await advertiseRetention(options.retention, {
+    state: store.state,
+    role: options.role,
+    memoryBytes: ports.disk.bytesMax,
+    now: clock.now(),
+  })
+  const hybrid = new HybridClock(() => clock.now())
+  const presence = new Presence({
+    key,
+    role: options.role,
+    storage: options.data === null ? 'memory' : 'disk',
+    version,
+    ...(options.name !== undefined && { name: options.name }),
+    zone: options.zone,
+    clock,
+    random,
+    addresses: () => host.addresses(),
+    retention: rule,
+    onTwin,
+    onSetBack: () => clock.after(limits.clockToldMs, () => hybrid.follow()),
+    onLimit: events.onLimit,
+  })
+  onClose(() => presence.close())
+  const absences = new Absences({
+    me: host.id,
+    clock,
+    cardOf: (peer) => presence.card(peer),
+    onChange: (peer) => {
+      later().routing.onPeer(peer)
+      later().temporary.onPeer(peer)
+      later().queues.rules.onPeer(peer)
+    },
+    onRestart: (peer) => {
+      later().temporary.endEarlierRuns(peer)
+      later().queues.rules.usage.endUsesOf(peer)
+    },
+  })
+  onClose(() => absences.close())
+  const entries = await Registry.open({
+    key,
+    state: store.state,
+    clock,
+    hybrid,
+    kinds: [
+      ...topicKinds,
+      queueKind,
+      soleConsumerKind,
+      policyKind,
+      quotaKind,
+      namespaceKind,
+      tenantKind,
+      ...routingKinds,
+      logKind,
+      growthKind,
+      logDefaultsKind,
+      logBindingKind,
+      requiredSchemaKind,
+      endpointKind,
+      cancelledScheduleKind,
+      subjectBindingKind,
+      ...memberKinds,
+      ...userKinds,
+    ],
+    onEntry: (entry) => onRegistryEntry(assembly, entry),
+    onDropped: (name) => {
+      assembly.rooms?.routing.onDropped(name)
+      assembly.rooms?.subjects.onDropped(name)
+      assembly.rooms?.schemas.gate.onEntry(name)
+      assembly.rooms?.broker.users.accounts.onEntry(name)
+    },
+    isHere: (peer) => absences.isHere(peer),
+    onLimit: events.onLimit,
+    onSkipped: (skipped) => events.emit({ type: 'entry-skipped', ...skipped }),
+  })
+  const exchange = new RegistryExchange({
+    registry: entries,
+    clock,
+    random,
+    isLarge: () => presence.isLarge,
+    isOutdated: (peer) => presence.card(peer) !== undefined && presence.card(peer)?.storage === undefined,
+    links: () => friends.links(),
+    onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
+  })
+  onClose(() => exchange.close())
+  const pulses = new Pulses({
+    clock,
+    random,
+    send: (pulse, to) => {
+      const frame = encodeFriendFrame({ type: 'pulse', ...pulse })
+      for (const link of friends.links()) if (to === undefined || link.peer === to) link.send(frame)
+    },
+  })
+  onClose(() => pulses.close())
+  const registry = new TopicRegistry(
+    entries,
+    (entry) => exchange.publish(entry),
+    (topic) => Math.max(later().placement.newestTime(topic), later().routing.newestTime(topic)),
+  )
+  const queueRegistry = new QueueRegistry(entries, registry, (entry) => exchange.publish(entry))
+  const tell = (entry: Entry) => exchange.publish(entry)
+  const calls = new Calls({ me: host.id, clock, random, friends: () => friends })
+  const members = new Members({
+    me: host.id,
+    presence,
+    entries: new MemberEntries(entries, tell),
+    clock,
+    friends: () => friends,
+    searched: async () => {
+      await Promise.all([later().topics.joined(), ...assembly.discoveries.map(({ firstLook }) => firstLook)])
+    },
+  })
+  assembly.members = members
+  if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
+  await gate?.open(host, (peer) => members.entries.removalOf(peer) !== undefined)
+  const roundTrips: RoundTrips = new RoundTrips(host.clock, () => friends.list())
+  const claims = await Claims.open(
+    {
+      me: host.id,
+      members,
+      calls,
+      clock: host.clock,
+      random,
+      expectPeers: options.expectPeers,
+      roundTrips,
+      links: () => friends.links(),
+    },
+    store.state,
+  )
+  const friends: Friends = await createFriends({
+    host,
+    key,
+    cards: presence,
+    random,
+    state: store.state,
+    onFriend: (peer) => events.emit({ type: 'friend-joined', peer }),
+    onLost: (peer, reason) => {
+      events.emit({ type: 'friend-left', peer, reason })
+      pulses.onLost(peer)
+      later().topics.recheck()
+    },
+    onMisbehaved: (peer, reason) => events.emit({ type: 'misbehaved', peer, reason }),
+    onLimit: events.onLimit,
+    onCarryRequest: (topic, extra) => later().placement.onCarryRequest(topic, extra),
+    onBridgeRequest: (topic) =>
+      void later()
+        .placement.onBridgeRequest(topic)
+        .catch(() => undefined),
+    onQuestion: (question) => later().mesh.answer(question),
+    onLink: (link) => {
+      exchange.onLink(link)
+      pulses.onFriend(link.peer)
+      claims.onLink(link)
+      calls.onLink(link)
+    },
+    onCall: (link, message) => calls.onMessage(link, message),
+    isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
+    onPulse: (peer, pulse) => pulses.onPulse(peer, pulse),
+    onRegistryMessage: (link, message) => exchange.onMessage(link, message),
+  })
+  onClose(() => friends.leave())
+  onClose(() => members.close())
+  onClose(() => calls.close())
+  onClose(() => claims.close())
+  onClose(() => {
+    if (claims.arbiters.includes(host.id)) presence.announceLeaving({ isForGood: false })
+    return claims.handOver(limits.closingHandOverMs)
+  })
+  const watching = clock.every(limits.clockWatchMs, () => {
+    // Keep the hybrid clock up to date. If the wall clock is set back, timestamps then hold at about the time of that
+    // jump, instead of going back to the time of our last publish.
+    hybrid.stamp()
+    presence.look()
+  })
+  onClose(() => watching.cancel())
+  const isBusy = ports.isBusy ?? (() => false)
+  const sync = new Sync({
+    host,
+    mesh,
+    clock,
+    random,
+    hybrid,
+    meter,
+    tracer,
+    isBusy,
+    carriersOf: (topic) => presence.carriersOf(topic),
+    isNear: (peer) => options.zone !== undefined && presence.card(peer)?.zone === options.zone,
+    events: syncEventsOf(assembly),
+  })
+  onClose(() => sync.close())
+
+  return {
+    store,
+    key,
+    hybrid,
+    retainsSince: since,
+    host,
+    gate,
+    presence,
+    absences,
+    entries,
+    exchange,
+    registry,
+    queueRegistry,
+    pulses,
+    calls,
+    members,
+    claims,
+    roundTrips,
+    friends,
+    sync,
+  }
+}
+
+function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]['events'] {
+  const { events, ports } = assembly
+  return {
+    onConfirmed: (...confirmed) => assembly.rooms?.topics.onConfirmed(...confirmed),
+    onMisbehaved: (peer, reason) => assembly.rooms?.friends.misbehaved(peer, reason),
+    onFork: (topic, proof) => {
+      const { author } = proof.a
+      events.emit({ type: 'fork', topic, feed: proof.feed, publisher: author, seq: proof.seq })
+    },
+    onStorageError: (topic, error) => {
+      ports.log.warn({ topic, err: error }, 'cannot store the records that other peers send')
+      events.onStorageError(topic, error)
+    },
+    onFull: (topic) => events.emit({ type: 'topic-full', topic }),
+    onCompared: (topics) => assembly.rooms?.topics.patterns.watch.onCompared(topics),
+  }
+}
+
+function removedError(folder: string): GrapevineError<'PeerRemoved'> {
+  const message = `the peer that used ${folder} was removed from its cluster. To join again as a new peer, start with an empty data directory`
+  return new GrapevineError('PeerRemoved', message, { folder })
+}

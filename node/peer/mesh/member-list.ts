@@ -1,0 +1,107 @@
+/** Lists the members of the cluster with their topics and votes, and finds missing replicas and voters. */
+
+import type { LogStatus, Member, PeerId, Shortfall } from '../../base/types.ts'
+import { isOwn } from '../../base/wire/topic.ts'
+import type { Claims } from '../../cluster/claim/claims.ts'
+import type { Holdings } from '../../cluster/members/holdings.ts'
+import type { Members } from '../../cluster/members/members.ts'
+import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
+import type { Presence } from '../../network/presence/presence.ts'
+
+export interface MemberListOptions {
+  readonly me: PeerId
+  readonly members: Members
+  readonly holdings: Holdings
+  readonly claims: Claims
+  readonly placement: ReplicaPlacement
+  /** With `isLocal`, no other peer is asked, and partitions without a replica on this peer are omitted. */
+  logs(isLocal: boolean): Promise<LogStatus[]>
+  readonly presence: Presence
+  isExcluded(peer: PeerId): boolean
+}
+
+export class MemberList {
+  readonly #options: MemberListOptions
+
+  constructor(options: MemberListOptions) {
+    this.#options = options
+  }
+
+  /** This peer comes first. A voter of a log is listed even if nothing else is known about it. */
+  async list(logs: readonly LogStatus[]): Promise<Member[]> {
+    const { members, claims } = this.#options
+    const voters = logs.flatMap(({ state }) => state.flatMap(({ voters }) => voters.map(({ peer }) => peer)))
+    const ids = [...new Set([...this.#ids(), ...claims.arbiters, ...voters])]
+    const listed = ids.filter((id) => members.entries.removalOf(id) !== 'done')
+    return Promise.all(listed.map((id) => this.#describe(id, logs)))
+  }
+
+  /** Absent members count too: a cluster of three that has lost a peer lacks replicas until that peer is removed. */
+  async shortfalls(isLocal: boolean): Promise<Shortfall[]> {
+    const { members, claims, logs } = this.#options
+    const ids = this.#ids().filter((id) => members.entries.removalOf(id) === undefined)
+    const running = ids.filter((id) => members.cardOf(id) !== undefined)
+    const ofLogs = (await logs(isLocal)).flatMap(({ name, replicas, state }) =>
+      state.map(({ partition, voters }): Shortfall => {
+        const has = voters.filter(({ isThere }) => isThere).length
+        const possible = Math.min(replicas, ids.length)
+        // In a cluster of two peers, one peer is the voter, and the other stores a replica without voting.
+        if (possible === 2 && voters.length === 1)
+          return { kind: 'log', name, partition, has: has * running.length, wanted: 2 }
+        const wanted = Math.max(voters.length, possible - ((possible + 1) % 2))
+        return { kind: 'log', name, partition, has, wanted }
+      }),
+    )
+    // Removed arbiters are not missing, because the next claim replaces them.
+    const arbiters = claims.arbiters.filter((id) => members.entries.removalOf(id) !== 'done')
+    const has = arbiters.filter((id) => members.cardOf(id) !== undefined).length
+    const ofNames: Shortfall = { kind: 'council', name: '', has, wanted: arbiters.length }
+    return [...(await this.#ofTopics(ids)), ...ofLogs, ofNames].filter(({ has, wanted }) => has < wanted)
+  }
+
+  async #ofTopics(ids: readonly PeerId[]): Promise<Shortfall[]> {
+    const { members, holdings, placement, presence } = this.#options
+    // A truncated presence card omits topics that its peer stores, so the replicas cannot be counted.
+    if (members.cards().some(({ truncated }) => truncated)) return []
+    const topics = placement.known()
+    for (const id of ids)
+      if (members.cardOf(id) === undefined) for (const topic of await holdings.of(id)) topics.add(topic)
+    return [...topics]
+      .filter((topic) => !isOwn(topic) && !placement.isDeleted(topic) && placement.openedLog(topic)?.isEmpty !== true)
+      .map((name) => ({
+        kind: 'topic',
+        name,
+        has: presence.carriersOf(name).length + Number(placement.isCarried(name)),
+        wanted: Math.min(placement.keepOf(name), ids.length),
+      }))
+  }
+
+  #ids(): PeerId[] {
+    const { members } = this.#options
+    return [...new Set([...members.cards().map(({ peer }) => peer), ...members.entries.peers()])]
+  }
+
+  async #describe(id: PeerId, logs: readonly LogStatus[]): Promise<Member> {
+    const { me, members, holdings, claims, placement } = this.#options
+    const [card, record] = [members.cardOf(id), members.entries.recordOf(id)]
+    const topics = id === me ? (card?.topics ?? []) : await holdings.of(id)
+    const zone = members.zoneOf(id)
+    const isRemoving = members.entries.removalOf(id) !== undefined
+    return {
+      id,
+      name: card?.name ?? record?.name,
+      ...(zone !== undefined && { zone }),
+      state: card !== undefined ? 'running' : members.departureOf(id) === 'stopped' ? 'stopped' : 'absent',
+      isRemoving,
+      ...(this.#options.isExcluded(id) && { isExcluded: true }),
+      isInMemory: card?.storage === 'memory',
+      isArbiter: claims.arbiters.includes(id),
+      topics: topics.filter((topic) => !isOwn(topic) && !placement.isDeleted(topic)),
+      votes: logs.flatMap(({ name, state }) =>
+        state.flatMap(({ partition, voters }) =>
+          voters.some(({ peer }) => peer === id) ? [{ log: name, partition }] : [],
+        ),
+      ),
+    }
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Lets operators list and remove the members of the cluster. See docs/architecture/members.md.
+ *
+ * - `member-list.ts` lists the members and finds missing replicas.
+ * - `members/holdings.ts` remembers the topics of absent members.
+ * - `removal.ts` runs on the peer that received the removal command.
+ * - `departure.ts` runs on the peer that is being removed.
+ */
+
+import type { Clock, StateDb } from '../../base/ports.ts'
+import type { LogStatus, PeerId } from '../../base/types.ts'
+import type { Claims } from '../../cluster/claim/claims.ts'
+import type { Calls } from '../../cluster/members/calls.ts'
+import { Holdings } from '../../cluster/members/holdings.ts'
+import type { Members } from '../../cluster/members/members.ts'
+import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
+import type { Friends } from '../../network/friends/friends.ts'
+import type { Presence } from '../../network/presence/presence.ts'
+import type { Sync } from '../../network/sync/sync.ts'
+import { Departure } from './departure.ts'
+import { MemberList } from './member-list.ts'
+import { Removal } from './removal.ts'
+
+export interface MembershipOptions {
+  readonly me: PeerId
+  readonly members: Members
+  readonly claims: Claims
+  readonly calls: Calls
+  readonly presence: Presence
+  isExcluded(peer: PeerId): boolean
+  readonly placement: ReplicaPlacement
+  readonly sync: Sync
+  readonly friends: Pick<Friends, 'requestCarry' | 'forget'>
+  readonly state: StateDb
+  /** A monotonic clock. */
+  readonly clock: Clock
+  readonly logs: { statuses(isLocal: boolean): Promise<LogStatus[]>; countVotes(): number }
+  drain(): Promise<void>
+  /** Called after this peer has been removed and has handed over its data. */
+  onRemoved(): void
+}
+
+export class Membership {
+  readonly list: MemberList
+  readonly removal: Removal
+  readonly departure: Departure
+  readonly #options: MembershipOptions
+  readonly #holdings: Holdings
+  #isClosed = false
+
+  constructor(options: MembershipOptions) {
+    const { me, claims, presence, state, clock, logs } = options
+    this.#options = options
+    this.#holdings = new Holdings(presence, state, clock)
+    this.list = new MemberList({ ...options, holdings: this.#holdings, logs: (isLocal) => logs.statuses(isLocal) })
+    const isClosed = () => this.#isClosed
+    this.removal = new Removal({
+      ...options,
+      memberList: this.list,
+      holdings: this.#holdings,
+      logs: () => logs.statuses(false),
+      isClosed,
+    })
+    this.departure = new Departure({
+      ...options,
+      votes: () => logs.countVotes() + Number(claims.arbiters.includes(me)),
+    })
+  }
+
+  /** Call this when the registry entry about the removal of `peer` has changed. */
+  onRemoval(peer: PeerId): void {
+    const { members, friends } = this.#options
+    this.departure.look()
+    if (members.entries.removalOf(peer) !== 'done') return
+    friends.forget(peer)
+    this.#holdings.forget(peer).catch(() => undefined)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.departure.close()
+    await this.#holdings.close()
+  }
+}

@@ -1,0 +1,261 @@
+/** Defines and validates the options of `createPeer`. */
+import { z } from 'zod'
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import type { TopicName } from '../base/types.ts'
+import { checkOptions, invalidOption } from '../base/validate.ts'
+import { isOpaque, shown } from '../base/wire/given.ts'
+import { parseTopic } from '../base/wire/topic.ts'
+import { decodeInvite, type Invite } from '../cluster/invite.ts'
+import { type Credentials, credentialsOf } from '../cluster/secret/credentials.ts'
+import { addressOf, isLoopback, machineOf, withoutPeerId } from '../network/host/address.ts'
+import { type DnsName, parseDnsName } from '../network/host/dns-discovery.ts'
+
+type LogLevel = 'silent' | 'fatal' | 'error' | 'warn' | 'info' | 'debug' | 'trace'
+
+export interface PeerOptions {
+  /**
+   * The data directory, which is created if it does not exist. With `null` (default), the peer holds its records in
+   * memory and loses them when it closes. It then uses up to a quarter of the machine's memory for records.
+   */
+  data?: string | null
+  /**
+   * The multiaddrs to listen on. Default: `['/ip4/127.0.0.1/tcp/0']`. To listen on an address other than loopback, you
+   * must also set `mesh` or `open`.
+   */
+  listen?: string[]
+  /**
+   * The public multiaddrs at which other peers reach this peer, such as a forwarded port or a reverse proxy. Other
+   * peers and invites get these addresses in addition to the listen addresses. Default: none.
+   */
+  announce?: string[]
+  /**
+   * The peers to connect to. The peer retries each entry indefinitely. An entry is one of:
+   *
+   * - A multiaddr.
+   * - An invite, which also provides the cluster secret.
+   * - `dns:NAME` or `dns:NAME:PORT`, which stands for all addresses of that name. The default port is 4001.
+   *
+   * With this option, groups, queues and durable subscriptions wait up to 10 seconds for the first connection.
+   */
+  join?: string[]
+  /**
+   * The interval between disk syncs, in ms. Default: 0, which syncs every write before it counts as stored. With a
+   * higher value, a power cut loses this peer's records since the last sync, even if they were confirmed. A crash of
+   * the process alone does not lose them.
+   */
+  syncEveryMs?: number
+  /**
+   * The cluster secret, which all peers of a cluster share. A peer without a secret connects only to other peers that
+   * have no secret. After a rotation, a peer with a data directory uses the stored secret instead of an older one.
+   * Default: none.
+   */
+  mesh?: string
+  /**
+   * If true, a peer whose data directory has records may join a different cluster, or a cluster without a secret.
+   * Default: false, so such a start fails with `MeshChanged`. Otherwise, omitting the secret by mistake would replicate
+   * your records to unrelated peers.
+   */
+  changeMesh?: boolean
+  /**
+   * If true, the peer may listen beyond loopback without a cluster secret. Anyone who can reach the port can then join
+   * the cluster. Default: false.
+   */
+  open?: boolean
+  /**
+   * The default replication factor: how many peers store each topic and queue, whether or not they subscribe. From 0 to
+   * 16. Default: 3.
+   */
+  keep?: number
+  /**
+   * The number of peers that a new cluster starts with. Creating the cluster's first log waits until this many peers
+   * know each other, so that peers that start together cannot form two separate clusters. Default: 1.
+   */
+  expectPeers?: number
+  /** Topics that this peer stores even without a subscription. */
+  carry?: string[]
+  /** The display name of this peer, up to 64 bytes. Default: the host name. */
+  name?: string
+  /**
+   * The rack or site of this peer, up to 64 bytes. Replicas and voters are spread over zones, so that a cluster with
+   * three zones survives the loss of a whole zone. Default: none.
+   */
+  zone?: string
+  /** `guest` marks a short-lived peer, which is never chosen as a replica. Default: `peer`. */
+  role?: 'peer' | 'guest'
+  /**
+   * Whether the peer discovers other peers automatically. It searches this machine, and also the local network if it
+   * listens beyond loopback. Default: true.
+   */
+  discover?: boolean
+  /** How long a publish waits for other peers to confirm the record, in ms. Default: 30,000. */
+  confirmTimeoutMs?: number
+  /**
+   * Limits the age and the size of each topic on this peer. Retention removes the oldest records, even if they have not
+   * been delivered. By default, the peer keeps all records.
+   *
+   * The peer removes whole files (segments) of up to 64 MiB. It removes a topic's newest segment only after the topic
+   * has received no records for `maxAgeMs`.
+   */
+  retention?: { maxAgeMs?: number; maxBytes?: number }
+  /** If true, creates OpenTelemetry spans, and adds the trace context to the headers of records. Default: false. */
+  tracing?: boolean
+  /** The level of the JSON log that the peer writes to standard error. Default: `silent`. */
+  logLevel?: LogLevel
+}
+
+/** The validated options, with defaults applied. Each invite in `join` has been replaced by its addresses. */
+export interface CheckedOptions extends Credentials {
+  data: string | null
+  syncEveryMs: number
+  listen: string[]
+  announce: string[]
+  join: string[]
+  names: DnsName[]
+  changeMesh: boolean
+  keep: number
+  expectPeers: number
+  carry: TopicName[]
+  name?: string | undefined
+  zone?: string | undefined
+  role: 'peer' | 'guest'
+  discover: boolean
+  confirmTimeoutMs: number
+  retention: { maxAgeMs?: number; maxBytes?: number }
+  tracing: boolean
+  logLevel: LogLevel
+}
+
+const levels = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const
+const flag = (usual: boolean) => z.boolean().default(usual).describe('takes true or false')
+const list = (items: string) =>
+  z.array(z.string({ error: `takes ${items} as strings` }), { error: `takes a list of ${items}` }).default([])
+const label = z
+  .string()
+  .regex(/^\P{C}+$/u)
+  .refine((text) => Buffer.byteLength(text) <= limits.peerNameBytesMax)
+  .optional()
+  .describe(`takes a text of 1 to ${limits.peerNameBytesMax} bytes, without control characters`)
+const duration = z.number().positive().max(Number.MAX_SAFE_INTEGER)
+
+const retentionShape = z.strictObject({
+  maxAgeMs: duration.optional().describe('takes milliseconds above 0'),
+  maxBytes: z.int().positive().optional().describe('takes a number of bytes above 0'),
+})
+
+const shape = z.strictObject({
+  data: z.string().min(1).nullable().default(null).describe('takes the path of a directory, or null for memory only'),
+  syncEveryMs: z.int().min(0).max(3_600_000).default(0).describe('takes whole milliseconds from 0, up to an hour'),
+  listen: list('multiaddrs'),
+  announce: list('multiaddrs'),
+  join: list('multiaddrs, invites or dns:NAME'),
+  mesh: z.string().min(1).optional().describe('takes a secret of at least one character'),
+  changeMesh: flag(false),
+  open: flag(false),
+  keep: z.int().min(0).max(16).default(3).describe('takes a whole number from 0 to 16'),
+  expectPeers: z
+    .int()
+    .min(1)
+    .max(limits.cardsMax)
+    .default(1)
+    .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
+  carry: list('topics'),
+  name: label,
+  zone: label,
+  role: z.enum(['peer', 'guest']).default('peer').describe("takes 'peer' or 'guest'"),
+  discover: flag(true),
+  confirmTimeoutMs: duration.default(limits.confirmTimeoutMs).describe('takes milliseconds above 0'),
+  retention: z.custom<object>(isPlainObject).default({}).describe('takes { maxAgeMs, maxBytes }'),
+  tracing: flag(false),
+  logLevel: z
+    .enum(levels)
+    .default('silent')
+    .describe(`takes one of ${levels.join(', ')}`),
+})
+
+/**
+ * Validates the options and applies the defaults. Throws `InvalidOption` or `InvalidTopic`. Throws `MeshOpen` if the
+ * peer would listen beyond loopback with neither a secret nor `open`.
+ */
+export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
+  if (!isPlainObject(options))
+    throw invalidOption('options', `takes an object such as { data: './data' }, not ${shown(options)}`)
+  const { open, mesh, ...rest } = checkOptions(shape, options, { hidesValues: true })
+  const retention = checkOptions(retentionShape, rest.retention, { parent: 'retention', hidesValues: true })
+  const listen = rest.listen.length > 0 || options.listen ? rest.listen : ['/ip4/127.0.0.1/tcp/0']
+  for (const address of listen) checkAddress('listen', address)
+  for (const address of rest.announce) checkAnnounced(address)
+  const secure = listen.find((address) => /\/(wss|tls)(\/|$)/.test(address))
+  if (secure !== undefined)
+    throw invalidOption(
+      'listen',
+      `has ${JSON.stringify(secure)}, but a peer does not serve TLS: listen on /ws behind a proxy, and announce the proxy's address`,
+    )
+
+  const joined = openJoins(rest.join, mesh)
+  const exposed = listen.find((address) => !isLoopback(address))
+  if (exposed !== undefined && joined.mesh === '' && !joined.invitation && !open)
+    throw meshOpen(exposed, rest.join.some(decodeInvite))
+  return { ...rest, retention, listen, ...joined, carry: rest.carry.map((name) => parseTopic(name)) }
+}
+
+function meshOpen(address: string, hasInvite: boolean): GrapevineError<'MeshOpen'> {
+  const advice = hasInvite
+    ? 'the invite has no secret, because its peer runs without one. Start that peer with a cluster secret and create a new invite'
+    : 'set a cluster secret with `mesh`, or join with an invite'
+  const sentence = `listening on ${address} would let anybody who can reach that address join the cluster: ${advice}. To allow anybody to join, set \`open\``
+  return new GrapevineError('MeshOpen', sentence, { address })
+}
+
+function openJoins(join: string[], mesh: string | undefined): { join: string[]; names: DnsName[] } & Credentials {
+  const addresses: string[] = []
+  const names: DnsName[] = []
+  const invites: Invite[] = []
+  for (const text of join) {
+    if (text.startsWith('dns:')) {
+      const name = parseDnsName(text)
+      if (name === undefined)
+        throw invalidOption(
+          'join',
+          `has ${JSON.stringify(text)}, which is not a DNS name such as dns:peers.example.org:4001`,
+        )
+      names.push(name)
+      continue
+    }
+    const invite = decodeInvite(text)
+    for (const address of invite?.addresses ?? [text]) {
+      checkAddress('join', address)
+      addresses.push(address)
+    }
+    if (invite !== undefined) invites.push(invite)
+  }
+  if (new Set(addresses).size > limits.joinsMax)
+    throw invalidOption('join', `has more than ${limits.joinsMax} addresses`)
+  return { join: addresses, names, ...credentialsOf(mesh, invites) }
+}
+
+function checkAddress(option: string, text: string): void {
+  if (addressOf(text) !== undefined) return
+  throw invalidOption(
+    option,
+    `has ${JSON.stringify(text)}, which is not a multiaddr such as /ip4/192.168.1.20/tcp/4001`,
+  )
+}
+
+const announceable =
+  /^\/(dnsaddr\/[^/]+|(ip[46]|dns[46]?)\/[^/]+\/tcp\/[1-9]\d*((\/tls(\/sni\/[^/]+)?)?(\/http-path\/[^/]+)?\/wss?(\/http-path\/[^/]+)?)?)$/
+
+function checkAnnounced(text: string): void {
+  checkAddress('announce', text)
+  const address = withoutPeerId(String(addressOf(text)))
+  if (announceable.test(address) && !['/ip4/0.0.0.0', '/ip6/::'].includes(machineOf(address))) return
+  throw invalidOption(
+    'announce',
+    `has ${JSON.stringify(text)}, which other peers cannot dial: name a host and a TCP port, as in /dns4/example.org/tcp/4001 or /dns4/example.org/tcp/443/tls/ws`,
+  )
+}
+
+/** Returns false for a `Map` or `Headers`, which validation would otherwise accept as an empty object. */
+function isPlainObject(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !isOpaque(value)
+}

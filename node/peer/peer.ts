@@ -1,0 +1,468 @@
+/**
+ * Implements the public `Peer` interface for an embedded peer. `assemble/` starts the peer's modules, and this class
+ * passes each call on to the responsible module.
+ */
+
+import type { Readable } from 'node:stream'
+import { closedError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
+import { NamespaceView } from '../base/namespace.ts'
+import { PeerEvents } from '../base/peer-events.ts'
+import type {
+  ClusterSecret,
+  CodecName,
+  CommitWork,
+  DrainOptions,
+  Exchange,
+  ExchangeOptions,
+  ExchangeSummary,
+  FriendStatus,
+  GroupSummary,
+  Log,
+  LogOptions,
+  LogSummary,
+  Member,
+  MeshPeer,
+  Namespace,
+  Namespaces,
+  Peer,
+  PeerEvent,
+  PeerId,
+  PeerStatus,
+  Producer,
+  ProducerOptions,
+  Queue,
+  QueueOptions,
+  QueueSummary,
+  RecordSight,
+  RemovePeerOptions,
+  RequestOptions,
+  Schedules,
+  Schemas,
+  SchemasOptions,
+  Shortfall,
+  Subjects,
+  SubjectsOptions,
+  Tenants,
+  Topic,
+  TopicName,
+  TopicOptions,
+  TopicStatus,
+  TransactionSummary,
+} from '../base/types.ts'
+import { checkNames, confirmOptionsOf } from '../base/validate.ts'
+import { version } from '../base/version.ts'
+import { parseRecordId } from '../base/wire/record-id.ts'
+import { isOwn, parseTopic, passingKindOf } from '../base/wire/topic.ts'
+import type { Broker } from '../broker/broker.ts'
+import { lazySchemas } from '../broker/schemas.ts'
+import type { MeshUsers } from '../broker/users.ts'
+import { pinningDisk } from '../cluster/backup/pins.ts'
+import type { Claims } from '../cluster/claim/claims.ts'
+import { groupsCoordinatedHere } from '../messaging/log/group/coordinated.ts'
+import { abortTransaction, listTransactions } from '../messaging/log/transaction/admin.ts'
+import type { ProducerParts } from '../messaging/log/transaction/calls.ts'
+import { localProducerParts } from '../messaging/log/transaction/local-calls.ts'
+import { PublicProducer } from '../messaging/log/transaction/producer.ts'
+import type { Bindings } from '../messaging/queue/queue.ts'
+import type { TemporaryQueues } from '../messaging/queue/temporary/queues.ts'
+import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
+import { codecOf } from '../messaging/topic/codec.ts'
+import type { SubscriptionSummary } from '../messaging/topic/cursor-overview.ts'
+import { assemble } from './assemble/assemble.ts'
+import { type Assembly, type PeerParts, type Rooms, roomsOf } from './assemble/assembly.ts'
+
+const meshTimeoutMs = 2_000
+
+export async function startPeer(parts: PeerParts): Promise<Peer> {
+  const running = new RunningPeer(parts)
+  try {
+    await running.start()
+    return running
+  } catch (error) {
+    await running.close().catch(() => undefined)
+    throw error
+  }
+}
+
+class RunningPeer implements Peer {
+  readonly #assembly: Assembly
+  readonly #since: number
+  /** The backup streams that are still being read. Closing the peer destroys them. */
+  readonly #archives = new Set<Readable>()
+  /** The cleanup steps of the modules. `close()` runs them in reverse order. */
+  readonly #undo: (() => unknown)[] = []
+  #measuring: Promise<string> | undefined
+  #closing: Promise<void> | undefined
+  #draining = false
+
+  constructor(parts: PeerParts) {
+    this.#assembly = {
+      ...parts,
+      events: new PeerEvents(parts.ports),
+      disk: pinningDisk(parts.ports.disk),
+      peer: { drain: () => this.drain(), close: () => this.close(), about: () => this.#about() },
+      onClose: (undo) => void this.#undo.push(undo),
+      rooms: undefined,
+      members: undefined,
+      discoveries: [],
+    }
+    this.#since = parts.ports.clock.now()
+  }
+
+  get id(): PeerId {
+    return this.#running.host.id
+  }
+
+  get #running(): Rooms {
+    return roomsOf(this.#assembly)
+  }
+
+  start(): Promise<void> {
+    return assemble(this.#assembly)
+  }
+
+  queue<T = unknown>(name: string, options: QueueOptions<CodecName> = {}): Queue<T> {
+    return this.#running.queues.queue<T>(name, options)
+  }
+
+  log<T = unknown>(name: string, options: LogOptions<CodecName> = {}): Log<T> {
+    return this.#running.logs.log<T>(name, options)
+  }
+
+  async logs(): Promise<LogSummary[]> {
+    return this.#running.logs.list()
+  }
+
+  producer(id: string, options?: ProducerOptions): Producer {
+    return new PublicProducer(this.producerParts, id, options)
+  }
+
+  /** Also used by `gateway/http/broker.ts`. */
+  get producerParts(): ProducerParts {
+    return localProducerParts(this.#running.logs)
+  }
+
+  async transactions(): Promise<TransactionSummary[]> {
+    return listTransactions(this.#running.logs)
+  }
+
+  async abortTransaction(id: string): Promise<void> {
+    await abortTransaction(this.#running.logs, id)
+  }
+
+  exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {
+    return this.#running.routing.exchange<T>(name, options)
+  }
+
+  subjects<T = unknown>(options: SubjectsOptions<CodecName> = {}): Subjects<T> {
+    return new PublicSubjects<T>(options, (namespace) => this.#running.broker.subjectsIn(namespace))
+  }
+
+  schemas(options: SchemasOptions = {}): Schemas {
+    return lazySchemas(options, (namespace) => this.#running.broker.schemasIn(namespace))
+  }
+
+  namespace(name: string): Namespace {
+    return new NamespaceView(this, name)
+  }
+
+  async commit(work: CommitWork): Promise<void> {
+    return this.#running.application.commit(work)
+  }
+
+  get schedules(): Schedules {
+    return this.#running.application.schedules
+  }
+
+  get tenants(): Tenants {
+    return this.#running.tenants
+  }
+
+  get secret(): ClusterSecret {
+    return this.#running.secret
+  }
+
+  get namespaces(): Namespaces {
+    return this.#running.namespaces
+  }
+
+  exchanges(): Promise<ExchangeSummary[]> {
+    return this.#running.routing.exchanges()
+  }
+
+  async request<T = unknown>(topic: string, value: unknown, options: RequestOptions = {}): Promise<T> {
+    return (await this.#running.requests.request(topic, value, options)) as T
+  }
+
+  topic<T = unknown>(name: string, options: TopicOptions<CodecName> = {}): Topic<T> {
+    checkNames('topic', options)
+    return this.#running.topics.topic<T>(name, codecOf(options.codec))
+  }
+
+  async status(): Promise<PeerStatus> {
+    const { host, store, presence, friends, placement, broker } = this.#running
+    const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
+    return {
+      id: host.id,
+      name: presence.self().name,
+      version,
+      addresses: host.addresses(),
+      data,
+      mesh: this.#running.gate === undefined ? 'open' : 'secret',
+      since: this.#since,
+      state: this.#draining ? 'draining' : this.#assembly.events.storage,
+      settings: { keep, role, discover, confirmTimeoutMs, syncEveryMs, retention },
+      joins: [...friends.joins(), ...this.#assembly.discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],
+      reachability: friends.reachability(),
+      troubles: [...this.#assembly.events.troubles],
+      peersKnown: [...presence.cards()].length,
+      friends: friends.list().length,
+      topics: [...placement.held()].filter(([topic]) => !isOwn(topic)).length,
+      bytes: { ...host.traffic(), stored: store.bytes() },
+      ...(broker.serving.size > 0 && { serves: [...broker.serving].map((describe) => describe()) }),
+    }
+  }
+
+  async friends(): Promise<FriendStatus[]> {
+    const { host, friends, presence, placement } = this.#running
+    // `friend.since` comes from the host's monotonic clock, which may be ahead of the wall clock. Convert it.
+    const aheadMs = host.clock.now() - this.#assembly.ports.clock.now()
+    return friends.list().map((friend) => {
+      const topics = presence.card(friend.id)?.topics ?? []
+      return {
+        ...friend,
+        since: friend.since - aheadMs,
+        sharedTopics: topics.filter((topic) => !isOwn(topic) && placement.isCarried(topic)).length,
+      }
+    })
+  }
+
+  peers(): Promise<Member[]> {
+    return this.#running.membership.removal.list()
+  }
+
+  removePeer(name: string, options: RemovePeerOptions = {}): Promise<Member> {
+    return this.#running.membership.removal.remove(name, options)
+  }
+
+  get users(): MeshUsers {
+    return this.#running.broker.users
+  }
+
+  shortfalls(): Promise<Shortfall[]> {
+    return this.#running.membership.list.shortfalls(false)
+  }
+
+  async topics(): Promise<TopicStatus[]> {
+    const { placement, presence } = this.#running
+    const list: TopicStatus[] = []
+    const taken = new Map(placement.held())
+    for (const name of [...new Set([...taken.keys(), ...presence.topics()])].sort()) {
+      if (isOwn(name) || placement.isDeleted(name)) continue
+      const held = taken.get(name)
+      const carried = held !== undefined && held.because.length > 0
+      list.push({
+        name,
+        held: held === undefined ? 'none' : carried ? 'carry' : 'own',
+        because: [...new Set(held?.because)],
+        feeds: held?.log.feeds.size ?? 0,
+        batches: held?.log.batches ?? 0,
+        records: held?.log.records ?? 0,
+        bytes: held?.log.bytes ?? 0,
+        startOffset: held?.log.startOffset ?? 0,
+        endOffset: held?.log.endOffset ?? 0,
+        carriers: presence.carriersOf(name).length + (carried ? 1 : 0),
+      })
+    }
+    return list
+  }
+
+  async groups(topic?: string): Promise<GroupSummary[]> {
+    return this.#running.groups.list(
+      this.#running.placement.known(),
+      topic === undefined ? undefined : parseTopic(topic),
+    )
+  }
+
+  async queues(): Promise<QueueSummary[]> {
+    return this.#running.queues.list(this.#running.placement.known())
+  }
+
+  /**
+   * Lists only the groups and queues that this peer can describe without fetching data from other peers. Used by
+   * `gateway/http/broker.ts`.
+   */
+  async kept(): Promise<{ groups: GroupSummary[]; queues: QueueSummary[] }> {
+    const { groups, queues, placement } = this.#running
+    const isElsewhere = (topic: TopicName) => passingKindOf(topic) === '$groups.' && !groups.isKept(topic)
+    const known = new Set([...placement.known()].filter((topic) => !isElsewhere(topic)))
+    return { groups: await groups.list(known), queues: await queues.list(known) }
+  }
+
+  /** Lists the named subscriptions of a topic. Used by `gateway/http/broker.ts`. */
+  async subscriptions(topic: string): Promise<SubscriptionSummary[]> {
+    return this.#running.topics.subscriptions(parseTopic(topic))
+  }
+
+  /** Returns a stream with the bytes of a new backup. Used by `backup/backup.ts`. */
+  async archive(): Promise<Readable> {
+    const { snapshotOf } = await import('../cluster/backup/snapshot.ts')
+    if (this.#closing !== undefined) throw closedError()
+    const { store, presence } = this.#running
+    const origin = {
+      peer: this.id,
+      name: presence.self().name,
+      version,
+      time: Math.floor(this.#assembly.ports.clock.now()),
+    }
+    const archive = await snapshotOf({ store, disk: this.#assembly.disk, origin })
+    if (this.#closing !== undefined) archive.destroy(closedError())
+    this.#archives.add(archive.once('close', () => this.#archives.delete(archive)))
+    return archive
+  }
+
+  /** Binds queues to exchanges without opening the queues. Used by `gateway/http/broker.ts`. */
+  get bindings(): Bindings {
+    return this.#running.routing.queues
+  }
+
+  /** The object through which the gateways use the core. */
+  get broker(): Broker {
+    return this.#running.broker
+  }
+
+  /** Decides which peer owns a name in the cluster. See `claim/claims.ts`. */
+  get claims(): Claims {
+    return this.#running.claims
+  }
+
+  /** Gives tests direct access to the temporary queues. Gateways use them through `broker` instead. */
+  get temporary(): TemporaryQueues {
+    return this.#running.temporary
+  }
+
+  async mesh(options: { timeoutMs?: number } = {}): Promise<MeshPeer[]> {
+    return this.#running.mesh.peers(patienceOf(options))
+  }
+
+  async why(id: string, options: { timeoutMs?: number } = {}): Promise<RecordSight[]> {
+    const { feed, index } = parseRecordId(id)
+    return this.#running.mesh.record(feed, index, patienceOf(options))
+  }
+
+  /** Describes this peer, in response to a `mesh()` call on any peer. */
+  async #about(): Promise<MeshPeer> {
+    const { friends, presence, sync } = this.#running
+    const { id, name, addresses, since, bytes } = await this.status()
+    const topics = (await this.topics()).filter(({ held }) => held !== 'none')
+    const freeBytes = await this.#assembly.ports.disk.freeBytes?.().catch(() => undefined)
+    return {
+      id,
+      name,
+      version,
+      role: presence.self().role,
+      addresses: addresses.slice(0, limits.addressesPerCardMax),
+      since,
+      time: this.#assembly.ports.clock.now(),
+      friends: friends
+        .list()
+        .slice(0, limits.meshFriendsMax)
+        .map(({ id: friend, rttMs, relay }) => ({
+          id: friend,
+          ...(rttMs === undefined ? {} : { rttMs }),
+          ...(relay === undefined ? {} : { relay }),
+          ...sync.origins.brought(friend),
+        })),
+      topics: topics
+        .sort((a, b) => b.bytes - a.bytes)
+        .slice(0, limits.meshTopicsMax)
+        .map(({ name, held, feeds, batches, records, bytes: size }) => ({
+          name,
+          held,
+          feeds,
+          batches,
+          records,
+          bytes: size,
+        })),
+      topicCount: topics.length,
+      bytes,
+      ...(freeBytes !== undefined && { freeBytes }),
+    }
+  }
+
+  /** Concurrent calls share one measurement, because measuring can take longer than Prometheus's scrape interval. */
+  metrics(): Promise<string> {
+    this.#measuring ??= this.#measure().finally(() => {
+      this.#measuring = undefined
+    })
+    return this.#measuring
+  }
+
+  async #measure(): Promise<string> {
+    const { groups, queues, logs, membership } = this.#running
+    const shortfalls = await membership.list.shortfalls(true)
+    const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
+    const snapshot = {
+      status,
+      friends,
+      topics,
+      shortfalls,
+      groups: await groups.joined(),
+      logGroups: await groupsCoordinatedHere(logs),
+      queues: await queues.counts(),
+    }
+    return (await this.#assembly.ports.meter?.expose(snapshot)) ?? ''
+  }
+
+  events(): AsyncIterable<PeerEvent> {
+    return this.#assembly.events.stream.listen()
+  }
+
+  async drain(options: DrainOptions = {}): Promise<void> {
+    checkNames('drain', options)
+    const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
+    this.#draining = true
+    const { groups, logs, patternGroups, topics, presence, claims, subjects, earlySends } = this.#running
+    const late = Promise.withResolvers<void>()
+    const timer = this.#assembly.ports.clock.after(timeoutMs, late.resolve)
+    if (earlySends.pending !== undefined) await Promise.race([earlySends.pending, late.promise])
+    earlySends.release()
+    patternGroups.end()
+    presence.announceLeaving({ isForGood: false })
+    const handingOver = Promise.allSettled([logs.handOver(timeoutMs), claims.handOver(timeoutMs)])
+    await Promise.race([Promise.all([groups.drain(), logs.drain(), topics.finish(), subjects.drain()]), late.promise])
+    await topics.drain(late.promise)
+    await Promise.race([handingOver, late.promise])
+    timer.cancel()
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    for (const archive of this.#archives) archive.destroy(closedError())
+    const failures: unknown[] = []
+    for (const undo of this.#undo.reverse()) {
+      try {
+        await undo()
+      } catch (error) {
+        failures.push(error)
+      }
+    }
+    this.#assembly.events.stream.close()
+    if (failures.length > 0) this.#assembly.ports.log.warn({ failures }, 'some steps failed while the peer was closing')
+  }
+}
+
+/** Returns the timeout for `mesh()` and `why()`. Throws `InvalidOption`. */
+function patienceOf(options: { timeoutMs?: number }): number {
+  checkNames('mesh', options)
+  return confirmOptionsOf(options, meshTimeoutMs).timeoutMs
+}

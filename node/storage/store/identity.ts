@@ -1,0 +1,27 @@
+/** Loads or creates the private key that identifies a peer. */
+import { GrapevineError } from '../../base/errors.ts'
+import type { Ports } from '../../base/ports.ts'
+
+/** Returns the Ed25519 seed stored in the data directory. Creates the seed on the first start. */
+export async function identityOf(
+  { disk, random }: Ports,
+  data: string | null,
+): Promise<{ seed: Uint8Array; isNew: boolean }> {
+  const file = await disk.open('key').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EACCES') throw error
+    const folder = data ?? 'memory'
+    const sentence = `This user may not read and write the key in ${folder}. Start the peer as the owner of the key file, with read and write permission (chmod 600), or choose another directory.`
+    throw new GrapevineError('FolderInvalid', sentence, { folder }, error)
+  })
+  try {
+    const seed = new Uint8Array(32)
+    // After a power cut, the file may have its full length but contain only zeros. Such a key would not be secret.
+    const isWhole = (await file.read(seed, 0)) === seed.length && seed.some((byte) => byte !== 0)
+    if (isWhole) return { seed, isNew: false }
+    const fresh = random.bytes(32)
+    await file.write([fresh], 0)
+    return { seed: fresh, isNew: true }
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,43 @@
+/**
+ * Compacts a small LevelDB database after a burst of writes. LevelDB itself compacts only when further writes fill a
+ * level, so a peer that becomes idle would keep deleted keys in several tables forever.
+ */
+import type { ClassicLevel } from 'classic-level'
+import type { Clock } from '../../base/ports.ts'
+
+/**
+ * The size of one LevelDB table, and of the largest database that is compacted here. In a larger database, deleted keys
+ * take only a small share of the space.
+ */
+export const tableBytesMax: number = 16 * 2 ** 20
+export const quietMs = 30_000
+const [firstKey, lastKey] = [Uint8Array.of(0), Uint8Array.of(255)]
+const asBytes = { keyEncoding: 'view' }
+
+/**
+ * Compacts the database once LevelDB has written new tables and then written none for `quietMs`. Compaction is skipped
+ * on a nearly full disk, because a failed compaction also fails the next write. Returns a function that stops the
+ * checks.
+ */
+export function compactWhenQuiet(
+  level: ClassicLevel<string, Uint8Array>,
+  clock: Clock,
+  freeBytes: () => Promise<number>,
+): () => void {
+  const tables = () => level.getProperty('leveldb.sstables')
+  let compacted = tables()
+  let seen = compacted
+  const check = async () => {
+    const before = seen
+    seen = tables()
+    if (seen !== before || seen === compacted) return
+    compacted = seen
+    if ((await level.approximateSize(firstKey, lastKey, asBytes)) > tableBytesMax) return
+    if ((await freeBytes()) < 4 * tableBytesMax) return
+    await level.compactRange(firstKey, lastKey, asBytes)
+    compacted = tables()
+  }
+  // A check fails while the database is closed or reopening. The next burst of writes triggers another attempt.
+  const timer = clock.every(quietMs, () => void check().catch(() => undefined))
+  return () => timer.cancel()
+}

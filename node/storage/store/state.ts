@@ -1,0 +1,279 @@
+/**
+ * Opens the state database, which holds a peer's metadata: LevelDB in the data directory, or an in-memory database.
+ * LevelDB's lock also serves as the lock for the whole data directory.
+ */
+import { open, readdir, readFile, realpath, stat } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import type { ClassicLevel } from 'classic-level'
+import { closedError, GrapevineError } from '../../base/errors.ts'
+import type { Clock, StateDb } from '../../base/ports.ts'
+import { makeFolder } from './disk.ts'
+import { folderNotCreated } from './folder-access.ts'
+import { isDiskFull } from './log-tail.ts'
+import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
+import { compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
+
+interface PutGroup {
+  readonly puts: { type: 'put'; key: string; value: Uint8Array }[]
+  sync: boolean
+  written: Promise<unknown>
+}
+
+type Level = ClassicLevel<string, Uint8Array>
+
+/**
+ * Opens the state database, in memory if `folder` is null. A damaged database is repaired, because all of its contents
+ * can be rebuilt. If a `clock` is given, the database is compacted after each burst of writes. Rejects with
+ * `FolderInUse` or `StorageFailed`.
+ */
+export async function openState(folder: string | null, clock?: Clock): Promise<StateDb> {
+  if (folder === null) {
+    const { MemoryLevel } = await import('memory-level')
+    const memory = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view' })
+    await memory.open()
+    return withClosedError(memory as unknown as StateDb)
+  }
+  await levelDb()
+  const path = resolve(folder, 'state')
+  const place = await makeFolder(path)
+    .then(() => folderIdentity(path))
+    .catch((error) => {
+      throw folderNotCreated(folder, error)
+    })
+  if (openFolders.has(place)) throw await inUse(folder, { code: 'LEVEL_LOCKED', message: 'already held by process' })
+  openFolders.add(place)
+  // Hold the directory open, so that its inode is not reused if it is deleted. On Windows the open fails, but Windows
+  // does not delete a directory that is in use.
+  const handle = await open(path).catch(() => undefined)
+  const release = () => {
+    openFolders.delete(place)
+    handle?.close().catch(() => undefined)
+  }
+  try {
+    const level = await openLevel(path).catch((error) => openAgain(path, error))
+    await keepReserve(path)
+    const freeBytes = () => freeBytesAt(path)
+    const stopCompacting = clock && compactWhenQuiet(level, clock, freeBytes)
+    const state = reopenAfterFailure(level as unknown as StateDb, async () => (await freeBytes()) >= reopenBytes)
+    return withClosedError(state, () => {
+      stopCompacting?.()
+      release()
+    })
+  } catch (error) {
+    release()
+    if (codeOf(error) === 'LEVEL_LOCKED') throw await inUse(folder, error)
+    throw new GrapevineError(
+      'StorageFailed',
+      `The state in ${path} cannot be opened: ${reasonOf(error)}`,
+      { path },
+      error,
+    )
+  }
+}
+
+async function openAgain(path: string, error: unknown): Promise<Level> {
+  if (isOutOfSpace(error, await freeBytesAt(path))) {
+    if (!(await spendReserve(path))) throw error
+    return openLevel(path).catch((next) => openAgain(path, next))
+  }
+  if (!isRepairable(error)) throw error
+  await assertReadable(path)
+  await (await levelDb()).repair(path)
+  return openLevel(path)
+}
+
+/**
+ * Whether the error means a full disk. Also checks the free space, because LevelDB uses one code for all I/O failures
+ * and Windows localises the messages.
+ */
+export function isOutOfSpace(error: unknown, freeBytes: number): boolean {
+  const reason = reasonOf(error)
+  return isDiskFull(reason) || (reason.code === 'LEVEL_IO_ERROR' && freeBytes < tableBytes)
+}
+
+/**
+ * Rejects if we lack access to a database file, because a LevelDB repair would silently omit that file. An I/O error
+ * (EIO) is accepted, because it is damage that the repair should handle.
+ */
+async function assertReadable(path: string): Promise<void> {
+  for (const entry of await readdir(path, { withFileTypes: true })) {
+    if (entry.isDirectory()) continue
+    const file = await open(join(path, entry.name), 'r+').catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EIO') throw error
+    })
+    await file?.close()
+  }
+}
+
+/** Whether a LevelDB repair is safe. After a failure such as a full disk, a repair would discard LevelDB's log. */
+export function isRepairable(error: unknown): boolean {
+  const { code = '', message } = reasonOf(error)
+  const isRefused = /no space left|quota exceeded|too many open files|permission denied/i.test(message)
+  return !isRefused && ['LEVEL_CORRUPTION', 'LEVEL_IO_ERROR'].includes(code)
+}
+
+/** Loads LevelDB on demand. Its native code has no build for some platforms, which can still run in-memory peers. */
+async function levelDb(): Promise<typeof ClassicLevel> {
+  try {
+    return (await import('classic-level')).ClassicLevel
+  } catch (error) {
+    const sentence = `classic-level, which a data directory needs, cannot be loaded on ${process.platform}-${process.arch}. Keep everything in memory (\`--ephemeral\`, \`data: null\`), or install Grapevine again with a Node that it has a build for, such as one for x64.`
+    throw new GrapevineError('StorageFailed', sentence, { path: 'classic-level' }, error)
+  }
+}
+
+async function openLevel(path: string): Promise<Level> {
+  const level: Level = new (await levelDb())(path, { valueEncoding: 'view', maxFileSize: tableBytesMax })
+  await level.open()
+  return level
+}
+
+/**
+ * The state directories that this process has open, by inode, shared by all loaded copies of this module. LevelDB's own
+ * check is not enough. It would open the same directory again under another path. When it does refuse, it closes its
+ * lock file, and the operating system then releases the lock for the whole process.
+ */
+const openFolders: Set<string> = processWide('grapevine folders', () => new Set())
+
+function processWide<T>(name: string, make: () => T): T {
+  const all = globalThis as unknown as Record<symbol, T | undefined>
+  const key = Symbol.for(name)
+  all[key] ??= make()
+  return all[key]
+}
+
+async function folderIdentity(path: string): Promise<string> {
+  const { dev, ino } = await stat(path, { bigint: true })
+  // Some network drives have no inodes.
+  return ino === 0n ? await realpath(path) : `${dev}:${ino}`
+}
+
+const reopenBytes = 2 ** 20
+/** Exceeds the size of the largest table that LevelDB writes when it opens. */
+const tableBytes = 5 * 2 ** 20
+const writes = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
+
+/**
+ * Serialises writes, and reopens the database after a failed write, because LevelDB would otherwise lose later writes.
+ * See docs/architecture/store.md, "Writing and syncing".
+ */
+export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>): StateDb {
+  let last: Promise<unknown> = Promise.resolve()
+  let failed: unknown
+  let isClosed = false
+  let unfinished = 0
+  let waitingPuts: PutGroup | undefined
+  const reopen = async () => {
+    if (!(await hasRoom())) throw failed
+    await level.close()
+    await level.open()
+    failed = undefined
+  }
+  const write = (act: () => Promise<unknown>): Promise<unknown> => {
+    waitingPuts = undefined
+    unfinished++
+    const written: Promise<unknown> = last.then(async () => {
+      if (waitingPuts?.written === written) waitingPuts = undefined
+      // Never reopen after `close`, because that would lock the directory again.
+      if (failed !== undefined && !isClosed) await reopen()
+      return act().catch(async (error) => {
+        if (codeOf(error) === 'LEVEL_IO_ERROR') {
+          failed = error
+          if (!(await hasRoom())) error.code = 'ENOSPC'
+        }
+        throw error
+      })
+    })
+    const finish = () => unfinished--
+    last = written.then(finish, finish)
+    return written
+  }
+  // Puts that wait behind another write are written as one batch, so that they share a sync.
+  const put = (key: string, value: Uint8Array, options?: { sync?: boolean }): Promise<unknown> => {
+    const group = waitingPuts ?? { puts: [], sync: false, written: Promise.resolve() }
+    group.sync ||= options?.sync === true
+    if (group.puts.push({ type: 'put', key, value }) > 1) return group.written
+    group.written = write(() => {
+      const { puts, sync } = group
+      return puts.length > 1 ? level.batch(puts, { sync } as object) : level.put(key, value, { sync } as object)
+    })
+    if (unfinished > 1) waitingPuts = group
+    return group.written
+  }
+  return new Proxy(level, {
+    get(target, name) {
+      const value: unknown = Reflect.get(target, name, target)
+      if (typeof value !== 'function') return value
+      if (name === 'close') isClosed = true
+      if (name === 'put') return put
+      return writes.has(name) ? (...given: unknown[]) => write(() => value.apply(target, given)) : value.bind(target)
+    },
+  })
+}
+
+/** Makes calls after `close` fail with `PeerClosed`. A database that failed to reopen keeps its original error. */
+function withClosedError(state: StateDb, onClosed = () => {}): StateDb {
+  let isClosed = false
+  const fail = (error: unknown) => {
+    const isLate = isClosed && (error as NodeJS.ErrnoException).code === 'LEVEL_DATABASE_NOT_OPEN'
+    throw isLate ? closedError(error) : error
+  }
+  return new Proxy(state, {
+    get(target, asked) {
+      const name = asked === Symbol.asyncDispose ? 'close' : asked
+      const value: unknown = Reflect.get(target, name, target)
+      if (typeof value !== 'function') return value
+      return (...given: unknown[]) => {
+        const isFirstClose = name === 'close' && !isClosed
+        if (name === 'close') isClosed = true
+        try {
+          const result: unknown = value.apply(target, given)
+          if (isFirstClose) void Promise.resolve(result).then(onClosed, onClosed)
+          return result instanceof Promise ? result.catch(fail) : result
+        } catch (error) {
+          return fail(error)
+        }
+      }
+    },
+  })
+}
+
+/** Returns the underlying error. abstract-level wraps every failure to open in an error of its own. */
+function reasonOf(error: unknown): NodeJS.ErrnoException {
+  return ((error as Error).cause ?? error) as NodeJS.ErrnoException
+}
+
+function codeOf(error: unknown): string {
+  return reasonOf(error).code ?? ''
+}
+
+async function inUse(folder: string, cause: unknown): Promise<GrapevineError> {
+  // This is LevelDB's message for a lock that the current process holds.
+  const isOurs = reasonOf(cause).message.includes('already held by process')
+  const pid = isOurs ? process.pid : await holderOf(folder)
+  const holder = pid === 0 ? 'another process' : `process ${pid}`
+  const sentence = isOurs
+    ? `${folder} is in use by another peer of this process. Close that peer first, or choose another directory.`
+    : `${folder} is in use by ${holder}. Stop that process, or choose another directory.`
+  return new GrapevineError('FolderInUse', sentence, { folder, pid }, cause)
+}
+
+async function holderOf(folder: string): Promise<number> {
+  try {
+    const { pid } = JSON.parse(await readFile(join(folder, 'peer.json'), 'utf8'))
+    // If the file names our own pid, the lock holder is a peer in another container, so the pid is of no use.
+    return Number.isSafeInteger(pid) && pid > 0 && pid !== process.pid && isAlive(pid) ? pid : 0
+  } catch {
+    return 0
+  }
+}
+
+export function isAlive(pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+    return true
+  } catch (error) {
+    // EPERM: the process exists but belongs to another user.
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
+  }
+}

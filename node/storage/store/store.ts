@@ -1,0 +1,198 @@
+/**
+ * The entry point of the `store` module, which owns the data directory: one log of signed batches for each topic, and
+ * the state database. Each operation passes through these components:
+ *
+ *     open     checkFolder → openState (takes the lock) → SegmentLog → recover → scrub (in the background)
+ *     append   GroupCommit → LogTail → Disk → LogIndex
+ *     read     LogIndex → BatchCache or OpenFiles
+ *     repair   recover, scrub or a read finds damage → LogRepair
+ *
+ * The store refuses a directory that is in use, has a newer format, or is not Grapevine's. Callers verify signatures.
+ * See docs/architecture/store.md, "Files on disk", "Writing and syncing" and "Damage and repair".
+ */
+
+import { isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Ports, StateDb } from '../../base/ports.ts'
+import type { TopicName } from '../../base/types.ts'
+import { isSummed, type PassingKind, passingKindOf } from '../../base/wire/topic.ts'
+import { BatchCache } from './cache.ts'
+import { FeedState } from './feed-state.ts'
+import { OpenFiles } from './files.ts'
+import { checkFolder, markFolder, topicFolder, topicsOf } from './folder.ts'
+import { SegmentLog } from './log.ts'
+import { segmentsPerTopicMin, storageError } from './log-tail.ts'
+import { SyncMarks } from './sync-marks.ts'
+import type { DamageEvent, DamageFound, TopicLog } from './topic-log.ts'
+
+export interface Store {
+  readonly state: StateDb
+  readonly found: readonly DamageFound[]
+  /** Resolves when the background scrub has checked all records for damage, or when the store is closed. */
+  readonly scrubbed: Promise<void>
+  topics(): TopicName[]
+  /**
+   * Opens or creates the topic's log. Rejects with `StorageFull` or `StorageFailed`, or with `FolderInvalid` if the
+   * topic's directory holds the records of another topic.
+   */
+  open(topic: TopicName): Promise<TopicLog>
+  remove(topic: TopicName): Promise<void>
+  bytes(): number
+  /**
+   * Returns the current segment files of all logs. Only a repair modifies the first `bytes` bytes of a file. While a
+   * segment is being thinned, `path` names its temporary copy: see `originalPathOf`.
+   */
+  files(): { topic: TopicName; path: string; bytes: number }[]
+  close(): Promise<void>
+}
+
+export interface StoreOptions {
+  /** The data directory's name, for error messages. Null for a peer in memory. */
+  data: string | null
+  onDamage?: (event: DamageEvent) => void
+  topicBytesMax?: number
+  /** The maximum size of a segment. The default depends on the kind of topic. */
+  segmentBytesMax?: number
+}
+
+type StorePorts = Pick<Ports, 'clock' | 'disk' | 'openState'>
+
+/**
+ * Opens the store. Call it before anything else writes to a new data directory, because a directory that contains
+ * unknown files is refused. Rejects with `FolderInUse`, `FolderTooNew`, `FolderInvalid`, `StorageFull` or
+ * `StorageFailed`.
+ */
+export async function openStore(ports: StorePorts, options: StoreOptions): Promise<Store> {
+  const name = options.data ?? 'memory'
+  const asStorageError = (error: unknown) => {
+    throw storageError(error, name)
+  }
+  const kind = await checkFolder(ports.disk, name).catch(asStorageError)
+  const state = await ports.openState()
+  try {
+    if (kind === 'new') await markFolder(ports.disk)
+    const store = new SegmentStore(ports, state, await SyncMarks.open(ports.disk, ports.clock), options)
+    await store.openAll()
+    return store
+  } catch (error) {
+    await state.close()
+    return asStorageError(error)
+  }
+}
+
+class SegmentStore implements Store {
+  readonly state: StateDb
+  readonly found: DamageFound[] = []
+  scrubbed = Promise.resolve()
+  readonly #ports: StorePorts
+  readonly #options: StoreOptions
+  readonly #files: OpenFiles
+  readonly #cache: BatchCache
+  readonly #marks: SyncMarks
+  readonly #logs = new Map<TopicName, SegmentLog>()
+  /**
+   * The logs that are being opened. The rejection for a misplaced directory stays cached, because the topic is
+   * requested every few seconds, and its files must not be reopened while the user is moving them.
+   */
+  readonly #opening = new Map<TopicName, Promise<SegmentLog>>()
+
+  constructor(ports: StorePorts, state: StateDb, marks: SyncMarks, options: StoreOptions) {
+    this.#ports = ports
+    this.state = state
+    this.#marks = marks
+    this.#options = options
+    this.#cache = new BatchCache(limits.cacheBytesMax, ports.clock)
+    this.#files = new OpenFiles(ports.disk, limits.openFilesMax, ports.clock)
+  }
+
+  async openAll(): Promise<void> {
+    for (const topic of await topicsOf(this.#ports.disk)) {
+      await this.open(topic).catch((error) => {
+        if (!isError(error, 'FolderInvalid')) throw error
+        this.found.push({ topic, file: error.data.folder, position: 0, bytes: 0, kind: 'misplaced' })
+      })
+    }
+    this.scrubbed = this.#scrub([...this.#logs.values()])
+  }
+
+  topics(): TopicName[] {
+    return [...this.#logs.keys()]
+  }
+
+  open(topic: TopicName): Promise<TopicLog> {
+    const log = this.#logs.get(topic)
+    if (log !== undefined) return Promise.resolve(log)
+    const known = this.#opening.get(topic)
+    if (known !== undefined) return known
+    const opening = this.#open(topic)
+    this.#opening.set(topic, opening)
+    const forget = () => this.#opening.delete(topic)
+    opening.then(forget, (error) => isError(error, 'FolderInvalid') || forget())
+    return opening
+  }
+
+  async remove(topic: TopicName): Promise<void> {
+    await this.#opening.get(topic)
+    const log = this.#logs.get(topic)
+    if (log === undefined) return
+    this.#logs.delete(topic)
+    await log.close()
+    await this.#marks.remove(topic)
+    await this.#ports.disk.remove(await topicFolder(this.#ports.disk, topic))
+    await new FeedState(this.state, topic).clearStarts()
+  }
+
+  bytes(): number {
+    let bytes = 0
+    for (const log of this.#logs.values()) bytes += log.bytes
+    return bytes
+  }
+
+  files(): ReturnType<Store['files']> {
+    return [...this.#logs.values()].flatMap(({ topic, segments }) =>
+      segments.map(({ path, bytes }) => ({ topic, path, bytes })),
+    )
+  }
+
+  async close(): Promise<void> {
+    this.#cache.close()
+    await Promise.allSettled(this.#opening.values())
+    await Promise.all([...this.#logs.values()].map((log) => log.close()))
+    await this.#files.close()
+    await this.#marks.close()
+    await this.state.close()
+  }
+
+  async #scrub(logs: readonly SegmentLog[]): Promise<void> {
+    for (const log of logs) await log.scrub()
+  }
+
+  async #open(topic: TopicName): Promise<SegmentLog> {
+    const { disk, clock } = this.#ports
+    const { onDamage = () => {}, topicBytesMax } = this.#options
+    const { segmentBytesMax = segmentBytesOf(passingKindOf(topic), topicBytesMax) } = this.#options
+    const { log, found } = await SegmentLog.open({
+      topic,
+      folder: await topicFolder(disk, topic).catch((error) => {
+        throw storageError(error, topic)
+      }),
+      disk,
+      files: this.#files,
+      cache: this.#cache,
+      marks: this.#marks,
+      clock,
+      state: this.state,
+      onDamage,
+      segmentBytesMax,
+    })
+    this.found.push(...found)
+    this.#logs.set(topic, log)
+    return log
+  }
+}
+
+function segmentBytesOf(kind: PassingKind | undefined, topicBytesMax = Number.POSITIVE_INFINITY): number {
+  if (kind === undefined)
+    return Math.min(limits.segmentBytesMax, Math.max(limits.segmentBytesMin, topicBytesMax / segmentsPerTopicMin))
+  return isSummed(kind) ? limits.groupNoticeSegmentBytes : limits.passingSegmentBytes
+}

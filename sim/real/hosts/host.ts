@@ -1,0 +1,116 @@
+/** A host that runs a peer with a gateway, and an application that uses it. The peer is restarted when it exits. */
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { createWriteStream, mkdirSync, readFileSync } from 'node:fs'
+import { extname, join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Tools } from '../chaos/neighbourhood.ts'
+import { until } from '../chaos/until.ts'
+import type { NetworkHost } from './network.ts'
+
+const main = join(import.meta.dirname, `../../../cli/main${extname(import.meta.url)}`)
+/** The restart delay, equal to `RestartSec` in the systemd unit that ships with Grapevine. */
+const restartMs = 1_000
+/** The timeout for a peer to start. It is generous because a busy machine starts processes slowly. */
+const readyMs = 180_000
+
+export class Host {
+  readonly name: string
+  readonly #network: NetworkHost
+  readonly #root: string
+  readonly #env: NodeJS.ProcessEnv
+  readonly #children = new Set<ChildProcess>()
+  #peer: ChildProcess | undefined
+  readonly #programs: ChildProcess[] = []
+  /** How many times the peer has started and reported that it is ready. */
+  #ready = 0
+  #closed = false
+
+  constructor(name: string, network: NetworkHost, { use, dir }: Tools) {
+    this.name = name
+    this.#network = network
+    this.#root = dir()
+    const runtime = join(this.#root, 'run')
+    mkdirSync(runtime, { mode: 0o700 })
+    this.#env = { ...process.env, XDG_RUNTIME_DIR: runtime, TMPDIR: this.#root, GRAPEVINE_MESH: 'hosts' }
+    for (const each of ['GRAPEVINE_API', 'GRAPEVINE_DATA', 'GRAPEVINE_TOKEN']) delete this.#env[each]
+    // Kill the children even if this process is interrupted.
+    process.once('exit', this.#killAll)
+    use(() => this.#close())
+  }
+
+  /** Starts the peer, and resolves when its gateway is ready. `options` are further options of `grapevine up`. */
+  async up(options: readonly string[]): Promise<void> {
+    void this.#supervise(options)
+    await until(() => this.#ready > 0, readyMs, `the peer of ${this.name} is ready`)
+  }
+
+  /** Kills the peer with SIGKILL, and resolves when the restarted peer is ready. */
+  async kill(): Promise<void> {
+    const { pid } = this.#peer ?? {}
+    if (pid === undefined) throw new Error(`${this.name} has no peer to kill`)
+    const before = this.#ready
+    // `nsenter` replaces itself with the command that it runs, so this pid belongs to the peer.
+    process.kill(pid, 'SIGKILL')
+    await until(() => this.#ready > before, readyMs, `the peer of ${this.name} is ready again`)
+  }
+
+  cutOff(): Promise<void> {
+    return this.#network.cutOff('lan')
+  }
+
+  comeBack(): Promise<void> {
+    return this.#network.comeBack('lan')
+  }
+
+  /** Starts an application, which must print one JSON value per line. */
+  run<Line>(command: string[], onLine: (line: Line) => void): void {
+    const child = this.#start(command)
+    if (child.stdout !== null) createInterface(child.stdout).on('line', (line) => onLine(JSON.parse(line)))
+    this.#programs.push(child)
+  }
+
+  /** Throws if an application has exited. The error includes the stderr output of this host's processes. */
+  requireProgram(): void {
+    if (this.#programs.every(({ exitCode }) => exitCode === null)) return
+    throw new Error(`the program of ${this.name} has ended: ${readFileSync(join(this.#root, 'errors'), 'utf8')}`)
+  }
+
+  async #supervise(options: readonly string[]): Promise<void> {
+    while (!this.#closed) {
+      const data = join(this.#root, 'data')
+      const args = ['up', '--json', '--data', data, '--listen', '/ip4/0.0.0.0/tcp/4001', ...options]
+      const child = this.#start([process.execPath, main, ...args])
+      this.#peer = child
+      if (child.stdout !== null)
+        createInterface(child.stdout).on('line', (line) => {
+          if (JSON.parse(line).event === 'ready') this.#ready++
+        })
+      await once(child, 'close')
+      await sleep(restartMs)
+    }
+  }
+
+  #start(command: string[]): ChildProcess {
+    const child = this.#network.spawn(command, {
+      env: this.#env,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
+    child.stderr?.pipe(createWriteStream(join(this.#root, 'errors'), { flags: 'a' }))
+    this.#children.add(child)
+    child.once('close', () => this.#children.delete(child))
+    return child
+  }
+
+  readonly #killAll = () => {
+    for (const child of this.#children) child.kill('SIGKILL')
+  }
+
+  async #close(): Promise<void> {
+    this.#closed = true
+    process.off('exit', this.#killAll)
+    this.#killAll()
+    await until(() => this.#children.size === 0, 10_000, `all processes of ${this.name} are gone`)
+  }
+}

@@ -1,0 +1,75 @@
+/** Opens the Kafka gateway in each process of a peer, and runs the clients of the `kafka` workload. */
+import type { Member } from '../../../node/index.ts'
+import { openKafka } from '../../../node/streams.ts'
+import type { History } from '../../history.ts'
+import type { Plan } from '../../plan.ts'
+import type { SimPeer } from '../../world/peer.ts'
+import { administer, inspect } from './admin.ts'
+import { Client, type Site } from './client.ts'
+import type { Broker } from './connection.ts'
+import type { KafkaPlan } from './draw.ts'
+import { AssignedMember, ClassicMember, type Group } from './member.ts'
+import { runIdempotentProducer, runPlainProducer } from './producer.ts'
+import { Reader } from './reader.ts'
+import { Transactor } from './transactor.ts'
+
+const votersEveryMs = 2_000
+
+export class KafkaClients {
+  readonly #parts: Pick<Site, 'history' | 'plan' | 'kafka'>
+  readonly #brokers = new Map<string, Broker>()
+  #isStarted = false
+
+  constructor(history: History, plan: Plan, kafka: KafkaPlan) {
+    this.#parts = { history, plan, kafka }
+  }
+
+  async onUp(host: SimPeer): Promise<void> {
+    const { peer, world } = host
+    if (!this.#isStarted) world.time.apart(() => start({ ...this.#parts, world, brokers: this.#brokers }))
+    this.#isStarted = true
+    const { listener } = await openKafka({ peer })
+    const isUp = () => host.running && host.peer === peer
+    this.#brokers.set(host.name, { host, isUp, accept: (stream) => listener.accept(stream) })
+    for (;;) {
+      await world.sleep(votersEveryMs)
+      this.#noteVoters(await peer.peers().catch(() => []))
+    }
+  }
+
+  /** The judge needs the voters to decide whether lost disks excuse a violation. */
+  #noteVoters(members: readonly Member[]): void {
+    const { names, logs } = this.#parts.history
+    const all = members.flatMap(({ id, votes }) => votes.map((vote) => ({ ...vote, peer: names.get(id) ?? id })))
+    for (const [log, votes] of Map.groupBy(all, ({ log }) => log)) {
+      const partitions = [...(logs.voters.get(log)?.at(-1)?.partitions ?? [])]
+      for (const [at, its] of Map.groupBy(votes, ({ partition }) => partition))
+        partitions[at] = its.map(({ peer }) => peer).sort()
+      logs.onVoters(
+        log,
+        Array.from(partitions, (voters) => voters ?? []),
+      )
+    }
+  }
+}
+
+function start(site: Site): void {
+  const { producers, transactors, groups, readers } = site.kafka
+  const writers: Client[] = []
+  const writer = (name: string) => writers[writers.push(new Client(site, name)) - 1] as Client
+  void administer(writer('admin'))
+  for (const { kind, everyMs } of producers)
+    void (kind === 'plain' ? runPlainProducer : runIdempotentProducer)(writer(`${kind}-producer`), everyMs)
+  for (const [at, plan] of transactors.entries()) void new Transactor(writer(`transactor-${at}`), plan).run()
+  for (const { protocol, members } of groups) {
+    const group: Group = { name: protocol, members: [], grants: [] }
+    const Kind = protocol === 'classic' ? ClassicMember : AssignedMember
+    for (let at = 0; at < members; at++) void new Kind(writer(`${protocol}-member-${at}`), group).run()
+  }
+  const isSettled = () => writers.every(({ isDone }) => isDone)
+  for (const plan of readers)
+    void new Reader(new Client(site, `${plan.isolation}-reader-${plan.peer}`, plan.peer), plan, isSettled).run()
+  const inspector = new Client(site, 'inspector')
+  const names = [...groups.map(({ protocol }) => protocol), ...transactors.map((_, at) => `transactor-${at}`)]
+  void inspector.repeat(500, async () => isSettled() && inspect(inspector, names))
+}

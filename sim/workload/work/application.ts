@@ -1,0 +1,87 @@
+/** What the applications of the `selectors`, `commits` and `sharing` workloads share. They end with their peer. */
+import { type ConsumeOptions, isError, type Peer, type Queue, type QueueRecord } from '../../../node/index.ts'
+import type { Plan } from '../../plan.ts'
+import type { SimPeer } from '../../world/peer.ts'
+import { Rng } from '../../world/random.ts'
+import { calmAfterMs } from '../gateway/machine.ts'
+import type { Stage } from '../stage.ts'
+import { type Order, queueOf, type WorkHistory } from './history.ts'
+
+const regions = ['eu', 'us', 'asia', 'none']
+const lateOrders = 12
+
+export class Application {
+  readonly name: string
+  readonly peer: Peer
+  readonly random: Rng
+  readonly history: WorkHistory
+  readonly #stage: Stage
+  readonly #plan: Plan
+
+  constructor(stage: Stage, plan: Plan, host: SimPeer) {
+    this.name = host.name
+    this.peer = host.peer
+    this.random = new Rng(`${plan.seed}/work/${host.name}/${stage.history.now}`)
+    this.history = stage.history.work
+    this.#stage = stage
+    this.#plan = plan
+  }
+
+  get now(): number {
+    return this.#stage.history.now
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.#stage.world.sleep(ms)
+  }
+
+  queue(name: string): Queue<number> {
+    return this.peer.queue<number>(name, { maxReceives: 0, visibilityMs: 8_000 })
+  }
+
+  /** Resolves with undefined if the work fails with one of Grapevine's errors. */
+  async attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await work()
+    } catch (error) {
+      if (!isError(error)) throw error
+      return undefined
+    }
+  }
+
+  /** Sends orders during the faults, and a burst after them. `groupOf` chooses the sticky group, if any. */
+  async sendOrders(groupOf: (isLate: boolean) => string | undefined): Promise<void> {
+    const { safetyMs } = this.#plan
+    if (this.history.finished.has(this.name)) return
+    while (this.now < safetyMs) {
+      void this.#send(groupOf(false), false)
+      await this.sleep(this.random.pick([1, 200, 1_500]))
+    }
+    await this.sleep(safetyMs + calmAfterMs - this.now)
+    await Promise.all(Array.from({ length: lateOrders }, () => this.#send(groupOf(true), true)))
+    this.history.finished.add(this.name)
+  }
+
+  /** Consumes for ever. `act` must not reject. */
+  async consume(name: string, options: ConsumeOptions, act: (record: QueueRecord<number>) => unknown): Promise<void> {
+    for (;;) {
+      await this.attempt(async () => {
+        for await (const record of this.queue(name).consume(options)) void act(record)
+      })
+      await this.sleep(1_000)
+    }
+  }
+
+  async #send(group: string | undefined, isLate: boolean): Promise<void> {
+    const { orders } = this.history
+    const [region, amount] = [this.random.pick(regions), this.random.int(0, 200)]
+    const sent = { id: orders.length, peer: this.name, at: this.now, region, amount, group, isLate }
+    const order: Order = { ...sent, isConfirmed: false, copies: 0, isDone: false }
+    orders.push(order)
+    const options = { headers: { region, amount: String(amount) }, stickyGroup: group }
+    const receipt = await this.attempt(() => this.queue(queueOf(order)).send(order.id, options))
+    order.isConfirmed = receipt !== undefined
+    order.copies = receipt?.copies ?? 0
+    this.#stage.world.trace.text(`${order.id} ${order.isConfirmed}`)
+  }
+}

@@ -1,0 +1,73 @@
+/** Who gets a batch of a log at once, and who gets some together. */
+import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import { QuickVoters } from '../../../node/messaging/log/consensus/quick-voters.ts'
+import type { ReplicaId } from '../../../node/messaging/log/consensus/replica-id.ts'
+import { PushQueue } from '../../../node/network/sync/push-queue.ts'
+import { handClock } from '../../helper/clock.ts'
+import { suite } from '../../helper/suite.ts'
+
+const test = suite('log')
+const replicas = (names: string) => [...names].map((name) => `${name}/1` as ReplicaId)
+const replica = (name: string) => replicas(name)[0] as ReplicaId
+
+function quickVoters(voters: string) {
+  const quick = new QuickVoters({ leader: replica('a'), voters: replicas(voters) })
+  const first = (seq: number, now: number, isUrgent = false) => {
+    const chosen = quick.choose(seq, isUrgent, now)
+    return chosen === undefined ? 'all' : [...chosen].join('')
+  }
+  return { quick, first }
+}
+
+test('batches that follow each other closely go first to as many voters as a majority needs, the quickest', () => {
+  const { quick, first } = quickVoters('abc')
+  assert.is(first(1, 0), 'all')
+  assert.is(first(2, 1), 'all', 'nobody has answered yet')
+  quick.onHeld(replica('c'), 2)
+  quick.onHeld(replica('b'), 2)
+  assert.is(first(3, 2), 'c')
+  assert.is(first(4, 3, true), 'all', 'it has news')
+  quick.onHeld(replica('b'), 3)
+  quick.onHeld(replica('b'), 4)
+  assert.is(first(5, 4), 'b')
+  assert.is(first(6, 3 + limits.pushGatherMs), 'all', 'so that another voter can be the quickest')
+})
+
+test('with five voters, two get a batch first, and replicas that do not vote never', () => {
+  const { quick, first } = quickVoters('abcde')
+  first(1, 0)
+  for (const name of 'xed') quick.onHeld(replica(name), 1)
+  assert.is(first(2, 1), 'ed')
+})
+
+test('a replica that holds all but the batches on their way is level', () => {
+  const { quick, first } = quickVoters('abc')
+  first(1, 0)
+  quick.onHeld(replica('b'), 1)
+  for (const seq of [2, 3, 4]) first(seq, 1)
+  first(5, limits.pushGatherMs)
+  assert.is(quick.caughtUpSeq, 1)
+})
+
+test('batches that nobody waits for go together, in their order, before the next one or after a moment', () => {
+  const clock = handClock()
+  const sent: string[] = []
+  const send = (frames: readonly unknown[]) => sent.push(frames.map(String).join()) > 0
+  const queue = new PushQueue({ send: (frame) => send([frame]), sendMany: send }, clock)
+  const frame = (number: number) => Uint8Array.of(number)
+  queue.send(frame(1))
+  queue.sendSoon(frame(2))
+  queue.sendSoon(frame(3))
+  assert.equal(sent, ['1'])
+  queue.send(frame(4))
+  assert.equal(sent, ['1', '2,3,4'])
+  queue.sendSoon(frame(5))
+  clock.pass(limits.pushGatherMs - 1)
+  assert.is(sent.length, 2)
+  clock.pass(1)
+  assert.equal(sent, ['1', '2,3,4', '5'])
+  assert.is(clock.timers, 0)
+})
+
+test.run()

@@ -1,0 +1,244 @@
+/** Acknowledged jobs leave the disk of every peer, and nothing else does. */
+import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import type { Peer, SendOptions } from '../../../node/index.ts'
+import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
+import { suite } from '../../helper/suite.ts'
+
+const test = suite('queue')
+const KiB = 1_024
+const jobBytes = 16 * KiB
+const slow = { deadlineMs: 120_000 }
+const hourMs = 3_600_000
+
+/** Runs a story with segments of 256 KiB, in which 160 jobs fill ten segments. */
+async function withSmallSegments<const N extends number>(
+  peers: N,
+  story: (world: SimulatedWorld<N>) => Promise<void>,
+): Promise<void> {
+  const { segmentBytesMax, queueIdleBytes } = limits
+  Object.assign(limits, { segmentBytesMax: 256 * KiB, queueIdleBytes: 32 * KiB })
+  try {
+    await simulate({ peers, limitMs: hourMs }, story)
+  } finally {
+    Object.assign(limits, { segmentBytesMax, queueIdleBytes })
+  }
+}
+
+const jobsOf = (peer: Peer) => peer.queue('jobs', { codec: 'bytes' })
+const numberOf = (job: Uint8Array) => Buffer.from(job).readUInt32LE()
+
+async function send(peer: Peer, count: number, optionsOf: (n: number) => SendOptions = () => ({})): Promise<void> {
+  for (let n = 0; n < count; n++) {
+    const job = Buffer.from(crypto.getRandomValues(new Uint8Array(jobBytes)))
+    job.writeUInt32LE(n)
+    await jobsOf(peer).send(job, optionsOf(n))
+  }
+}
+
+/** Acknowledges all jobs, also after a restart, and returns their numbers as they come. */
+function work(peer: SimulatedPeer): number[] {
+  const done: number[] = []
+  peer.run(async (inside) => {
+    for await (const job of jobsOf(inside).consume({ concurrency: 8 })) {
+      await job.ack()
+      done.push(numberOf(job.value))
+    }
+  })
+  return done
+}
+
+const heldBy = async (peer: Peer) => (await peer.topics()).find(({ name }) => name === 'jobs')
+
+async function untilAtMost(world: SimulatedWorld, peers: readonly Peer[], jobs: number): Promise<void> {
+  for (const peer of peers) {
+    const isSmall = async () => ((await heldBy(peer))?.bytes ?? 0) <= (jobs + 1) * jobBytes
+    await world.until(isSmall, { withinMs: 90_000, what: `at most ${jobs} jobs on ${peer.id}` })
+  }
+}
+
+const damageOf = (peers: readonly SimulatedPeer[]) =>
+  peers.flatMap(({ history }) => history.filter(({ type }) => type.startsWith('damage')))
+
+test(
+  'keepers and senders remove done jobs, also if they do not keep the control topic',
+  () =>
+    withSmallSegments(6, async (world) => {
+      const [worker, sender] = world.peers
+      const done = work(worker)
+      await send(sender, 160)
+      await world.until(() => done.length === 160)
+      await untilAtMost(world, world.peers, 2)
+    }),
+  slow,
+)
+
+test(
+  'keepers remove done jobs after a restart, when the peer of the workers is gone',
+  () =>
+    withSmallSegments(3, async (world) => {
+      const [worker, sender, keeper] = world.peers
+      await send(sender, 160)
+      const done = work(worker)
+      await world.until(() => done.length === 160)
+      await world.sleep(500)
+      assert.ok(((await heldBy(keeper))?.records ?? 0) > 100)
+      await worker.crash()
+      await Promise.all([sender.restart(), keeper.restart()])
+      await untilAtMost(world, [sender, keeper], 2)
+    }),
+  slow,
+)
+
+test(
+  'delayed jobs among done jobs stay, reach new peers, and are delivered once when the old peers are gone',
+  () =>
+    withSmallSegments(3, async (world) => {
+      const old = [...world.peers]
+      const [worker, sender] = world.peers
+      const done = work(worker)
+      const delayed = [0, 20, 21, 70, 100, 130]
+      await send(sender, 160, (n) => (delayed.includes(n) ? { delayMs: 400_000 } : {}))
+      await world.until(() => done.length === 160 - delayed.length)
+      await untilAtMost(world, old, delayed.length + 2)
+      for (const peer of old) {
+        await peer.crash('power')
+        await peer.restart()
+      }
+      // The last peer can fetch the jobs only from a peer that has fetched them across gaps itself.
+      const second = await world.addPeer({ carry: ['jobs'] })
+      await jobsOf(second).stats()
+      await world.sleep(20_000)
+      for (const peer of old) await peer.crash()
+      await second.restart()
+      const third = await world.addPeer()
+      await jobsOf(third).stats()
+      await world.sleep(20_000)
+      await second.crash()
+      assert.is((await jobsOf(third).stats()).records, delayed.length)
+      const late = work(third)
+      await world.until(() => late.length >= delayed.length, { withinMs: 400_000 })
+      await untilAtMost(world, [third], 2)
+      assert.equal(
+        late.toSorted((a, b) => a - b),
+        delayed,
+      )
+      assert.equal(damageOf([...old, second, third]), [])
+    }),
+  slow,
+)
+
+test(
+  'a job that stays unacknowledged keeps only its own batch, and can be settled on another peer',
+  () =>
+    withSmallSegments(3, async (world) => {
+      const [worker, sender, keeper] = world.peers
+      await send(sender, 1)
+      const [held] = await jobsOf(worker).receive({ waitMs: 10_000 })
+      await held?.extend(hourMs)
+      const done = work(worker)
+      await send(sender, 160)
+      await world.until(() => done.length === 160)
+      await untilAtMost(world, world.peers, 3)
+      assert.is((await jobsOf(keeper).browse()).length, 1)
+      await jobsOf(keeper)
+        .byReceipt(held?.receipt ?? '')
+        .ack()
+      await world.until(async () => (await jobsOf(sender).stats()).records === 0)
+    }),
+  slow,
+)
+
+test(
+  'a damaged job between removed jobs is fetched again',
+  () =>
+    withSmallSegments(3, async (world) => {
+      const [worker, sender, keeper] = world.peers
+      const done = work(worker)
+      await send(sender, 160, (n) => (n % 40 === 5 ? { delayMs: hourMs } : {}))
+      await world.until(() => done.length === 156)
+      await untilAtMost(world, world.peers, 5)
+      await world.sleep(40_000)
+      await keeper.crash()
+      await keeper.restart()
+      const isOfJobs = (file = '') => file.startsWith('topics/jobs/')
+      while (!isOfJobs((await keeper.corrupt())?.file));
+      await keeper.restart()
+      await world.sleep(60_000)
+      assert.equal(
+        keeper.history.filter((event) => event.type === 'damage-lost' && event.topic === 'jobs'),
+        [],
+      )
+      assert.is((await jobsOf(keeper).browse()).length, 4)
+    }),
+  slow,
+)
+
+test(
+  'done jobs with deduplication ids stay for their window, and go afterwards',
+  () =>
+    withSmallSegments(3, async (world) => {
+      const [worker, sender] = world.peers
+      const done = work(worker)
+      await send(sender, 60, (n) => ({ dedupId: `job-${n}` }))
+      await world.until(() => done.length === 60)
+      await world.sleep(60_000)
+      await worker.restart()
+      await send(sender, 61, (n) => ({ dedupId: `job-${n}` }))
+      await world.sleep(30_000)
+      assert.equal(done.slice(60), [60])
+      await world.sleep(2 * limits.queueDedupMs + limits.clockAheadMsMax)
+      await untilAtMost(world, world.peers, 2)
+    }),
+  slow,
+)
+
+for (const reader of ['group', 'named subscription'])
+  test(
+    `done jobs stay for a ${reader} that is not running, also on a peer that restarts alone`,
+    () =>
+      withSmallSegments(6, async (world) => {
+        const [worker, sender, other] = world.peers
+        const topic = other.topic('jobs', { codec: 'bytes' })
+        if (reader === 'group') await topic.group('audit', { from: 'earliest' }).status()
+        else {
+          const subscription = topic.subscribe({ name: 'audit', from: 'earliest' })
+          await subscription.ready
+          await subscription.close()
+        }
+        const done = work(worker)
+        await send(sender, 60)
+        await world.until(() => done.length === 60)
+        await world.sleep(30_000)
+        await world.partition(...world.peers.map((peer) => [peer]))
+        const before = await Promise.all(world.peers.map(async (peer) => (await heldBy(peer))?.records ?? 0))
+        for (const peer of world.peers) await peer.restart()
+        await world.sleep(60_000)
+        assert.ok(before.filter((records) => records === 60).length >= 3, String(before))
+        assert.equal(await Promise.all(world.peers.map(async (peer) => (await heldBy(peer))?.records ?? 0)), before)
+      }),
+    slow,
+  )
+
+test(
+  'done jobs stay for an open subscription on a peer that is cut off, and go when it is closed',
+  () =>
+    withSmallSegments(3, async (world) => {
+      const [worker, sender, reader] = world.peers
+      const done = work(worker)
+      const subscription = reader.topic('jobs', { codec: 'bytes' }).subscribe({ from: 'earliest' })
+      await world.sleep(10_000)
+      await world.partition([reader])
+      await send(sender, 100)
+      await world.until(() => done.length === 100)
+      await world.sleep(120_000)
+      await world.heal()
+      const seen: number[] = []
+      for await (const { value } of subscription) if (seen.push(numberOf(value)) === 100) break
+      assert.equal(seen, [...Array(100).keys()])
+      await untilAtMost(world, world.peers, 2)
+    }),
+  slow,
+)
+
+test.run()

@@ -1,0 +1,63 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Stream, StreamMuxerFactory } from '@libp2p/interface'
+import { multiaddrConnectionPair } from '@libp2p/utils'
+import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import { tunedYamux } from '../../../node/network/host/muxer.ts'
+import { silentLog } from '../../helper/silent-log.ts'
+import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
+
+const test = suite('host/muxer')
+
+const MiB = 2 ** 20
+
+test('a stream that is used takes more at once, also where both sides are slow and the way is short', async () => {
+  const create = tunedYamux() as (components: object) => StreamMuxerFactory
+  const factory = create({ logger: silentLog })
+  const [one, other] = multiaddrConnectionPair()
+  const [from, to] = [factory.createStreamMuxer(one), factory.createStreamMuxer(other)]
+  let received: Stream | undefined
+  let bytes = 0
+  to.addEventListener('stream', ({ detail }) => {
+    received = detail
+    detail.protocol = '/a'
+    detail.addEventListener('message', ({ data }) => {
+      bytes += data.byteLength
+    })
+  })
+  const stream = await from.createStream()
+  for (let sent = 0; sent < 4 * MiB; sent += MiB / 4) {
+    stream.send(new Uint8Array(MiB / 4))
+    await until(() => bytes === sent + MiB / 4, 5_000, 'it came')
+    await sleep(20)
+  }
+  received?.pause()
+  stream.send(new Uint8Array(8 * MiB))
+  await until(() => stream.writeBufferLength < 6 * MiB, 1_000, 'most of a window is on its way')
+  assert.is(bytes, 4 * MiB)
+  for (const muxer of [from, to]) muxer.abort(new Error('the test is over'))
+})
+
+test('a frame is never as long as the window, so that a slow line has something to hand on soon', async () => {
+  const create = tunedYamux() as (components: object) => StreamMuxerFactory
+  const factory = create({ logger: silentLog })
+  const [one, other] = multiaddrConnectionPair()
+  const [from, to] = [factory.createStreamMuxer(one), factory.createStreamMuxer(other)]
+  let bytes = 0
+  let longest = 0
+  to.addEventListener('stream', ({ detail }) => {
+    detail.protocol = '/a'
+    detail.addEventListener('message', ({ data }) => {
+      bytes += data.byteLength
+      longest = Math.max(longest, data.byteLength)
+    })
+  })
+  const stream = await from.createStream()
+  stream.send(new Uint8Array(4 * MiB))
+  await until(() => bytes === 4 * MiB, 5_000, 'it came')
+  assert.is(longest, limits.streamFrameBytesMax)
+  for (const muxer of [from, to]) muxer.abort(new Error('the test is over'))
+})
+
+test.run()

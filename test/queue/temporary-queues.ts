@@ -1,7 +1,0 @@
-import type { Peer } from '../../node/index.ts'
-import type { TemporaryQueues } from '../../node/queue/temporary/queues.ts'
-
-/** The temporary queues of a peer in this process. */
-export function temporaryOf(peer: Peer): TemporaryQueues {
-  return (peer as Peer & { temporary: TemporaryQueues }).temporary
-}
