@@ -5,7 +5,7 @@
 import { lookup } from 'node:dns/promises'
 import { hostname, totalmem } from 'node:os'
 import { limits } from './base/limits.ts'
-import type { Ports, StateDb } from './base/ports.ts'
+import type { Ports, StateDb, Timers } from './base/ports.ts'
 import type { Peer } from './base/types.ts'
 import { isLoopback } from './network/host/address.ts'
 import type { Discovery } from './network/host/discovery.ts'
@@ -90,7 +90,7 @@ async function claim({ data, changeMesh }: CheckedOptions, mesh: string): Promis
 }
 
 /** Creates a peer that uses the given clock, disk and network, for the simulator. Automatic discovery is off. */
-export async function createPeerOn(ports: Ports, options: PeerOptions = {}): Promise<Peer> {
+export async function createPeerOn(ports: Ports<Timers>, options: PeerOptions = {}): Promise<Peer> {
   return startPeer({ options: checkPeerOptions(options), ports, discovery: () => [] })
 }
 

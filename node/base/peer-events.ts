@@ -5,7 +5,7 @@
 import { isError } from './errors.ts'
 import { EventStream, severeEvents } from './events.ts'
 import { limits } from './limits.ts'
-import type { Ports } from './ports.ts'
+import type { Ports, Timers } from './ports.ts'
 import type { PeerEvent, TopicName } from './types.ts'
 
 type Untimed<E> = E extends PeerEvent ? Omit<E, 'time'> : never
@@ -16,11 +16,11 @@ const isTrouble = new Set<PeerEvent['type']>([...severeEvents, 'refused', 'login
 export class PeerEvents {
   readonly stream: EventStream<PeerEvent> = new EventStream()
   readonly troubles: PeerEvent[] = []
-  readonly #ports: Pick<Ports, 'clock' | 'log' | 'meter'>
+  readonly #ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter'>
   /** The cause and the time of the last failed disk write. */
   #refused: { by: 'full' | 'failing'; at: number } | undefined
 
-  constructor(ports: Pick<Ports, 'clock' | 'log' | 'meter'>) {
+  constructor(ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter'>) {
     this.#ports = ports
   }
 
@@ -63,14 +63,25 @@ export class PeerEvents {
     else if (isError(error, 'StorageFailed')) event = { type: 'storage-failed', topic, time, reason: error.message }
     else return
     this.#refused = { by: event.type === 'storage-full' ? 'full' : 'failing', at: time }
-    const last = this.troubles.findIndex(({ type }) => type === event.type)
-    const toldAt = this.troubles[last]?.time ?? Number.NEGATIVE_INFINITY
-    if (Math.abs(time - toldAt) < limits.storageToldEveryMs) return
-    if (last >= 0) this.troubles.splice(last, 1)
-    this.#emit(event)
+    this.#replace(event, ({ type }) => type === event.type)
   }
 
-  #emit(event: PeerEvent): void {
+  /** Reports an unexpected error of a background task. `troubles` keeps one event for each task. */
+  readonly onTaskFailure = (task: string, error: unknown): void => {
+    const event: PeerEvent = { type: 'task-failed', task, reason: String(error), time: this.#ports.clock.now() }
+    this.#replace(event, (other) => other.type === event.type && other.task === task, error)
+  }
+
+  /** Emits the event in place of an earlier one of its kind, unless the earlier one is recent. */
+  #replace(event: PeerEvent, isAlike: (other: PeerEvent) => boolean, cause?: unknown): void {
+    const last = this.troubles.findIndex(isAlike)
+    const toldAt = this.troubles[last]?.time ?? Number.NEGATIVE_INFINITY
+    if (Math.abs(event.time - toldAt) < limits.storageToldEveryMs) return
+    if (last >= 0) this.troubles.splice(last, 1)
+    this.#emit(event, cause)
+  }
+
+  #emit(event: PeerEvent, cause?: unknown): void {
     const { meter, log } = this.#ports
     this.stream.emit(event)
     meter?.happened(event.type)
@@ -81,7 +92,7 @@ export class PeerEvents {
       const others = this.troubles.findIndex(({ type }) => !isGrave.has(type))
       this.troubles.splice(Math.max(0, others), 1)
     }
-    if (isGrave.has(event.type)) log.warn(event, event.type)
+    if (isGrave.has(event.type)) log.warn(cause === undefined ? event : { ...event, err: cause }, event.type)
     else log.info(event, event.type)
   }
 }

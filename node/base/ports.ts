@@ -8,6 +8,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { AbstractLevel } from 'abstract-level'
 import type { Libp2pOptions } from 'libp2p'
 import type { Logger } from 'pino'
+import type { Tasks } from './tasks.ts'
 import type {
   FriendStatus,
   GroupStatus,
@@ -26,7 +27,7 @@ export interface Timer {
   cancel(): void
 }
 
-export interface Clock {
+export interface Timers {
   /** Returns the time in milliseconds since 1970. */
   now(): number
   /** Calls `act` once after `ms`. With 0, `act` runs after all work that is already ready to run. */
@@ -39,6 +40,11 @@ export interface Clock {
    * that lets other work and timers run first.
    */
   breathe(): Promise<void> | undefined
+}
+
+/** Schedules the work of a peer: its timers, and the tasks that go on in the background. */
+export interface Clock extends Timers {
+  readonly tasks: Tasks
 }
 
 export interface Random {
@@ -141,8 +147,9 @@ export interface Snapshot {
   queues: { name: TopicName; ready: number; inFlight: number; delayed: number }[]
 }
 
-export interface Ports {
-  clock: Clock
+/** A peer starts with `Ports<Timers>`, and adds its own tasks to the clock. */
+export interface Ports<C extends Timers = Clock> {
+  clock: C
   random: Random
   disk: Disk
   /** Opens the state database. Rejects with `FolderInUse` if another process has the database open. */

@@ -8,6 +8,7 @@ import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import { PeerEvents } from '../base/peer-events.ts'
+import { withTasks } from '../base/tasks.ts'
 import type {
   ClusterSecret,
   CodecName,
@@ -97,9 +98,11 @@ class RunningPeer implements Peer {
   #draining = false
 
   constructor(parts: PeerParts) {
+    const events = new PeerEvents(parts.ports)
     this.#assembly = {
       ...parts,
-      events: new PeerEvents(parts.ports),
+      ports: { ...parts.ports, clock: withTasks(parts.ports.clock, events.onTaskFailure) },
+      events,
       disk: pinningDisk(parts.ports.disk),
       peer: { drain: () => this.drain(), close: () => this.close(), about: () => this.#about() },
       onClose: (undo) => void this.#undo.push(undo),
@@ -447,6 +450,13 @@ class RunningPeer implements Peer {
   }
 
   async #close(): Promise<void> {
+    const { ports, events } = this.#assembly
+    const tasks = await ports.clock.tasks.close(() => this.#stopModules())
+    events.stream.close()
+    if (tasks.length > 0) ports.log.warn({ tasks }, 'some tasks were still running when the peer closed')
+  }
+
+  async #stopModules(): Promise<void> {
     for (const archive of this.#archives) archive.destroy(closedError())
     const failures: unknown[] = []
     for (const undo of this.#undo.reverse()) {
@@ -456,7 +466,6 @@ class RunningPeer implements Peer {
         failures.push(error)
       }
     }
-    this.#assembly.events.stream.close()
     if (failures.length > 0) this.#assembly.ports.log.warn({ failures }, 'some steps failed while the peer was closing')
   }
 }

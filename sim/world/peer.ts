@@ -4,7 +4,7 @@ import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
 import { MemoryLevel } from 'memory-level'
 import { pino } from 'pino'
-import type { Clock, Ports, StateDb, Tracer, WideArea } from '../../node/base/ports.ts'
+import type { Ports, StateDb, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
 import { type Entry, openEntry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
 import type { Peer, PeerEvent, PeerOptions } from '../../node/index.ts'
@@ -216,7 +216,7 @@ export class SimPeer {
     this.#state = db
   }
 
-  #ports(run: Run): Ports {
+  #ports(run: Run): Ports<Timers> {
     return {
       clock: this.#clock(run),
       random: { float: () => run.random.float(), bytes: (count) => this.#bytes(run, count) },
@@ -248,7 +248,7 @@ export class SimPeer {
     return (this.options.amnesic ? new Rng(`${this.world.seed}/${this.name}/amnesic`) : run.random).bytes(count)
   }
 
-  #clock(run: Run): Clock {
+  #clock(run: Run): Timers {
     const { time } = this.world
     const { driftPerMille = 0, amnesic = false } = this.options
     const rate = 1 + driftPerMille / 1000

@@ -1,4 +1,5 @@
 import type { Clock } from '../../node/base/ports.ts'
+import { Tasks } from '../../node/base/tasks.ts'
 import { systemClock } from '../../node/network/host/system.ts'
 
 export interface HandClock extends Clock {
@@ -7,6 +8,11 @@ export interface HandClock extends Clock {
   /** Moves on and calls nothing yet, as while a long computation runs. */
   stand(ms: number): void
   readonly timers: number
+}
+
+/** Turns the unexpected error of a background task into an unhandled rejection. */
+export function failTest(task: string, cause: unknown): never {
+  throw new Error(`cannot ${task}`, { cause })
 }
 
 /** A clock that moves when it is told to. */
@@ -19,6 +25,7 @@ export function handClock(start = 1_700_000_000_000): HandClock {
     return { cancel: () => void waiting.delete(timer) }
   }
   return {
+    tasks: new Tasks({ after: (ms, act) => add(ms, undefined, act) }, failTest),
     now: () => now,
     after: (ms, act) => add(ms, undefined, act),
     every: (ms, act) => add(ms, ms, act),

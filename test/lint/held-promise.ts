@@ -93,4 +93,4 @@ function create(context: Context) {
   }
 }
 
-export default { meta: { name: 'grapevine' }, rules: { 'held-promise': { create } } }
+export const heldPromise = { create }

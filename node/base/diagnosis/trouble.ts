@@ -34,6 +34,12 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
         `Topic ${trouble.topic} has reached the limit on publishers, so this peer does not store records from new publishers.`,
         'Restart the peer with --max-age or --max-bytes, so that retention removes the records of old publishers. Publish through a running peer, because every command with --join counts as a new publisher.',
       )
+    case 'task-failed':
+      return risk(
+        'task-failed',
+        `The peer could not ${trouble.task}: ${trouble.reason}.`,
+        "Report this as a bug, with the stack trace from the peer's log. If the error repeats, restart the peer.",
+      )
     case 'entry-skipped':
       return risk(
         'entry-skipped',

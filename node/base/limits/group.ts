@@ -61,6 +61,8 @@ export const groupLimits = {
   groupMembersMax: 1_000,
   /** A member's share of the slots grows with its number of consumers, up to this many consumers. */
   groupSharesMax: 64,
+  /** How long a closing peer waits for its background tasks. It then logs their names, and closes. */
+  tasksCloseMs: second,
   /** A long-running task yields to the event loop after this time. See `Clock.breathe`. */
   turnMs: 10,
   /** How many silent members a heartbeat lists. It lists the members that fell silent most recently. */

@@ -269,3 +269,5 @@ export type PeerEvent =
    * topic.
    */
   | { type: 'entry-skipped'; entry: string; author?: PeerId; reason: string; time: number }
+  /** Background work failed with an unexpected error. The peer's log has the stack trace. */
+  | { type: 'task-failed'; task: string; reason: string; time: number }

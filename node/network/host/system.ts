@@ -2,7 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { tcp } from '@libp2p/tcp'
 import { limits } from '../../base/limits.ts'
-import type { Clock, NetworkParts, Random } from '../../base/ports.ts'
+import type { Clock, NetworkParts, Random, Timers } from '../../base/ports.ts'
+import { warnOfFailure, withTasks } from '../../base/tasks.ts'
 import { fastAes } from './aes.ts'
 import { chacha } from './cipher.ts'
 import { fastNoise } from './noise.ts'
@@ -15,7 +16,7 @@ let turnBegan: number | undefined
  */
 const timerMsMax = 2 ** 31 - 1
 
-export const systemClock: Clock = {
+const systemTimers: Timers = {
   now: () => Date.now(),
   after(ms, act) {
     // Use `setImmediate`, because `setTimeout` always waits at least a millisecond.
@@ -42,6 +43,8 @@ export const systemClock: Clock = {
     return systemTurn()
   },
 }
+
+export const systemClock: Clock = withTasks(systemTimers, warnOfFailure)
 
 /**
  * A monotonic time in fractional milliseconds, for measuring durations. Setting the system clock does not affect it.

@@ -1,7 +1,7 @@
 /** The state that the steps of a peer's start-up share, and the modules (`Rooms`) that those steps create. */
 
 import type { PeerEvents } from '../../base/peer-events.ts'
-import type { Ports } from '../../base/ports.ts'
+import type { Ports, Timers } from '../../base/ports.ts'
 import type { ClusterSecret, MeshPeer, Namespaces, Peer, Tenants } from '../../base/types.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
 import type { Application } from '../../broker/application.ts'
@@ -47,7 +47,7 @@ import type { CheckedOptions } from '../options.ts'
 
 export interface PeerParts {
   options: CheckedOptions
-  ports: Ports
+  ports: Ports<Timers>
   /** Returns the mechanisms that find peers in addition to the addresses in `join`. */
   discovery(host: Host, mesh: string): readonly Discovery[]
   /** Called with the founding secret that an invite has led to. Rejects if the peer may not join that cluster. */
@@ -55,6 +55,7 @@ export interface PeerParts {
 }
 
 export interface Assembly extends PeerParts {
+  ports: Ports
   readonly events: PeerEvents
   readonly disk: PinningDisk
   /** The methods of the whole peer that a module may call. */

@@ -26,6 +26,10 @@ export class SteadyClock implements Clock {
     return this.#clock.after(ms, act)
   }
 
+  get tasks(): Clock['tasks'] {
+    return this.#clock.tasks
+  }
+
   every(ms: number, act: () => void): Timer {
     return this.#clock.every(ms, act)
   }
