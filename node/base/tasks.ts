@@ -15,6 +15,20 @@ export type Expected = readonly (
   | ((error: unknown) => boolean)
 )[]
 
+/** Whether the operating system or LevelDB reported the error. Node's `ERR_` codes are programming errors. */
+export const isSystemError = (error: unknown): boolean => /^(E[A-Z\d]+|LEVEL_.*)$/.test(Object(error).code)
+
+/** The disk is full or fails. Reads and the state database reject with the system's own errors. */
+export const diskErrors: Expected = ['StorageFull', 'StorageFailed', isSystemError]
+/** Any use of a topic, queue or log can fail so: on the disk, by a deletion, at a limit, or for lack of peers. */
+export const operatingErrors: Expected = [
+  ...diskErrors,
+  ...(['TopicDeleted', 'GroupDeleted', 'SubscriptionDeleted', 'NoLog', 'LogSuperseded'] as const),
+  ...(['QueueFull', 'RegistryFull', 'ConfirmTimeout', 'ReadTimeout', 'NoMajority'] as const),
+]
+/** Acknowledging, returning or extending a delivery also fails if the delivery has ended. */
+export const settleErrors: Expected = [...operatingErrors, 'LeaseLost']
+
 export type OnTaskFailure = (task: string, error: unknown) => void
 
 /** Reports a task that belongs to no peer in this process. */

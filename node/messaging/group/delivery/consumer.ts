@@ -6,6 +6,7 @@
 import { limits } from '../../../base/limits.ts'
 import type { Selector } from '../../../base/message/selector/selector.ts'
 import { checkWhere } from '../../../base/message/where.ts'
+import { type Pulled, PullIterator } from '../../../base/pull-iterator.ts'
 import type { ConsumeOptions } from '../../../base/types.ts'
 import { checkConcurrency, checkNames, checkSignal } from '../../../base/validate.ts'
 import type { Codec } from '../../topic/codec.ts'
@@ -18,8 +19,6 @@ import type { Dispatcher } from './dispatcher.ts'
 import type { LoadBudget } from './load-budget.ts'
 import type { LocalConsumer } from './local-consumers.ts'
 import { Prefetch } from './prefetch.ts'
-
-type Result<T> = IteratorResult<DeliveredRecord<T>, undefined>
 
 /**
  * A consumer's registration with its queue. The queue uses registrations to count its consumers across the cluster, and
@@ -40,9 +39,7 @@ export interface Seat {
   onEvicted(act: (error: unknown) => void): void
 }
 
-export class Consumer<T>
-  implements AsyncIterable<DeliveredRecord<T>>, AsyncIterator<DeliveredRecord<T>>, LocalConsumer
-{
+export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements LocalConsumer {
   /**
    * How many records the consumer may borrow at once. A gateway raises this number, because its clients accept many
    * records at a time.
@@ -53,8 +50,6 @@ export class Consumer<T>
   #concurrency: number
   readonly #member: Member
   readonly #codec: Codec
-  readonly #signal: AbortSignal | undefined
-  readonly #waiters: PromiseWithResolvers<Result<T>>[] = []
   readonly #borrower: Borrower
   readonly #seat: Seat | undefined
   readonly #selector: Selector | undefined
@@ -69,12 +64,11 @@ export class Consumer<T>
   #ready = 0
   #inFlight = 0
   #dispatcher: Dispatcher | undefined
-  #ended = false
   #unaskedSince: number | undefined
-  #error: unknown
 
   /** Throws `InvalidOption`. */
   constructor(member: Member, codec: Codec, options: ConsumeOptions, takeSeat?: () => Seat) {
+    super()
     checkNames('consume', options)
     const { concurrency = 1, signal } = options
     checkConcurrency(concurrency, 'unlimited')
@@ -85,21 +79,15 @@ export class Consumer<T>
     this.#member = member
     this.budget = member.newLoadBudget()
     this.#codec = codec
-    this.#signal = signal
     this.#borrower = new Borrower(member, () => {
-      this.#serve()
+      this.serve()
       this.#dispatcher?.serve()
       this.onOffer()
     })
     this.#seat = takeSeat?.()
     this.#seat?.onEvicted((error) => this.fail(error))
-    signal?.addEventListener('abort', this.#onAbort)
-    if (signal?.aborted) this.end()
-    else this.#joining = this.#join()
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this
+    this.endOn(signal)
+    if (!this.isOver) this.#joining = this.#join()
   }
 
   /** How many records the dispatcher may assign to this consumer. Each borrowed record lowers this number by one. */
@@ -147,7 +135,7 @@ export class Consumer<T>
    * wait ends early if `isOver` returns true.
    */
   async offered(isOver: () => boolean): Promise<void> {
-    const isDone = () => this.#ended || isOver()
+    const isDone = () => this.isOver || isOver()
     await this.#joining
     if (!isDone()) await this.#member.settled('there')
     if (!isDone()) await this.#member.queue.othersOffered(isDone).catch(() => undefined)
@@ -160,32 +148,23 @@ export class Consumer<T>
     for (const { delivery } of this.takeBack()) this.#dispatcher?.returnUnused(delivery)
   }
 
-  next(): Promise<Result<T>> {
+  override next(): Promise<Pulled<DeliveredRecord<T>>> {
     this.#unaskedSince = undefined
     this.#member.wake(this)
-    const record = this.#waiters.length === 0 && !this.#ended ? this.#nextRecord() : undefined
-    if (record !== undefined) return Promise.resolve({ done: false, value: record })
-    const waiter = Promise.withResolvers<Result<T>>()
-    this.#waiters.push(waiter)
-    this.#serve()
-    if (this.#waiters.length > 0) this.onOffer()
-    return waiter.promise
+    const result = super.next()
+    if (this.waiting > 0) this.onOffer()
+    return result
   }
 
-  /**
-   * Returns the next record synchronously, or undefined if none is ready. Unlike `next()`, this creates no promise, so
-   * it is faster for reading many records.
-   */
-  nextReady(): DeliveredRecord<T> | undefined {
-    if (this.#waiters.length > 0 || this.#ended) return undefined
+  override nextReady(): DeliveredRecord<T> | undefined {
     this.#unaskedSince = undefined
-    return this.#nextRecord()
+    return super.nextReady()
   }
 
   onOffer(): void {
     // This method also runs after a borrowed record is settled. A waiting `next()` call may then be within the
     // concurrency limit again, so answer such calls first.
-    this.#serve()
+    this.serve()
     this.#pick()
     if (this.#picks) return
     // Borrow in a later microtask. The dispatcher can then first assign records from the slots that our own member
@@ -197,21 +176,16 @@ export class Consumer<T>
         this.loanSize,
         Math.ceil(limits.groupLoadedBytesMax / this.#member.queue.recordBytesMax),
       )
-      this.#borrower.ask(Math.min(free, this.#room, this.#waiters.length * loanSize))
+      this.#borrower.ask(Math.min(free, this.#room, this.waiting * loanSize))
     })
   }
 
-  async return(): Promise<Result<T>> {
-    this.end()
-    return { done: true, value: undefined }
-  }
-
   push(loaded: LoadedRecord, now: number): void {
-    if (this.#ready === 0 && this.#waiters.length > 0 && this.#room > 0) this.#prefetch.onRefilled(now)
+    if (this.#ready === 0 && this.waiting > 0 && this.#room > 0) this.#prefetch.onRefilled(now)
     this.#queue.push(loaded)
     loaded.delivery.heldBy = 'consumer'
     this.#ready++
-    this.#serve()
+    this.serve()
   }
 
   isStalled(since: number): boolean {
@@ -221,7 +195,7 @@ export class Consumer<T>
   takeBack(): LoadedRecord[] {
     this.#unaskedSince = undefined
     this.#picked?.returnUnread()
-    const unused = this.#waiting()
+    const unused = this.#buffered()
     this.#queue = []
     for (const { delivery } of unused) this.#pass(delivery, undefined)
     return unused
@@ -231,49 +205,37 @@ export class Consumer<T>
     const wasInFlight = delivery.heldBy === 'application'
     this.#pass(delivery, undefined)
     // The application now has room, so deliver a prefetched record.
-    if (wasInFlight && this.#waiters.length > 0 && this.#ready > 0) queueMicrotask(() => this.#serve())
+    if (wasInFlight && this.waiting > 0 && this.#ready > 0) queueMicrotask(() => this.serve())
     this.#picked?.wake()
   }
 
   onBeat(now: number): void {
     // A borrowed record may have timed out, which makes room for another record.
-    this.#serve()
-    if ((this.#ready > 0 || this.#picked?.hasUnread) && this.#waiters.length === 0) this.#unaskedSince ??= now
-    const waiting = this.#waiting()
+    this.serve()
+    if ((this.#ready > 0 || this.#picked?.hasUnread) && this.waiting === 0) this.#unaskedSince ??= now
+    const waiting = this.#buffered()
     if (!this.#prefetch.isSlow(waiting[0]?.delivery)) return
     for (const { delivery } of waiting.slice(Math.max(0, this.#room))) this.#dispatcher?.requeue(delivery)
   }
 
-  fail(error: unknown): void {
-    if (this.#ended) return
-    this.#error = error
-    this.end()
-  }
-
-  end(): void {
-    if (this.#ended) return
-    this.#ended = true
-    this.#signal?.removeEventListener('abort', this.#onAbort)
+  protected onEnd(): void {
     this.#dispatcher?.leave(this, this.takeBack())
     this.#borrower.end()
     this.#picked?.end()
     this.#member.leave(this)
     this.#seat?.leave().catch(() => undefined)
-    this.#serve()
   }
 
   /** Like `end`, for a client that may open another consumer at once. */
   endForNow(): void {
-    if (!this.#ended) this.#member.queue.beforeClientLeaves()
+    if (!this.isOver) this.#member.queue.beforeClientLeaves()
     this.end()
   }
-
-  readonly #onAbort = () => this.end()
 
   async #join(): Promise<void> {
     try {
       if (this.#seat?.active !== undefined) await this.#seat.active
-      if (this.#ended) return
+      if (this.isOver) return
       this.#dispatcher = await this.#member.join(this)
       if (this.#dispatcher === undefined) this.end()
       else this.#pick()
@@ -287,14 +249,13 @@ export class Consumer<T>
       this.#picked.wake()
       return
     }
-    const pickers = this.#ended || this.#dispatcher === undefined ? undefined : this.#member.pickersFor(this.#selector)
+    const pickers = this.isOver || this.#dispatcher === undefined ? undefined : this.#member.pickersFor(this.#selector)
     this.#picked =
       pickers &&
       new PickedRecords(pickers, {
         selector: this.#selector,
         // Records that were assigned to us before we began to pick come first.
-        room: () =>
-          this.#waiters.length > 0 && this.#dispatcher?.assignedCount(this) === this.#inFlight ? this.#room : 0,
+        room: () => (this.waiting > 0 && this.#dispatcher?.assignedCount(this) === this.#inFlight ? this.#room : 0),
         onChange: () => {
           this.#dispatcher?.serve()
           this.onOffer()
@@ -302,20 +263,7 @@ export class Consumer<T>
       })
   }
 
-  #serve(): void {
-    while (this.#waiters.length > 0) {
-      const record = this.#nextRecord()
-      if (record === undefined && !this.#ended) return
-      const waiter = this.#waiters.shift()
-      const error = this.#error
-      this.#error = undefined
-      if (record !== undefined) waiter?.resolve({ done: false, value: record })
-      else if (error !== undefined) waiter?.reject(error)
-      else waiter?.resolve({ done: true, value: undefined })
-    }
-  }
-
-  #nextRecord(): DeliveredRecord<T> | undefined {
+  protected take(): DeliveredRecord<T> | undefined {
     const dispatcher = this.#dispatcher
     if (dispatcher === undefined) return undefined
     const picked = this.#picked && this.#nextPicked(this.#picked)
@@ -368,7 +316,7 @@ export class Consumer<T>
     return undefined
   }
 
-  #waiting(): LoadedRecord[] {
+  #buffered(): LoadedRecord[] {
     return this.#queue.filter(({ delivery }) => delivery.heldBy === 'consumer')
   }
 

@@ -3,6 +3,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { type Pulled, PullIterator } from '../../../base/pull-iterator.ts'
 import type { ConsumeOptions } from '../../../base/types.ts'
 import { checkConcurrency, checkNames, checkSignal } from '../../../base/validate.ts'
 import type { Codec } from '../../topic/codec.ts'
@@ -18,21 +19,15 @@ export interface PatternConsumerParts {
   clock: Clock
 }
 
-type Result<T> = IteratorResult<DeliveredRecord<T>, undefined>
-
-export class PatternConsumer<T>
-  implements AsyncIterable<DeliveredRecord<T>>, AsyncIterator<DeliveredRecord<T>>, TopicConsumerOwner
-{
+export class PatternConsumer<T> extends PullIterator<DeliveredRecord<T>> implements TopicConsumerOwner {
   readonly room: SharedRoom<TopicConsumer>
   asked = 0
   readonly #codec: Codec
   readonly #clock: Clock
-  readonly #signal: AbortSignal | undefined
   readonly #onEnd: (error: unknown) => void
   readonly #topics = new Set<TopicConsumer>()
   /** The topics that are paused because the application stopped requesting records. They resume at its next request. */
   readonly #stalled = new Set<TopicConsumer>()
-  readonly #waiters: PromiseWithResolvers<Result<T>>[] = []
   /**
    * The records that the application has not received yet. The list may still contain records that a dispatcher has
    * taken back.
@@ -44,11 +39,10 @@ export class PatternConsumer<T>
   #inFlight = 0
   #beatAt = Number.NEGATIVE_INFINITY
   #isServing = false
-  #ended = false
-  #error: unknown
 
   /** Throws `InvalidOption`. */
   constructor({ codec, clock }: PatternConsumerParts, options: ConsumeOptions, onEnd: (error: unknown) => void) {
+    super()
     checkNames('consumeAll', options)
     const { concurrency = 1, signal } = options
     checkConcurrency(concurrency)
@@ -58,47 +52,32 @@ export class PatternConsumer<T>
     this.#prefetch = new Prefetch(concurrency)
     this.#codec = codec
     this.#clock = clock
-    this.#signal = signal
     this.#onEnd = onEnd
-    signal?.addEventListener('abort', this.#onAbort)
-    this.#ended = signal?.aborted === true
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this
   }
 
   /** Starts consuming one more topic that matches the pattern. `member` is our member of that topic's group. */
   join(member: Member): void {
-    if (this.#ended) return
+    if (this.isOver) return
     const topic = new TopicConsumer(this, member)
     this.#topics.add(topic)
     void topic.join()
   }
 
-  next(): Promise<Result<T>> {
+  override next(): Promise<Pulled<DeliveredRecord<T>>> {
     this.asked++
     for (const topic of this.#stalled) topic.wake()
     this.#stalled.clear()
-    const waiter = Promise.withResolvers<Result<T>>()
-    this.#waiters.push(waiter)
-    this.#serve()
-    return waiter.promise
-  }
-
-  async return(): Promise<Result<T>> {
-    this.end()
-    return { done: true, value: undefined }
+    return super.next()
   }
 
   onPushed(from: TopicConsumer, loaded: LoadedRecord, now: number): void {
-    if (this.#ready === 0 && this.#waiters.length > 0 && this.#inFlight < this.#concurrency) {
+    if (this.#ready === 0 && this.waiting > 0 && this.#inFlight < this.#concurrency) {
       this.#prefetch.onRefilled(now)
       this.room.size = this.#concurrency + this.#prefetch.size
     }
     this.#queue.push({ from, loaded })
     this.pass(loaded.delivery, 'consumer')
-    this.#serve()
+    this.serve()
   }
 
   pass(delivery: Delivery, to: Delivery['heldBy']): void {
@@ -106,7 +85,7 @@ export class PatternConsumer<T>
     if (delivery.heldBy === 'application') {
       this.#inFlight--
       // The application now has room, so deliver a prefetched record.
-      if (this.#waiters.length > 0 && this.#ready > 0) queueMicrotask(() => this.#serve())
+      if (this.waiting > 0 && this.#ready > 0) queueMicrotask(() => this.serve())
     }
     if (to === 'consumer') this.#ready++
     if (to === 'application') this.#inFlight++
@@ -132,7 +111,7 @@ export class PatternConsumer<T>
   }
 
   onTurnDue(): void {
-    if (this.#isServing || this.#ended) return
+    if (this.#isServing || this.isOver) return
     this.#isServing = true
     // The matching topics take turns at assigning records to this consumer. Each turn costs one control message. If the
     // concurrency is high, wait briefly before the next turn, so that the application settles more records first. One
@@ -157,36 +136,12 @@ export class PatternConsumer<T>
     this.#stalled.delete(topic)
   }
 
-  fail(error: unknown): void {
-    this.end(error)
-  }
-
-  end(error?: unknown): void {
-    if (this.#ended) return
-    this.#error = error
-    this.#ended = true
-    this.#signal?.removeEventListener('abort', this.#onAbort)
+  protected onEnd(error: unknown): void {
     for (const topic of this.#topics) topic.leave()
-    this.#serve()
     this.#onEnd(error)
   }
 
-  readonly #onAbort = () => this.end()
-
-  #serve(): void {
-    while (this.#waiters.length > 0) {
-      const record = this.#nextRecord()
-      if (record === undefined && !this.#ended) return
-      const waiter = this.#waiters.shift()
-      const error = this.#error
-      this.#error = undefined
-      if (record !== undefined) waiter?.resolve({ done: false, value: record })
-      else if (error !== undefined) waiter?.reject(error)
-      else waiter?.resolve({ done: true, value: undefined })
-    }
-  }
-
-  #nextRecord(): DeliveredRecord<T> | undefined {
+  protected take(): DeliveredRecord<T> | undefined {
     while (this.#ready > 0 && this.#inFlight < this.#concurrency) {
       const { from, loaded } = this.#queue.shift() as { from: TopicConsumer; loaded: LoadedRecord }
       const { dispatcher } = from

@@ -62,7 +62,8 @@ export class PatternMember {
       this.#consumers.delete(consumer)
       if (error !== undefined) this.#giveUp(error)
     })
-    if (options.signal?.aborted) return consumer
+    consumer.endOn(options.signal)
+    if (consumer.isOver) return consumer
     this.#consumers.add(consumer)
     for (const member of this.#openMembers()) consumer.join(member)
     this.open().catch((error) => consumer.fail(error))

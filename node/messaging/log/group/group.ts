@@ -90,8 +90,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
       if (consumer.isOver) member.remove(consumer)
       else consumer.serve()
     }
-    if (options.signal?.aborted) consumer.end()
-    else join().catch((error) => consumer.fail(error))
+    if (!consumer.isOver) join().catch((error) => consumer.fail(error))
     return consumer
   }
 
@@ -127,8 +126,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
       logs.members.add(joined)
       this.#members.add(joined)
     }
-    if (options.signal?.aborted) consumer.end()
-    else join().catch((error) => consumer.fail(error))
+    if (!consumer.isOver) join().catch((error) => consumer.fail(error))
     return consumer
   }
 
