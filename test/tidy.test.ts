@@ -17,7 +17,21 @@ const singleRooms = ['broker', 'gateway', 'client']
 
 /** Rooms of `node/` from the ground up: a file may import its own room and every lower layer. */
 const layers: string[][] = [
-  ['wire', 'limits', 'errors', 'inbox', 'events', 'types', 'ports', 'version', 'validate', 'overrides'],
+  [
+    'wire',
+    'limits',
+    'errors',
+    'inbox',
+    'events',
+    'types',
+    'ports',
+    'version',
+    'validate',
+    'overrides',
+    'tasks',
+    'pull-iterator',
+    'async',
+  ],
   ['feed', 'store', 'message', 'namespace', 'peer-events', 'diagnosis'],
   ['host', 'friends', 'presence'],
   ['sync', 'registry'],
