@@ -3,7 +3,6 @@ import * as relayLibrary from '@libp2p/circuit-relay-v2'
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
 import { MemoryLevel } from 'memory-level'
-import { pino } from 'pino'
 import type { Ports, StateDb, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
 import { type Entry, openEntry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
@@ -40,8 +39,6 @@ const quiet: Logger = Object.assign(() => {}, {
   enabled: false,
   newScope: () => quiet,
 })
-/** All peers share one logger, because each pino logger holds on to the real stdout and flushes it at exit. */
-const log = pino({ level: 'silent' })
 
 const stateWrites = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
 /** The keys with this prefix in the state database hold the peer's registry. */
@@ -230,10 +227,22 @@ export class SimPeer {
         ...(process.env.DEBUG === undefined ? { logger: silent } : {}),
       }),
       ...(this.world.network.behindRouters.size > 0 && { wideArea: this.#wideArea(run) }),
-      log,
+      log: { info: () => undefined, warn: (details: unknown) => this.#onWarning(run, details) },
       isBusy: () => this.world.strain.pauses !== undefined,
       tracer: { arrived: (batch) => this.onBatch?.(batch) },
     }
+  }
+
+  /** Fails the simulation if a background task has failed, or was still running when its peer closed. */
+  #onWarning(run: Run, details: unknown): void {
+    const { type, task, err, tasks } = Object(details)
+    if (run.dead) return
+    if (type === 'task-failed')
+      this.world.fail(
+        new Error(`${this.name} could not ${task}: ${err?.code ?? ''} ${err?.stack ?? err}`, { cause: err }),
+      )
+    else if (tasks !== undefined)
+      this.world.fail(new Error(`${this.name} closed with stuck tasks: ${tasks.join(', ')}`))
   }
 
   /** The relay library is imported in advance, because loading a module takes real time, which differs between runs. */

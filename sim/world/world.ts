@@ -35,8 +35,9 @@ export class World {
   readonly seed: number | string
   readonly strain: Strain
   steps = 0
-  /** Called with any error that a timer callback throws. If this handler is not set, such an error ends the run. */
+  /** Called with the errors of timer callbacks and background tasks. Without this handler, they end the run. */
   onError: ((error: unknown) => void) | undefined
+  #failure: Error | undefined
 
   constructor({ seed, quality = {}, strain = {} }: WorldOptions) {
     this.seed = seed
@@ -53,6 +54,12 @@ export class World {
     const peer = new SimPeer(this, options.name ?? `p${this.peers.length}`, options)
     this.peers.push(peer)
     return peer
+  }
+
+  /** Reports an error that no caller receives. */
+  fail(error: Error): void {
+    if (this.onError === undefined) this.#failure ??= error
+    else this.onError(error)
   }
 
   sleep(ms: number): Promise<void> {
@@ -83,9 +90,10 @@ export class World {
           outcome = { ok: false, error }
         },
       )
-      await this.#drive(() => outcome !== undefined)
+      await this.#drive(() => outcome !== undefined || this.#failure !== undefined)
       const ended = outcome as { ok: true; value: T } | { ok: false; error: unknown } | undefined
       for (const peer of this.peers) peer.crash('killed')
+      if (this.#failure !== undefined) throw this.#failure
       if (ended === undefined) throw new Error('the story waits for something that can never happen')
       if (!ended.ok) throw ended.error
       return ended.value
