@@ -29,10 +29,13 @@ const cases: [library: Library, word: string, other: string, lacks: string][] = 
   ['@libp2p/yamux', 'recvWindowCapacity', 'room', 'lacks `recvWindowCapacity`'],
   ['@libp2p/utils', 'dispatchReadBuffer', 'handOn', 'lacks `dispatchReadBuffer`'],
   ['@libp2p/utils', 'onData', 'take', 'lacks `onData`'],
+  ['@libp2p/websockets', '_connect', 'open', 'lacks `_connect`'],
+  ['@libp2p/circuit-relay-v2', 'stopHop', 'endHop', 'lacks `stopHop`'],
+  ['@libp2p/circuit-relay-v2', 'relayFilter', 'refused', 'lacks `reservationStore.relayFilter`'],
 ]
 
 for (const [library, word, other, lacks] of cases) {
-  test(`where ${library} ${lacks} no host starts, and the error names the versions`, async () => {
+  test(`where ${library} ${lacks} the host fails, and the error names the versions`, async () => {
     const said = await startWith({ library, word, other })
     assert.match(said, `${library} is here in version ${installed(library)}, which ${lacks}`)
     assert.match(said, `npm install ${library}@${supportedVersions[library]}`)
@@ -40,7 +43,7 @@ for (const [library, word, other, lacks] of cases) {
 }
 
 function installed(library: Library): string {
-  const path = join(import.meta.dirname, '../../node_modules', library, 'package.json')
+  const path = join(import.meta.dirname, '../../../node_modules', library, 'package.json')
   return JSON.parse(readFileSync(path, 'utf8')).version
 }
 

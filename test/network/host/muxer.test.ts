@@ -60,4 +60,27 @@ test('a frame is never as long as the window, so that a slow line has something 
   for (const muxer of [from, to]) muxer.abort(new Error('the test is over'))
 })
 
+test('a stream with a large window sends only one burst at a time', async ({ use }) => {
+  const muxer = tunedYamux()({ logger: silentLog }).createStreamMuxer(multiaddrConnectionPair()[0])
+  use(() => muxer.abort(new Error('the test is over')))
+  const stream = await muxer.createStream()
+  stream.handleWindowUpdate({ header: { flag: 0, length: limits.windowBytesMax } })
+  const [sizes, { sendFrame }] = [[], stream]
+  stream.sendFrame = (header, body) => sizes.push(header.length) && sendFrame(header, body)
+  stream.send(new Uint8Array(2 * limits.streamBurstBytesMax))
+  assert.is(await until(() => sizes[0]), limits.streamBurstBytesMax)
+})
+
+test('a waiting stream sends when the connection drains, although another stream fills it again', async ({ use }) => {
+  const muxer = tunedYamux()({ logger: silentLog }).createStreamMuxer(multiaddrConnectionPair()[0])
+  use(() => muxer.abort(new Error('the test is over')))
+  const stream = await muxer.createStream()
+  stream.onMuxerNeedsDrain()
+  stream.send(new Uint8Array(10))
+  assert.is(stream.writeBufferLength, 10)
+  stream.onMuxerDrain()
+  stream.onMuxerNeedsDrain()
+  await until(() => stream.writeBufferLength === 0)
+})
+
 test.run()
