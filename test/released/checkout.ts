@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-export type Release = 'a641435' | '98695bed'
+export type Release = 'a641435' | '98695bed' | '56184942'
 
 const root = join(import.meta.dirname, '../..')
 

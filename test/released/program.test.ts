@@ -13,6 +13,7 @@ const patient = { deadlineMs: 180_000 }
 for (const [release, place] of [
   ['a641435', '.'],
   ['98695bed', '98695bed'],
+  ['56184942', '56184942'],
 ] as const) {
   const testProgram = (name: string, peer: string, client: string) =>
     test(

@@ -152,7 +152,7 @@ function checkLog(runs: Member[], log: LogName): void {
   assert.is(new Set(longest.map((line) => line.split(' ')[1])).size, longest.length, `${log} has no record twice`)
 }
 
-for (const release of ['a641435', '98695bed'] as const) {
+for (const release of ['a641435', '98695bed', '56184942'] as const) {
   const name = `three peers of ${release} are replaced one at a time, and nothing is lost or done twice`
   const checkout = releasedCheckout(release)
   if ('missing' in checkout) test.skip(name, checkout.missing)
