@@ -109,6 +109,15 @@ test('the libp2p in it is the one that was tested', () => {
   assert.not(existsSync(join(user, 'node_modules/libp2p')))
 })
 
+test('its bill of materials and its licences cover the peer and the web console', () => {
+  const read = (file: string) => readFileSync(join(user, 'node_modules/grapevine/dist', file), 'utf8')
+  const { components } = JSON.parse(read('sbom.cdx.json'))
+  for (const library of ['libp2p', 'preact', 'force-graph']) {
+    const { version } = components.find(({ name }) => name === library)
+    assert.match(read('licences.txt'), `\n${library} ${version} (`)
+  }
+})
+
 test('it runs a peer and the first program of the README', () => takeFirstSteps(user), { deadlineMs: 120_000 })
 
 const missing = `no Node ${oldest} for this platform from the registry`

@@ -6,8 +6,8 @@ import { copyFileSync, cpSync, globSync, mkdirSync, readFileSync, rmSync, writeF
 import { dirname, join } from 'node:path'
 import { build } from 'vite'
 import { packagedFlights } from '../demo/flights.ts'
-import { bundle, root, writeFiles } from './bundle.ts'
-import { licencesOf } from './licences.ts'
+import { bundle, type Files, root, writeFiles } from './bundle.ts'
+import { billOfMaterials, librariesOf, licencesOf } from './licences.ts'
 import { bundleTypes } from './types.ts'
 
 const dist = join(root, 'dist')
@@ -27,6 +27,8 @@ writeFileSync(
       // What an earlier check found says nothing about what is in dist/.
       incremental: false,
       tsBuildInfoFile: null,
+      // `npm test` checks the types.
+      noCheck: true,
       declaration: true,
       emitDeclarationOnly: true,
       stripInternal: true,
@@ -44,7 +46,6 @@ rmSync(project)
 await bundleTypes(declarations, dist)
 const files = await bundle({ folder: dist, home: dist, extension: '.js' }, { sourcemap: true })
 writeFiles(files, dist)
-writeFileSync(join(dist, 'licences.txt'), licencesOf(files))
 // What the demonstration publishes: some of what developers have all of.
 const flights: object[] = JSON.parse(
   readFileSync(join(root, 'node_modules/vega-datasets/data/flights-200k.json'), 'utf8'),
@@ -59,8 +60,11 @@ for (const asset of globSync('sim/**/*.{html,css,js,yaml}', { cwd: root })) {
   mkdirSync(dirname(join(dist, asset)), { recursive: true })
   copyFileSync(join(root, asset), join(dist, asset))
 }
-await build({
+const webConsole = await build({
   configFile: join(page, 'vite.config.ts'),
   build: { outDir: join(dist, 'node/gateway/page'), emptyOutDir: true },
 })
+const libraries = librariesOf([...files, ...(webConsole as { output: Files }).output])
+writeFileSync(join(dist, 'licences.txt'), licencesOf(libraries))
+writeFileSync(join(dist, 'sbom.cdx.json'), JSON.stringify(billOfMaterials(libraries), undefined, 2))
 process.exitCode = status ?? 1
