@@ -1,6 +1,6 @@
 /**
- * `npm test`: types, lint, unused code, and every test file in a process of its own, three at a time or more.
- * `npm test -- test/storage/store` runs one room (or file) and no checks; `selection.ts` has `--quick` and `--clients`.
+ * Runs the checks and test files that `tiers.ts` selects, each in a process of its own, three at a time or more.
+ * `--save` records the durations. If GRAPEVINE_SKIPS is set, a skipped test fails unless its reason matches that pattern.
  * A file passes when it exits with 0 and each test it declared has passed, one at the least: exit codes alone are not
  * believed (see helper/suite.ts).
  */
@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { stretched } from '../sim/real/chaos/until.ts'
 import type { TestReport } from './helper/suite.ts'
-import { select } from './selection.ts'
+import { saveDurations, select } from './tiers.ts'
 
 interface Outcome {
   passed: number
@@ -39,6 +39,9 @@ const flags = ['--heap-growing-percent=60', '--external-memory-accounted-in-glob
 /** A process is ended if it starts or ends no test for this long beyond the deadline of its current test. */
 const stuckMs = 300_000
 const watchMs = 5_000
+const expectedSkips = new RegExp(process.env.GRAPEVINE_SKIPS ?? '')
+// Some tests start a runner of their own.
+delete process.env.GRAPEVINE_SKIPS
 
 /** Processes of tests run the package as users have it: bundled, which halves their start. */
 async function bundlePackage(files: readonly string[]): Promise<void> {
@@ -47,13 +50,14 @@ async function bundlePackage(files: readonly string[]): Promise<void> {
   process.env.GRAPEVINE_TEST_PACKAGE = await writePackage(join(root, 'node_modules/.cache'))
 }
 
+const durations = new Map<string, number>()
 const children = new Set<ChildProcess>()
 
 const checks: Job[] = [
   check('types', 'node_modules/typescript/bin/tsc', ['--noEmit']),
   check('types of the page', 'node_modules/typescript/bin/tsc', ['--noEmit', '-p', 'node/gateway/page']),
   check('lint', 'node_modules/@biomejs/biome/bin/biome', ['check', '.']),
-  check('promises', 'node_modules/oxlint/bin/oxlint', ['node', 'cli']),
+  check('promises', 'node_modules/oxlint/bin/oxlint', ['node', 'cli', 'sim']),
   check('unused code', 'node_modules/knip/bin/knip.js', []),
 ]
 
@@ -95,6 +99,9 @@ function judge(path: string, code: number | string, output: string, lines: TestR
   if (new Set(declared).size < declared.length) failures.push(`${path}: two tests have one name`)
   if (declared.length + named('skipped').length === 0) failures.push(`${path}: declares no test`)
   if (named('lingers').length > 0) failures.push(`${path}: left something running after its last test`)
+  for (const line of lines)
+    if (line.type === 'skipped' && !expectedSkips.test(line.reason))
+      failures.push(`${path} ${line.name} (skipped: ${line.reason})`)
   if (code !== 0 && failures.length === 0) failures.push(`${path}: exit ${code}`)
   return { passed: passed.length, skipped: named('skipped').length, failures, output }
 }
@@ -192,6 +199,7 @@ async function run(job: Job): Promise<Outcome> {
   const start = performance.now()
   const outcome = await job.run()
   const seconds = ((performance.now() - start) / 1000).toFixed(1)
+  if (files.includes(job.name) && outcome.passed > 0) durations.set(job.name, Number(seconds))
   const counts = `${outcome.passed} passed${outcome.failures.length > 0 ? `, ${outcome.failures.length} FAILED` : ''}`
   console.log(`${job.name.padEnd(44)} ${counts} in ${seconds} s`)
   if (outcome.failures.length > 0) console.log(outcome.output.trimEnd())
@@ -214,12 +222,17 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const)
 // Test files share what is costly to set up, such as checkouts of releases.
 process.env.GRAPEVINE_TEST_SHARED = reports
 
-const { files, hasChecks } = select(root, process.argv.slice(2))
+const args = process.argv.slice(2)
+const { files, hasChecks } = select(
+  root,
+  args.filter((arg) => arg !== '--save'),
+)
 await bundlePackage(files)
 const queue = [...(hasChecks ? checks : []), ...files.map(testFile)]
 const ended: Outcome[] = []
 const workers = Array.from({ length: atOnce }, () => worker(queue, ended))
 await Promise.all([...workers, fillProcessors(queue, ended)])
+if (args.includes('--save')) saveDurations(durations)
 
 const failures = ended.flatMap((outcome) => outcome.failures)
 const passed = ended.reduce((sum, outcome) => sum + outcome.passed, 0)

@@ -10,11 +10,11 @@ const test = suite('helper')
 const runner = join(import.meta.dirname, '../run.ts')
 
 /** Runs a test file with this body the way `npm test -- test/tried` does, and returns all that was printed. */
-function runFile(body: string, folder: string): { status: number | null; output: string } {
+function runFile(body: string, folder: string, env = process.env): { status: number | null; output: string } {
   mkdirSync(join(folder, 'test/tried'), { recursive: true })
   const head = `import { suite } from '${import.meta.dirname}/suite.ts'\nconst test = suite('tried')\n`
   writeFileSync(join(folder, 'test/tried/one.test.ts'), head + body)
-  const child = spawnSync(process.execPath, [runner, 'test/tried'], { cwd: folder, encoding: 'utf8' })
+  const child = spawnSync(process.execPath, [runner, 'test/tried'], { cwd: folder, env, encoding: 'utf8' })
   return { status: child.status, output: child.stdout + child.stderr }
 }
 
@@ -28,6 +28,13 @@ test('a good file passes and the last line counts it', ({ dir }) => {
   assert.is(status, 0, output)
   assert.is(lastLine(output), '2 passed, 0 failed, 1 skipped')
   assert.match(output, 'no c here')
+})
+
+test('a skip for an unexpected reason fails', ({ dir }) => {
+  const body = `test('a', () => {})\ntest.skip('b', 'no b here')\ntest.skip('c', 'no c here')\ntest.run()`
+  const { output } = runFile(body, dir(), { ...process.env, GRAPEVINE_SKIPS: 'no b' })
+  assert.is(lastLine(output), '1 passed, 1 failed, 2 skipped')
+  assert.match(output, 'tried: c (skipped: no c here)')
 })
 
 const wrong: [title: string, body: string, says: RegExp][] = [

@@ -7,40 +7,36 @@ import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { suite } from '../helper/suite.ts'
-import { isAsked, minutesMax, whyNot } from './asked.ts'
 
 const test = suite('install/newest')
 const root = join(import.meta.dirname, '../..')
 const rooms = ['test/network/host', 'test/network/sync']
 
-const works = 'host and sync work with the newest versions that users may get'
-if (isAsked)
-  test(
-    works,
-    ({ dir }) => {
-      const copy = join(dir(), 'copy')
-      const run = (command: string, args: string[], cwd = copy) => {
-        const { status, stdout, stderr } = spawnSync(command, args, { cwd, encoding: 'utf8' })
-        assert.is(status, 0, `${command} ${args.join(' ')}\n${stdout}${stderr}`)
-      }
-      run('git', ['clone', '--quiet', root, copy], root)
-      rmSync(join(copy, 'package-lock.json'))
-      const manifestPath = join(copy, 'package.json')
-      const { devDependencies, ...manifest } = JSON.parse(readFileSync(manifestPath, 'utf8'))
-      // What is bundled into the package, and what these rooms are tested with; the rest would take minutes.
-      const exclude = ['sim/{bench,real/hosts}/**', 'cli/build/**', 'node/gateway/page/**']
-      const code = globSync('{node,cli,sim}/**/*.ts', { cwd: copy, exclude })
-        .map((path) => readFileSync(join(copy, path), 'utf8'))
-        .join('')
-      const isNeeded = (name: string) =>
-        /^(uvu|fast-check|rolldown|@libp2p\/.*)$/.test(name) || new RegExp(` from '${name}['/]`).test(code)
-      const needed = Object.entries(devDependencies).filter(([name]) => isNeeded(name))
-      writeFileSync(manifestPath, JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) }))
-      run('npm', ['install', '--no-package-lock'])
-      run(process.execPath, ['test/run.ts', ...rooms])
-    },
-    { deadlineMs: minutesMax * 60_000 },
-  )
-else test.skip(works, whyNot)
+test(
+  'host and sync work with the newest versions that users may get',
+  ({ dir }) => {
+    const copy = join(dir(), 'copy')
+    const run = (command: string, args: string[], cwd = copy) => {
+      const { status, stdout, stderr } = spawnSync(command, args, { cwd, encoding: 'utf8' })
+      assert.is(status, 0, `${command} ${args.join(' ')}\n${stdout}${stderr}`)
+    }
+    run('git', ['clone', '--quiet', root, copy], root)
+    rmSync(join(copy, 'package-lock.json'))
+    const manifestPath = join(copy, 'package.json')
+    const { devDependencies, ...manifest } = JSON.parse(readFileSync(manifestPath, 'utf8'))
+    // What is bundled into the package, and what these rooms are tested with; the rest would take minutes.
+    const exclude = ['sim/{bench,real/hosts}/**', 'cli/build/**', 'node/gateway/page/**']
+    const code = globSync('{node,cli,sim}/**/*.ts', { cwd: copy, exclude })
+      .map((path) => readFileSync(join(copy, path), 'utf8'))
+      .join('')
+    const isNeeded = (name: string) =>
+      /^(uvu|fast-check|rolldown|@libp2p\/.*)$/.test(name) || new RegExp(` from '${name}['/]`).test(code)
+    const needed = Object.entries(devDependencies).filter(([name]) => isNeeded(name))
+    writeFileSync(manifestPath, JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) }))
+    run('npm', ['install', '--no-package-lock'])
+    run(process.execPath, ['test/run.ts', ...rooms])
+  },
+  { deadlineMs: 15 * 60_000 },
+)
 
 test.run()
