@@ -37,10 +37,33 @@ const schemaBody = z.object({
   references: z.array(z.object({ name: z.string(), subject: z.string(), version: z.int() })).nullish(),
 })
 
-export async function answer(schemas: ScopeSchemas, { method, path, query, body }: Request): Promise<unknown> {
+/** These fields change what serializers do, such as encrypting a field, so they must not be dropped. */
+const unsupportedField = /metadata$|ruleSet$|^schemaTagsTo|^alias$|^compatibilityGroup$/i
+
+export async function answer(schemas: ScopeSchemas, request: Request): Promise<unknown> {
+  const { method, path, query, body } = request
+  const isSetting = path[0] === 'config' || path[0] === 'mode'
+  for (const [field, value] of Object.entries(Object(body)))
+    if (unsupportedField.test(field) && !isEmpty(value))
+      fail(isSetting ? 42205 : 42201, `This registry does not support ${field}: send the request without it`)
+  const result = await (isSetting ? answerForSettings : answerForSchemas)(schemas, request)
+  if (method !== 'GET' || !Array.isArray(result)) return result
+  const [offset, limit] = [Math.max(0, Number(query.get('offset')) || 0), Number(query.get('limit'))]
+  return result.slice(offset, limit > 0 ? offset + limit : undefined)
+}
+
+async function answerForSchemas(schemas: ScopeSchemas, { method, path, query, body }: Request): Promise<unknown> {
   const isCheck = path[0] === 'compatibility'
   const [subject = '', , number = 'latest'] = path.slice(isCheck ? 2 : 1)
-  const [withDeleted, permanent] = ['deleted', 'permanent'].map((name) => query.get(name)?.toLowerCase() === 'true')
+  const [deletedOnly, permanent] = [isSet(query, 'deletedOnly'), isSet(query, 'permanent')]
+  const withDeleted = deletedOnly || isSet(query, 'deleted')
+  const isListed = (each: Version) => !deletedOnly || each.isDeleted
+  const remove = async (version?: number) => {
+    const found = (await schemas.versions(subject, true)).filter((each) => (version ?? each.version) === each.version)
+    if (!permanent && found.length > 0 && found.every(({ isDeleted }) => isDeleted))
+      fail(version === undefined ? 40404 : 40406, 'This is already soft deleted: add permanent=true to remove it')
+    return schemas.delete(subject, { version, permanent })
+  }
   const version = () => schemas.get(subject, numberOf(number), withDeleted)
   const shown = async (found: Version) => ({
     subject: found.subject,
@@ -64,7 +87,7 @@ export async function answer(schemas: ScopeSchemas, { method, path, query, body 
     case 'GET schemas/ids/*/schema':
       return new SchemaText((await shown((await schemas.withId(Number(path[2])))[0] as Version)).schema)
     case 'GET schemas': {
-      const isLatestOnly = query.get('latestOnly') === 'true'
+      const isLatestOnly = isSet(query, 'latestOnly')
       return Promise.all((await listed()).flatMap(([, all]) => all.slice(isLatestOnly ? -1 : 0).map(shown)))
     }
     case 'GET schemas/ids/*/subjects':
@@ -72,10 +95,10 @@ export async function answer(schemas: ScopeSchemas, { method, path, query, body 
     case 'GET schemas/ids/*/versions':
       return (await live()).map((each) => ({ subject: each.subject, version: each.version }))
     case 'GET subjects':
-      return (await listed()).map(([name]) => name)
+      return (await listed()).filter(([, all]) => all.every(isListed)).map(([name]) => name)
     case 'GET subjects/*/versions':
       await version()
-      return (await schemas.versions(subject, withDeleted)).map((each) => each.version)
+      return (await schemas.versions(subject, withDeleted)).filter(isListed).map((each) => each.version)
     case 'GET subjects/*/versions/*':
       return shown(await version())
     case 'GET subjects/*/versions/*/schema':
@@ -88,9 +111,9 @@ export async function answer(schemas: ScopeSchemas, { method, path, query, body 
       await version()
       return shown((await schemas.find(subject, definitionIn(body), withDeleted)) ?? fail(40403, 'Schema not found'))
     case 'DELETE subjects/*':
-      return schemas.delete(subject, { permanent })
+      return remove()
     case 'DELETE subjects/*/versions/*':
-      return (await schemas.delete(subject, { version: numberOf(number) ?? (await version()).version, permanent }))[0]
+      return (await remove(numberOf(number) ?? (await version()).version))[0]
     case 'POST compatibility/subjects/*/versions':
     case 'POST compatibility/subjects/*/versions/*': {
       // With a version, even a transitive level compares the schema with that version only.
@@ -98,44 +121,44 @@ export async function answer(schemas: ScopeSchemas, { method, path, query, body 
       const messages = await schemas.check(subject, definitionIn(body), { version: only })
       return { is_compatible: messages.length === 0, messages }
     }
-    case 'GET config':
-    case 'GET config/*': {
-      const { own, all } = await schemas.settings(path[1])
-      if (subject !== '' && own.compatibility === undefined && query.get('defaultToGlobal') !== 'true')
-        fail(40408, `Subject '${subject}' does not have subject-level compatibility configured`)
-      return { compatibilityLevel: levelName(all.compatibility) }
-    }
-    case 'PUT config':
-    case 'PUT config/*': {
-      const given: unknown = Object(body).compatibility
-      const compatibility =
-        levels.find((each) => levelName(each) === given) ?? fail(42203, 'Invalid compatibility level')
-      await schemas.configure(path[1], { compatibility, isFrozen: undefined })
-      return { compatibility: given }
-    }
-    case 'DELETE config':
-    case 'DELETE config/*': {
-      const { all } = await schemas.settings(path[1])
-      await schemas.configure(path[1], { compatibility: undefined })
-      return { compatibilityLevel: levelName(all.compatibility) }
-    }
-    case 'GET mode':
-    case 'GET mode/*':
-      return { mode: modeName((await schemas.settings(path[1])).all.mode) }
-    case 'PUT mode':
-    case 'PUT mode/*': {
-      const mode = modes.find((each) => modeName(each) === Object(body).mode) ?? fail(42204, 'Invalid mode')
-      await schemas.configure(path[1], { mode })
-      return { mode: modeName(mode) }
-    }
-    case 'DELETE mode/*': {
-      const { all } = await schemas.settings(subject)
-      await schemas.configure(subject, { mode: undefined })
-      return { mode: modeName(all.mode) }
-    }
     default:
       return fail(404, 'HTTP 404 Not Found')
   }
+}
+
+async function answerForSettings(schemas: ScopeSchemas, { method, path, query, body }: Request): Promise<unknown> {
+  const [kind, subject] = path
+  const isMode = kind === 'mode'
+  const field = isMode ? 'mode' : 'compatibility'
+  if (path.length > 2 || !['GET', 'PUT', 'DELETE'].includes(method)) fail(404, 'HTTP 404 Not Found')
+  if (method === 'PUT') {
+    const given: unknown = Object(body)[field]
+    const name = typeof given === 'string' ? given.toUpperCase() : ''
+    if (isMode) {
+      const mode = modes.find((each) => modeName(each) === name) ?? fail(42204, 'Invalid mode')
+      await schemas.configure(subject, { mode })
+      return { mode: name }
+    }
+    const compatibility = levels.find((each) => levelName(each) === name) ?? fail(42203, 'Invalid compatibility level')
+    await schemas.configure(subject, { compatibility, isFrozen: undefined })
+    return { compatibility: given }
+  }
+  const { own, all } = await schemas.settings(subject)
+  if (subject !== undefined && own[field] === undefined) {
+    const sentence = `Subject '${subject}' does not have subject-level ${field} configured`
+    if (method === 'DELETE') fail(40401, sentence)
+    if (!isSet(query, 'defaultToGlobal')) fail(isMode ? 40409 : 40408, sentence)
+  }
+  if (method === 'DELETE') await schemas.configure(subject, { [field]: undefined })
+  return isMode ? { mode: modeName(all.mode) } : { compatibilityLevel: levelName(all.compatibility) }
+}
+
+function isSet(query: URLSearchParams, name: string): boolean {
+  return query.get(name)?.toLowerCase() === 'true'
+}
+
+function isEmpty(value: unknown): boolean {
+  return !value || (typeof value === 'object' && Object.values(value).every(isEmpty))
 }
 
 export function fail(code: number, message: string): never {

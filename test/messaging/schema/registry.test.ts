@@ -41,7 +41,7 @@ test('schemas keep their numbers when they are imported, and the mode READONLY r
   await ask('PUT', 'mode/a-value', { mode: 'READONLY' })
   assert.is((await ask('DELETE', 'subjects/a-value')).error_code, 42205)
   assert.equal(await ask('DELETE', 'mode/a-value'), { mode: 'READONLY' })
-  assert.equal(await ask('GET', 'mode/a-value'), { mode: 'READWRITE' })
+  assert.equal(await ask('GET', 'mode/a-value?defaultToGlobal=true'), { mode: 'READWRITE' })
 })
 
 test('bad requests get the errors of the API', async ({ use }) => {
@@ -89,6 +89,49 @@ test('a user logs in, sees only its own namespace, and needs permissions on the 
     ann('PUT', 'mode/orders-value', { mode: 'IMPORT' }),
   ]
   for (const { error_code: code } of await Promise.all(forbidden)) assert.is(code, 40301)
+})
+
+test("deleted schemas, pages and missing settings get Confluent's answers", async ({ use }) => {
+  const { endpoint } = use(await serveSchemaRegistry({ peer: await peerOf(use), listen: '127.0.0.1:0' }))
+  const ask = clientOf(endpoint)
+  for (const subject of ['live', 'gone'])
+    for (const schema of ['"int"', '"long"']) await ask('POST', `subjects/${subject}/versions`, { schema })
+  const table = [
+    ['DELETE', 'subjects/gone', [1, 2]],
+    ['DELETE', 'subjects/live/versions/1', 1],
+    ['GET', 'subjects?deletedOnly=true', ['gone']],
+    ['GET', 'subjects?deleted=true&limit=1', ['gone']],
+    ['GET', 'subjects?deleted=true&offset=1&limit=-1', ['live']],
+    ['GET', 'subjects/live/versions?deletedOnly=true&deleted=true', [1]],
+    ['GET', 'subjects/gone/versions?deletedOnly=true', [1, 2]],
+    ['DELETE', 'subjects/gone', 40404],
+    ['DELETE', 'subjects/unknown', 40401],
+    ['DELETE', 'subjects/live/versions/1', 40406],
+    ['DELETE', 'subjects/live/versions/9', 40402],
+    ['GET', 'mode/live', 40409],
+    ['DELETE', 'config/unknown', 40401],
+    ['DELETE', 'mode/live', 40401],
+    ['PUT', 'config/live', { compatibility: 'full' }, { compatibility: 'full' }],
+    ['GET', 'config/live', { compatibilityLevel: 'FULL' }],
+    ['PUT', 'mode/live', { mode: 'READONLY' }, { mode: 'readonly' }],
+  ]
+  for (const [method, path, right, body] of table) {
+    const answer = await ask(method, path, body)
+    assert.equal(answer.error_code ?? answer, right, `${method} ${path}`)
+  }
+})
+
+test('rules and metadata are refused instead of dropped, unless they are empty', async ({ use }) => {
+  const { endpoint } = use(await serveSchemaRegistry({ peer: await peerOf(use), listen: '127.0.0.1:0' }))
+  const ask = clientOf(endpoint)
+  const register = (more: object) => ask('POST', 'subjects/a/versions', { schema: '"int"', ...more })
+  const ruleSet = { domainRules: [{ name: 'hide', type: 'ENCRYPT' }] }
+  for (const more of [{ ruleSet }, { metadata: { tags: { a: ['PRIVATE'] } } }])
+    assert.is((await register(more)).error_code, 42201)
+  for (const more of [{ defaultRuleSet: ruleSet }, { alias: 'b' }])
+    assert.is((await ask('PUT', 'config', { compatibility: 'NONE', ...more })).error_code, 42205)
+  assert.equal([await ask('GET', 'subjects'), await ask('GET', 'config')], [[], { compatibilityLevel: 'BACKWARD' }])
+  assert.is((await register({ metadata: null, ruleSet: { domainRules: [], migrationRules: null } })).id, 1)
 })
 
 test.run()
