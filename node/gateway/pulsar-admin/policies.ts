@@ -27,7 +27,9 @@ const autoCreation = z.object({
   defaultNumPartitions: count.nullish(),
 })
 const quota = z.object({
-  limitSize: z.int().default(-1),
+  limitSize: z.int().optional(),
+  /** The older name of `limitSize`. */
+  limit: z.int().default(-1),
   limitTime: z.int().default(-1),
   policy: z.enum(['producer_exception', 'producer_request_hold', 'consumer_backlog_eviction']),
 })
@@ -112,26 +114,35 @@ const policies: readonly Policy[] = [
 /** Pulsar has one quota on size and one on age. The core has one quota with both limits and one action. */
 function withQuota(settings: Settings, { query }: Call, value: unknown): Settings {
   const given = quota.optional().parse(value)
-  const isAge = query.get('backlogQuotaType') === 'message_age'
-  const limit = isAge ? (given?.limitTime ?? 0) * 1_000 : (given?.limitSize ?? 0)
-  const other = settings.backlog?.[isAge ? 'maxBytes' : 'maxAgeMs']
-  const action = given === undefined ? settings.backlog?.action : actions[given.policy]
-  if (other !== undefined && action !== settings.backlog?.action)
-    refuse(412, 'Both backlog quotas need the same policy')
-  if (action === undefined || (other === undefined && limit <= 0)) return { ...settings, backlog: undefined }
-  return {
-    ...settings,
-    backlog: { ...settings.backlog, action, [isAge ? 'maxAgeMs' : 'maxBytes']: limit > 0 ? limit : undefined },
+  const [field, otherField] =
+    query.get('backlogQuotaType') === 'message_age'
+      ? (['maxAgeMs', 'maxBytes'] as const)
+      : (['maxBytes', 'maxAgeMs'] as const)
+  const { [field]: _, ...unlimited } = pulsarSettingsOf(settings).unlimited ?? {}
+  let backlog: Settings['backlog'] =
+    settings.backlog?.[otherField] === undefined ? undefined : { ...settings.backlog, [field]: undefined }
+  if (given !== undefined) {
+    const limit = field === 'maxAgeMs' ? given.limitTime * 1_000 : (given.limitSize ?? given.limit)
+    const action = actions[given.policy]
+    if (limit <= 0) unlimited[field] = action
+    else if (action === (backlog?.action ?? action)) backlog = { ...backlog, action, [field]: limit }
+    else refuse(412, 'Both backlog quotas need the same policy')
   }
+  const [action] = Object.values(unlimited)
+  return withPulsarSettings({ ...settings, backlog: backlog ?? (action && { action }) }, { unlimited })
 }
 
-function quotasOf({ backlog }: Settings): object {
-  const policy = Object.entries(actions).find(([, action]) => action === backlog?.action)?.[0]
+function quotasOf(settings: Settings): object {
+  const { backlog } = settings
+  const quotaOf = (field: 'maxBytes' | 'maxAgeMs', name: string, unit: number) => {
+    const limit = backlog?.[field]
+    const action = limit === undefined ? backlog && pulsarSettingsOf(settings).unlimited?.[field] : backlog?.action
+    const policy = Object.entries(actions).find(([, each]) => each === action)?.[0]
+    return policy && { limitSize: -1, limitTime: -1, [name]: Math.ceil((limit ?? -unit) / unit), policy }
+  }
   return {
-    ...(backlog?.maxBytes && { destination_storage: { limitSize: backlog.maxBytes, limitTime: -1, policy } }),
-    ...(backlog?.maxAgeMs && {
-      message_age: { limitSize: -1, limitTime: Math.ceil(backlog.maxAgeMs / 1_000), policy },
-    }),
+    destination_storage: quotaOf('maxBytes', 'limitSize', 1),
+    message_age: quotaOf('maxAgeMs', 'limitTime', 1_000),
   }
 }
 

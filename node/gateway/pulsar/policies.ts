@@ -34,6 +34,8 @@ const stored = z
     maxProducers: z.number(),
     /** Only for a namespace. `partitions` is 0 for topics without partitions. */
     autoCreation: z.object({ isAllowed: z.boolean(), partitions: z.number() }),
+    /** The actions of the backlog quotas that have no limit. Such a quota exempts a topic from its namespace's. */
+    unlimited: z.record(z.string(), z.enum(['refuse', 'hold', 'evict'])),
     /** The properties that an administrator gave to the topic. */
     properties: z.record(z.string(), z.string()),
   })

@@ -1,9 +1,10 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import * as assert from 'uvu/assert'
 import { servePulsarAdmin } from '../../../node/gateway/pulsar-admin/server.ts'
-import { meshOf } from '../../helper/mesh.ts'
+import { meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
+import { adminOf } from './client.ts'
 
 const test = suite('pulsar admin')
 const tokenKey = randomBytes(32)
@@ -68,6 +69,26 @@ test("a tenant's administrator manages its topics and policies through any peer,
   assert.is(await clientOf('root:secret', servers[0], { origin: 'http://example.com' })('GET clusters'), 403)
   assert.is(await root('DELETE tenants/acme'), 409)
   assert.is(await root('DELETE tenants/acme?force=true'), 204)
+})
+
+test("a topic's backlog quota without a limit replaces the quota of its namespace", async ({ use }) => {
+  const peer = await peerOf(use)
+  const admin = adminOf(use(await servePulsarAdmin({ peer, listen: '127.0.0.1:0' })).endpoint)
+  const topic = 'persistent/public/default/payments'
+  const enforced = async () => (await peer.log('payments').settings()).backlog
+  await admin('POST namespaces/public/default/backlogQuota', { limit: 10_000, policy: 'consumer_backlog_eviction' })
+  await admin(`PUT ${topic}/subscription/billing`)
+  const unlimited = { limitSize: -1, limitTime: -1, policy: 'producer_request_hold' }
+  assert.is(await admin(`POST ${topic}/backlogQuota`, unlimited), 204)
+  assert.equal(await enforced(), { action: 'hold' })
+  const age = `${topic}/backlogQuota?backlogQuotaType=message_age`
+  assert.is(await admin(`POST ${age}`, { limitTime: 60, policy: 'producer_exception' }), 204)
+  assert.equal(await enforced(), { action: 'refuse', maxAgeMs: 60_000 })
+  await admin(`DELETE ${age}`)
+  assert.equal(await enforced(), { action: 'hold' })
+  assert.equal(await admin(`GET ${topic}/backlogQuotaMap`), { destination_storage: unlimited })
+  await admin(`DELETE ${topic}/backlogQuota`)
+  assert.equal(await enforced(), { action: 'evict', maxBytes: 10_000 })
 })
 
 test.run()
