@@ -1,6 +1,7 @@
 /** Implements an ordered log over the local API. */
 import { isError } from '../base/errors.ts'
 import { endable } from '../base/inbox.ts'
+import { awaitedElsewhere } from '../base/tasks.ts'
 import type {
   AppendManyOptions,
   AppendOptions,
@@ -21,6 +22,7 @@ import type {
   RecoverOptions,
   TopicName,
 } from '../base/types.ts'
+import type { RecordInput } from '../base/wire/body.ts'
 import type { LogRecordJson } from '../gateway/http/log.ts'
 import { base64Of } from '../gateway/http/respond.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from '../messaging/log/api/append-many.ts'
@@ -61,11 +63,10 @@ export class RemoteLog<T> implements Log<T> {
   readonly #owner: RemoteOwner
   /** The partition for records without a key. The client remembers it, so that it stays the same after a reconnect. */
   #partition: number | undefined
-  /**
-   * The most recent `append`. `appendMany` waits for it, because a batch is sent over HTTP instead of the WebSocket and
-   * could otherwise overtake it.
-   */
+  /** A batch goes over HTTP instead of the WebSocket, so it waits for the most recent append. */
   #lastAppend: Promise<unknown> | undefined
+  /** Resolves when the most recent batch has ended. Later appends wait for it. Undefined if no batch is pending. */
+  #lastBatch: Promise<unknown> | undefined
 
   constructor(owner: RemoteOwner, name: string, { codec, ...options }: LogOptions<CodecName>) {
     checkLogOptions(name, { ...options, codec })
@@ -87,10 +88,8 @@ export class RemoteLog<T> implements Log<T> {
     await this.#ask('create', { options: this.#options, codec })
   }
 
-  async append(value: T, options?: AppendOptions): Promise<LogPlace> {
-    const appending = this.#append(this.#codec, value, options)
-    this.#lastAppend = appending
-    return await appending
+  append(value: T, options?: AppendOptions): Promise<LogPlace> {
+    return this.#append(this.#codec, value, options)
   }
 
   async #append(codec: Codec, value: unknown, options: AppendOptions | undefined): Promise<LogPlace> {
@@ -99,14 +98,18 @@ export class RemoteLog<T> implements Log<T> {
     const { key, partition, expect, timeoutMs } = checked
     const headers = headersOf(checked, () => systemClock.now())
     const record = copyOf(recordOf(codec, { value, key, headers }))
-    if (key !== undefined || partition !== undefined)
-      return this.#owner.appender.send(this.name, record, { partition, expect, timeoutMs })
+    const send = () => this.#send(record, { partition, expect, timeoutMs })
+    const appending = this.#lastBatch === undefined ? send() : this.#owner.track(this.#lastBatch.then(send))
+    this.#lastAppend = appending
+    return await appending
+  }
+
+  async #send(record: RecordInput, options: PlaceOptions): Promise<LogPlace> {
+    const { appender } = this.#owner
+    this.#owner.assertConnected()
+    if (record.key !== undefined || options.partition !== undefined) return appender.send(this.name, record, options)
     try {
-      const place = await this.#owner.appender.send(this.name, record, {
-        partition: this.#partition,
-        expect,
-        timeoutMs,
-      })
+      const place = await appender.send(this.name, record, { ...options, partition: this.#partition })
       this.#partition = place.partition
       return place
     } catch (error) {
@@ -127,12 +130,27 @@ export class RemoteLog<T> implements Log<T> {
     })
   }
 
-  async #appendBatch(
-    given: readonly EncodedRecord[],
+  #appendBatch(given: readonly EncodedRecord[], options: BatchOptions): Promise<boolean> {
+    this.#owner.assertOpen()
+    const records = given.map(({ value, ...record }) => ({ ...record, value: base64Of(value) }))
+    const sending = Promise.resolve(this.#lastAppend)
+      .catch(awaitedElsewhere)
+      .then(() => this.#sendBatch(records, options))
+    const ended = sending.catch(awaitedElsewhere)
+    this.#lastBatch = this.#lastAppend = ended
+    // This runs directly before the waiting appends, so no new append can get between them.
+    const finish = () => {
+      if (this.#lastBatch === ended) this.#lastBatch = undefined
+      return sending
+    }
+    return this.#owner.track(ended.then(finish))
+  }
+
+  async #sendBatch(
+    records: OutgoingLogRecord<string>[],
     { partition, timeoutMs, atomic }: BatchOptions,
   ): Promise<boolean> {
-    const records = given.map(({ value, ...record }) => ({ ...record, value: base64Of(value) }))
-    await this.#lastAppend?.catch(() => undefined)
+    this.#owner.assertConnected()
     const isKeyless = partition === undefined && records.every(({ key }) => key === undefined)
     if (isKeyless && this.#partition === undefined) {
       const logs = await this.#owner.link.ask<LogSummary[]>('/v1/logs')
@@ -140,7 +158,8 @@ export class RemoteLog<T> implements Log<T> {
       this.#partition ??= Math.floor(Math.random() * partitions)
     }
     try {
-      await this.#ask('append-many', { records, partition: isKeyless ? this.#partition : partition, timeoutMs, atomic })
+      const options = { partition: isKeyless ? this.#partition : partition, timeoutMs, atomic }
+      await this.#owner.link.ask('/v1/log/append-many', { log: this.name, records, ...options })
       return true
     } catch (error) {
       // A peer of the second release (98695bed) lacks this route. The caller then appends the records one by one.

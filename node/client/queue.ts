@@ -58,6 +58,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly #settings: SettingsSender<Omit<QueueOptions, 'codec'>>
   readonly #group: RemoteGroup<T>
   readonly #acks: ReceiptAcks
+  /** Resolves when the latest check for room has ended. Responses can overtake each other, but sends must not. */
+  #lastCheck: Promise<unknown> | undefined
 
   constructor(parts: RemoteQueueParts<T>) {
     this.name = parts.name
@@ -83,7 +85,10 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const settings = { headers: sent, key: groupId, confirm, timeoutMs }
     if (own.overflow !== 'reject-publish') return topic.publish(value, settings)
     const copy = copyOf(codec, value)
-    if (await this.hasRoom()) return topic.publish(copy, settings)
+    const checking = this.hasRoom()
+    this.#lastCheck = Promise.allSettled([this.#lastCheck, checking]).then(() => undefined)
+    await this.#lastCheck
+    if (await checking) return topic.publish(copy, settings)
     throw tooLong(this.name)
   }
 

@@ -1,4 +1,4 @@
-/** What a consumer over the local API refuses comes again in the order that its group promises. */
+/** The local API keeps the order of a client's records, and of the records that a consumer refuses. */
 import * as assert from 'uvu/assert'
 import { connectPeer } from '../../node/client/client.ts'
 import { startGateway } from '../../node/gateway/http/server.ts'
@@ -24,5 +24,24 @@ for (const type of ['exclusive', 'failover'] as const)
     }
     assert.equal(values, [0, 1, 2, 2, 3, 4, 5])
   })
+
+test('appends, batches and sends that are not awaited keep their order, even if the client drains', async ({ use }) => {
+  const peer = use(await createPeer({ discover: false }))
+  const gateway = use(await startGateway({ peer }))
+  const remote = use(await connectPeer({ api: gateway.address, token: gateway.token }))
+  const [log, queue] = [remote.log('numbers'), remote.queue('jobs', { maxLength: 100, overflow: 'reject-publish' })]
+  const numbers = Array.from({ length: 12 }, (_, at) => at)
+  await log.create()
+  await Promise.all(numbers.map((value) => queue.send(value)))
+  assert.equal(
+    (await queue.browse({ max: 12 })).map(({ value }) => value),
+    numbers,
+  )
+  const appends = numbers.map((value) => (value % 4 < 2 ? log.appendMany([{ value }]) : log.append(value)))
+  await Promise.all([...appends, remote.drain()])
+  const values = []
+  for await (const { value } of peer.log('numbers').read({ from: 'earliest' })) if (values.push(value) === 12) break
+  assert.equal(values, numbers)
+})
 
 test.run()
