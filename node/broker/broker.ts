@@ -85,6 +85,11 @@ export class Broker {
     return this.#parts.events.watch()
   }
 
+  /** Calls `act` when the peer closes, before its queues do. Returns a function that removes the listener. */
+  onClose(act: () => void): () => void {
+    return this.#parts.subjects.onClose(act)
+  }
+
   /** Reports a problem as an event, in the log and in `status()`. Call the returned function when the problem ends. */
   readonly report = (event: PeerEvent): (() => void) => this.#parts.events.report(event)
 

@@ -39,11 +39,16 @@ export interface Settleable {
    */
   ackPatiently(): Promise<void> | void
   /** Returns the message to the queue for redelivery. */
-  nack(): Promise<void> | void
+  nack(options?: { delayMs?: number }): Promise<void> | void
   /** Returns a message that the client's application never saw. The delivery does not count as an attempt. */
   returnUnused(): void
   /** Makes the message a dead letter. */
   reject(): Promise<void> | void
+}
+
+/** Leaves a message that a member of a shared subscription may not read to the other members. */
+export function passOn({ settlement, attempt }: Delivery): Promise<void> | void {
+  return settlement.nack({ delayMs: Math.min(50 * 2 ** attempt, limits.subjectForbiddenMsMax) })
 }
 
 /** The gateway's object that receives a consumer's messages. */

@@ -102,7 +102,10 @@ export class Destinations {
         }
     if (subject !== undefined) {
       requirePublishable(this.#guard, subject)
-      const route = subjects.route(namespace, subject, headers, envelope.expiresMs)
+      // Others may depend on the binding of a deleted user, so that binding passes everything.
+      const mayRead = (user: string) =>
+        this.#parts.users.accounts.find(user)?.may('read', namespace, subject.name) ?? true
+      const route = subjects.route(namespace, { subject, headers, expiresMs: envelope.expiresMs }, mayRead)
       const own = route.records.map(({ topic: name, key, headers }) => {
         return { name, key, headers, prefix: undefined, overhead: overheadOf(headers), mustAdmit: false }
       })

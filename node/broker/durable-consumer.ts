@@ -16,6 +16,8 @@ export interface DurableConsumerParts {
   sink: Sink
   clock: Clock
   budget: LoadBudget
+  /** Whether the peer drains. That ends all consumers, although their queues live on. */
+  isDraining(): boolean
 }
 
 /**
@@ -33,7 +35,7 @@ export class DurableConsumer implements Consumer {
   #wake: (() => void) | undefined
   #isClosed = false
 
-  constructor({ queue, seat, credit, where, sink, clock, budget }: DurableConsumerParts) {
+  constructor({ queue, seat, credit, where, sink, clock, budget, isDraining }: DurableConsumerParts) {
     this.#sink = sink
     this.#seat = seat
     // `consume` does not accept a concurrency of 0, so a credit of 0 is applied afterwards with `limit`.
@@ -51,7 +53,7 @@ export class DurableConsumer implements Consumer {
     // The pump fails if the queue is deleted on any peer, or if this peer closes. `#onEnded` then notifies the sink.
     this.#pump()
       .catch(() => undefined)
-      .finally(() => this.#onEnded())
+      .finally(() => this.#onEnded(isDraining()))
   }
 
   grant(credit: number, isFirm?: boolean): void {
@@ -116,9 +118,10 @@ export class DurableConsumer implements Consumer {
     })
   }
 
-  #onEnded(): void {
+  #onEnded(isDraining: boolean): void {
     this.#credit.close()
-    if (!this.#isClosed) this.#sink.onCancelled()
+    // A cancelled client would not consume again on another peer. So it only loses its connection, at the close.
+    if (!this.#isClosed && !isDraining) this.#sink.onCancelled()
   }
 }
 

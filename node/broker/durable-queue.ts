@@ -57,12 +57,13 @@ export class DurableQueue implements QueueEngine {
   }
 
   async consume({ credit, isExclusive, selector }: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
-    const { queues, clock } = this.#parts
+    const { queues, groups, clock } = this.#parts
     const seat = queues.rules.seats.enter(this.#name, isExclusive)
     try {
       await seat.admitted
       const queue = await this.open()
-      return new DurableConsumer({ queue, seat, credit, where: selector?.text, sink, clock, budget: this.#budget })
+      const [budget, isDraining] = [this.#budget, () => groups.isDraining]
+      return new DurableConsumer({ queue, seat, credit, where: selector?.text, sink, clock, budget, isDraining })
     } catch (error) {
       await seat.leave()
       if (isError(error, 'GroupInUse')) return undefined
@@ -78,14 +79,14 @@ export class DurableQueue implements QueueEngine {
     return (await this.open()).purge({ keepInFlight: true })
   }
 
-  async addRules(added: Rules): Promise<void> {
+  async addRules(added: Rules, defaults: Rules): Promise<void> {
     const { catalog } = this.#parts.queues.rules
     const own = catalog.ownRulesOf(this.#name)
-    const rules = { ...own, ...added }
-    if (JSON.stringify(rules) === JSON.stringify(own ?? {})) return
+    const rules = Object.entries({ ...defaults, ...own, ...added })
+    if (rules.every(([name, rule]) => JSON.stringify(rule) === JSON.stringify(own?.[name as keyof Rules]))) return
     // Open the queue first, because only a peer that has it open updates the group's settings to match new rules.
     await this.open()
-    await catalog.changeRules(this.#name, (current) => ({ ...current, ...added }))
+    await catalog.changeRules(this.#name, (current) => ({ ...defaults, ...current, ...added }))
   }
 
   async bind(change: 'bind' | 'unbind', exchange: TopicName, options: TypedBindOptions): Promise<void> {

@@ -109,11 +109,14 @@ export class LocalSubjects implements SubjectBackend {
 
   async bindings(): Promise<SubjectBinding[]> {
     await this.#parts.queues.rules.catalog.refresh()
-    return this.#parts.subjects.bindings
+    const all = this.#parts.subjects.bindings
       .list()
       .filter(({ namespace }) => namespace === this.#scope.namespace)
       .map(({ queue, filter, selector }) => ({ queue: this.#queueNameOf(queue), filter, where: selector }))
-      .sort((a, b) => (`${a.queue} ${a.filter}` < `${b.queue} ${b.filter}` ? -1 : 1))
+    // Several users can have the same binding.
+    return [...new Map(all.map((binding) => [JSON.stringify(binding), binding])).values()].sort((a, b) =>
+      `${a.queue} ${a.filter}` < `${b.queue} ${b.filter}` ? -1 : 1,
+    )
   }
 
   #queueNameOf(stored: string): string {

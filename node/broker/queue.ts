@@ -34,7 +34,7 @@ export interface QueueEngine {
   consume(options: ConsumeOptions, sink: Sink): Promise<Consumer | undefined>
   browse(selector: Selector | undefined): AsyncIterable<BrowsedMessage>
   purge(): Promise<number>
-  addRules(rules: Rules): Promise<void>
+  addRules(rules: Rules, defaults: Rules): Promise<void>
   bind(change: 'bind' | 'unbind', exchange: TopicName, options: TypedBindOptions): Promise<void>
   /** Passes the current counts to `check`, and deletes the queue unless `check` throws. */
   delete(check: (counts: QueueCounts) => void): Promise<QueueCounts>
@@ -109,9 +109,9 @@ export class BrokerQueue {
     return this.#unlessGone(this.#with('read').purge())
   }
 
-  /** Sets the given rules of a durable queue, and leaves its other rules unchanged. */
-  async addRules(rules: Rules): Promise<void> {
-    await this.#unlessGone(this.#with('configure').addRules(rules))
+  /** Sets `rules` on a durable queue, and the `defaults` that it lacks. Its other rules stay unchanged. */
+  async addRules(rules: Rules, defaults: Rules = {}): Promise<void> {
+    await this.#unlessGone(this.#with('configure').addRules(rules, defaults))
   }
 
   async bind(change: 'bind' | 'unbind', exchange: string, options: TypedBindOptions): Promise<void> {

@@ -51,7 +51,7 @@ export class ScopeSubjects {
   }
 
   /** A filter can match subjects that the permission's pattern does not, so each message is checked too. */
-  readonly #mayRead = (name: string): boolean => this.#guard.may('read', name)
+  readonly mayRead = (name: string): boolean => this.#guard.may('read', name)
 
   /** Makes this peer store the namespace's sessions and messages, so that it has them before a client moves here. */
   prepare(): void {
@@ -85,7 +85,7 @@ export class ScopeSubjects {
     const subscription = new SubjectSubscription({
       readers,
       sink,
-      mayRead: this.#mayRead,
+      mayRead: this.mayRead,
       offset: readers.follower.offset,
     })
     for (const [at, filter] of filters.entries()) subscription.set(String(at), filter, values)
@@ -106,7 +106,7 @@ export class ScopeSubjects {
     this.requireReadable(filter)
     const values = await this.#space.retained()
     for (const name of values.names(filter)) {
-      const message = this.#mayRead(name) ? await values.get(name) : undefined
+      const message = this.mayRead(name) ? await values.get(name) : undefined
       if (message !== undefined) yield message
     }
   }
@@ -136,7 +136,7 @@ export class ScopeSubjects {
           await session.release()
           throw error
         })
-    const reading = new SessionReading({ space, readers, sink, mayRead: this.#mayRead, resumed, retained })
+    const reading = new SessionReading({ space, readers, sink, mayRead: this.mayRead, resumed, retained })
     session.reading = reading
     if (session.ending !== undefined) reading.subscription.close()
     return { session, reading }
@@ -161,12 +161,16 @@ export class ScopeSubjects {
   }
 
   /** Leads the matching messages into a durable queue, until it is unbound or deleted. Rejects with `RegistryFull`. */
-  bind(queue: string, filter: SubjectFilter): Promise<void> {
-    return this.#change('bind', queue, filter)
-  }
-
-  unbind(queue: string, filter: SubjectFilter): Promise<void> {
-    return this.#change('unbind', queue, filter)
+  async bind(queue: string, filter: SubjectFilter): Promise<void> {
+    const { subjects, queues } = this.#parts
+    const { user, namespace } = this.#guard
+    const stored = this.storedNameOf(queue)
+    this.requireReadable(filter.filter)
+    this.#guard.require('write', 'queue', queue)
+    await queues.rules.catalog.refresh()
+    if (!queues.rules.catalog.has(stored)) throw this.#guard.refusal('not-found', 'queue', queue)
+    const isLimited = user.namespaces.length > 0 && /[+#]/.test(filter.filter)
+    await subjects.bindings.change('bind', namespace, stored, { ...filter, user: isLimited ? user.name : undefined })
   }
 
   async bindings(queue: string): Promise<Omit<StoredBinding, 'namespace'>[]> {
@@ -180,15 +184,5 @@ export class ScopeSubjects {
     this.#hasEnded = true
     for (const subscription of this.#open ?? []) subscription.close()
     this.#open = undefined
-  }
-
-  async #change(change: 'bind' | 'unbind', queue: string, filter: SubjectFilter): Promise<void> {
-    const { subjects, queues } = this.#parts
-    const stored = this.storedNameOf(queue)
-    this.requireReadable(filter.filter)
-    this.#guard.require('write', 'queue', queue)
-    await queues.rules.catalog.refresh()
-    if (!queues.rules.catalog.has(stored)) throw this.#guard.refusal('not-found', 'queue', queue)
-    await subjects.bindings.change(change, this.#guard.namespace, stored, filter)
   }
 }

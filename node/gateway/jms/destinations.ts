@@ -56,10 +56,6 @@ export class Destinations {
     return this.#user.may(right, this.#scope.namespace, name)
   }
 
-  mayReadSubject(subject: string): boolean {
-    return this.#user.may('read', this.#scope.namespace, subject)
-  }
-
   require(right: Right, destination: Destination): void {
     if (this.may(right, destination)) return
     const isForAll = right === 'write' && !isTopic(destination)
@@ -89,7 +85,11 @@ export class Destinations {
     if (found !== undefined && !isTemporary(destination)) await this.provideDeadLetters()?.catch(() => undefined)
     const queue = found ?? (await this.declare(name, declarationOf({})))
     const topic = virtualTopicOf(name)
-    if (topic !== undefined && (await this.#scope.subjects.bindings(name)).length === 0)
+    if (topic === undefined) return queue
+    // A user's binding passes only what that user may read, so each user with the permissions adds one.
+    const bindings = await this.#scope.subjects.bindings(name)
+    const mayBind = this.may('read', topic) && this.may('write', destination)
+    if (bindings.every(({ user }) => mayBind && user !== undefined))
       await this.#scope.subjects.bind(name, { filter: subjectOf(topic) })
     return queue
   }

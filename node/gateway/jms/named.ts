@@ -43,8 +43,8 @@ export class NamedSubscriptions {
     // `unusedMs` removes a subscription whose last consumer was on a peer that has died.
     const rules = named.isDurable ? {} : { autoDelete: true, unusedMs: limits.jmsSharedUnusedMs }
     const queue = await this.#destinations.declare(name, declarationOf(settings, rules))
-    if ((await subjects.bindings(name)).length < filters.length)
-      for (const filter of filters) await subjects.bind(name, filter)
+
+    for (const filter of filters) await subjects.bind(name, filter)
     return queue
   }
 

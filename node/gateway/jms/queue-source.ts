@@ -3,7 +3,7 @@
 import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import type { Headers } from '../../base/types.ts'
-import type { Consumer, Sink } from '../../broker/consumer.ts'
+import { type Consumer, passOn, type Sink } from '../../broker/consumer.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Timer } from '../contract.ts'
@@ -18,7 +18,8 @@ export interface QueueSourceParts {
   selector: Selector | undefined
   isExclusive: boolean
   priority: number
-  /** Returns undefined for a message that the client may not see. That message is dropped. */
+  isShared?: boolean | undefined
+  /** Returns undefined for a message that the client may not see. Only a shared subscription keeps that message. */
   destinationOf(headers: Headers): Destination | undefined
   /** Resolves when the messages that the client has returned are back in their queues. */
   settled(): Promise<void> | undefined
@@ -114,7 +115,7 @@ export class QueueSource implements Source {
       onDelivery: (record) => {
         const destination = destinationOf(record.headers)
         if (destination !== undefined) subscription.deliver(record, destination)
-        else Promise.resolve(record.ackPatiently()).catch(() => undefined)
+        else Promise.resolve(this.#parts.isShared ? passOn(record) : record.ackPatiently()).catch(() => undefined)
       },
       onCancelled: () => {
         if (consumer === this.#consumer) this.#consumer = undefined

@@ -46,6 +46,7 @@ interface Request {
   readonly noLocal: boolean
   readonly isExclusive: boolean
   readonly priority: number
+  readonly isShared?: boolean | undefined
 }
 
 export class Subscriptions {
@@ -133,14 +134,14 @@ export class Subscriptions {
     const settings = { topic, selector: selector?.text ?? '', noLocal, isShared: named.isShared }
     await this.left()
     const queue = await this.#parts.named.open(named, settings, this.#filtersOf(request, parts))
-    // A wildcard can match topics that the user's permissions do not, and a binding knows no user.
+    // The queue can have messages that another user has subscribed to.
     const destinationOf = (headers: Headers) => {
       const subject = headers[subjectHeaders.name]
       if (subject === undefined) return parts[0]
-      return this.#parts.destinations.mayReadSubject(subject) ? topicOf(subject) : undefined
+      return this.#parts.scope.subjects.mayRead(subject) ? topicOf(subject) : undefined
     }
     // The binding applies the selector, so the queue has only matching messages.
-    const plain = { ...request, selector: undefined, isExclusive: false }
+    const plain = { ...request, selector: undefined, isExclusive: false, isShared: named.isShared }
     await this.#readQueue(plain, queue, destinationOf, () => subscription.end('gone'))
   }
 

@@ -14,6 +14,8 @@ import { Outbox } from './outbox.ts'
 import type { ByteStream, StreamEnds } from './stream.ts'
 import { Throttle } from './throttle.ts'
 
+export const closingReason = 'the peer is closing'
+
 export interface Conversation {
   onData(chunk: Buffer): void
   /** Called when the connection can take more deliveries. */

@@ -9,7 +9,7 @@ import type { Access } from '../access.ts'
 import type { Broker, Timer } from '../contract.ts'
 import { Served } from '../served.ts'
 import { PeerBudget } from './budget.ts'
-import { ClientConnection, type Conversation } from './connection.ts'
+import { ClientConnection, type Conversation, closingReason } from './connection.ts'
 import { DiskAlarm } from './disk-alarm.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
 
@@ -37,6 +37,8 @@ export class Listener {
   readonly #served: Served
   readonly #disk: DiskAlarm
   readonly #renewal: Timer
+  readonly #unwatch: () => void
+  #isDismissed = false
   #port: { server: Server; destroySockets(): void } | undefined
   #onEmpty: (() => void) | undefined
   #closing: Promise<void> | undefined
@@ -50,6 +52,7 @@ export class Listener {
     this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
     this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.renew(clock.now())))
     access.logins.onChange(() => this.#each((each) => each.checkLogin()))
+    this.#unwatch = broker.onClose(() => this.#dismiss())
   }
 
   /** Opens the port. Throws `ListenFailed`. */
@@ -78,7 +81,7 @@ export class Listener {
     const parts = { stream, clock, memory: this.#memory, served, disk: this.#disk, broker, onClosed }
     const connection = new ClientConnection(parts, converse)
     this.#connections.add(connection)
-    if (this.#closing !== undefined) connection.destroy()
+    if (this.#isDismissed) connection.destroy()
   }
 
   /** Notifies all clients, and waits briefly for them to disconnect. */
@@ -98,11 +101,18 @@ export class Listener {
     const { promise: empty, resolve } = Promise.withResolvers<void>()
     this.#onEmpty = resolve
     const late = clock.after(limits.clientCloseMs, () => this.#each((each) => each.destroy()))
-    this.#each((each) => each.force('the peer is closing'))
+    this.#dismiss()
     if (this.#connections.size > 0) await empty
     late.cancel()
     this.#port?.destroySockets()
     await closed
+  }
+
+  #dismiss(): void {
+    if (this.#isDismissed) return
+    this.#isDismissed = true
+    this.#unwatch()
+    this.#each((each) => each.force(closingReason))
   }
 
   #each(act: (connection: ClientConnection) => void): void {

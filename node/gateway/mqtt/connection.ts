@@ -5,7 +5,7 @@ import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { SubjectSink } from '../../broker/subjects.ts'
-import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import { type ClientConnection, type Conversation, type ConversationStatus, closingReason } from '../kit/connection.ts'
 import type { Logins } from '../kit/login.ts'
 import { MqttClient } from './client.ts'
 import { MqttError, reasonOf, reasons, returnCodeOf } from './errors.ts'
@@ -34,6 +34,8 @@ type Input = { packet: Packet; bytes: Buffer } | { error: unknown }
 const versionNames: Readonly<Record<number, string>> = { 3: '3.1', 4: '3.1.1', 5: '5' }
 /** The approximate memory that a decoded packet takes in addition to its bytes. */
 const packetBytes = 400
+/** `CONNACK` cannot carry these reason codes. */
+const forcedReasons: readonly number[] = [reasons.administrative, reasons.takenOver, reasons.shuttingDown]
 
 export class Connection implements Conversation {
   readonly #client: ClientConnection
@@ -91,7 +93,7 @@ export class Connection implements Conversation {
   onBlocked(): void {}
 
   onForced(reason: string): void {
-    this.#fail(new MqttError('administrative', reason))
+    this.#fail(new MqttError(reason === closingReason ? 'shuttingDown' : 'administrative', reason))
   }
 
   onClosed(): void {
@@ -182,7 +184,7 @@ export class Connection implements Conversation {
       },
       onLost: () => this.#fail(new MqttError('takenOver', 'another connection has taken over the client id')),
       onDrain: async () => {
-        this.#fail(new MqttError(this.#mqtt === undefined ? 'unavailable' : 'shuttingDown', 'the peer is closing'))
+        this.onForced(closingReason)
         await this.#released
       },
     }
@@ -209,7 +211,7 @@ export class Connection implements Conversation {
     if (this.#mqtt !== undefined) {
       if (this.#writer.version === 5) this.#writer.packet({ cmd: 'disconnect', reasonCode })
     } else if (this.#writer.version === 5) {
-      const isForced = reasonCode === reasons.administrative || reasonCode === reasons.takenOver
+      const isForced = forcedReasons.includes(reasonCode)
       this.#writer.packet({
         cmd: 'connack',
         sessionPresent: false,

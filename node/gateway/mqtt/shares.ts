@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
-import type { Consumer, Sink } from '../../broker/consumer.ts'
+import { type Consumer, passOn, type Sink } from '../../broker/consumer.ts'
 import type { Qos } from '../../broker/subjects.ts'
 import type { Deliveries } from './deliveries.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
@@ -98,15 +98,20 @@ export class Shares {
     const { scope, fail } = this.#link
     const [name, filter] = [queueNameOf(topic), filterIn(topic)]
     const isWanted = () => !this.#isClosed && this.#shares.get(topic) === share
-    const rules = { deadLetter: 'drop', keepPlace: true } as const
+    const rules = { deadLetter: 'drop', keepPlace: true, maxReceives: 0 } as const
     const { queue } = await scope.queues.declare(name, { kind: 'durable', rules, protocol: 'mqtt', settings: {} })
+    // Earlier releases declared the queue with the default limit on deliveries, but MQTT has no limit.
+    await queue.addRules({}, { maxReceives: 0 })
     await scope.subjects.bind(name, { filter })
     const sink: Sink = {
       hasRoom: () => this.#deliveries.hasRoom(),
       onDelivery: (delivery) => {
         // A message that was sent directly to the queue has no subject.
         const subject = delivery.headers[subjectHeaders.name] ?? filter
-        this.#deliveries.onShared(subject, delivery, delivery.settlement, { filter, qos: share.qos, tag: share.tag })
+        const { qos, tag } = share
+        if (scope.subjects.mayRead(subject))
+          this.#deliveries.onShared(subject, delivery, delivery.settlement, { filter, qos, tag })
+        else passOn(delivery)?.catch(() => undefined)
       },
       // The queue can be deleted by an operator, or by a peer that had not yet heard of this subscription.
       onCancelled: () => {

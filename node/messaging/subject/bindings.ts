@@ -23,6 +23,8 @@ const stored = z.object({
   filter: z.string().refine(isSubjectFilter),
   selector: z.string().optional(),
   notFrom: z.string().optional(),
+  /** The user who bound a filter with wildcards. The binding passes only the subjects that this user may read. */
+  user: z.string().optional(),
 })
 export type StoredBinding = z.infer<typeof stored>
 
@@ -76,30 +78,38 @@ export class SubjectBindings {
   }
 
   /** Returns the queues that receive a message. */
-  match(namespace: string, name: string, headers: Headers): ReadonlySet<TopicName> {
+  match(namespace: string, name: string, headers: Headers, mayRead: (user: string) => boolean): ReadonlySet<TopicName> {
     const bindings = this.#byNamespace.get(namespace)?.match(name) ?? []
     if (bindings.length === 0) return noQueues
     const message = { headers, time: this.#parts.clock.now() }
-    return new Set(bindings.filter((binding) => accepts(binding, message)).map(({ queue }) => queue))
+    const permitted = bindings.filter(({ stored: { user } }) => user === undefined || mayRead(user))
+    return new Set(permitted.filter((binding) => accepts(binding, message)).map(({ queue }) => queue))
   }
 
   list(): (StoredBinding & { queue: TopicName })[] {
     return Array.from(this.#byEntry.values(), ({ queue, stored }) => ({ ...stored, queue }))
   }
 
-  /** Resolves when the connected peers have the change. Rejects with `RegistryFull`. */
-  async change(change: 'bind' | 'unbind', namespace: string, queue: TopicName, asked: SubjectFilter): Promise<void> {
+  /**
+   * Resolves when the connected peers have the change. `unbind` removes the filter for all users. Rejects with
+   * `RegistryFull`.
+   */
+  async change(
+    change: 'bind' | 'unbind',
+    namespace: string,
+    queue: TopicName,
+    asked: SubjectFilter & Pick<StoredBinding, 'user'>,
+  ): Promise<void> {
     const { entries, registry, tell } = this.#parts
-    const value = JSON.stringify({
-      namespace,
-      filter: asked.filter,
-      selector: asked.selector?.text,
-      notFrom: asked.notFrom,
-    })
-    const name = `${prefix}${queue}/${printOf(value)}`
-    if (this.#byEntry.has(name) === (change === 'bind')) return
-    if (change === 'bind') await registry.use(queue)
-    await tell(await entries.put(name, change === 'bind' ? value : '', registry.deletedAt(queue)))
+    const { filter, selector, notFrom } = asked
+    const users = change === 'bind' ? [asked.user] : new Set(this.list().map(({ user }) => user))
+    for (const user of users) {
+      const value = JSON.stringify({ namespace, filter, selector: selector?.text, notFrom, user })
+      const name = `${prefix}${queue}/${printOf(value)}`
+      if (this.#byEntry.has(name) === (change === 'bind')) continue
+      if (change === 'bind') await registry.use(queue)
+      await tell(await entries.put(name, change === 'bind' ? value : '', registry.deletedAt(queue)))
+    }
   }
 
   #read(name: string): Binding | undefined {

@@ -36,6 +36,7 @@ export class SessionReading {
   readonly #space: Space
   readonly #readers: Readers
   readonly #progress: Progress
+  readonly #mayRead: ReadingParts['mayRead']
   /** The client's own messages whose outcome is unknown, oldest first, each with a position before the message. */
   #pending: Map<string, Position> | undefined
   #logged: Promise<Set<string>> | undefined
@@ -46,6 +47,7 @@ export class SessionReading {
     const sent = resumed?.sent ?? readers.position
     this.#space = space
     this.#readers = readers
+    this.#mayRead = mayRead
     this.held = new Set(resumed?.held)
     const damaged = log.isWhole ? [] : [...this.held].filter((id) => this.#isDamaged(id))
     // A damaged batch has no offset, so the whole log must be read.
@@ -101,12 +103,17 @@ export class SessionReading {
    */
   async heldMessage(id: string): Promise<SubjectMessage | 'gone' | 'later'> {
     if (this.#progress.awaited.has(id)) return 'later'
-    if (id.startsWith(retainedIdPrefix))
-      return (await (await this.#space.retained()).get(id.slice(retainedIdPrefix.length))) ?? 'gone'
+    const message = await this.#read(id)
+    // The session may have been resumed by another user, or with fewer permissions.
+    return message !== undefined && this.#mayRead(message.name) ? message : 'gone'
+  }
+
+  async #read(id: string): Promise<SubjectMessage | undefined> {
+    if (id.startsWith(retainedIdPrefix)) return (await this.#space.retained()).get(id.slice(retainedIdPrefix.length))
     const offset = offsetOfPlace(this.#readers.log, ...placeIn(id))
     const message = offset === undefined ? undefined : await messageAt(this.#readers.log, offset, false)
     if (message === undefined && this.#isDamaged(id)) throw damagedError(this.#readers.log)
-    return message ?? 'gone'
+    return message
   }
 
   /** Notes that the client will publish a message with this deduplication id. Save the session before that. */

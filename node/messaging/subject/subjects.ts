@@ -13,9 +13,8 @@ import { sendHeaders } from '../../base/message/headers.ts'
 import type { Headers, TopicName } from '../../base/types.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
-import type { SubjectAddress } from './address.ts'
 import { SubjectBindings } from './bindings.ts'
-import { type SubjectParts, spaceIdOf, topicOf, topicPrefixes } from './parts.ts'
+import { type Publication, type SubjectParts, spaceIdOf, topicOf, topicPrefixes } from './parts.ts'
 import { ownerCalls } from './sessions.ts'
 import { Space } from './space.ts'
 
@@ -57,15 +56,19 @@ export class Subjects {
   }
 
   /** Decides where a message is stored. Throws `QueueFull` if the namespace has no room for another retained value. */
-  route(namespace: string, address: SubjectAddress, given: Headers, expiresMs?: number): SubjectRoute {
-    const { name, retain, qos = 1, origin, retry } = address
+  route(
+    namespace: string,
+    { subject, headers: given, expiresMs }: Publication,
+    mayRead: (user: string) => boolean,
+  ): SubjectRoute {
+    const { name, retain, qos = 1, origin, retry } = subject
     const space = this.space(namespace)
     const headers: Record<string, string> = { ...given }
     if (qos !== 1) headers[subjectHeaders.qos] = String(qos)
     if (origin !== undefined) headers[subjectHeaders.origin] = origin
     if (retry !== undefined) headers[subjectHeaders.retry] = ''
     if (retain) headers[subjectHeaders.retain] = this.#stampFor(space, name)
-    const queues = this.bindings.match(namespace, name, headers)
+    const queues = this.bindings.match(namespace, name, headers, mayRead)
     const queued = queues.size === 0 ? given : { ...headers, [subjectHeaders.name]: name }
     if (expiresMs !== undefined) headers[sendHeaders.expires] = String(Math.ceil(this.#parts.clock.now() + expiresMs))
     const records = retry === 'logged' ? [] : [{ topic: space.messagesTopic, key: name, headers }]

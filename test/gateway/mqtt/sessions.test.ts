@@ -1,5 +1,6 @@
 /** What a session keeps when its connection ends at an awkward moment. */
 import * as assert from 'uvu/assert'
+import { anybody } from '../../../node/broker/permissions.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { clusterOf, durable } from './client.ts'
@@ -165,5 +166,30 @@ test(
   },
   slow,
 )
+
+for (const origin of ['this release', 'an earlier release'])
+  test(
+    `a shared subscription of ${origin} delivers a message however often its member disconnects`,
+    async ({ use }) => {
+      const { connect, peers } = await clusterOf(use, 1)
+      const earlier = {
+        kind: 'durable',
+        rules: { deadLetter: 'drop', keepPlace: true },
+        protocol: 'mqtt',
+        settings: {},
+      }
+      if (origin !== 'this release') await peers[0].broker.enter(anybody, '/').queues.declare('$share/g/jobs', earlier)
+      const first = await connect(0, durable('worker'))
+      await first.subscribe('$share/g/jobs')
+      await first.publish('jobs', 'job')
+      await first.disconnect()
+      for (let count = 0; count < 8; count++) {
+        const worker = await connect(0, durable('worker'))
+        assert.is(String((await worker.next('publish')).payload), 'job')
+        await worker.disconnect()
+      }
+    },
+    slow,
+  )
 
 test.run()

@@ -1,0 +1,65 @@
+/** A peer that stops closes connections. It never says that a queue is gone, or clients would not resume elsewhere. */
+import * as assert from 'uvu/assert'
+import { serveMqtt } from '../../node/mqtt.ts'
+import { servePulsar } from '../../node/pulsar.ts'
+import { serveStomp } from '../../node/stomp.ts'
+import { eventsOf } from '../helper/mesh.ts'
+import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
+import { conditionOf, connectTo as connectAmqp10, inboxOf } from './amqp10/client.ts'
+import { connectTo, endpointOf } from './amqp091/endpoint.ts'
+import { TestClient } from './mqtt/client.ts'
+import { endpointOf as openWireOf } from './openwire/endpoint.ts'
+import { PulsarClient } from './pulsar/client.ts'
+import { StompClient } from './stomp/client.ts'
+
+const test = suite('gateway')
+
+for (const steps of [['drain', 'close'], ['close']])
+  test(`the consumers of all protocols lose only their connections at the peer's ${steps.join(' and ')}`, async ({
+    use,
+  }) => {
+    const { peer, server } = await endpointOf(use)
+    const [options, events, heard] = [{ peer, listen: '127.0.0.1:0' }, eventsOf(peer), []]
+    const amqp = (await connectTo(use, { server })).on('close', (error) => heard.push(error?.code))
+    const channel = await amqp.createChannel()
+    for (const durable of [true, false]) {
+      const { queue } = await channel.assertQueue(durable ? 'jobs' : 'replies', { durable })
+      await channel.consume(queue, () => heard.push(`${queue} cancelled`))
+    }
+    const amqp10 = await connectAmqp10(use, server)
+    const { link } = await inboxOf(amqp10, 'jobs')
+    const stomp = await StompClient.to(use, use(await serveStomp(options)))
+    await stomp.ask('SUBSCRIBE', { id: 's', destination: '/queue/jobs' })
+    const openWire = await (await openWireOf(use, { peer })).connect()
+    await openWire.consume('jobs')
+    const mqtt = use(await TestClient.connect(use(await serveMqtt(options)).address))
+    await mqtt.subscribe('$share/g/jobs')
+    const pulsar = await PulsarClient.open(use, use(await servePulsar(options)).endpoint)
+    await pulsar.consumer('t', 's')
+
+    for (const step of steps) await peer[step]()
+    await until(() => heard.length > 0)
+    assert.equal(heard, [320])
+    await Promise.all([
+      stomp.closed(),
+      openWire.closed,
+      until(() => conditionOf(amqp10) !== undefined && pulsar.socket.closed),
+    ])
+    assert.equal([conditionOf(amqp10), conditionOf(link)], ['amqp:connection:forced', undefined])
+    assert.equal(
+      stomp.frames.map(({ headers }) => headers.message),
+      ['the peer is closing'],
+    )
+    assert.equal(
+      openWire.others.map(({ kind }) => kind),
+      ['WireFormatInfo', 'BrokerInfo'],
+    )
+    assert.is((await mqtt.next('disconnect')).reasonCode, 0x8b)
+    assert.equal(
+      events.filter(({ type }) => type === 'task-failed'),
+      [],
+    )
+  })
+
+test.run()

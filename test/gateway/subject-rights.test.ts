@@ -1,0 +1,64 @@
+/** A wildcard can match subjects that its user may not read. No path delivers those, and none takes them from others. */
+import * as assert from 'uvu/assert'
+import { suite } from '../helper/suite.ts'
+import { clusterOf, durable } from './mqtt/client.ts'
+import { StompClient, serverOf } from './stomp/client.ts'
+
+const test = suite('gateway')
+const share = '$share/g/plant/#'
+
+async function plantOf(use) {
+  const {
+    connect,
+    peers: [peer],
+  } = await clusterOf(use, 1)
+  for (const [name, read] of Object.entries({ boss: '.*', ann: '^(?!plant/secret|VirtualTopic/secret)' })) {
+    await peer.users.add(name, { password: 'secret' })
+    await peer.users.setRights(name, '/', { configure: '.*', write: '.*', read })
+  }
+  const subjects = peer.subjects({ codec: 'text' })
+  const publish = async (root = 'plant') => {
+    for (const name of ['secret', 'open']) await subjects.publish(`${root}/${name}`, name)
+  }
+  const as = (username, more = {}) => connect(0, { username, password: Buffer.from('secret'), ...more })
+  return { peer, subjects, publish, as }
+}
+
+test('a forbidden message of a shared subscription waits for a member that may read it', async ({ use }) => {
+  const { as, publish, subjects } = await plantOf(use)
+  const [boss, ann] = [await as('boss', durable('boss')), await as('ann')]
+  for (const member of [boss, ann]) await member.subscribe(share)
+  await boss.disconnect()
+  await publish()
+  assert.equal(await ann.take(1), ['plant/open open'])
+  await ann.disconnect()
+  assert.equal(await (await as('boss', durable('boss'))).take(1), ['plant/secret secret'])
+  assert.is((await subjects.bindings()).length, 1)
+  await subjects.unbind(share, 'plant/#')
+  assert.equal(await subjects.bindings(), [])
+})
+
+test("a resumed session does not repeat another user's forbidden message", async ({ use }) => {
+  const { as, publish } = await plantOf(use)
+  const boss = await as('boss', durable('panel'))
+  await boss.subscribe('plant/#')
+  await publish()
+  assert.is((await boss.next('publish')).topic, 'plant/secret')
+  await boss.disconnect()
+  assert.equal(await (await as('ann', durable('panel'))).take(1), ['plant/open open'])
+})
+
+test('a user cannot collect forbidden messages in a queue, and then read the queue', async ({ use }) => {
+  const { as, publish, peer } = await plantOf(use)
+  const ann = await as('ann', durable('ann'))
+  await ann.subscribe(share)
+  await ann.disconnect()
+  const stomp = await StompClient.to(use, await serverOf(use, { peer }), { login: 'ann', passcode: 'secret' })
+  for (const [id, queue] of Object.entries({ plant: share, VirtualTopic: 'Consumer.A.VirtualTopic.>' })) {
+    await stomp.ask('SUBSCRIBE', { id, destination: `/queue/${queue}` })
+    await publish(id)
+    assert.equal(await stomp.texts(1), ['open'], queue)
+  }
+})
+
+test.run()
