@@ -114,8 +114,8 @@ export class Lead {
   #confirming: { seq: number; act: () => void }[] = []
   /** How many batches of this leader's feed each replica has acknowledged (Raft's matchIndex). */
   #held = new Map<ReplicaId, number>()
-  /** For each peer's appender, the number up to which this leader has received its blocks without a gap. */
-  readonly #lastBlocks = new Map<string, number>()
+  /** For each peer's appender, the number up to which this leader has received its records without a gap. */
+  readonly #received = new Map<string, number>()
   #quickVoters: QuickVoters | undefined
   #sealed = 0
   /**
@@ -220,9 +220,21 @@ export class Lead {
     const { items } = append
     this.#options.stored.contents.forget(append.publisher, append.floor)
     if (append.hasBlocks) for (const item of items) this.#appendBlock(append, item, onOutcomes)
-    else this.#appendRecords(append, onOutcomes)
+    // Records that follow a missed request get no response, so the publisher sends all of them again, in order.
+    else if (this.#takeTurn(append, items[0]?.number ?? 0, items.at(-1)?.number ?? 0))
+      this.#appendRecords(append, onOutcomes)
     this.#flush()
     this.#run()
+  }
+
+  /** Notes the numbers from `first` to `last` as received. Returns false if an earlier number is missing. */
+  #takeTurn({ publisher, floor }: Append, first: number, last: number): boolean {
+    const received = this.#received.get(publisher) ?? 0
+    const isNext = first <= Math.max(floor, received + 1)
+    if (!isNext && this.#options.stored.contents.find(publisher, first - 1) === undefined) return false
+    if (this.#received.size >= limits.logPublishersMax) this.#received.clear()
+    this.#received.set(publisher, Math.max(last, received))
+    return true
   }
 
   #appendRecords(append: Append, onOutcomes: OnOutcomes): void {
@@ -239,8 +251,7 @@ export class Lead {
 
   #appendBlock(append: Append, item: Item, onOutcomes: OnOutcomes): void {
     const { number, record } = item
-    const isInTurn = number <= Math.max(append.floor, (this.#lastBlocks.get(append.publisher) ?? 0) + 1)
-    if (isInTurn) this.#lastBlocks.set(append.publisher, Math.max(number, this.#lastBlocks.get(append.publisher) ?? 0))
+    const isInTurn = this.#takeTurn(append, number, number)
     if (this.#answerIfKnown(append, item, onOutcomes)) return
     const { stored, readsBlocks, isRecreated } = this.#options
     const block = describeBlock(record.value, stored.hasKeyIndex)
