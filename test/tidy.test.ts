@@ -86,6 +86,7 @@ const doors = [
 
 /** Rooms without any state of the core. Protocols in `node/gateway/` may import these and each other; `contract.ts` gives them the rest. */
 const openToProtocols = ['types', 'broker', 'message', 'errors', 'limits', 'wire', 'inbox', 'version', 'diagnosis']
+openToProtocols.push('tasks', 'async')
 
 const contracts = ['node/gateway/contract.ts', 'node/gateway/http/broker.ts']
 
