@@ -40,6 +40,7 @@ export async function receive(
         if (!ack) continue
         const acked = record.ack()
         acks.push(acked)
+        // The `finally` block awaits every acknowledgement, and so throws its error.
         acked.catch(() => undefined)
       }
     } finally {

@@ -20,6 +20,7 @@ export class SendWindow {
       this.#unconfirmed.delete(confirmed)
       this.#bytes -= bytes
     })
+    // `settled` throws the error.
     confirmed.catch(() => this.#failure.abort()).finally(() => this.#onSettled())
     this.#unconfirmed.add(confirmed)
     this.#bytes += bytes

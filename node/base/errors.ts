@@ -167,6 +167,11 @@ export class GrapevineError<C extends ErrorCode = ErrorCode> extends Error {
   }
 }
 
+/** Stored records are unreadable until they are repaired. The store has reported the damage. */
+export class DamageError extends Error {
+  override readonly name = 'DamageError'
+}
+
 export function closedError(cause?: unknown): GrapevineError<'PeerClosed'> {
   return new GrapevineError('PeerClosed', 'the peer is closed', {}, cause)
 }

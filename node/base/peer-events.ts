@@ -6,6 +6,7 @@ import { isError } from './errors.ts'
 import { EventStream, severeEvents } from './events.ts'
 import { limits } from './limits.ts'
 import type { Ports, Timers } from './ports.ts'
+import { diskErrors, isExpected } from './tasks.ts'
 import type { PeerEvent, TopicName } from './types.ts'
 
 type Untimed<E> = E extends PeerEvent ? Omit<E, 'time'> : never
@@ -61,7 +62,10 @@ export class PeerEvents {
     let event: PeerEvent
     if (isError(error, 'StorageFull')) event = { type: 'storage-full', topic, time }
     else if (isError(error, 'StorageFailed')) event = { type: 'storage-failed', topic, time, reason: error.message }
-    else return
+    else {
+      if (!isExpected(error, [isError, 'WireError', ...diskErrors])) this.onTaskFailure('store records', error)
+      return
+    }
     this.#refused = { by: event.type === 'storage-full' ? 'full' : 'failing', at: time }
     this.#replace(event, ({ type }) => type === event.type)
   }

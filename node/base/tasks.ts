@@ -16,18 +16,25 @@ export type Expected = readonly (
 )[]
 
 /** Whether the operating system or LevelDB reported the error. Node's `ERR_` codes are programming errors. */
-export const isSystemError = (error: unknown): boolean => /^(E[A-Z\d]+|LEVEL_.*)$/.test(Object(error).code)
+export function isSystemError(error: unknown): boolean {
+  const { code, syscall } = Object(error)
+  return syscall !== undefined || /^(E[A-Z\d]+|LEVEL_.*)$/.test(code)
+}
 
-/** The disk is full or fails. Reads and the state database reject with the system's own errors. */
-export const diskErrors: Expected = ['StorageFull', 'StorageFailed', isSystemError]
-/** Any use of a topic, queue or log can fail so: on the disk, by a deletion, at a limit, or for lack of peers. */
-export const operatingErrors: Expected = [
-  ...diskErrors,
-  ...(['TopicDeleted', 'GroupDeleted', 'SubscriptionDeleted', 'NoLog', 'LogSuperseded'] as const),
-  ...(['QueueFull', 'RegistryFull', 'ConfirmTimeout', 'ReadTimeout', 'NoMajority'] as const),
-]
+/** The disk is full, failing or closed. Reads and the state database reject with the system's own errors. */
+export const diskErrors: Expected = ['StorageFull', 'StorageFailed', 'DamageError', 'PeerClosed', isSystemError]
+const goneErrors: Expected = ['TopicDeleted', 'GroupDeleted', 'SubscriptionDeleted', 'NoLog', 'LogSuperseded']
+const meshErrors: Expected = ['ConfirmTimeout', 'ReadTimeout', 'NoMajority']
+const refusals: Expected = ['QueueFull', 'RegistryFull', 'GroupConflict', 'GroupInUse', 'FolderInvalid']
+/** Any use of a topic, queue or log can fail with these errors. */
+export const operatingErrors: Expected = [...diskErrors, ...goneErrors, ...meshErrors, ...refusals]
 /** Acknowledging, returning or extending a delivery also fails if the delivery has ended. */
 export const settleErrors: Expected = [...operatingErrors, 'LeaseLost']
+/** Passing a message on, as a dead letter for example, also fails if its destination refuses the message. */
+export const sendErrors: Expected = [
+  ...settleErrors,
+  ...(['InvalidTopic', 'RecordTooLarge', 'QueueTooLong', 'NoExchange', 'PartlyPublished', 'SchemaViolation'] as const),
+]
 
 export type OnTaskFailure = (task: string, error: unknown) => void
 
@@ -35,7 +42,7 @@ export type OnTaskFailure = (task: string, error: unknown) => void
 export const warnOfFailure: OnTaskFailure = (task, error) =>
   process.emitWarning(`cannot ${task}: ${error}`, 'GrapevineWarning')
 
-function isExpected(error: unknown, expected: Expected): boolean {
+export function isExpected(error: unknown, expected: Expected): boolean {
   const { code, name } = Object(error) as { code?: unknown; name?: unknown }
   return expected.some((each) => (typeof each === 'function' ? each(error) : each === code || each === name))
 }
@@ -67,23 +74,28 @@ export class Tasks {
     this.#onFailure = onFailure
   }
 
-  /** Lets `work` go on in the background. `name` is a constant verb phrase, such as `save a cursor`. */
+  /**
+   * Lets `work` go on in the background. `name` is a constant verb phrase, such as `save a cursor`. Closing waits for
+   * the work, so use `reporting` instead for work that may still wait for another peer then.
+   */
   run(name: string, work: Promise<unknown> | undefined, expected: Expected = []): void {
     if (work === undefined) return
     this.#count(name, 1)
     const onEnd = () => this.#count(name, -1)
     work.then(onEnd, (error) => {
-      this.reporting(name, expected)(error)
+      this.report(name, error, expected)
       onEnd()
     })
   }
 
   /** Returns a handler for `catch` on a step that may fail without failing its caller. `PeerClosed` is expected. */
   reporting(name: string, expected: Expected = []): (error: unknown) => undefined {
-    return (error) => {
-      if (isExpected(error, ['PeerClosed', ...expected])) return
-      if (this.#state === 'open' || isExpected(error, bugs)) this.#onFailure(name, error)
-    }
+    return (error) => void this.report(name, error, expected)
+  }
+
+  report(name: string, error: unknown, expected: Expected = []): void {
+    if (isExpected(error, ['PeerClosed', ...expected])) return
+    if (this.#state === 'open' || isExpected(error, bugs)) this.#onFailure(name, error)
   }
 
   /** Resolves after `ms`. Rejects with `PeerClosed` when the owner closes, which cancels the sleeping task. */

@@ -8,7 +8,7 @@ import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import { PeerEvents } from '../base/peer-events.ts'
-import { withTasks } from '../base/tasks.ts'
+import { diskErrors, expecting, withTasks } from '../base/tasks.ts'
 import type {
   ClusterSecret,
   CodecName,
@@ -81,7 +81,7 @@ export async function startPeer(parts: PeerParts): Promise<Peer> {
     await running.start()
     return running
   } catch (error) {
-    await running.close().catch(() => undefined)
+    await running.close()
     throw error
   }
 }
@@ -359,7 +359,7 @@ class RunningPeer implements Peer {
     const { friends, presence, sync } = this.#running
     const { id, name, addresses, since, bytes } = await this.status()
     const topics = (await this.topics()).filter(({ held }) => held !== 'none')
-    const freeBytes = await this.#assembly.ports.disk.freeBytes?.().catch(() => undefined)
+    const freeBytes = await this.#assembly.ports.disk.freeBytes?.().catch(expecting(...diskErrors))
     return {
       id,
       name,

@@ -1,5 +1,6 @@
 /** Collects the facts that a diagnosis needs from a running peer. */
 import { statfs } from 'node:fs/promises'
+import { expecting, isSystemError } from '../tasks.ts'
 import type {
   GroupSummary,
   LogStatus,
@@ -52,7 +53,7 @@ export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
     orNone(() => peer.peers()),
     orNone(() => lastingShortfalls(peer, time)),
   ])
-  const disk = status.data === null ? undefined : await statfs(status.data).catch(() => undefined)
+  const disk = status.data === null ? undefined : await statfs(status.data).catch(expecting(isSystemError))
   const freeBytes = disk && disk.bavail * (disk.frsize ?? disk.bsize)
   return { status, mesh, topics, groups, queues, logs, members, shortfalls, freeBytes, at }
 }
@@ -78,6 +79,7 @@ async function orNone<T>(list: () => Promise<T[]>): Promise<T[]> {
   try {
     return await list()
   } catch {
+    // A diagnosis is needed most when calls fail, so it goes on with the facts that it has.
     return []
   }
 }

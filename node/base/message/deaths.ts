@@ -1,6 +1,7 @@
 /** The history of a dead letter: in which queues it was dead-lettered, why, and how often. Newest entry first. */
 import { z } from 'zod'
 import type { Headers } from '../types.ts'
+import { jsonOf } from '../wire/json.ts'
 import { deathsHeader } from './headers.ts'
 
 const death = z.object({
@@ -22,13 +23,7 @@ const deathsMax = 20
 
 /** Returns the history, or an empty list if the message was never dead-lettered or the header is malformed. */
 export function deathsOf(headers: Headers): Death[] {
-  const text = headers[deathsHeader]
-  if (text === undefined) return []
-  try {
-    return history.parse(JSON.parse(text))
-  } catch {
-    return []
-  }
+  return jsonOf(headers[deathsHeader], history) ?? []
 }
 
 /** Returns the new value of the history header after the message has been dead-lettered once more. */

@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import { limits } from '../limits.ts'
 import type { Headers } from '../types.ts'
+import { jsonOf } from '../wire/json.ts'
 import { bodyBytesHeader } from './headers.ts'
 
 /** Leaves room for the headers that the queue and dead-lettering add. */
@@ -43,16 +44,8 @@ export function unpackContent(content: Content): Content {
   const bodyBytes = content.headers[bodyBytesHeader]
   if (bodyBytes === undefined) return content
   const { value, headers } = content
-  const moved = headersIn(value.subarray(Number(bodyBytes)))
+  const moved = jsonOf(value.subarray(Number(bodyBytes)), texts)
   return moved === undefined
     ? content
     : { value: value.subarray(0, Number(bodyBytes)), headers: { ...moved, ...headers } }
-}
-
-function headersIn(bytes: Uint8Array): Headers | undefined {
-  try {
-    return texts.parse(JSON.parse(Buffer.from(bytes).toString()))
-  } catch {
-    return undefined
-  }
 }

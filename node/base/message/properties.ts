@@ -4,6 +4,7 @@
  * headers, and never a protocol's own encoding.
  */
 import type { BindOptions, Headers } from '../types.ts'
+import { jsonOf } from '../wire/json.ts'
 import { ownPrefix, typesHeader, widthsHeader } from './headers.ts'
 
 const standardHeaders = {
@@ -154,11 +155,8 @@ function cachingParser<T>(): (text: string | undefined) => T | undefined {
   return (text) => {
     if (text === undefined) return undefined
     if (text !== last.text) {
-      try {
-        last = { text, parsed: Object(JSON.parse(text)) }
-      } catch {
-        last = { text, parsed: undefined }
-      }
+      const value = jsonOf(text)
+      last = { text, parsed: value === undefined ? undefined : Object(value) }
     }
     return last.parsed
   }

@@ -170,6 +170,7 @@ function decodePiece(frame: Uint8ArrayList): Piece | undefined {
     const body = frame.sublist(input.pos)
     return kind === 'pushed' ? { type: kind, isPatient: id !== 0, head, body } : { type: kind, id, head, body }
   } catch {
+    // This is only the fast path. The general decoder reports what is wrong with the frame.
     return undefined
   }
 }

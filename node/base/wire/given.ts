@@ -19,6 +19,7 @@ export function shownWhole(value: unknown): string {
   try {
     return JSON.stringify(value, (_, field) => (typeof field === 'bigint' ? shown(field) : field))
   } catch {
+    // The value is circular, or the application's `toJSON` threw.
     return shown(value)
   }
 }
@@ -31,6 +32,7 @@ function kindOf(value: object): string {
     const { name } = Object.getPrototypeOf(value)?.constructor ?? Object
     return name === 'Object' || typeof name !== 'string' ? 'object' : name
   } catch {
+    // The application's getter or proxy threw.
     return 'object'
   }
 }

@@ -34,6 +34,7 @@ export function unpackHeaders(headers: Headers): Headers {
     if (!Array.isArray(given) || !given.every(isEntry)) return headers
     return { ...Object.fromEntries(given), ...pick(headers, isOwn) }
   } catch {
+    // Any publisher can set this header, so a value that cannot be unpacked is an ordinary header.
     return headers
   }
 }

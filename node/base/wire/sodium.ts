@@ -80,6 +80,7 @@ function load(): typeof ofNode {
   try {
     return require('sodium-native')
   } catch {
+    // Native code fails to load in many ways, and Node's functions give the same results.
     return ofNode
   }
 }

@@ -16,6 +16,7 @@ import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { BackupInfo, PeerId } from '../../base/types.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 
 export interface ArchiveEntry {
   name: string
@@ -147,9 +148,6 @@ function originIn(file: string, json: Record<string, unknown> | undefined): Orig
 async function jsonIn(content: AsyncIterable<Uint8Array>): Promise<Record<string, unknown> | undefined> {
   let text = Buffer.alloc(0)
   for await (const piece of content) if (text.length < limits.backupPieceBytes) text = Buffer.concat([text, piece])
-  try {
-    return Object(JSON.parse(text.toString()))
-  } catch {
-    return undefined
-  }
+  const value = jsonOf(text)
+  return value === undefined ? undefined : Object(value)
 }

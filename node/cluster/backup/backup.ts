@@ -32,6 +32,7 @@ export async function createBackup(options: BackupOptions): Promise<BackupInfo> 
   const peer: (Peer & Partial<Archiver>) | undefined = options.peer
   if (peer?.archive === undefined) throw invalidOption('peer', 'takes what `createPeer` or `connectPeer` returned')
   const file = pathOf('file', options.file)
+  // If the path is unusable for any reason, opening the draft reports that.
   if ((await stat(file).catch(() => undefined))?.isFile() === false)
     throw invalidOption('file', `is ${file}, which is a folder or a device: name a file`)
   const draft = `${file}.${process.pid}-${drafts++}.part`

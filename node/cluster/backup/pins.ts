@@ -3,6 +3,7 @@
  * before its removal, and an open file stays readable.
  */
 import type { Disk, DiskFile } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 
 /** The files that one backup has not read yet. */
 export class Pins {
@@ -32,7 +33,7 @@ export class Pins {
     const files = this.#files.get(folderOf(path))
     const file = files?.get(path)
     files?.delete(path)
-    await file?.then((opened) => opened.close()).catch(() => undefined)
+    await file?.then((opened) => opened.close()).catch(expecting(...diskErrors))
   }
 
   /**

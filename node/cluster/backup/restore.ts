@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { GrapevineError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
+import { expecting, isSystemError } from '../../base/tasks.ts'
 import type { BackupInfo, RestoreOptions } from '../../base/types.ts'
 import { checkObject, invalidArgument } from '../../base/validate.ts'
 import { WireError } from '../../base/wire/error.ts'
@@ -53,7 +54,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<BackupInfo
     return info
   } catch (error) {
     for (const path of written.reverse()) await rm(path, { recursive: true, force: true })
-    for (const path of created) await rmdir(path).catch(() => undefined)
+    for (const path of created) await rmdir(path).catch(expecting(isSystemError))
     throw signal?.aborted ? signal.reason : storageError(error, folder)
   }
 }
@@ -77,7 +78,7 @@ async function checkEmpty(folder: string, allowed?: string): Promise<void> {
 
 /** Returns the directory and its parents that do not exist yet, deepest first. */
 async function missingFolders(folder: string): Promise<string[]> {
-  const exists = (await stat(folder).catch(() => undefined)) !== undefined
+  const exists = (await stat(folder).catch(expecting(isSystemError))) !== undefined
   return exists || dirname(folder) === folder ? [] : [folder, ...(await missingFolders(dirname(folder)))]
 }
 

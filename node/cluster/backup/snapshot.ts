@@ -3,6 +3,7 @@ import type { Readable } from 'node:stream'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import { originalPathOf } from '../../storage/store/folder.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import type { Store } from '../../storage/store/store.ts'
@@ -31,7 +32,7 @@ export async function snapshotOf({ store, disk, origin }: SnapshotParts): Promis
   try {
     // This no-op write is a barrier. Writes are applied in order, so once it completes, the database has the entries
     // for any segments that were just removed.
-    await store.state.del('backup').catch(() => undefined)
+    await store.state.del('backup').catch(expecting(...diskErrors))
     const rows = store.state.iterator()
     async function* entries(): AsyncGenerator<ArchiveEntry> {
       yield* smallFiles(disk)
@@ -39,6 +40,7 @@ export async function snapshotOf({ store, disk, origin }: SnapshotParts): Promis
       for await (const piece of piecesOf(rows)) yield entryOf(`state/rows-${number++}`, piece)
       yield* segmentEntries(segments, pins)
     }
+    // The archive has ended, and both were only read, so a failure to close them loses nothing.
     const close = () => void Promise.all([rows.close(), pins.close()]).catch(() => undefined)
     return writeArchive(origin, entries()).once('close', close)
   } catch (error) {

@@ -11,6 +11,7 @@ import assert from 'node:assert'
 import { closedError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { StateDb } from '../../base/ports.ts'
+import { operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { Link } from '../../network/host/link.ts'
 import { Arbiter } from './arbiter.ts'
@@ -52,6 +53,7 @@ export type ClaimResult =
   | { readonly outcome: 'full' }
 
 export class Claims {
+  readonly tasks: Tasks
   readonly #options: CouncilOptions
   readonly #keeper: CouncilKeeper
   /** The active sessions, keyed by lease duration. One session renews all leases of the same duration. */
@@ -60,6 +62,7 @@ export class Claims {
 
   private constructor(options: CouncilOptions, keeper: CouncilKeeper) {
     this.#options = options
+    this.tasks = options.clock.tasks
     this.#keeper = keeper
   }
 
@@ -142,7 +145,7 @@ export class Claims {
     }
     // The claim may have won without our knowledge, so release it. It would not expire by itself, because our other
     // claims may keep renewing the same lease session.
-    if (session !== undefined) release().catch(() => undefined)
+    if (session !== undefined) release().catch(this.tasks.reporting('release a claim', operatingErrors))
     return proposer.isFull ? { outcome: 'full' } : { outcome: 'unknown', missing: proposer.missing }
   }
 

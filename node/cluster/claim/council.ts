@@ -4,8 +4,10 @@
  * this class then does no work.
  */
 
+import { closedError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
+import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { Link } from '../../network/host/link.ts'
 import { type RoundTrips, stretchedMs } from '../../network/host/round-trips.ts'
@@ -114,7 +116,7 @@ export class CouncilKeeper {
     this.#isClosed = true
     this.#ticking?.cancel()
     this.#term.abort()
-    await this.#promises.save().catch(() => undefined)
+    await this.#promises.save().catch(this.#options.clock.tasks.reporting('save the council', diskErrors))
   }
 
   async #answer(council: Council, question: Question): Promise<{ council: Council; verdict: Verdict }> {
@@ -122,7 +124,7 @@ export class CouncilKeeper {
     // Finish discovering peers before voting for the first council, because this peer may find members that the
     // proposer does not know.
     if (this.council.epoch === 0 && question.type === 'seal') await this.#options.members.met()
-    if (this.#isClosed) throw new Error('the peer is closed')
+    if (this.#isClosed) throw closedError()
     if (council.id !== this.council.id) return { council: this.council, verdict: { outcome: 'unable' } }
     const verdict = this.#arbiter.answer(question)
     await this.#promises.save()
@@ -133,7 +135,7 @@ export class CouncilKeeper {
   #follow(council: Council): void {
     if (this.#isClosed || !this.#arbiter.follow(council)) return
     // A failed write is harmless, because connected peers announce the council again after a restart.
-    this.#promises.save().catch(() => undefined)
+    this.#options.clock.tasks.run('save the council', this.#promises.save(), diskErrors)
     const ended = this.#term
     this.#term = new AbortController()
     this.#tries = this.#dueTicks = 0
@@ -205,6 +207,6 @@ export class CouncilKeeper {
     // election at the same time.
     if (this.#dueTicks <= seat + Math.min(this.#tries, 10) * random.float() * 2) return
     this.#dueTicks = 0
-    this.#replace().catch(() => undefined)
+    this.#replace().catch(this.#options.clock.tasks.reporting('replace the council', operatingErrors))
   }
 }

@@ -2,6 +2,8 @@
  * Persists an arbiter's Paxos state (its promised ballots and accepted proposals), as JSON values under the prefix
  * `claim/` in the state database.
  */
+
+import { Serial } from '../../base/async.ts'
 import type { StateDb } from '../../base/ports.ts'
 import { synced } from '../../storage/store/feed-state.ts'
 
@@ -11,7 +13,7 @@ export class Promises {
   readonly #state: StateDb
   /** The changes that are not on disk yet. An undefined value is a deletion. */
   readonly #unsaved = new Map<string, unknown>()
-  #saving = Promise.resolve()
+  readonly #saves = new Serial()
 
   constructor(state: StateDb) {
     this.#state = state
@@ -31,9 +33,7 @@ export class Promises {
 
   /** Resolves when all staged changes are synced to disk. After a failure, the next call writes them again. */
   save(): Promise<void> {
-    const write = () => this.#write()
-    this.#saving = this.#saving.then(write, write)
-    return this.#saving
+    return this.#saves.run(() => this.#write())
   }
 
   async #write(): Promise<void> {

@@ -1,6 +1,8 @@
 /** Sends requests (questions) to the arbiters of one council, and collects their responses (verdicts). */
 
+import { Wakeup } from '../../base/async.ts'
 import type { Clock } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { Calls } from '../members/calls.ts'
 import { type Council, claimCalls, type Question, type Verdict } from './message.ts'
@@ -54,28 +56,24 @@ export class Rounds {
     const round: Round<V> = { agreed: new Map(), refused: new Map() }
     const asked = new Set<PeerId>()
     const over = new AbortController()
-    let wake = () => {}
-    const onWake = () => wake()
+    const { tasks } = this.#options.clock
+    const changes = new Wakeup()
+    const onWake = () => changes.wake()
     const onVerdict = (peer: PeerId, verdict: V | undefined) => {
       if (over.signal.aborted) return
       if (verdict?.outcome === 'granted') round.agreed.set(peer, verdict)
       else round.refused.set(peer, verdict)
-      wake()
+      onWake()
     }
     const looking = this.#options.clock.every(lookMs, onWake)
     signal.addEventListener('abort', onWake)
     for (let peers = next(round); peers !== undefined && !signal.aborted; peers = next(round)) {
-      const woken = new Promise<void>((resolve) => {
-        wake = resolve
-      })
       for (const peer of peers.filter((each) => !asked.has(each))) {
         asked.add(peer)
-        ask(peer, over.signal).then(
-          (verdict) => onVerdict(peer, verdict),
-          () => onVerdict(peer, undefined),
-        )
+        const verdict = ask(peer, over.signal).catch(tasks.reporting('ask an arbiter', operatingErrors))
+        verdict.then((given) => onVerdict(peer, given)).catch(tasks.reporting('count a verdict'))
       }
-      await woken
+      await changes.next()
     }
     looking.cancel()
     signal.removeEventListener('abort', onWake)

@@ -28,7 +28,7 @@ export class Session {
     this.#leaseMs = leaseMs
     this.#endsAt = clock.now() + leaseMs
     this.#expiry = clock.after(leaseMs, () => this.end())
-    this.#heartbeatTimer = clock.every(leaseMs / 4, () => void this.#renew().catch(() => this.end()))
+    this.#heartbeatTimer = clock.every(leaseMs / 4, () => clock.tasks.run('renew a lease', this.#renew()))
   }
 
   /** Aborts when the leases expire. Other peers can take the names only after that. */

@@ -4,10 +4,13 @@
  * respond.
  */
 import { z } from 'zod'
+import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { encodeFriendFrame } from '../../network/friends/frame.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Link } from '../../network/host/link.ts'
@@ -92,15 +95,16 @@ export class Calls {
 
   /** Handles an incoming request or response. Throws `WireError` if the message is malformed. */
   onMessage(link: Link, bytes: Uint8Array): void {
-    const { id, subject, body } = read(bytes)
+    const message = jsonOf(bytes, envelope)
+    if (message === undefined) throw new WireError('a call is malformed')
+    const { id, subject, body } = message
     if (subject === undefined) {
       const pending = this.#pending.get(id ?? -1)
       if (pending?.peer === link.peer) pending.settle(body)
       return
     }
-    this.#answer(subject, body)
-      .then((answer) => id !== undefined && link.send(frameOf({ id, body: answer })))
-      .catch(() => undefined)
+    const respond = (answer: unknown) => id !== undefined && link.send(frameOf({ id, body: answer }))
+    this.#answer(subject, body).then(respond).catch(this.#options.clock.tasks.reporting('respond to a call'))
   }
 
   close(): void {
@@ -115,7 +119,8 @@ export class Calls {
     this.#answering++
     try {
       return await this.#handlers.get(subject)?.(body)
-    } catch {
+    } catch (error) {
+      this.#options.clock.tasks.report('answer a call', error, [isError, 'ZodError', ...diskErrors])
       return undefined
     } finally {
       this.#answering--
@@ -132,12 +137,4 @@ export class Calls {
 
 function frameOf(message: z.infer<typeof envelope>): Uint8Array {
   return encodeFriendFrame({ type: 'call', message: Buffer.from(JSON.stringify(message)) })
-}
-
-function read(bytes: Uint8Array): z.infer<typeof envelope> {
-  try {
-    return envelope.parse(JSON.parse(Buffer.from(bytes).toString()))
-  } catch (cause) {
-    throw new WireError('a call is malformed', { cause })
-  }
 }

@@ -73,7 +73,7 @@ export class MemberEntries {
   /** Writes a member's record. Resolves when the entry is stored locally, without waiting for other peers. */
   async describe(peer: PeerId, record: MemberRecord): Promise<void> {
     const entry = await this.#registry.put(`${memberEntries}${peer}`, JSON.stringify(record), 0, { mayOverfill: true })
-    this.#tell(entry).catch(() => undefined)
+    this.#registry.tasks.run('send a registry entry', this.#tell(entry))
   }
 
   async setRemoval(peer: PeerId, removal: Removal): Promise<void> {

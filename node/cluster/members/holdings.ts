@@ -2,9 +2,12 @@
  * Remembers two facts about each member that has a data directory: the topics on its last presence card, and whether
  * this peer saw the member disappear from the cluster.
  */
+
+import { Serial } from '../../base/async.ts'
 import { closedError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
@@ -19,7 +22,7 @@ export class Holdings {
   readonly #unsaved = new Map<PeerId, readonly TopicName[]>()
   readonly #present = new Set<PeerId>()
   /** Serialises the writes of the keys that begin with `gonePrefix`. */
-  #noting = Promise.resolve()
+  readonly #notes = new Serial()
   readonly #offPresence: () => void
   #saveTimer: Timer | undefined
 
@@ -43,7 +46,7 @@ export class Holdings {
    * has never met the member.
    */
   async sawGo(peer: PeerId): Promise<boolean> {
-    await this.#noting
+    await this.#notes.idle
     return (await this.#get(`${gonePrefix}${peer}`)) !== undefined
   }
 
@@ -56,8 +59,8 @@ export class Holdings {
 
   async close(): Promise<void> {
     this.#offPresence()
-    await this.#noting
-    await this.#save().catch(() => undefined)
+    await this.#notes.idle
+    await this.#save().catch(this.#clock.tasks.reporting('save the holdings', diskErrors))
   }
 
   #get(key: string): Promise<Uint8Array | undefined> {
@@ -69,8 +72,7 @@ export class Holdings {
   #note(peer: PeerId, isGone: boolean): void {
     const key = `${gonePrefix}${peer}`
     const write = () => (isGone ? this.#state.put(key, new Uint8Array(0)) : this.#state.del(key))
-    // A failed write is ignored here, because the store already reports a full disk.
-    this.#noting = this.#noting.then(write).catch(() => undefined)
+    this.#clock.tasks.run('note an absence', this.#notes.run(write), diskErrors)
   }
 
   #onCard(peer: PeerId): void {
@@ -80,7 +82,9 @@ export class Holdings {
     if (!this.#present.has(peer)) this.#note(peer, false)
     this.#present.add(peer)
     this.#unsaved.set(peer, card.topics)
-    this.#saveTimer ??= this.#clock.after(limits.holdingsSaveMs, () => void this.#save().catch(() => undefined))
+    const { tasks } = this.#clock
+    const save = () => tasks.run('save the holdings', this.#save(), diskErrors)
+    this.#saveTimer ??= this.#clock.after(limits.holdingsSaveMs, save)
   }
 
   /** Saves the topic lists. If the write fails, the lists stay in memory and are saved with the next change. */

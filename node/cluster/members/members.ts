@@ -4,8 +4,10 @@
  * sources, and makes no decisions. See docs/architecture/members.md.
  */
 
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Card } from '../../network/presence/card.ts'
@@ -170,8 +172,7 @@ export class Members {
   async met(signal?: AbortSignal): Promise<void> {
     const { clock, searched } = this.#options
     await searched()
-    while (!this.#isClosed && !signal?.aborted && this.untried().length > 0)
-      await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+    while (!this.#isClosed && !signal?.aborted && this.untried().length > 0) await sleep(clock, lookMs)
   }
 
   async #describe(isStopped: boolean): Promise<void> {
@@ -181,7 +182,7 @@ export class Members {
     if (role !== 'peer' || storage !== 'disk' || isKnown) return
     // Ignore a failed write, because a peer must be able to start and stop on a full disk. The registry keeps the entry
     // in memory and saves it later.
-    await this.entries.describe(peer, { name, zone, isStopped }).catch(() => undefined)
+    await this.entries.describe(peer, { name, zone, isStopped }).catch(expecting(...operatingErrors))
   }
 
   #onCard(peer: PeerId): void {

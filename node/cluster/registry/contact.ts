@@ -93,7 +93,7 @@ export class Contact {
     const { table, onDropped } = this.#options
     for (const entry of [...table.withheld]) {
       if (friend === 'current' && this.#hasCommonPast) {
-        void table.forget(entry)
+        this.#options.clock.tasks.run('forget a registry entry', table.forget(entry))
         onDropped(entry)
       } else table.release(entry)
     }

@@ -9,8 +9,10 @@
  *                      uint64 ping = 7; uint64 pong = 8; }   // a pong follows once all earlier messages are handled
  */
 
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { sameBytes } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
@@ -159,7 +161,7 @@ export class RegistryExchange {
     this.#timer.cancel()
     this.#forwarding.close()
     for (const { resolve } of this.#waiters) resolve()
-    await this.#options.registry.contact.save().catch(() => undefined)
+    await this.#options.registry.contact.save().catch(expecting(...diskErrors))
   }
 
   async #onMessage(link: Link, bytes: Uint8Array, earlier: Friend['handled']): Promise<void> {
@@ -176,7 +178,8 @@ export class RegistryExchange {
     if (entries.length > 0) await this.#onEntries(link, entries, message.bool(6))
     if (message.has(3)) {
       // If the disk cannot be read, stop sending. The next comparison tries again.
-      this.#sendDifference(link, message.bytes(3, bucketCount * printBytes)).catch(() => undefined)
+      const sending = this.#sendDifference(link, message.bytes(3, bucketCount * printBytes))
+      sending.catch(this.#options.clock.tasks.reporting('send registry entries', diskErrors))
       if (asks) this.#sendBuckets(link, false)
     }
     if (this.#isLevel(link)) this.#onLevel(friend)
@@ -211,14 +214,12 @@ export class RegistryExchange {
 
   /** Runs the registry's maintenance. If it fails, for example on a full disk, the next call tries again. */
   #tidy(): void {
-    this.#options.registry.tidy().then(
-      (horizon) => {
-        if (horizon === undefined || this.#isClosed) return
-        this.#spread([horizon])
-        this.#tidy()
-      },
-      () => undefined,
-    )
+    const tidying = this.#options.registry.tidy().then((horizon) => {
+      if (horizon === undefined || this.#isClosed) return
+      this.#spread([horizon])
+      this.#tidy()
+    })
+    this.#options.clock.tasks.run('tidy the registry', tidying, diskErrors)
   }
 
   async #until(isDone: () => boolean): Promise<void> {
@@ -226,9 +227,7 @@ export class RegistryExchange {
     const { promise, resolve } = Promise.withResolvers<void>()
     const waiter = { isDone, resolve }
     this.#waiters.add(waiter)
-    const timer = this.#options.clock.after(limits.registryTellMs, resolve)
-    await promise
-    timer.cancel()
+    await waitAtMost(this.#options.clock, limits.registryTellMs, promise)
     this.#waiters.delete(waiter)
   }
 

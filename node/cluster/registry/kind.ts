@@ -2,6 +2,7 @@
  * Describes how the registry treats each kind of entry. The module that writes a kind of entry also defines its rules.
  */
 import type { z } from 'zod'
+import { jsonOf } from '../../base/wire/json.ts'
 import type { Entry } from './entry.ts'
 
 export interface EntryKind {
@@ -52,11 +53,7 @@ function pathOf(name: string): string {
 
 /** Parses an entry's value. Returns undefined if the value is not JSON that matches the schema. */
 export function parseValue<T>(shape: z.ZodType<T>, value: string): T | undefined {
-  try {
-    return shape.safeParse(JSON.parse(value)).data
-  } catch {
-    return undefined
-  }
+  return jsonOf(value, shape)
 }
 
 export const invalidName = 'its name is not valid'

@@ -11,6 +11,7 @@
 
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
+import { diskErrors, expecting, type Tasks } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { sameBytes } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
@@ -54,6 +55,7 @@ export class Registry {
   readonly #stored: StoredEntries
   readonly #table: EntryTable
   readonly #malformed = new WeakSet<Entry>()
+  readonly tasks: Tasks
   readonly alerts: RegistryAlerts
   readonly horizon: Horizon
   readonly contact: Contact
@@ -64,6 +66,7 @@ export class Registry {
   private constructor(options: RegistryOptions) {
     const { state, clock } = options
     this.#options = options
+    this.tasks = clock.tasks
     this.#kinds = new EntryKinds(options.kinds)
     this.#stored = new StoredEntries(state, clock)
     this.#table = new EntryTable(this.#stored, this.#kinds)
@@ -189,7 +192,7 @@ export class Registry {
         else if (!String((error as { code?: unknown }).code).startsWith('LEVEL_')) throw error
       }
     }
-    await Promise.allSettled(saving)
+    await Promise.all(saving.map((each) => each.catch(this.tasks.reporting('apply a registry entry', diskErrors))))
     return { news, fault }
   }
 
@@ -211,7 +214,7 @@ export class Registry {
         for (const entry of entries) this.#add(entry, this.#isLive(entry))
     for (const name of damaged) {
       this.alerts.skipped({ name }, 'it is damaged on disk, and will be fetched again from other peers')
-      await this.#stored.write(name, null).catch(() => undefined)
+      await this.#stored.write(name, null).catch(expecting(...diskErrors))
     }
     await this.contact.load()
     this.contact.onHorizon()
@@ -269,7 +272,8 @@ export class Registry {
   }
 
   #end(entry: Entry): void {
-    if (entry.time <= this.horizon.time) return void this.#table.forget(entry)
+    if (entry.time <= this.horizon.time)
+      return void this.tasks.run('forget a registry entry', this.#table.forget(entry))
     this.#table.remove(entry)
     this.#table.add(entry, false)
   }

@@ -3,6 +3,8 @@
  * Ended entries are tombstones and the entries that tombstones have made obsolete. They are only on disk, so that a
  * deleted name uses no memory.
  */
+
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import { bucketCount, bucketOf, mixInto, printBytes, totalOf } from './buckets.ts'
 import { type Entry, printOf } from './entry.ts'
 import type { EntryKinds } from './kind.ts'
@@ -92,7 +94,7 @@ export class EntryTable {
   /** Removes the entry from the table and from the disk. If the disk write fails, `StoredEntries.flush` retries it. */
   forget(entry: Entry): Promise<void> {
     this.remove(entry)
-    return this.#stored.write(entry.name, null).catch(() => undefined)
+    return this.#stored.write(entry.name, null).catch(expecting(...diskErrors))
   }
 
   withhold(entry: Entry): void {

@@ -1,5 +1,6 @@
 /** Reads and writes the registry entries for the settings and deletions of topics. */
 import { z } from 'zod'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { hasWildcard, isLogTopic, isTopicName, passingKindOf, passingTopicOf } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
@@ -128,8 +129,8 @@ export class TopicRegistry {
     if (!this.isDeleted(topic)) return
     // Ignore a full registry and a failed write, so that reading still works. The entry takes effect in memory, and is
     // saved and replicated later.
-    const entry = await this.#write(topic, unset, { mayOverfill: true }).catch(() => undefined)
-    if (entry !== undefined) void this.#tell(entry)
+    const entry = await this.#write(topic, unset, { mayOverfill: true }).catch(expecting(...operatingErrors))
+    if (entry !== undefined) this.#registry.tasks.run('send a registry entry', this.#tell(entry))
   }
 
   settings(topic: TopicName): StoredSettings {

@@ -3,10 +3,10 @@
  * peer either gets the new secret over its existing connection, or is disconnected at once.
  */
 import type { Connection, MessageStream, MultiaddrConnection, Stream } from '@libp2p/interface'
+import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Ports } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
-import { within } from '../../network/host/deadline.ts'
 import type { Host } from '../../network/host/host.ts'
 import { type AdmissionParts, admit } from './admission.ts'
 import { type Channel, withChannel } from './channel.ts'

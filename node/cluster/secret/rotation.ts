@@ -1,11 +1,11 @@
 /** Rotates the secret on the peer that received the command. See docs/architecture/secrets.md, "Rotation". */
 import { z } from 'zod'
+import { Serial, sleep, within } from '../../base/async.ts'
 import { type ErrorData, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random } from '../../base/ports.ts'
 import type { PeerId, Rotation } from '../../base/types.ts'
 import { invalidOption } from '../../base/validate.ts'
-import { within } from '../../network/host/deadline.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import type { Claims } from '../claim/claims.ts'
 import type { Calls, Subject } from '../members/calls.ts'
@@ -38,7 +38,7 @@ const askMs = 2_000
 export class Rotator {
   readonly #gate: Gate
   readonly #options: RotatorOptions
-  #switching: Promise<unknown> = Promise.resolve()
+  readonly #switches = new Serial()
 
   constructor(gate: Gate, options: RotatorOptions) {
     this.#gate = gate
@@ -54,9 +54,7 @@ export class Rotator {
     const named = without.map((name) => find(name, known).id)
     if (named.includes(me)) throw invalidOption('without', 'names this peer: rotate the secret on another peer')
     const endsAt = clock.now() + limits.rotationMs
-    const switching = this.#switching.then(() => this.#switch(named, endsAt))
-    this.#switching = switching.catch(() => undefined)
-    const keyring = await switching
+    const keyring = await this.#switches.run(() => this.#switch(named, endsAt))
     const { generation } = currentOf(keyring)
     const kept = Object.keys(keyring.kept) as PeerId[]
     const confirmed = await this.#confirmed(kept, generation)
@@ -98,7 +96,7 @@ export class Rotator {
       }
       const why = 'peer % has begun another rotation. Start that peer and rotate the secret there, or remove that peer'
       if (clock.now() >= endsAt) throw refusal('in-progress', why, [result.owner.peer])
-      await this.#pause()
+      await sleep(this.#options.clock, lookMs)
     }
   }
 
@@ -156,13 +154,9 @@ export class Rotator {
       })
       if (answer === 'failed' || (answer === 'late' && members.isUnreachable(peer))) return false
       if (answer !== 'late' && answer >= generation) return true
-      await this.#pause()
+      await sleep(this.#options.clock, lookMs)
     }
     return false
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#options.clock.after(lookMs, resolve))
   }
 }
 

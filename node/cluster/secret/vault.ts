@@ -4,6 +4,7 @@
  */
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { z } from 'zod'
+import { Serial } from '../../base/async.ts'
 import type { Random, StateDb } from '../../base/ports.ts'
 import { synced } from '../../storage/store/feed-state.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
@@ -23,7 +24,7 @@ export class Vault {
   readonly #state: StateDb
   readonly #random: Random
   readonly #key: Uint8Array
-  #writing: Promise<unknown> = Promise.resolve()
+  readonly #writes = new Serial()
 
   constructor(state: StateDb, seed: Uint8Array, random: Random) {
     this.#state = state
@@ -41,6 +42,7 @@ export class Vault {
       const text = Buffer.concat([cipher.update(bytes.subarray(nonceBytes, -tagBytes)), cipher.final()])
       return savedShape.parse(JSON.parse(text.toString()))
     } catch {
+      // Node gives a failed decryption no error code.
       return undefined
     }
   }
@@ -50,8 +52,7 @@ export class Vault {
     const nonce = this.#random.bytes(nonceBytes)
     const cipher = createCipheriv('aes-256-gcm', this.#key, nonce)
     const value = Buffer.concat([nonce, cipher.update(JSON.stringify(saved)), cipher.final(), cipher.getAuthTag()])
-    const writing = this.#writing.then(() => this.#state.batch([{ type: 'put', key: row, value }], synced))
-    this.#writing = writing.catch(() => undefined)
+    const writing = this.#writes.run(() => this.#state.batch([{ type: 'put', key: row, value }], synced))
     await writing.catch((error) => {
       throw storageError(error, 'state')
     })

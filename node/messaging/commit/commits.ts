@@ -6,9 +6,12 @@
  * - `effects.ts` applies a commit.
  * - `finisher.ts` applies the commits of peers that have stopped.
  */
+
+import { waitAtMost } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Random, Timer } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import { checkTexts } from '../../base/validate.ts'
 import { recordSize } from '../../base/wire/body.ts'
 import { commitsTopic } from '../../base/wire/topic.ts'
@@ -64,11 +67,7 @@ export class Commits {
     this.#isRunning = true
     this.onStored()
     const recovered = this.#finisher?.recovered
-    if (recovered === undefined) return
-    this.#recovery = new Promise<void>((resolve) => {
-      const timer = this.#options.clock.after(limits.commitRecoveryMs, resolve)
-      recovered.then(() => timer.cancel()).then(resolve, resolve)
-    })
+    if (recovered !== undefined) this.#recovery = waitAtMost(this.#options.clock, limits.commitRecoveryMs, recovered)
   }
 
   /** Queues wait for this promise before they deliver, so that a restart does not redeliver a committed message. */
@@ -115,7 +114,7 @@ export class Commits {
   async close(): Promise<void> {
     this.#isRunning = false
     this.onStored()
-    await this.#record().catch(() => undefined)
+    await this.#record().catch(this.#options.clock.tasks.reporting('record finished commits', operatingErrors))
   }
 
   /** Returns undefined unless the commit is atomic by itself, because it needs only one batch or control message. */
@@ -174,7 +173,7 @@ export class Commits {
     addFinished(this.#unrecorded, id)
     if (this.#isRunning)
       this.#recording ??= this.#options.clock.after(limits.commitRecordMs, () => {
-        this.#record().catch(() => undefined)
+        this.#options.clock.tasks.run('record finished commits', this.#record(), operatingErrors)
       })
   }
 

@@ -2,6 +2,7 @@
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
+import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import { parseReceipt } from '../group/delivery/delivered-record.ts'
@@ -36,7 +37,7 @@ export class Effects {
     for (const [topic, some] of Map.groupBy(writes, (write) => write.topic)) {
       const publishing = this.topic(topic).publishMany(some)
       running.push(publishing)
-      publishing.catch(() => undefined)
+      publishing.catch(awaitedElsewhere)
       for (const { value } of some) bytes += value.length
       // Limit the memory that the copies of large messages take.
       if (bytes < limits.fanOutBytesMax) continue
@@ -74,9 +75,7 @@ export class Effects {
       if (this.#options.registry.deletedAt(topic) > since) continue
       const left = new Map(some.map((write) => [write.headers[sendHeaders.dedup], write]))
       // If a peer that stores the topic does not answer, a duplicate is better than an unfinished commit.
-      await this.#dropStored(topic, left, since).catch((error) => {
-        if (!isError(error, 'ReadTimeout')) throw error
-      })
+      await this.#dropStored(topic, left, since).catch(expecting('ReadTimeout'))
       for (const write of left.values()) missing.push(write)
     }
     return missing

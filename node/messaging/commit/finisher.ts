@@ -4,6 +4,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { diskErrors, sendErrors, settleErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { commitsTopic } from '../../base/wire/topic.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -46,7 +47,7 @@ export class Finisher {
     this.recovered = this.journal
       .read()
       .then(() => this.#acknowledge(this.#abandoned()))
-      .catch(() => undefined)
+      .catch(this.#options.clock.tasks.reporting('recover commits', settleErrors))
     this.#checkSoon()
   }
 
@@ -58,13 +59,13 @@ export class Finisher {
 
   #checkSoon(): void {
     if (this.#isClosed) return
-    const check = () => {
+    const { clock } = this.#options
+    const check = async () => {
+      await this.journal.read().catch(clock.tasks.reporting('read the commit journal', diskErrors))
       this.#timer = undefined
       if (!this.#isClosed) this.#check()
     }
-    this.#timer ??= this.#options.clock.after(limits.commitCheckMs, () => {
-      this.journal.read().then(check, check)
-    })
+    this.#timer ??= clock.after(limits.commitCheckMs, () => clock.tasks.run('check the commits', check()))
   }
 
   #check(): void {
@@ -92,9 +93,8 @@ export class Finisher {
   #start(kind: 'acks' | 'writes' | 'trim', job: () => Promise<void>): void {
     if (this.#running.has(kind)) return
     this.#running.add(kind)
-    job()
-      .catch(() => undefined)
-      .finally(() => this.#running.delete(kind))
+    const work = job().finally(() => this.#running.delete(kind))
+    work.catch(this.#options.clock.tasks.reporting('finish commits', sendErrors))
   }
 
   #abandoned(): OpenCommit[] {
@@ -116,7 +116,8 @@ export class Finisher {
       await this.#options.effects.acknowledge((await this.journal.load(commit))?.acks ?? [])
       commit.isAcked = true
     }
-    await Promise.allSettled(commits.filter(({ isAcked }) => !isAcked).map(acknowledge))
+    const onFailed = this.#options.clock.tasks.reporting('acknowledge for a commit', settleErrors)
+    await Promise.all(commits.filter(({ isAcked }) => !isAcked).map((commit) => acknowledge(commit).catch(onFailed)))
   }
 
   async #finish(commits: readonly OpenCommit[]): Promise<void> {
@@ -138,6 +139,8 @@ export class Finisher {
       onFinished(commit.id)
     }
     // One commit that cannot be finished must not hold up the others.
-    for (const commit of left) if (!this.#isClosed) await finish(commit).catch(() => undefined)
+    for (const commit of left)
+      if (!this.#isClosed)
+        await finish(commit).catch(this.#options.clock.tasks.reporting('finish a commit', sendErrors))
   }
 }

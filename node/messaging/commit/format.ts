@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { commitDedupPrefix, sendHeaders } from '../../base/message/headers.ts'
 import type { Headers, Outgoing, TopicName } from '../../base/types.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { DoneRanges } from '../topic/done-ranges.ts'
 
@@ -92,7 +93,7 @@ export function labelOf(key: string | undefined): PartLabel | undefined {
 export function commitOf(parts: readonly Uint8Array[]): Commit | undefined {
   const bytes = Buffer.concat(parts)
   const start = bytes.indexOf('\n') + 1
-  const parsed = parseJson(contents, bytes.subarray(0, start))
+  const parsed = jsonOf(bytes.subarray(0, start), contents)
   return (
     parsed && {
       writes: parsed.writes.map(([topic, key, headers, from, length]) => {
@@ -109,13 +110,5 @@ export function finishedRecordOf(runs: Finished): Outgoing<Uint8Array> {
 }
 
 export function finishedIn(value: Uint8Array): Finished {
-  return new Map(parseJson(finished, value)?.map(([run, low, ranges]) => [run, { low, ranges }]))
-}
-
-function parseJson<T>(shape: z.ZodType<T>, bytes: Uint8Array): T | undefined {
-  try {
-    return shape.safeParse(JSON.parse(Buffer.from(bytes).toString())).data
-  } catch {
-    return undefined
-  }
+  return new Map(jsonOf(value, finished)?.map(([run, low, ranges]) => [run, { low, ranges }]))
 }

@@ -1,4 +1,7 @@
 /** Reads this peer's copy of the commit journal, lists the unfinished commits, and removes the finished ones. */
+
+import { Serial } from '../../base/async.ts'
+import { DamageError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
@@ -36,7 +39,7 @@ export class Journal {
   readonly finished: Finished = new Map()
   readonly #clock: Clock
   #offset = 0
-  #reading: Promise<void> = Promise.resolve()
+  readonly #reads = new Serial()
 
   constructor(log: TopicLog, clock: Clock) {
     this.log = log
@@ -45,9 +48,7 @@ export class Journal {
 
   /** Resolves when all records that are stored now have been read. */
   read(): Promise<void> {
-    const readAll = () => this.#readAll()
-    this.#reading = this.#reading.then(readAll, readAll)
-    return this.#reading
+    return this.#reads.run(() => this.#readAll())
   }
 
   /** Resolves with undefined if the commit is malformed. Rejects if a part cannot be read at the moment. */
@@ -57,7 +58,7 @@ export class Journal {
       const offset = offsets.get(part) as number
       const at = await this.log.at(offset)
       if (at === undefined || 'damaged' in at || at.offset > offset)
-        throw new Error(`commit ${textOf(id)} is unreadable`)
+        throw new DamageError(`commit ${textOf(id)} is unreadable`)
       values.push(new Uint8Array(recordsOf(at.batch)?.value(offset - at.offset) ?? []))
     }
     return commitOf(values)

@@ -3,9 +3,12 @@
  * (G7). This module owns the control topic of each group, `$groups.TOPIC.GROUP`, and rejects invalid messages on it.
  * See docs/architecture/groups.md, "Groups", for the rules and an overview of the directories.
  */
+
+import { waitAtMost } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type {
   ConsumeOptions,
   Group,
@@ -218,7 +221,7 @@ export class Groups {
     const open = [...this.#members.values()].filter(
       ({ options, isOpen }) => isOpen && options.attributesOf === undefined,
     )
-    const found = await Promise.all(open.map((member) => member.status().catch(() => undefined)))
+    const found = await Promise.all(open.map((member) => member.status().catch(expecting(...operatingErrors))))
     return found.filter((status) => status !== undefined)
   }
 
@@ -232,10 +235,8 @@ export class Groups {
    */
   async drain(): Promise<void> {
     this.#isDraining = true
-    const late = Promise.withResolvers<void>()
-    const timer = this.#parts.clock.after(limits.lastRecordMs, late.resolve)
-    await Promise.race([Promise.all([...this.#members.values()].map((member) => member.drain())), late.promise])
-    timer.cancel()
+    const draining = Promise.all([...this.#members.values()].map((member) => member.drain()))
+    await waitAtMost(this.#parts.clock, limits.lastRecordMs, draining)
   }
 
   async close(): Promise<void> {
@@ -271,7 +272,7 @@ export class Groups {
     for (const [control, member] of this.#members) {
       if (passingKindOf(member.options.topic) !== '$requests.' || member.unusedMs < requestsIdleMs) continue
       this.#members.delete(control)
-      void member.close().catch(() => undefined)
+      member.close().catch(this.#parts.clock.tasks.reporting('close an idle group', operatingErrors))
     }
   }
 
@@ -294,7 +295,7 @@ export class Groups {
       const onLost = () => this.#onMessagesLost(topic)
       const compaction = this.#compactions.get(log) ?? new ControlLogCompaction(log, clock, { onLost })
       this.#compactions.set(log, compaction)
-      void compaction.run().catch(() => undefined)
+      clock.tasks.run('compact a control topic', compaction.run(), operatingErrors)
     }
   }
 }

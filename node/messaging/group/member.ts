@@ -10,6 +10,7 @@
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import type { EventStream } from '../../base/events.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
+import { diskErrors, operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { FeedId, GroupEvent, GroupPosition, GroupStatus, Message, RecordStanding } from '../../base/types.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
 import type { StoredBatch } from '../../storage/store/topic-log.ts'
@@ -70,6 +71,10 @@ export class Member {
     this.events = this.#core.events
     this.receipts = this.#core.receipts
     this.queue = this.#core.queue
+  }
+
+  get tasks(): Tasks {
+    return this.#core.clock.tasks
   }
 
   get isOpen(): boolean {
@@ -205,7 +210,7 @@ export class Member {
 
   change(asked: GroupChange): void {
     if (this.#core.sharedSettings.request(asked) && this.#core.isRead)
-      this.#core.control.publishChange(asked).catch(() => undefined)
+      this.tasks.run('change a group', this.#core.control.publishChange(asked), operatingErrors)
   }
 
   async status(): Promise<GroupStatus> {
@@ -339,13 +344,14 @@ export class Member {
     this.queue.attend()
     if (this.#core.opened === undefined || this.#core.isClosed) return
     const { reader, duplicates } = this.#core.opened
-    watch.check({ reader, duplicates, progress: state.progress }, sinceMs).catch(() => undefined)
+    const checking = watch.check({ reader, duplicates, progress: state.progress }, sinceMs)
+    this.tasks.run('check a group', checking, operatingErrors)
     this.#core.opened?.lengthLimit?.check()
     this.#core.pickers?.sweep()
     // Snapshots are normally written after a heartbeat. A peer that writes no heartbeats needs snapshots too, because
     // its control topic still grows when applications acknowledge records by receipt.
     if (!heartbeat.isRunning) snapshots.writeIfDue(this.#core.isBehind)
-    if (this.#isWarmedUp) void reader.advanceLowWatermark().catch(() => undefined)
+    if (this.#isWarmedUp) this.tasks.run('advance a group', reader.advanceLowWatermark(), diskErrors)
   }
 
   /**

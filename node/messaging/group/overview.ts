@@ -4,6 +4,7 @@
  */
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
 import type { GroupSettings, GroupSummary, GroupType, PeerId, TopicName } from '../../base/types.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { GroupPlace } from './control-topic.ts'
@@ -65,7 +66,7 @@ export class Overviews {
     const followed = isCurrent ? known : new Followed(control, log, this.#parts)
     if (followed !== known) {
       this.#followed.set(control, followed)
-      void known?.close()
+      clock.tasks.run('stop following a group', known?.close())
     }
     followed.usedAt = clock.now()
     try {
@@ -105,7 +106,7 @@ export class Overviews {
 
   #forget(followed: Followed): void {
     if (this.#followed.get(followed.control) === followed) this.#followed.delete(followed.control)
-    void followed.close()
+    this.#parts.clock.tasks.run('stop following a group', followed.close())
   }
 }
 
@@ -178,7 +179,7 @@ class Followed implements Observed {
     const onMessage = (message: GroupMessage, by: PeerId, time: number) => this.#onMessage(message, by, time)
     this.#controlLog = new ControlLog({ control, topics, sync, clock, onMessage, onInvalid: () => undefined })
     this.#opened = this.#open()
-    this.#opened.catch(() => undefined)
+    this.#opened.catch(awaitedElsewhere)
   }
 
   async caughtUp(): Promise<void> {
@@ -192,7 +193,7 @@ class Followed implements Observed {
     this.#isClosed = true
     const leave = () => this.#leave()
     if (this.#isOpen) await leave()
-    else void this.#opened.then(leave, leave).catch(() => undefined)
+    else this.#opened.finally(leave).catch(this.#parts.clock.tasks.reporting('follow a group', operatingErrors))
   }
 
   async #open(): Promise<void> {

@@ -11,6 +11,7 @@
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
+import { diskErrors, expecting, operatingErrors } from '../../base/tasks.ts'
 import type { CodecName, LogOptions, LogStatus, LogSummary, PeerId, TopicName } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
@@ -230,7 +231,8 @@ export class Logs {
       onMisbehaved,
     })
     for await (const topic of savedPartitions(store.state))
-      if (this.entries.ofTopic(topic) !== undefined) void this.open(topic).catch(() => undefined)
+      if (this.entries.ofTopic(topic) !== undefined)
+        this.clock.tasks.run('open a replica', this.open(topic), operatingErrors)
     for (const entry of this.entries.all()) this.#creation.openIfFounder(entry)
     this.bindings.watch()
   }
@@ -534,7 +536,7 @@ export class Logs {
       this.#leads.delete(topic)
       this.#leaders.remoteViews.delete(topic)
       this.reads.forget(topic)
-      if (partition !== undefined) this.#remove(partition).catch(() => undefined)
+      if (partition !== undefined) this.clock.tasks.run('remove a replica', this.#remove(partition), diskErrors)
     }
   }
 
@@ -673,12 +675,12 @@ export class Logs {
     this.calls.tick()
     this.coordination.tick()
     this.sharing.tick()
-    if (this.#partitions.size > 0) void this.#ageClock.save(this.#options.store.state)
+    if (this.#partitions.size > 0) this.clock.tasks.run('save the time', this.#ageClock.save(this.#options.store.state))
   }
 
   async #copiesFetched(log: TopicLog): Promise<void> {
     const { members, sync } = this.#options
-    await members.met().catch(() => undefined)
+    await members.met().catch(expecting(...operatingErrors))
     // If our log has damaged batches, wait for them to be fetched again from friends, which happens in the background.
     if (members.known().length > 1) await sync.until(() => log.holes().length === 0, limits.repairWaitMs)
     await sync.settled(log.topic, limits.logLeaseMs, 'level')
@@ -687,7 +689,8 @@ export class Logs {
   #fetch(topic: TopicName): void {
     if (this.#fetching.has(topic)) return
     this.#fetching.add(topic)
-    void this.#options.sync.settled(topic, fetchMs, 'level').finally(() => this.#fetching.delete(topic))
+    const fetching = this.#options.sync.settled(topic, fetchMs, 'level').finally(() => this.#fetching.delete(topic))
+    this.clock.tasks.run('fetch a log', fetching)
   }
 
   /**
@@ -772,7 +775,7 @@ export class Logs {
     switch (message.type) {
       case 'copy':
         if (partition === undefined && this.entries.ofTopic(topic) !== undefined)
-          void this.open(topic).catch(() => undefined)
+          this.clock.tasks.run('open a replica', this.open(topic), operatingErrors)
         return
       case 'call':
         this.calls.onCall(from, topic, message)

@@ -1,4 +1,6 @@
 /** Polls a condition until it is true. All polling stops when the peer closes. */
+
+import { sleep } from '../../base/async.ts'
 import type { Clock } from '../../base/ports.ts'
 
 const lookMs = 10
@@ -23,7 +25,7 @@ export class Waits {
     for (let waitedMs = 0; !isDone(); ) {
       if (waitedMs >= timeoutMs || this.isClosed) return false
       const ms = Math.min(lookMsMax, lookMs + waitedMs / 10)
-      await new Promise<void>((resolve) => void this.#clock.after(ms, resolve))
+      await sleep(this.#clock, ms)
       waitedMs += ms
     }
     return true

@@ -5,6 +5,7 @@
  */
 import type { z } from 'zod'
 import type { Clock } from '../../base/ports.ts'
+import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { forwardingQueue, nameOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -153,7 +154,7 @@ export class Catalog {
   async changeRules(queue: TopicName, change: (own: Rules | undefined) => Rules | undefined): Promise<void> {
     // Wait for any earlier write, because a write is not visible at once. Otherwise this change would start from the
     // old rules, and undo the earlier change.
-    while (this.#writes.has(queue)) await this.#writes.get(queue)?.catch(() => undefined)
+    while (this.#writes.has(queue)) await this.#writes.get(queue)?.catch(awaitedElsewhere)
     const rules = change(this.ownRulesOf(queue))
     if (rules === undefined) return
     const written = this.#options.registry.set(queue, rulesEntry, JSON.stringify(rules))
@@ -189,7 +190,8 @@ export class Catalog {
     this.changes++
     if (about === rulesEntry) this.#options.onRules(queue)
     // Ignore a failure of `addRules`, because it is called again when the queue is next used.
-    else if (this.#readers.has(about)) this.addRules(queue).catch(() => undefined)
+    else if (this.#readers.has(about))
+      this.addRules(queue).catch(this.#options.clock.tasks.reporting('derive rules', operatingErrors))
   }
 
   #missingRules(queue: TopicName): Rules | undefined {

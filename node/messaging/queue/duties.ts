@@ -6,6 +6,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { Catalog } from './catalog.ts'
@@ -86,7 +87,7 @@ export class Duties {
     this.#checks.get(queue)?.cancel()
     this.#checks.delete(queue)
     if (ms === undefined || this.#isClosed) return
-    const check = () => void this.#check(queue).catch(() => undefined)
+    const check = () => void this.#check(queue).catch(this.#options.clock.tasks.reporting('check a queue'))
     this.#checks.set(queue, this.#options.clock.after(Math.min(ms, timerMsMax), check))
   }
 
@@ -94,7 +95,10 @@ export class Duties {
     const { catalog } = this.#options
     const rules = catalog.rulesOf(queue)
     if (rules === undefined || this.#isClosed) return
-    const nextMs = await this.#deleteIfUnused(queue, rules).catch(() => limits.queueRecheckMs)
+    const nextMs = await this.#deleteIfUnused(queue, rules).catch((error) => {
+      this.#options.clock.tasks.report('delete an unused queue', error, operatingErrors)
+      return limits.queueRecheckMs
+    })
     if (catalog.rulesOf(queue) === rules) this.#checkAfter(queue, nextMs)
   }
 

@@ -5,6 +5,7 @@
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PublishOptions, Receipt } from '../../base/types.ts'
 
 interface Confirming {
@@ -60,7 +61,7 @@ export class EarlySends {
     }
     this.#heldBytes += bytes + limits.clientEntryBytes
     const release = () => this.release()
-    if (this.#released === undefined) met().then(release, release)
+    if (this.#released === undefined) met().finally(release).catch(clock.tasks.reporting('join', operatingErrors))
     this.#released ??= Promise.withResolvers()
     const { confirm, timeoutMs = confirmTimeoutMs } = asked
     const heldAt = clock.now()

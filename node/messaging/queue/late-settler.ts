@@ -70,8 +70,8 @@ export class LateSettler implements AckHandler {
     this.#handler.returnUnused(delivery)
   }
 
-  onUndecodable(loaded: LoadedRecord): Promise<void> {
-    return this.#handler.onUndecodable(loaded)
+  onUndecodable(loaded: LoadedRecord): void {
+    this.#handler.onUndecodable(loaded)
   }
 
   async #settle(delivery: Delivery, inTime: () => Promise<void>, late: () => Promise<void>): Promise<void> {

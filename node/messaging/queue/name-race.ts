@@ -9,6 +9,7 @@
 
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import { sha256 } from '../../base/wire/bytes.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Members } from '../../cluster/members/members.ts'
@@ -73,15 +74,15 @@ export class NameRace {
   }
 
   async #pause(ms: number, isOver: () => boolean): Promise<void> {
-    for (let waitedMs = 0; waitedMs < ms && !isOver(); waitedMs += lookMs)
-      await new Promise<void>((resolve) => void this.#options.clock.after(lookMs, resolve))
+    for (let waitedMs = 0; waitedMs < ms && !isOver(); waitedMs += lookMs) await this.#options.clock.tasks.sleep(lookMs)
   }
 
   #holdBriefly(free: () => Promise<void>): () => void {
     const release = () => {
       timer.cancel()
       // A failure is ignored, because the claim also ends when its lease expires.
-      if (this.#releases.delete(release)) free().catch(() => undefined)
+      if (this.#releases.delete(release))
+        free().catch(this.#options.clock.tasks.reporting('release a name', operatingErrors))
     }
     const timer = this.#options.clock.after(limits.nameHeldMs, release)
     this.#releases.add(release)

@@ -206,7 +206,7 @@ export class PublicQueue<T> implements Queue<T> {
       for (const one of lent) {
         const { loaded, settler } = one
         const value = decode(codec, loaded)
-        if (value === undefined) void settler.onUndecodable(loaded)
+        if (value === undefined) settler.onUndecodable(loaded)
         else receiver.remember(one, holder)
         if (value !== undefined) records.push(new DeliveredRecord<T>(settler, loaded, value.value as T))
       }

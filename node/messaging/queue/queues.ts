@@ -5,6 +5,7 @@
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { awaitedElsewhere, expecting, operatingErrors } from '../../base/tasks.ts'
 import type {
   CodecName,
   GroupSettings,
@@ -98,7 +99,10 @@ export class Queues {
     const queue = this.#queue<T>(name, checked, codecOf(codec))
     // Ignore a failure to store the requested settings in the queue's rules. The settings still take effect, but only
     // until the next change to the rules.
-    if (isNews) this.#mergeIntoRules(name, checked.asked).catch(() => undefined)
+    if (isNews)
+      this.#mergeIntoRules(name, checked.asked).catch(
+        this.#options.clock.tasks.reporting('store rules', operatingErrors),
+      )
     return queue
   }
 
@@ -119,7 +123,9 @@ export class Queues {
   /** Returns the message counts of each queue that is open on this peer. Dead letters are not counted. */
   async counts(): Promise<QueueCounts[]> {
     const open = [...this.#open].filter(([, { member }]) => member.isOpen)
-    const found = await Promise.all(open.map(([name, { member }]) => countsOf(name, member).catch(() => undefined)))
+    const found = await Promise.all(
+      open.map(([name, { member }]) => countsOf(name, member).catch(expecting(...operatingErrors))),
+    )
     return found.filter((counts) => counts !== undefined)
   }
 
@@ -169,7 +175,7 @@ export class Queues {
       ...(records === undefined ? { ready: undefined, inFlight, delayed } : sharesOf(records, inFlight, delayed)),
       // Counting the dead letters can fail, because another peer may have set an invalid name for the dead-letter
       // queue.
-      dead: await deadOf(settings.deadLetter).catch(() => undefined),
+      dead: await deadOf(settings.deadLetter).catch(expecting(...operatingErrors, 'InvalidTopic')),
     }
   }
 
@@ -273,8 +279,7 @@ export class Queues {
     const settings = rules && { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
     const member = groups.member(name, queueGroup, settings ? { ...checked, settings } : checked, attributesOf)
     if (rules !== undefined) this.#rules.set(member, rules)
-    // Ignore a failure here. Our caller also calls `member.open()`, and gets the same error.
-    if (asOf !== undefined) member.open(asOf).catch(() => undefined)
+    if (asOf !== undefined) member.open(asOf).catch(awaitedElsewhere)
     member.queue.attend()
     const known = this.#open.get(name)
     // Normally an ended receiver is replaced. While the peer drains, we keep the ended receiver instead, because it

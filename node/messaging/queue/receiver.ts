@@ -1,8 +1,11 @@
 /** Serves the `receive()` calls of a queue. See docs/architecture/delivery.md, "Queues and requests". */
+
+import { raceSignal, sleep } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { Settling } from '../../base/types.ts'
 import { parseReceipt, receiptOf, Settlement } from '../group/delivery/delivered-record.ts'
 import type { AckHandler, Delivery, LoadedRecord } from '../group/delivery/delivery.ts'
@@ -172,7 +175,7 @@ export class Receiver implements LocalConsumer {
    */
   async #awaitFirstRead(): Promise<void> {
     for (const end = this.#clock.now() + firstReadMs; this.#member.isReading && this.#clock.now() < end; )
-      await new Promise<void>((resolve) => void this.#clock.after(1, resolve))
+      await sleep(this.#clock, 1)
   }
 
   /**
@@ -180,7 +183,7 @@ export class Receiver implements LocalConsumer {
    * within `waitMs`. Rejects if joining the group fails; see `Member.join` for the errors.
    */
   async ask({ max, runs, selector }: Wanted, waitMs: number, signal?: AbortSignal): Promise<ReceivedRecord[]> {
-    const { dispatcher, leftMs } = await unlessAborted(this.#joinGroup(), signal)
+    const { dispatcher, leftMs } = await raceSignal(this.#joinGroup(), signal)
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined
       const onAbort = () => call.end()
@@ -224,10 +227,10 @@ export class Receiver implements LocalConsumer {
     do {
       // Check the slot holders again, because a member may have left in the meantime.
       if (ms > 0) left = await this.#member.settled('there', Math.max(0, left))
-      await this.#member.queue.othersOffered(isOver).catch(() => undefined)
+      await this.#member.queue.othersOffered(isOver).catch(expecting(...operatingErrors))
       // Give records that have just arrived at this peer a moment to reach this receiver.
       do {
-        await new Promise<void>((resolve) => this.#clock.after(ms, resolve))
+        await sleep(this.#clock, ms)
         ms = pollMs
       } while (this.#hasIncomingRecords(dispatcher) && !isOver())
     } while (!isOver() && this.#member.queue.isHandingOver && this.#clock.now() < end)
@@ -249,7 +252,7 @@ export class Receiver implements LocalConsumer {
     if (borrowed === undefined) return
     this.#isRun = runs
     this.#borrowing = true
-    void borrowed.then((loaded) => {
+    const taken = borrowed.then((loaded) => {
       this.#borrowing = false
       this.#borrowed.push(...loaded)
       this.#serveCalls()
@@ -257,6 +260,7 @@ export class Receiver implements LocalConsumer {
       for (const { delivery } of this.#borrowed.splice(0)) settler?.returnUnused(delivery)
       this.onOffer()
     })
+    taken.catch(this.#member.tasks.reporting('borrow records'))
   }
 
   #startPicking(call: PendingReceive): Picking | undefined {
@@ -367,17 +371,5 @@ export class Receiver implements LocalConsumer {
 
   #received(loaded: LoadedRecord, handler: AckHandler): ReceivedRecord {
     return { loaded, settler: new LateSettler(handler, this.#member.receipts) }
-  }
-}
-
-async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  const aborted = Promise.withResolvers<never>()
-  const onAbort = () => aborted.reject(signal?.reason)
-  signal?.addEventListener('abort', onAbort)
-  if (signal?.aborted) onAbort()
-  try {
-    return await Promise.race([work, aborted.promise])
-  } finally {
-    signal?.removeEventListener('abort', onAbort)
   }
 }

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { closedError, GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
+import { awaitedElsewhere, expecting, operatingErrors, sendErrors, settleErrors } from '../../base/tasks.ts'
 import type {
   GroupSettings,
   Headers,
@@ -106,7 +107,7 @@ export class Requests {
     const { waiting } = reader
     const end = clock.now() + timeoutMs
     const over = Promise.withResolvers<never>()
-    over.promise.catch(() => undefined)
+    over.promise.catch(awaitedElsewhere)
     this.#aborts.add(over.reject)
     // A single timer enforces the timeout of the whole request. A timer for each step would need the remaining time,
     // and a jump of the wall clock would make that value wrong.
@@ -147,7 +148,7 @@ export class Requests {
       for await (const record of consumer) {
         // A failure is ignored, because an unacknowledged request is redelivered.
         const work = this.#answer(topic, codec, handler, record, stop.signal)
-          .catch(() => undefined)
+          .catch(this.#options.clock.tasks.reporting('answer a request', sendErrors))
           .finally(() => working.delete(work))
         working.add(work)
       }
@@ -156,7 +157,7 @@ export class Requests {
     taking.catch(() => undefined)
     const serving = member.open().then(() => member.settled('named'))
     const ready = Promise.race([serving, taking]).then(() => undefined)
-    ready.catch(() => undefined)
+    ready.catch(awaitedElsewhere)
     const close = async () => {
       stop.abort()
       await taking
@@ -182,6 +183,7 @@ export class Requests {
     const { clock, groups } = this.#options
     const { headers, publisher, time, attempt } = record
     const renewal = clock.every(settings.visibilityMs / 2, () => {
+      // Whatever went wrong, the request is then redelivered, and the requester uses only the first answer.
       record.extend(settings.visibilityMs).catch(() => renewal.cancel())
     })
     const about: Headers = { [replyTo]: headers[replyTo] ?? '', [request]: headers[request] ?? '' }
@@ -193,16 +195,16 @@ export class Requests {
       // A `PeerClosed` error during our own shutdown is not the fault of the request. Requeue the request, so that
       // another responder answers it.
       const isEnding = stopped.aborted || groups.isDraining || this.#closed
-      if (isEnding && isError(error, 'PeerClosed')) return await record.release().catch(() => undefined)
+      if (isEnding && isError(error, 'PeerClosed')) return await record.release().catch(expecting(...settleErrors))
       await replies
         .publish(new Uint8Array(0), { headers: { ...about, [failed]: reasonOf(error) }, confirm: 0 })
-        .catch(() => undefined)
+        .catch(expecting(...sendErrors))
     } finally {
       renewal.cancel()
     }
     // Ignore a failed acknowledgement. If we have lost the lease, another responder answers the request again. That is
     // harmless, because the requester uses only the first answer.
-    await record.ack().catch(() => undefined)
+    await record.ack().catch(expecting(...settleErrors))
   }
 
   async #ready(topic: TopicName, { subscription }: ReplyReader, over: Promise<never>): Promise<void> {
@@ -230,7 +232,9 @@ export class Requests {
           reader.waiting.get(headers[request] ?? '')?.({ value, headers, publisher })
       }
     })()
-    reading.catch(() => undefined).finally(() => this.#closeReader(topic, reader))
+    reading
+      .finally(() => this.#closeReader(topic, reader))
+      .catch(this.#options.clock.tasks.reporting('read replies', operatingErrors))
     return reader
   }
 
@@ -238,7 +242,7 @@ export class Requests {
     if (this.#readers.get(topic) !== reader) return
     this.#readers.delete(topic)
     reader.idle?.cancel()
-    reader.subscription.close().catch(() => undefined)
+    this.#options.clock.tasks.run('stop reading replies', reader.subscription.close(), operatingErrors)
   }
 
   #member(topic: TopicName): Member {

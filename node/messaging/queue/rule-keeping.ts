@@ -10,6 +10,7 @@
  */
 
 import type { Clock, Random } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { forwardingQueue } from '../../base/wire/namespace.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
@@ -210,7 +211,8 @@ export class RuleKeeping {
       (placement.isCarried(queue) || placement.carriers(queue).length === 0)
     // Ignore a failure to open a queue, because the next sweep tries again.
     for (const queue of attended)
-      if (queues.memberOf(queue) === undefined && isKeptHere(queue)) this.#memberOf(queue).catch(() => undefined)
+      if (queues.memberOf(queue) === undefined && isKeptHere(queue))
+        this.#memberOf(queue).catch(this.#options.clock.tasks.reporting('attend a queue', operatingErrors))
     if (isKeptHere(forwardingQueue)) onForwarding()
   }
 

@@ -4,6 +4,7 @@
  * consumers and the single active consumer.
  */
 import { GrapevineError } from '../../base/errors.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Seat } from '../group/delivery/consumer.ts'
 import { queueGroup } from '../group/settings.ts'
@@ -96,7 +97,7 @@ export class Seats {
       active,
       leave,
       onEvicted: (act) => {
-        evicted.promise.then(act).catch(() => undefined)
+        evicted.promise.then(act).catch(this.#options.registry.tasks.reporting('evict a consumer'))
       },
     }
   }
@@ -140,7 +141,7 @@ export class Seats {
       .acquire(queue)
       .finally(() => this.#acquiring.delete(queue))
       .then((isOurs) => (isOurs ? this.#activateFirst(queue) : this.#advance(queue)))
-      .catch(() => undefined)
+      .catch(this.#options.registry.tasks.reporting('activate a consumer', operatingErrors))
   }
 
   async #activateFirst(queue: TopicName): Promise<void> {

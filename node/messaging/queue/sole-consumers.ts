@@ -4,6 +4,7 @@
  * itself in a registry entry, which is valid for as long as the owner is present in the cluster.
  */
 
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { EntryKind } from '../../cluster/registry/kind.ts'
@@ -78,9 +79,9 @@ export class SoleConsumers {
     const queue = name.slice(prefix.length) as TopicName
     const isOwned = this.#owned.has(queue)
     if (author === me) {
-      if (value !== '' && !isOwned) this.#write(queue, '').catch(() => undefined)
+      if (value !== '' && !isOwned) this.#options.registry.tasks.run('free a queue', this.#write(queue, ''))
     } else if (!isOwned) onFree(queue)
-    else if (value === '') this.#write(queue, taken).catch(() => undefined)
+    else if (value === '') this.#options.registry.tasks.run('take a queue', this.#write(queue, taken))
     else {
       this.#owned.get(queue)?.()
       this.#owned.delete(queue)
@@ -91,6 +92,6 @@ export class SoleConsumers {
   async #write(queue: TopicName, value: string): Promise<void> {
     const { registry, tell } = this.#options
     // Ignore a failed write. If the disk is full, the entry still takes effect on this peer, and reaches friends later.
-    await registry.put(`${prefix}${queue}`, value, 0, { mayOverfill: true }).then(tell, () => undefined)
+    await registry.put(`${prefix}${queue}`, value, 0, { mayOverfill: true }).then(tell, expecting(...diskErrors))
   }
 }

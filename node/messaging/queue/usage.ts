@@ -5,13 +5,14 @@
  * See docs/architecture/queue-rules.md, "Deleting by a rule".
  */
 import { z } from 'zod'
+import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Calls, Subject } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
-import { within } from '../../network/host/deadline.ts'
 import type { Rules } from './rules.ts'
 
 export interface UsageOptions {
@@ -202,7 +203,8 @@ export class Usage {
       const hadConsumer = users.get(peer)
       if (!users.delete(peer)) continue
       this.restartTime(queue)
-      if (hadConsumer) this.#options.onAbandoned(queue).catch(() => undefined)
+      if (hadConsumer)
+        this.#options.onAbandoned(queue).catch(this.#options.clock.tasks.reporting('delete a queue', operatingErrors))
     }
   }
 
@@ -276,7 +278,7 @@ export class Usage {
     const { calls, clock } = this.#options
     within(clock, limits.queueSurveyMs, (signal) =>
       Promise.all(peers.map((peer) => calls.call(peer, usageCalls, notification, signal))),
-    ).catch(() => undefined)
+    ).catch(clock.tasks.reporting('announce the use of a queue'))
   }
 
   /**

@@ -5,6 +5,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 
@@ -64,7 +65,7 @@ export class AutoDeletion {
     const running: Promise<void> = met()
       .then(() => (unboundEntryOf(exchange) === entry ? this.#options.delete(exchange) : undefined))
       // Ignore a failure. The exchange then remains, and no data is lost.
-      .catch(() => undefined)
+      .catch(this.#options.clock.tasks.reporting('delete an exchange', operatingErrors))
       .finally(() => this.#running.delete(running))
     this.#running.add(running)
   }

@@ -7,8 +7,10 @@
 import { isCycle, withDeath } from '../../base/message/deaths.ts'
 import { deadLetterHeaders, deathsHeader, jmsHeaders, routingHeaders, sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
+import { operatingErrors, sendErrors } from '../../base/tasks.ts'
 import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { forwardingQueue, nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
 import type { Member } from '../group/member.ts'
@@ -98,7 +100,7 @@ export class DeadLetters {
     if (this.#isForwarding) return
     this.#isForwarding = true
     this.#forward()
-      .catch(() => undefined)
+      .catch(this.#options.clock.tasks.reporting('forward dead letters', operatingErrors))
       .finally(() => {
         this.#isForwarding = false
       })
@@ -106,13 +108,12 @@ export class DeadLetters {
 
   async #forward(): Promise<void> {
     const queue = this.#options.queues.queue<Uint8Array>(forwardingQueue, { codec: 'bytes', maxReceives: 0 })
+    const onFailed = this.#options.clock.tasks.reporting('forward a dead letter', sendErrors)
     for await (const record of queue.consume({ concurrency: forwardedAtOnce }))
       this.#forwardOne(record)
-        .then(
-          (isDone) => (isDone ? record.ack() : record.nack({ delayMs: forwardAgainMs })),
-          () => record.nack({ delayMs: forwardAgainMs }),
-        )
-        .catch(() => undefined)
+        .catch(onFailed)
+        .then((isDone) => (isDone ? record.ack() : record.nack({ delayMs: forwardAgainMs })))
+        .catch(onFailed)
   }
 
   /** Routes one dead letter. Resolves with false if it must be retried, because its original queue has no rules yet. */
@@ -159,11 +160,8 @@ export function routingHeadersOf(exchange: TopicName | undefined, routes: readon
 function routesOf(queue: string, headers: Headers): string[] {
   if (headers[routingHeaders.exchange] === undefined) return [queue]
   const first = headers[routingHeaders.route] ?? ''
-  try {
-    return [first, ...JSON.parse(headers[routingHeaders.moreRoutes] ?? '[]').map(String)]
-  } catch {
-    return [first]
-  }
+  const more = jsonOf(headers[routingHeaders.moreRoutes])
+  return [first, ...(Array.isArray(more) ? more.filter((route) => typeof route === 'string') : [])]
 }
 
 /** Returns a dead letter's headers, without the headers that its last queue and exchange added. */

@@ -4,6 +4,7 @@
  * one copy of each message.
  */
 import type { TypedBindOptions } from '../../base/message/properties.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
@@ -74,7 +75,8 @@ export class TemporaryBindings implements Contract {
   }
 
   onDeleted(queue: TemporaryQueue): void {
-    for (const entry of this.#entries.get(queue) ?? []) void this.#release(queue, entry).catch(() => undefined)
+    for (const entry of this.#entries.get(queue) ?? [])
+      this.#release(queue, entry).catch(this.#options.registry.tasks.reporting('remove a binding', operatingErrors))
     this.#entries.delete(queue)
   }
 
@@ -105,7 +107,7 @@ export class TemporaryBindings implements Contract {
   /** Removes an entry that this peer wrote before its restart. Such entries can also arrive later, from other peers. */
   onEntry({ name, value }: Entry): void {
     if (value !== '' && name.startsWith(this.#prefix) && !this.#bound.has(name))
-      void this.#options.withdraw(name).catch(() => undefined)
+      this.#options.withdraw(name).catch(this.#options.registry.tasks.reporting('remove a binding', operatingErrors))
   }
 
   async #release(queue: TemporaryQueue, entry: string): Promise<void> {

@@ -3,6 +3,7 @@
  * does not remove records. See docs/architecture/topics.md, "Retention".
  */
 import type { StateDb } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 
 /** How long a forward jump is distrusted. The value is a guess: most machines sync their clock within an hour. */
 const doubtMsMax = 3_600_000
@@ -45,6 +46,6 @@ export class AgeClock {
   async save(state: StateDb): Promise<void> {
     if (Math.abs(this.#trusted - this.#saved) < stepMsMax) return
     this.#saved = this.#trusted
-    await state.put(stateKey, Buffer.from(String(this.#trusted))).catch(() => undefined)
+    await state.put(stateKey, Buffer.from(String(this.#trusted))).catch(expecting(...diskErrors))
   }
 }

@@ -17,6 +17,7 @@ export class SentCopies {
 
   /** Tracks a publish. Catches its rejection at once, because the caller awaits disk reads before it calls `settle`. */
   add(published: Promise<Receipt>): void {
+    // After any failure the originals stay. The publisher reports an error of the write itself.
     this.#pending.push(
       published.catch(() => {
         this.#hasFailed = true

@@ -6,6 +6,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
+import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { CodecName, PeerId, Receipt, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
@@ -90,13 +91,13 @@ export class Compaction {
     if (this.#isBusy) return
     this.#isBusy = true
     const { clock, placement, registry, state } = this.#options
-    this.#resumed ??= this.#ageClock.resume(state).catch(() => undefined)
+    this.#resumed ??= this.#ageClock.resume(state).catch(clock.tasks.reporting('load the time', diskErrors))
     await this.#resumed
     this.#ageNow = this.#ageClock.look(clock.now())
     for (const [topic, { log }] of placement.held()) {
       const { compact } = registry.settings(topic)
       // If the disk fails, the next sweep tries again.
-      if (compact) await this.#sweep(log, compact).catch(() => undefined)
+      if (compact) await this.#sweep(log, compact).catch(clock.tasks.reporting('compact a topic', operatingErrors))
     }
     this.#isBusy = false
   }

@@ -4,6 +4,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, TopicName } from '../../base/types.ts'
 import { passingKindOf } from '../../base/wire/topic.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -45,7 +46,8 @@ export class CursorCompaction {
     for (const [topic, { log }] of this.#options.placement.held()) {
       if (passingKindOf(topic) !== '$cursors.') continue
       const bytesMax = Math.max(this.#bytesMax, growthFactor * (this.#mergedBytes.get(log) ?? 0))
-      if (log.bytes > bytesMax) await this.#compact(log).catch(() => undefined)
+      if (log.bytes > bytesMax)
+        await this.#compact(log).catch(this.#options.clock.tasks.reporting('compact cursors', operatingErrors))
     }
     this.#isBusy = false
   }

@@ -2,7 +2,10 @@
  * Reads a topic's `$cursors.` control topic once for all named subscriptions that are open on this peer. Cursors with
  * other names are not kept in memory, because any peer can invent any number of names.
  */
+
+import { Serial } from '../../base/async.ts'
 import type { Clock } from '../../base/ports.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import type { StoredBatch, TopicLog } from '../../storage/store/topic-log.ts'
 import { Cursor, type CursorState, parseCursorState } from './cursor.ts'
@@ -25,7 +28,8 @@ export class CursorLogReader {
   readonly #skippedDamage = new SkippedDamage()
   readonly #off: () => void
   #offset: number
-  #reading = Promise.resolve()
+  /** A subscription must receive its history before any update. */
+  readonly #reads = new Serial()
   /** The pending read of the whole log. Subscriptions that open at the same time share it. */
   #history: Promise<ReadonlyMap<string, Cursor>> | undefined
 
@@ -40,7 +44,8 @@ export class CursorLogReader {
     this.#log = log
     this.#clock = clock
     this.#offset = log.endOffset
-    this.#off = log.onChange(() => void this.#inTurn(() => this.#readNew()).catch(() => undefined))
+    const readNew = () => this.#reads.run(() => this.#readNew())
+    this.#off = log.onChange(() => clock.tasks.run('read shared cursors', readNew(), diskErrors))
   }
 
   /**
@@ -49,7 +54,7 @@ export class CursorLogReader {
   async follow(name: string, onStates: OnStates, deletedAt = 0): Promise<Cursor | undefined> {
     this.#deletedAt.set(name, deletedAt)
     this.#opening.add(name)
-    this.#history ??= this.#inTurn(() => this.#readHistory())
+    this.#history ??= this.#reads.run(() => this.#readHistory())
     const history = await this.#history
     this.#opening.delete(name)
     this.#followers.set(name, onStates)
@@ -63,15 +68,6 @@ export class CursorLogReader {
     if (this.#opening.size + this.#followers.size > 0) return
     this.#off()
     readers.delete(this.#log)
-  }
-
-  /** Serialises reads, so that a subscription receives its history before any update. */
-  #inTurn<T>(read: () => Promise<T>): Promise<T> {
-    const turn = this.#reading.then(read)
-    // Discard the result, which would otherwise stay in memory until the next read.
-    const over = () => {}
-    this.#reading = turn.then(over, over)
-    return turn
   }
 
   async #readHistory(): Promise<ReadonlyMap<string, Cursor>> {

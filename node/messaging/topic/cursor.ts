@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { limits } from '../../base/limits.ts'
 import type { FeedId } from '../../base/types.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { countDone, type DoneRanges, isDone, markAll, markDone } from './done-ranges.ts'
 
 /** The maximum number of feeds in one shared cursor record, which keeps it well below the record size limit. */
@@ -207,13 +208,9 @@ function leastKnown(one = 0, other = 0): number {
 }
 
 export function parseCursorState(text: string): CursorState | undefined {
-  try {
-    const state: unknown = JSON.parse(text)
-    // Older versions do not write `begun`. For them, `since` is a close approximation.
-    return isCursorState(state) ? { ...state, begun: state.begun ?? state.since } : undefined
-  } catch {
-    return undefined
-  }
+  const state = jsonOf(text)
+  // Older versions do not write `begun`. For them, `since` is a close approximation.
+  return isCursorState(state) ? { ...state, begun: state.begun ?? state.since } : undefined
 }
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0

@@ -1,5 +1,8 @@
 /** Finds a record in a topic's log by its feed and index, which identify the record on every peer. */
+
+import { waitAtMost } from '../../base/async.ts'
 import type { Clock } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId } from '../../base/types.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
@@ -47,16 +50,9 @@ export async function awaitBatch(
   { feed, seq, until }: { feed: FeedId; seq: number; until: number },
 ): Promise<Batch | undefined> {
   for (;;) {
-    const batch = await log.read(feed, seq).catch(() => undefined)
+    const batch = await log.read(feed, seq).catch(expecting(...diskErrors))
     if (batch !== undefined || clock.now() >= until) return batch
-    await new Promise<void>((resolve) => {
-      const off = log.onChange(done)
-      const timer = clock.after(until - clock.now(), done)
-      function done(): void {
-        off()
-        timer.cancel()
-        resolve()
-      }
-    })
+    const { promise: changed, resolve } = Promise.withResolvers<void>()
+    await waitAtMost(clock, until - clock.now(), changed).finally(log.onChange(resolve))
   }
 }

@@ -2,10 +2,14 @@
  * The cursor of a named subscription. It is saved in the state database, and shared with other peers through a control
  * topic. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
  */
+
+import { Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, TopicName } from '../../base/types.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { Cursor, type CursorState, parseCursorState } from './cursor.ts'
@@ -60,8 +64,7 @@ export class NamedCursor {
   readonly #options: NamedCursorOptions
   readonly #unsaved = new Set<FeedId>()
   readonly #unshared = new Set<FeedId>()
-  #lastSave = Promise.resolve()
-  #nextSave: Promise<void> | undefined
+  readonly #saves = new Serial()
   #shareTimer: Timer | undefined
   #controlLog: CursorLogReader | undefined
   #isClosed = false
@@ -118,7 +121,9 @@ export class NamedCursor {
     const history = await this.#controlLog.follow(
       this.name,
       (states) => {
-        this.#following = this.#merge(states, findFeeds).catch(() => undefined)
+        this.#following = this.#merge(states, findFeeds).catch(
+          this.#options.clock.tasks.reporting('merge a cursor', operatingErrors),
+        )
         return this.#following
       },
       this.#deletedAt,
@@ -145,7 +150,7 @@ export class NamedCursor {
   async shareStored(): Promise<void> {
     await this.load()
     for (const feed of this.cursor.feeds()) this.#unshared.add(feed)
-    void this.#share()
+    this.#shareNow()
   }
 
   /**
@@ -203,19 +208,16 @@ export class NamedCursor {
 
   /** Saves all unsaved changes. Calls made during a save share the next save. */
   save(): Promise<void> {
-    this.#nextSave ??= this.#lastSave
-      .catch(() => undefined)
-      .then(() => {
-        this.#nextSave = undefined
-        const feeds = [...this.#unsaved]
-        this.#unsaved.clear()
-        this.#lastSave = this.#write(feeds).catch((error) => {
-          for (const feed of feeds) this.#unsaved.add(feed)
-          throw error
-        })
-        return this.#lastSave
-      })
-    return this.#nextSave
+    return this.#saves.share(this.#saveChanges)
+  }
+
+  readonly #saveChanges = (): Promise<void> => {
+    const feeds = [...this.#unsaved]
+    this.#unsaved.clear()
+    return this.#write(feeds).catch((error) => {
+      for (const feed of feeds) this.#unsaved.add(feed)
+      throw error
+    })
   }
 
   async close(): Promise<void> {
@@ -249,13 +251,15 @@ export class NamedCursor {
       this.#unshared.add(feed)
     }
     await this.save()
-    void this.#share()
+    this.#shareNow()
   }
 
   #shareSoon(): void {
     if (this.#isDiscarded || this.#options.isOver()) return
-    this.#shareTimer ??= this.#options.clock.after(limits.cursorShareMs, () => void this.#share())
+    this.#shareTimer ??= this.#options.clock.after(limits.cursorShareMs, this.#shareNow)
   }
+
+  readonly #shareNow = (): void => this.#options.clock.tasks.run('share a cursor', this.#share())
 
   async #share(): Promise<void> {
     this.#shareTimer?.cancel()
@@ -267,7 +271,8 @@ export class NamedCursor {
     try {
       await Promise.all([...this.cursor.parts(feeds)].map((state) => share(name, state)))
       if (this.#unshared.size === 0) await db.del(this.#unsharedKey())
-    } catch {
+    } catch (error) {
+      this.#options.clock.tasks.report('share a cursor', error, operatingErrors)
       for (const feed of feeds) this.#unshared.add(feed)
     }
   }
@@ -315,7 +320,7 @@ export class NamedCursor {
       for (const feed of this.cursor.forgetGone(exists)) this.#unsaved.add(feed)
     }
     if (!isNew && this.cursor.starts === starts) return
-    void this.save().catch(() => undefined)
+    this.#options.clock.tasks.run('save a cursor', this.save(), diskErrors)
     this.#onMerged?.()
   }
 
@@ -334,11 +339,7 @@ export class NamedCursor {
 
 /** Reads the cursor's creation time from its main entry. Returns 0 for entries from versions without deletion. */
 function sinceIn(entry: Uint8Array): number {
-  try {
-    return Number(JSON.parse(Buffer.from(entry).toString()).cursorSince ?? 0)
-  } catch {
-    return 0
-  }
+  return Number(jsonOf<{ cursorSince?: number }>(entry)?.cursorSince ?? 0)
 }
 
 function closedEarly(): GrapevineError<'PeerClosed'> {

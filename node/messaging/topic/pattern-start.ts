@@ -6,6 +6,7 @@
 import { closedError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { GroupPosition } from '../../base/types.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import { Cursor } from './cursor.ts'
@@ -38,7 +39,7 @@ export class PatternStart {
   constructor(options: PatternStartOptions) {
     this.#options = options
     this.#own = startsOf(options.from, options.clock.now())
-    this.#recalled.promise.catch(() => undefined)
+    this.#recalled.promise.catch(awaitedElsewhere)
   }
 
   /**
@@ -72,7 +73,7 @@ export class PatternStart {
     const { pattern, cursor, start } = this.#options
     if (cursor === undefined) return start.meet(controlTopicOf(pattern.name), 'heard', ended)
     // Reject on close. Otherwise the per-topic subscriptions that are waiting for the start could never close.
-    void ended.then(() => this.#recalled.reject(closedError()))
+    ended.then(closedError).then(this.#recalled.reject, this.#recalled.reject)
     try {
       const isKnown = await this.#recall(cursor, ended)
       this.#recalled.resolve({ starts: cursor.cursor.starts, isKnown })

@@ -120,6 +120,7 @@ export class Patterns {
     const latestBy = (author: Parameters<Presence['behindMs']>[0], since: number) =>
       since > clock.now() ? 0 : since - presence.behindMs(author)
     const subscription = new PatternSubscription<unknown>({
+      tasks: this.#options.clock.tasks,
       pattern,
       isNamed: name !== undefined,
       signal,

@@ -6,6 +6,7 @@
 
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import { diskErrors, expecting, operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { PeerId, TopicName, TopicStatus } from '../../base/types.ts'
 import { passingKindOf } from '../../base/wire/topic.ts'
 import { parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
@@ -76,6 +77,7 @@ const offsetsPrefix = 'offsets/'
 
 export class ReplicaPlacement {
   readonly zoneCopy: ZoneCopy
+  readonly #tasks: Tasks
   readonly #options: ReplicaPlacementOptions
   readonly #keepers: Keepers
   readonly #retention: Retention
@@ -95,6 +97,7 @@ export class ReplicaPlacement {
 
   constructor(options: ReplicaPlacementOptions) {
     this.#options = options
+    this.#tasks = options.clock.tasks
     this.zoneCopy = options.zoneCopy
     const { clock, store, presence, registry, onLimit } = options
     this.#keepers = new Keepers({ ...options, settings: (topic) => registry.settings(topic) })
@@ -154,7 +157,7 @@ export class ReplicaPlacement {
       this.#announceSoon()
       this.#options.onCarrying(topic, because)
       // If this write fails, as on a full disk, the next run merely offers the topic to its keepers.
-      await this.#options.store.state.put(`${carryPrefix}${topic}`, mark).catch(() => undefined)
+      await this.#options.store.state.put(`${carryPrefix}${topic}`, mark).catch(expecting(...diskErrors))
     }
     return held.log
   }
@@ -173,7 +176,7 @@ export class ReplicaPlacement {
     if (this.#withOffsets.has(topic)) return
     this.#withOffsets.add(topic)
     // If this write fails, as on a full disk, the next run may remove the topic before its reader returns.
-    await this.#options.store.state.put(`${offsetsPrefix}${topic}`, plainMark).catch(() => undefined)
+    await this.#options.store.state.put(`${offsetsPrefix}${topic}`, plainMark).catch(expecting(...diskErrors))
   }
 
   #wantCopies(topic: TopicName, count: number): void {
@@ -193,7 +196,7 @@ export class ReplicaPlacement {
     const keep = this.#keepers.countOf(topic)
     // Consider `count + 1` peers, because this peer may be one of them.
     for (const peer of this.#options.presence.keepersOf(topic, Math.max(keep, count + 1))) {
-      if (peer === this.#options.me) void this.carryAsKeeper(topic)
+      if (peer === this.#options.me) this.#tasks.run('keep a topic', this.carryAsKeeper(topic))
       else if (!carriers.includes(peer)) this.#options.friends.requestCarry(peer, topic, count + 1 > keep)
     }
   }
@@ -224,7 +227,7 @@ export class ReplicaPlacement {
 
   async carryAsKeeper(topic: TopicName): Promise<void> {
     if (this.#closed || this.#options.keep === 0 || this.#held.get(topic)?.because.includes('keeper')) return
-    await this.carry(topic, 'keeper').catch(() => undefined)
+    await this.carry(topic, 'keeper').catch(expecting(...operatingErrors))
   }
 
   /**
@@ -239,7 +242,8 @@ export class ReplicaPlacement {
       if (!registry.isDeleted(topic)) continue
       held.copies = 0
       held.because = held.because.filter((reason) => reason === 'subscribed')
-      if (this.#withOffsets.delete(topic)) await store.state.del(`${offsetsPrefix}${topic}`).catch(() => undefined)
+      if (this.#withOffsets.delete(topic))
+        await store.state.del(`${offsetsPrefix}${topic}`).catch(expecting(...diskErrors))
     }
     await this.#retention.apply()
     this.#checkSoon()
@@ -332,8 +336,8 @@ export class ReplicaPlacement {
     // temporary keeper, and we drop the topic once the real keepers have it. A late request for a deleted topic is also
     // temporary.
     const isLasting = (extra || this.#options.keep === 0) && !this.#options.registry.isDeleted(topic)
-    if (this.#keepers.includesUs(topic) || !isLasting) void this.carryAsKeeper(topic)
-    else if (!this.isCarried(topic)) void this.carryExtraCopy(topic).catch(() => undefined)
+    if (this.#keepers.includesUs(topic) || !isLasting) this.#tasks.run('keep a topic', this.carryAsKeeper(topic))
+    else if (!this.isCarried(topic)) this.#tasks.run('carry a topic', this.carryExtraCopy(topic), operatingErrors)
   }
 
   /**
@@ -384,7 +388,7 @@ export class ReplicaPlacement {
       // A batch that is still being written may be on no other peer, and would be lost with the log.
       else if (!held.log.isWriting) this.#remove(topic, held)
     }
-    void this.#retention.apply()
+    this.#tasks.run('apply retention', this.#retention.apply())
   }
 
   /**
@@ -410,7 +414,7 @@ export class ReplicaPlacement {
       if (this.#held.get(topic)?.because.includes('keeper')) continue
       if (!this.#keepers.includesUs(topic) || this.#options.registry.isDeleted(topic)) continue
       if (!this.#held.has(topic) && !this.#opening.has(topic)) room--
-      void this.carryAsKeeper(topic)
+      this.#tasks.run('keep a topic', this.carryAsKeeper(topic))
     }
   }
 
@@ -437,10 +441,8 @@ export class ReplicaPlacement {
     sync.release(topic)
     sync.offer(held.log)
     this.#announceSoon()
-    store.state
-      .del(`${carryPrefix}${topic}`)
-      .then(() => onReleased(topic))
-      .catch(() => undefined)
+    const releasing = store.state.del(`${carryPrefix}${topic}`).then(() => onReleased(topic))
+    this.#tasks.run('release a topic', releasing, diskErrors)
   }
 
   #remove(topic: TopicName, held: HeldTopic): void {
@@ -457,8 +459,9 @@ export class ReplicaPlacement {
     }
     const removing = store.state
       .del(`${carryPrefix}${topic}`)
+      // Whatever prevents the write, keeping the log loses nothing.
       .then(() => store.remove(topic).then(() => onReleased(topic)), keep)
-      .catch(() => undefined)
+      .catch(this.#tasks.reporting('remove a topic', diskErrors))
       .finally(() => this.#removing.delete(topic))
     this.#removing.set(topic, removing)
   }

@@ -180,7 +180,7 @@ export class Publisher {
     if (!this.#running) {
       this.#running = true
       // Defer the start, so that records published in the same synchronous run go into one batch.
-      queueMicrotask(() => void this.#run())
+      queueMicrotask(() => void this.#run().catch(this.#options.onFailed))
     }
   }
 

@@ -2,8 +2,11 @@
  * Retention: decides which records this peer removes, and when. `#ruleOf` chooses the rule for each kind of topic.
  * See docs/architecture/topics.md, "Retention".
  */
+
+import { Serial } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { commitsTopic, isLogTopic, isOwn, isSummed, passingKindOf, schedulesTopic } from '../../base/wire/topic.ts'
 import type { StoredSettings } from '../../cluster/registry/topics.ts'
@@ -33,9 +36,7 @@ export class Retention {
   /** The time against which the age of records is measured, as of the last `apply`. */
   #ageNow: number
   #hasWarned = false
-  #lastPass: Promise<void> = Promise.resolve()
-  /** The queued pass, which has not started yet. */
-  #nextPass: Promise<void> | undefined
+  readonly #passes = new Serial()
 
   constructor(options: RetentionOptions) {
     this.#options = options
@@ -69,18 +70,13 @@ export class Retention {
    * pass, because every deletion calls this method, and overlapping passes would slow each other down without limit.
    */
   apply(): Promise<void> {
-    this.#nextPass ??= this.#lastPass.then(() => {
-      this.#nextPass = undefined
-      return this.#pass()
-    })
-    this.#lastPass = this.#nextPass.catch(() => undefined)
-    return this.#nextPass
+    return this.#passes.share(() => this.#pass())
   }
 
   async #pass(): Promise<void> {
     const { clock, state, rule, logs } = this.#options
     this.#ageNow = this.#ageClock.look(clock.now())
-    if (rule.maxAgeMs !== undefined) void this.#ageClock.save(state)
+    if (rule.maxAgeMs !== undefined) clock.tasks.run('save the time', this.#ageClock.save(state))
     // Iterate over a copy, so that the pass ends even if topics are opened faster than it visits them.
     for (const log of [...logs()]) {
       const { maxAgeMs, maxBytes, maxRecords, segmentBytesMax } = this.#ruleOf(log)
@@ -96,17 +92,18 @@ export class Retention {
     if (Math.min(maxBytes, totalBytesMax) === Number.POSITIVE_INFINITY) return
     let checkedBytes = 0
     const check = () => {
-      if (log.bytes > maxBytes) void this.#applyTo(log)
+      if (log.bytes > maxBytes) this.#options.clock.tasks.run('apply retention', this.#applyTo(log))
       checkedBytes = Math.min(checkedBytes, log.bytes)
       if (log.bytes - checkedBytes < totalBytesMax * growthShare) return
       checkedBytes = log.bytes
-      void this.#limitTotal()
+      this.#options.clock.tasks.run('apply retention', this.#limitTotal())
     }
     log.onChange(check, { isPatient: true })
   }
 
   async #applyTo(log: TopicLog): Promise<void> {
-    await log.retain(this.#ruleOf(log), this.#ageNow).catch(() => undefined)
+    const { tasks } = this.#options.clock
+    await log.retain(this.#ruleOf(log), this.#ageNow).catch(tasks.reporting('apply retention', diskErrors))
   }
 
   /** Removes the oldest records of the largest topics until all topics together fit into `totalBytesMax`. */
@@ -118,7 +115,7 @@ export class Retention {
     for (const log of largest) {
       if (excess <= 0) return
       const before = log.bytes
-      await log.retain({ maxBytes: before - excess }, this.#ageNow).catch(() => undefined)
+      await log.retain({ maxBytes: before - excess }, this.#ageNow).catch(expecting(...diskErrors))
       excess -= before - log.bytes
       if (log.bytes < before) this.#warnOnce()
     }

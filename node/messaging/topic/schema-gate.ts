@@ -6,6 +6,7 @@
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { unpackContent } from '../../base/message/overflow.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Headers, TopicName } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
@@ -124,7 +125,7 @@ export class SchemaGate {
       // Wrapped, so that the line does not wait for the confirmation.
       return { stored: store() }
     })
-    const end: Promise<unknown> = started.catch(() => undefined)
+    const end: Promise<unknown> = started.catch(awaitedElsewhere)
     this.#lines.set(line, end)
     return started.then(({ stored }) => stored)
   }

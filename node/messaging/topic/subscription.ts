@@ -4,10 +4,12 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
+import { awaitedElsewhere, operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { FeedId, Message, PeerId, Subscription } from '../../base/types.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
 import type { ListenOptions, StoredBatch, TopicLog } from '../../storage/store/topic-log.ts'
+import { BatchSubscription } from './batch-subscription.ts'
 import type { Codec } from './codec.ts'
 import { asOriginal, type Original, originalOf } from './compaction-copy.ts'
 import { Cursor } from './cursor.ts'
@@ -39,29 +41,10 @@ export interface ReadSource {
   onMerged?: (act: () => void) => void
 }
 
-/** A non-blocking view of one topic, for a subscription that reads many topics. */
-export interface TopicReader<T> {
-  /** Reads the next records. Returns an empty array if all were skipped, or undefined if none are available yet. */
-  next(): Promise<Message<T>[] | undefined>
-  /** Whether the current batch is only partly delivered. It stays in memory until `next` has returned the rest. */
-  readonly isInBatch: boolean
-  isAcked(message: Message<unknown>): boolean
-  /** The error that ended the subscription, if any. */
-  readonly failure: unknown
-}
-
-/** One iterator over the subscription. `inHand` holds the records last delivered to it, until it asks for more. */
-interface Iteration {
-  inHand: readonly Message<unknown>[]
-}
-
-const nothing: readonly never[] = []
-
-export class TopicSubscription<T> implements Subscription<T> {
+export class TopicSubscription<T> extends BatchSubscription<T> implements Subscription<T> {
   readonly #opening: Promise<ReadSource>
   readonly #codec: Codec
   readonly #onClose: () => Promise<void>
-  readonly #signal: AbortSignal | undefined
   #offset = 0
   #hasDelivered = false
   #hasMarkedEnd = false
@@ -75,23 +58,15 @@ export class TopicSubscription<T> implements Subscription<T> {
    * contain compaction copies, it holds all delivered records.
    */
   #delivered: Cursor | undefined
+  #hasChanged = false
   #hasCopies = false
   /** The value of `cursor.starts` when reading last began. If the starts change, the log is read again. */
   #starts: Cursor['starts'] | undefined
   #off: (() => void) | undefined
-  #wake: PromiseWithResolvers<void> | undefined
-  #changed = false
-  #closed = false
   /** Resolves on close. It is released once the start is found, to save memory in thousands of idle subscriptions. */
   #ended: PromiseWithResolvers<undefined> | undefined = Promise.withResolvers()
   #source: ReadSource | undefined
-  #closing: Promise<void> | undefined
-  #failure: unknown
   #unacked: UnackedWindow | undefined
-  /** The most recent call of `next`. Concurrent calls are chained to it, so that each receives a different batch. */
-  #turn: Promise<unknown> | undefined
-  #iterations: readonly Iteration[] = nothing
-  #onAbort: (() => void) | undefined
   #onChange: (() => void) | undefined
 
   /** `open` finds the start position. Its argument `ended` resolves if the subscription is closed in the meantime. */
@@ -100,200 +75,91 @@ export class TopicSubscription<T> implements Subscription<T> {
     codec: Codec,
     signal: AbortSignal | undefined,
     onClose: () => Promise<void>,
+    tasks: Tasks,
   ) {
+    super(tasks)
     this.#codec = codec
     this.#onClose = onClose
-    this.#signal = signal
     this.#opening = open(this.#ended?.promise as Promise<undefined>).then((source) => {
       this.#offset = source.offset
       this.#starts = source.cursor.starts
       if (source.ack !== undefined) this.#unacked = new UnackedWindow(source.cursor)
       source.onMerged?.(() => {
         this.#unacked?.onMerged()
-        this.#notify()
+        this.notify()
       })
       const early: ListenOptions = { isPatient: true, onRollback: (batches) => this.#goBack(batches) }
-      this.#off = source.log.onChange(() => this.#notify(), source.isEarly ? early : {})
-      if (this.#closed) this.#off()
+      this.#off = source.log.onChange(() => this.notify(), source.isEarly ? early : {})
+      if (this.isStopped) this.#off()
       this.#source = source
       this.#ended = undefined
       return source
     })
-    this.#opening.catch(this.#onFailed)
-    if (signal === undefined) return
-    this.#onAbort = () => this.close().catch(() => undefined)
-    if (signal.aborted) this.#onAbort()
-    signal.addEventListener('abort', this.#onAbort)
+    this.#opening.catch(this.abort)
+    this.closeOn(signal)
   }
 
   get ready(): Promise<void> {
     return this.#opening.then(() => undefined)
   }
 
-  /**
-   * Returns a non-blocking reader. Calls `onChange` when there may be more to read, and when a record is acknowledged
-   * while the peer drains.
-   */
-  reader(onChange: () => void): TopicReader<T> {
-    const isInBatch = () => this.#partial !== undefined
-    const failure = () => this.#failure
+  /** Calls `onChange` when `poll` may have more records, and when a record is acknowledged while the peer drains. */
+  watch(onChange: () => void): void {
     this.#onChange = onChange
     this.ready.then(onChange, onChange)
-    return {
-      next: async () => (this.#source === undefined || this.#closed ? undefined : this.#readNext(this.#source)),
-      get isInBatch() {
-        return isInBatch()
-      },
-      get failure() {
-        return failure()
-      },
-      isAcked: ({ feed, index }) => this.#source?.cursor.isDone(feed, index) === true,
-    }
   }
 
-  batches(): AsyncIterable<Message<T>[]> {
-    return { [Symbol.asyncIterator]: () => this.#batches() }
+  /** Reads the next records. Returns an empty array if all were skipped, or undefined if none are available yet. */
+  async poll(): Promise<Message<T>[] | undefined> {
+    if (this.#source === undefined || this.isStopped || this.#unacked?.hasRoom() === false) return undefined
+    return this.#read(this.#source)
   }
 
-  #batches(): AsyncIterator<Message<T>[]> {
-    const iteration = this.#iterate()
-    return {
-      next: async () => {
-        this.#emptyHand(iteration)
-        const result = await this.#nextResult()
-        if (this.#unacked !== undefined) iteration.inHand = result.value ?? nothing
-        return result
-      },
-      return: () => this.#return<Message<T>[]>(iteration),
-    }
+  /** Whether the current batch is only partly delivered. It stays in memory until `poll` has returned the rest. */
+  get isInBatch(): boolean {
+    return this.#partial !== undefined
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<Message<T>> {
-    let batch: Message<T>[] = []
-    let at = 0
-    let turn: Promise<unknown> = Promise.resolve()
-    const iteration = this.#iterate()
-    const next = async (): Promise<IteratorResult<Message<T>, undefined>> => {
-      while (at >= batch.length || this.#closed) {
-        const result = await this.#nextResult()
-        if (result.done) return result
-        batch = result.value
-        at = 0
-      }
-      const value = batch[at++] as Message<T>
-      if (this.#unacked !== undefined) iteration.inHand = [value]
-      return { done: false, value }
-    }
-    return {
-      next: () => {
-        this.#emptyHand(iteration)
-        const result = turn.then(next, next)
-        turn = result
-        return result
-      },
-      return: () => this.#return<Message<T>>(iteration),
-    }
+  isUnacked({ feed, index }: Message<T>): boolean {
+    return this.#source?.cursor.isDone(feed, index) !== true
   }
 
   get ackedWhenFull(): number | undefined {
     return this.#unacked?.hasRoom() === false ? this.#unacked.acked : undefined
   }
 
-  /** Stops delivery. Resolves when all records in flight are acknowledged, or when `late` resolves. */
-  async finish(late: Promise<void>): Promise<void> {
-    if (this.#source === undefined) {
-      void this.#opening.then(() => this.finish(late)).catch(() => undefined)
-      return
-    }
-    const { cursor } = this.#source
-    if (this.#unacked === undefined) return
-    this.#closed = true
-    this.#notify()
-    const isOpen = ({ feed, index }: Message<unknown>) => !cursor.isDone(feed, index)
-    const isAtWork = () => this.#iterations.some(({ inHand }) => inHand.some(isOpen))
-    let isOver = false
-    const end = () => {
-      isOver = true
-      this.#notify()
-    }
-    void late.then(end)
-    const isWaiting = () => !isOver && this.#closing === undefined
-    for (this.#changed = false; isWaiting() && isAtWork(); this.#changed = false) await this.#change()
-  }
-
-  #iterate(): Iteration {
-    const iteration = { inHand: nothing }
-    this.#iterations = [...this.#iterations, iteration]
-    return iteration
-  }
-
-  #emptyHand(iteration: Iteration): void {
-    iteration.inHand = nothing
-    if (this.#closed) this.#notify()
+  override async finish(late: Promise<void>): Promise<void> {
+    if (this.#source === undefined) this.#opening.then(() => this.finish(late), awaitedElsewhere)
+    else if (this.#unacked !== undefined) await super.finish(late)
   }
 
   /** Closes the subscription, and makes its iterators throw this error. */
   fail(error: unknown): void {
-    this.#failure ??= error
-    void this.close().catch(() => undefined)
+    this.failure ??= error
+    this.abort()
   }
 
-  close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
-  }
-
-  async #close(): Promise<void> {
-    this.#closed = true
+  protected async release(): Promise<void> {
     this.#ended?.resolve(undefined)
-    if (this.#onAbort !== undefined) this.#signal?.removeEventListener('abort', this.#onAbort)
     this.#off?.()
-    this.#notify()
-    await this.#opening.catch(() => undefined)
+    await this.#opening.catch(awaitedElsewhere)
     await this.#onClose()
   }
 
-  /** Closes the subscription after a failure, because `for await` does not call `return` when `next` rejects. */
-  readonly #onFailed = () => void this.close().catch(() => undefined)
-
-  async #return<V>(iteration: Iteration): Promise<IteratorResult<V, undefined>> {
-    this.#emptyHand(iteration)
-    this.#iterations = this.#iterations.filter((other) => other !== iteration)
-    await this.close()
-    return { done: true, value: undefined }
-  }
-
-  #nextResult(): Promise<IteratorResult<Message<T>[], undefined>> {
-    const next = () => this.#nextBatch()
-    const result = this.#turn === undefined ? next() : this.#turn.then(next, next)
-    result.catch(this.#onFailed)
-    this.#turn = result
-    return result
-  }
-
-  async #nextBatch(): Promise<IteratorResult<Message<T>[], undefined>> {
+  protected async nextBatch(): Promise<Message<T>[] | undefined> {
     const source = this.#source ?? (await Promise.race([this.#opening, this.#ended?.promise]))
-    while (source !== undefined && !this.#closed) {
-      this.#changed = false
+    while (source !== undefined && !this.isStopped) {
+      this.#hasChanged = false
       if (!this.#hasMarkedEnd && source.end !== undefined && this.#offset >= source.end) {
         this.#hasMarkedEnd = true
-        return { done: false, value: [] }
+        return []
       }
-      const messages = await this.#readNext(source)
-      if (this.#closed) break
-      if (messages === undefined) await this.#change()
-      else if (messages.length > 0) return { done: false, value: messages }
+      const messages = await this.poll()
+      if (messages?.length) return messages
+      if (messages === undefined && !this.#hasChanged) await this.changes.next()
     }
-    if (this.#failure !== undefined) throw this.#failure
-    return { done: true, value: undefined }
-  }
-
-  async #readNext(source: ReadSource): Promise<Message<T>[] | undefined> {
-    return this.#unacked?.hasRoom() === false ? undefined : this.#read(source)
+    if (this.failure !== undefined) throw this.failure
+    return undefined
   }
 
   async #read(source: ReadSource): Promise<Message<T>[] | undefined> {
@@ -335,7 +201,7 @@ export class TopicSubscription<T> implements Subscription<T> {
       const original = originalOf(records, i)
       const isUnwanted = isForOthers(records, i) || source.selector?.matches(new OpenedRecord(delivery, i)) === false
       if (isUnwanted || (original !== undefined && !this.#wantsCopyOf(source, original))) {
-        void source.ack?.(head.feed, firstIndex + i).catch(() => undefined)
+        source.ack?.(head.feed, firstIndex + i).catch(this.tasks.reporting('skip a record', operatingErrors))
         continue
       }
       messages.push(original ? this.#copied(source, delivery, i, original) : new DeliveredMessage<T>(delivery, i))
@@ -387,7 +253,7 @@ export class TopicSubscription<T> implements Subscription<T> {
     this.#delivered?.done(original.feed, original.index, original.index + 1)
     const { feed, fields: head } = delivery.head
     const ack = (...acked: [FeedId, number]) => {
-      void source.ack?.(feed, head.firstIndex + at).catch(() => undefined)
+      source.ack?.(feed, head.firstIndex + at).catch(this.tasks.reporting('skip a record', operatingErrors))
       return this.#ack(source, ...acked)
     }
     return new DeliveredMessage<T>(asOriginal({ ...delivery, ack }, at, original), at)
@@ -445,24 +311,17 @@ export class TopicSubscription<T> implements Subscription<T> {
     // If the cursor has too many gaps, the acknowledgement is deferred, and the record counts as unacknowledged
     // meanwhile.
     if (cursor.isDone(feed, index)) this.#onAcked()
-    else void saved.then(() => this.#onAcked()).catch(() => undefined)
+    else saved.then(() => this.#onAcked(), awaitedElsewhere)
     return saved
   }
 
   #onAcked(): void {
-    if (this.#unacked?.onAcked() || this.#closed) this.#notify()
+    if (this.#unacked?.onAcked() || this.isStopped) this.notify()
   }
 
-  #notify(): void {
-    this.#changed = true
-    this.#wake?.resolve()
-    this.#wake = undefined
+  override notify(): void {
+    this.#hasChanged = true
+    super.notify()
     this.#onChange?.()
-  }
-
-  async #change(): Promise<void> {
-    if (this.#changed) return
-    this.#wake ??= Promise.withResolvers()
-    await this.#wake.promise
   }
 }

@@ -210,6 +210,7 @@ export class PublicTopic<T> implements Topic<T> {
       }
     })()
     await Promise.race([adding, bulk.failed])
+    // As in `for await`, the error that ends the loop takes precedence over an error of the source's cleanup.
     if (bulk.error !== undefined) iterator.return?.().catch(() => undefined)
   }
 

@@ -3,10 +3,12 @@
  * See docs/architecture.md, "The path of a record".
  */
 
-import { closedError, GrapevineError, isError } from '../../base/errors.ts'
+import { sleep } from '../../base/async.ts'
+import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { checkWhere } from '../../base/message/where.ts'
 import type { Clock, Meter, Random, StateDb } from '../../base/ports.ts'
+import { diskErrors, expecting, operatingErrors } from '../../base/tasks.ts'
 import type {
   CodecName,
   FeedId,
@@ -168,14 +170,14 @@ export class Topics {
       clock.after(discoveryMs, () => {
         this.#isDiscovering = false
         this.recheck()
-        void this.#shareLeftovers().catch(() => undefined)
+        clock.tasks.run('share saved cursors', this.#shareLeftovers(), operatingErrors)
       }),
       clock.after(joins ? joinMs : discoveryMs, () => this.#start.endJoining()),
       everyPaced(clock, recheckMs, () => this.recheck()),
       clock.every(recheckMs, () => stallAlerts.look(this.#findStalls(), recheckMs)),
-      clock.every(limits.cursorSweepMs, () => void cursorCompaction.run()),
+      clock.every(limits.cursorSweepMs, () => clock.tasks.run('compact cursors', cursorCompaction.run())),
       everyPaced(clock, forgetMs, () => this.#forgetDeleted()),
-      clock.every(limits.compactSweepMs, () => void compaction.run()),
+      clock.every(limits.compactSweepMs, () => clock.tasks.run('compact topics', compaction.run())),
     ]
     this.#offs = [presence.onChange(() => this.recheck()), ...timers.map((timer) => () => timer.cancel())]
   }
@@ -368,7 +370,7 @@ export class Topics {
     if (open.some(([, each]) => isCurrent(each))) await this.#options.registry.use(topic)
     const isGone = (each: string) => (name ?? each) === each && !this.#cursors.has(keyOf(topic, each))
     // A failure, as on a full disk, is harmless: the remaining cursors predate the deletion, so they are ignored.
-    await forgetCursors(this.#options.state, topic, isGone).catch(() => undefined)
+    await forgetCursors(this.#options.state, topic, isGone).catch(expecting(...diskErrors))
   }
 
   /** Discards the idle publishers of deleted topics whose logs have been removed. */
@@ -392,7 +394,7 @@ export class Topics {
     if (this.#state === 'open') this.#state = 'draining'
     const tooLate = late.then(() => {
       this.#confirmNoMore()
-      return new Promise<void>((resolve) => void this.#options.clock.after(lastWritesMs, resolve))
+      return sleep(this.#options.clock, lastWritesMs)
     })
     await Promise.race([this.#drain(), tooLate])
   }
@@ -418,7 +420,8 @@ export class Topics {
     for (const off of this.#offs) off()
     this.#options.sync.endWaits()
     this.#confirmNoMore()
-    await Promise.all(this.#openSubscriptions().map((subscription) => subscription.close().catch(() => undefined)))
+    const onFailed = this.#options.clock.tasks.reporting('close a subscription', operatingErrors)
+    await Promise.all(this.#openSubscriptions().map((subscription) => subscription.close().catch(onFailed)))
     this.#state = 'closed'
     await Promise.all([...this.#publishers.values()].map(({ publisher }) => publisher.stop()))
   }
@@ -548,14 +551,15 @@ export class Topics {
       await this.fill({ log: source.log, wasCarried, ended })
       return { ...source, end: source.log.endOffset }
     }
-    const subscription = new TopicSubscription<unknown>(open, codec, options.signal, async () => {
+    const onClose = async () => {
       this.#subscriptions.delete(subscription)
       try {
         if (cursor !== undefined) await this.#releaseName(cursor)
       } finally {
         for (const each of carried) this.#options.placement.drop(each, 'subscribed')
       }
-    })
+    }
+    const subscription = new TopicSubscription<unknown>(open, codec, options.signal, onClose, this.#options.clock.tasks)
     this.#subscriptions.set(subscription, { topic, cursor, openedAt: this.#options.clock.now() })
     return subscription
   }
@@ -593,9 +597,9 @@ export class Topics {
   #newCursor(topic: TopicName, name: string): NamedCursor {
     const { state, clock, registry, onStorageError } = this.#options
     const share = (as: string, cursor: CursorState) =>
-      this.#share(controlTopicOf(topic), as, cursor, this.#state === 'closing' ? 0 : 'auto').catch((error) => {
-        if (!isError(error, 'ConfirmTimeout')) throw error
-      })
+      this.#share(controlTopicOf(topic), as, cursor, this.#state === 'closing' ? 0 : 'auto').catch(
+        expecting('ConfirmTimeout'),
+      )
     return new NamedCursor({
       topic,
       name,

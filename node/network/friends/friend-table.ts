@@ -136,6 +136,7 @@ export class FriendTable {
       // Any received bytes show that the friend is alive. A busy peer answers pings late, and on a slow connection the
       // pong is queued behind other data.
       if (now - friend.heardAt > limits.silentMs && !isReceiving)
+        // The connection is dead already, so it does not matter how closing it fails.
         void this.#host.hangUp(friend.peer).catch(() => undefined)
       else this.#ping(friend, now)
     }

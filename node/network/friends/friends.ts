@@ -248,14 +248,14 @@ export class Friends implements LinkHandler {
     this.#carryRequests.set(peer, (this.#carryRequests.get(peer) ?? new Map()).set(topic, extra))
     if (this.#carryRequests.size > limits.carryRequestsMax)
       this.#carryRequests.delete(this.#carryRequests.keys().next().value as PeerId)
-    void this.#dial(peer)
+    this.#dial(peer)
   }
 
   /** Connects to the peer regardless of the policy, unless a recent dial failed. */
   reach(peer: PeerId): void {
     if (this.#closed || this.#host.connectionOf(peer) !== undefined) return
     const { backoff } = this.#dialler
-    if (backoff.isSurplus(peer) || backoff.ready(peer, this.#host.clock.now())) void this.#dial(peer)
+    if (backoff.isSurplus(peer) || backoff.ready(peer, this.#host.clock.now())) this.#dial(peer)
   }
 
   /** Keeps the connection to the peer for `limits.keptFriendMs`, even if this peer has enough friends. */
@@ -263,8 +263,10 @@ export class Friends implements LinkHandler {
     this.#kept.keep(peer, this.#host.clock.now())
   }
 
-  async #dial(peer: PeerId): Promise<void> {
-    if (!(await this.#dialler.dial(peer)) && this.isUnreachable(peer)) this.#suspicions.onDialFailed(peer)
+  #dial(peer: PeerId): void {
+    const onEnd = (isConnected: boolean) =>
+      !isConnected && this.isUnreachable(peer) && this.#suspicions.onDialFailed(peer)
+    this.#dialler.dial(peer).then(onEnd).catch(this.#host.clock.tasks.reporting('dial a peer'))
   }
 
   ask(question: Uint8Array, onAnswer: OnAnswer): void {
@@ -333,7 +335,7 @@ export class Friends implements LinkHandler {
   onOpen(link: Link): void {
     const { peer } = link
     if (this.#friendships.isBanned(peer)) {
-      void this.#friendships.hangUp(peer)
+      this.#friendships.hangUp(peer)
       return
     }
     this.#friendships.clearPending(peer)
@@ -467,10 +469,10 @@ export class Friends implements LinkHandler {
     switch (effect.type) {
       case 'dial':
         if (effect.why === 'probe') this.#suspicions.onProbed()
-        void this.#dial(effect.peer)
+        this.#dial(effect.peer)
         return
       case 'join':
-        void this.#dialler.dialJoin(effect.address)
+        this.#dialler.dialJoin(effect.address).catch(this.#host.clock.tasks.reporting('dial a join address'))
         return
       case 'disconnect':
         this.#friendships.end(effect.peer, 'enough', limits.byeMs)

@@ -73,11 +73,11 @@ export class Friendships {
     if (reason === 'misbehaved') friend.leavingReason = 'it says we misbehaved'
     if (reason === 'leaving') {
       this.#cards.forget(peer)
-      void this.hangUp(peer)
+      this.hangUp(peer)
     }
     this.#dialler.backoff.hold(peer, this.#now(), this.#holdMsAfter(reason), causeOf(reason))
     this.#later(limits.farewellMs * 5, () => {
-      if (this.#friendTable.get(peer)?.leavingReason !== undefined) void this.hangUp(peer)
+      if (this.#friendTable.get(peer)?.leavingReason !== undefined) this.hangUp(peer)
     })
   }
 
@@ -114,7 +114,7 @@ export class Friendships {
       friend.leavingReason = reason === 'enough' ? 'we have enough friends' : 'it misbehaved'
       friend.link.send(encodeFriendFrame({ type: 'bye', reason }))
     }
-    this.#later(limits.farewellMs, () => void this.hangUp(peer))
+    this.#later(limits.farewellMs, () => this.hangUp(peer))
   }
 
   /** Sets a timer that `close` cancels, so that the timer cannot keep the process alive. */
@@ -129,13 +129,13 @@ export class Friendships {
 
   onConnect(peer: PeerId): void {
     if (this.isBanned(peer)) {
-      void this.hangUp(peer)
+      this.hangUp(peer)
       return
     }
     this.#pending.get(peer)?.cancel()
     const timer = this.#host.clock.after(limits.acquaintMs, () => {
       this.#pending.delete(peer)
-      void this.hangUp(peer)
+      this.hangUp(peer)
     })
     this.#pending.set(peer, timer)
   }
@@ -147,7 +147,7 @@ export class Friendships {
       // The peer accepted the connection but never opened the friends protocol, which counts as a failed dial.
       if (wasPending) this.#dialler.backoff.failed(peer, this.#now())
     } else if (friend.leavingReason !== undefined) this.#remove(friend, friend.leavingReason)
-    else void this.#redial(friend)
+    else this.#redial(friend).catch(this.#host.clock.tasks.reporting('redial a friend'))
   }
 
   async #redial(friend: Friend): Promise<void> {
@@ -181,9 +181,9 @@ export class Friendships {
     return this.#pending.delete(peer)
   }
 
-  async hangUp(peer: PeerId): Promise<void> {
-    if (this.#closed) return
-    await this.#host.hangUp(peer).catch(() => undefined)
+  hangUp(peer: PeerId): void {
+    // libp2p aborts a connection that it cannot close in order, so the connection ends after any error.
+    if (!this.#closed) this.#host.hangUp(peer).catch(() => undefined)
   }
 
   #now(): number {

@@ -5,6 +5,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { type Card, openCard } from '../presence/card.ts'
 
@@ -88,7 +89,6 @@ export class KnownPeers {
     this.#unsaved.clear()
     this.#writing = this.#writing
       .then(() => state.batch(batch))
-      // Ignore write errors. The store already reports a full disk.
-      .catch(() => undefined)
+      .catch(this.#clock.tasks.reporting('save known peers', diskErrors))
   }
 }

@@ -51,7 +51,8 @@ export class Reconnect {
       // The side that opened the connection redials first, because it knows a working address. The other side redials a
       // little later, because the silence may affect only its direction.
       const waitMs = direction === 'outbound' ? 0 : limits.redialEveryMs
-      if (now - current.since >= limits.quietMs + waitMs && !this.#dialling.has(peer)) void this.#dial(peer)
+      if (now - current.since >= limits.quietMs + waitMs && !this.#dialling.has(peer))
+        this.#dial(peer).catch(this.#options.host.clock.tasks.reporting('reconnect'))
     }
     this.#heard = heard
   }
@@ -62,6 +63,7 @@ export class Reconnect {
     // A friend with relays is behind a router, so its own addresses would only cost time.
     const addresses = all.some(isRelayed) ? all.filter(isRelayed) : all
     this.#dialling.add(peer)
+    // Dials fail with errors of many libraries. The old connection stays, and the next check dials again.
     await host.reconnect(peer, addresses[this.#dials++ % addresses.length]).catch(() => undefined)
     this.#dialling.delete(peer)
   }

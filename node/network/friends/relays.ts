@@ -184,6 +184,7 @@ export class Relays {
       : wide.reserve(relay)
     reserving.then(
       () => end(true, limits.dialBackEveryMs),
+      // Every failure means that this relay is unusable for now.
       () => end(false, limits.relayRetryMs),
     )
   }

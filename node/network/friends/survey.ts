@@ -5,6 +5,7 @@
 
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
@@ -66,7 +67,7 @@ export class Survey {
     if (hops > 1)
       this.#send(encodeFriendFrame({ type: 'ask', id, hops: Math.min(hops, limits.surveyHopsMax) - 1, question }), link)
     // If answering fails, send no answer.
-    this.#answer(link, id, question).catch(() => undefined)
+    this.#answer(link, id, question).catch(this.#options.clock.tasks.reporting('answer a survey', operatingErrors))
   }
 
   /** Delivers or forwards an answer. Throws `WireError` if the answering peer's signature is invalid. */
@@ -125,7 +126,8 @@ export class Survey {
   #sendUnlessCongested(link: Link, frame: Uint8Array): void {
     if (this.#congested.has(link) || link.send(frame)) return
     this.#congested.add(link)
-    void link.writable().then(() => this.#congested.delete(link))
+    const drained = link.writable().then(() => this.#congested.delete(link))
+    drained.catch(this.#options.clock.tasks.reporting('await a congested link'))
   }
 }
 

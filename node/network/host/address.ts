@@ -33,6 +33,7 @@ export function addressOf(text: string): Multiaddr | undefined {
   try {
     return multiaddr(text)
   } catch {
+    // Each protocol of an address has its own parser and its own errors, which all mean an invalid address.
     return undefined
   }
 }

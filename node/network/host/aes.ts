@@ -39,6 +39,7 @@ function openAes(): Cipher | undefined {
   try {
     return new OpensslAes()
   } catch {
+    // Without this cipher, connections use ChaCha20.
     return undefined
   }
 }

@@ -6,11 +6,11 @@
 import type { Connection } from '@libp2p/interface'
 import { Queue } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
 import { isLoopback, isRelayed, machineOf } from './address.ts'
-import { within } from './deadline.ts'
 
 /** The delay between two attempts, as RFC 8305 recommends. The delay is shorter if a peer has many addresses. */
 const staggerMs = 250
@@ -135,7 +135,7 @@ class DialRace {
     this.#nextTimer?.cancel()
     this.#nextTimer = undefined
     const address = this.#waiting.shift()
-    if (address !== undefined) void this.#try(address)
+    if (address !== undefined) this.#try(address).catch(this.#won.reject)
     else if (this.#trying.size === 0) this.#end(() => this.#won.reject(joinErrors(this.#errors)), 'all')
     this.#scheduleNext()
   }

@@ -42,7 +42,8 @@ export class DnsDiscovery implements Discovery {
   async start(_self: unknown, onFound: OnFound): Promise<void> {
     this.#onFound = onFound
     this.firstLook = this.#look()
-    this.#timer = this.#clock.every(limits.nameMs, () => void this.#look())
+    const onFailed = this.#clock.tasks.reporting('look up peers')
+    this.#timer = this.#clock.every(limits.nameMs, () => void this.#look().catch(onFailed))
   }
 
   async stop(): Promise<void> {

@@ -12,6 +12,7 @@
 import type { Connection } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { raceSignal, within } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
@@ -19,7 +20,6 @@ import type { PeerId } from '../../base/types.ts'
 import { SteadyClock } from '../../storage/feed/steady.ts'
 import { dialableAddresses, isRelayed, isWebSocket, peerOf, relayOf, withoutPeerId } from './address.ts'
 import { assemble, type HostLibp2p, stopAfterFailure, stopLibp2p } from './assemble.ts'
-import { raceSignal, within } from './deadline.ts'
 import { DialQueue, type DialQueueOptions } from './dials.ts'
 import { GossipTopics } from './gossip-topics.ts'
 import { repairGossipStreams } from './gossipsub.ts'
@@ -154,7 +154,10 @@ class Libp2pHost implements Host {
     await libp2p.start()
     this.#timers = [
       repairGossipStreams(libp2p.services.pubsub, clock, () => libp2p.getConnections()),
-      clock.every(limits.peerStoreSweepMs, () => void this.#sweepPeerStore()),
+      clock.every(
+        limits.peerStoreSweepMs,
+        () => void this.#sweepPeerStore().catch(clock.tasks.reporting('sweep the peer store')),
+      ),
     ]
     libp2p.addEventListener('connection:open', this.#onOpen)
   }

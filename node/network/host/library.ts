@@ -43,6 +43,7 @@ function versionOf(library: Library): string {
     const folder = entry.slice(0, entry.lastIndexOf(library) + library.length)
     return JSON.parse(readFileSync(`${folder}/package.json`, 'utf8')).version
   } catch {
+    // The version only adds to the text of another error.
     return 'unknown'
   }
 }

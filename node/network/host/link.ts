@@ -6,11 +6,11 @@ import type { Connection, Stream } from '@libp2p/interface'
 import * as lp from 'it-length-prefixed'
 import { pipe } from 'it-pipe'
 import { Uint8ArrayList } from 'uint8arraylist'
+import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
 import { readWithBackpressure } from './backpressure.ts'
-import { within } from './deadline.ts'
 import type { Host } from './host.ts'
 
 export type FrameBytes = Uint8Array | Uint8ArrayList
@@ -109,10 +109,14 @@ class LinkKeeper implements Links {
   #open(peer: PeerId): void {
     if (this.#closed || this.#host.id > peer || this.#links.has(peer) || this.#opening.has(peer)) return
     this.#opening.set(peer, { tries: 0 })
-    void this.#tryOpen(peer)
+    this.#tryOpen(peer)
   }
 
-  async #tryOpen(peer: PeerId): Promise<void> {
+  #tryOpen(peer: PeerId): void {
+    this.#openStream(peer).catch(this.#host.clock.tasks.reporting('open a link'))
+  }
+
+  async #openStream(peer: PeerId): Promise<void> {
     const opening = this.#opening.get(peer)
     const connection = this.#host.connectionOf(peer)
     if (opening === undefined) return
@@ -135,7 +139,7 @@ class LinkKeeper implements Links {
       if (this.#opening.get(peer) !== opening) return
       const wait = Math.min(this.#retryMsMax, limits.linkRetryMsMin * 2 ** opening.tries)
       opening.tries++
-      opening.timer = this.#host.clock.after(wait, () => void this.#tryOpen(peer))
+      opening.timer = this.#host.clock.after(wait, () => this.#tryOpen(peer))
     }
   }
 
@@ -160,7 +164,7 @@ class LinkKeeper implements Links {
     if (this.#links.get(link.peer) !== link) return
     this.#links.delete(link.peer)
     if (this.#closed || this.#host.id > link.peer || this.#opening.has(link.peer)) return
-    const timer = this.#host.clock.after(limits.linkRetryMsMin, () => void this.#tryOpen(link.peer))
+    const timer = this.#host.clock.after(limits.linkRetryMsMin, () => this.#tryOpen(link.peer))
     this.#opening.set(link.peer, { timer, tries: 1 })
   }
 }
@@ -199,7 +203,7 @@ class StreamLink implements Link {
       if (this.#state === 'closing') this.#ending = this.#clock.after(limits.lastWordsMs, () => this.end('closed'))
     })
     this.#handler.onOpen(this)
-    void this.#read(readWithBackpressure(this.#stream))
+    this.#read(readWithBackpressure(this.#stream)).catch(this.#clock.tasks.reporting('end a link'))
   }
 
   async #read(source: AsyncIterable<Uint8Array | Uint8ArrayList>): Promise<void> {
@@ -259,15 +263,14 @@ class StreamLink implements Link {
   }
 
   close(reason: string): void {
-    void this.finish(reason)
+    this.finish(reason).catch(this.#clock.tasks.reporting('end a link'))
   }
 
   async finish(reason: string): Promise<void> {
     if (this.#state !== 'open') return
     this.#state = 'closing'
-    try {
-      await within(this.#clock, limits.hangUpMs, (signal) => this.#stream.close({ signal }))
-    } catch {}
+    // However an orderly close fails, `end` aborts the stream.
+    await within(this.#clock, limits.hangUpMs, (signal) => this.#stream.close({ signal })).catch(() => undefined)
     this.end(reason)
   }
 

@@ -9,7 +9,9 @@ import { join, resolve } from 'node:path'
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { expecting, isSystemError } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { isAlive } from '../../storage/store/state.ts'
 import { type Discovery, type OnFound, tagOf } from './discovery.ts'
 
@@ -53,7 +55,7 @@ export class Rendezvous implements Discovery {
     this.#folder = await privateFolder(resolve(this.#root ?? (await defaultRoot())), this.#tag)
     if (this.#folder === undefined) return
     // If an earlier run of this peer was killed, this overwrites its file, which lists an outdated port.
-    await this.#writeOwn().catch(() => undefined)
+    await this.#writeOwn().catch(expecting(isSystemError))
     this.#timer = this.#clock.every(limits.rendezvousMs, () => this.#tick())
     this.#tick()
     await this.#looking
@@ -66,14 +68,14 @@ export class Rendezvous implements Discovery {
     if (this.#folder === undefined) return
     // Remove the file only if this process wrote it. A newer process with our identity may have replaced the file.
     const path = this.#pathOf(this.#self.id)
-    if ((await readEntry(path))?.pid === process.pid) await rm(path, { force: true }).catch(() => undefined)
+    if ((await readEntry(path))?.pid === process.pid) await rm(path, { force: true }).catch(expecting(isSystemError))
   }
 
   #tick(): void {
     if (this.#isLooking) return
     this.#isLooking = true
     this.#looking = this.#look()
-      .catch(() => undefined)
+      .catch(this.#clock.tasks.reporting('find local peers', [isSystemError]))
       .finally(() => {
         this.#isLooking = false
       })
@@ -98,7 +100,7 @@ export class Rendezvous implements Discovery {
 
   async #readFile(name: string): Promise<void> {
     const path = join(this.#folder as string, name)
-    const stat = await lstat(path).catch(() => undefined)
+    const stat = await lstat(path).catch(expecting(isSystemError))
     if (stat === undefined || !stat.isFile() || stat.size > limits.rendezvousFileBytesMax) return
     if (this.#seen.get(name) === stat.mtimeMs) return
     const entry = await readEntry(path)
@@ -130,16 +132,12 @@ export class Rendezvous implements Discovery {
 }
 
 async function readEntry(path: string): Promise<z.infer<typeof entryShape> | undefined> {
-  try {
-    return entryShape.parse(JSON.parse(await readFile(path, 'utf8')))
-  } catch {
-    return undefined
-  }
+  return jsonOf(await readFile(path).catch(expecting(isSystemError)), entryShape)
 }
 
 async function defaultRoot(): Promise<string> {
   const runtime = process.env.XDG_RUNTIME_DIR
-  if (runtime && isPrivate(await lstat(runtime).catch(() => undefined))) return join(runtime, 'grapevine')
+  if (runtime && isPrivate(await lstat(runtime).catch(expecting(isSystemError)))) return join(runtime, 'grapevine')
   return join(tmpdir(), `grapevine-${process.getuid?.() ?? 'user'}`)
 }
 
@@ -151,8 +149,8 @@ async function privateFolder(root: string, tag: string): Promise<string | undefi
     const folder = join(root, tag)
     await mkdir(folder, { recursive: true, mode: 0o700 })
     return isPrivate(await lstat(folder)) ? folder : undefined
-  } catch {
-    return undefined
+  } catch (error) {
+    return expecting(isSystemError)(error)
   }
 }
 

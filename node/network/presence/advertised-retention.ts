@@ -1,5 +1,7 @@
 /** The retention that this peer states on its presence card, so that other peers know how long it keeps records. */
 import type { StateDb } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import type { Card } from './card.ts'
 
 type Rule = Pick<Card, 'maxAgeMs' | 'maxBytes' | 'relaxedAt'>
@@ -32,7 +34,7 @@ export async function advertiseRetention(
     ...(maxAgeMs !== undefined && { maxAgeMs: Math.ceil(maxAgeMs) }),
     ...(most !== Number.POSITIVE_INFINITY && { maxBytes: most }),
   }
-  const before = readAdvertised(await state.get(stateKey))
+  const before = jsonOf<AdvertisedRetention>(await state.get(stateKey))
   const relaxedAt =
     before !== undefined && isLaxer(rule, before.rule) ? completeSince(before.rule, now) : before?.rule.relaxedAt
   const advertised = {
@@ -41,16 +43,9 @@ export async function advertiseRetention(
     since: Math.min(now, relaxedAt ?? before?.since ?? now),
   }
   // A guest stores nothing, because a command that briefly uses the data directory removes no records.
-  if (role === 'peer') await state.put(stateKey, Buffer.from(JSON.stringify(advertised))).catch(() => undefined)
+  if (role === 'peer')
+    await state.put(stateKey, Buffer.from(JSON.stringify(advertised))).catch(expecting(...diskErrors))
   return advertised
-}
-
-function readAdvertised(value: Uint8Array | undefined): AdvertisedRetention | undefined {
-  try {
-    return value && (JSON.parse(Buffer.from(value).toString()) as AdvertisedRetention)
-  } catch {
-    return undefined
-  }
 }
 
 /** Returns the time since which neither this retention rule nor an earlier rule has removed any record. */

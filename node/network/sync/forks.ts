@@ -1,5 +1,6 @@
 /** Detects and stops forked feeds (G6), and sends the proof to friends. See docs/architecture/batches.md, "Forks". */
 
+import { diskErrors, type Tasks } from '../../base/tasks.ts'
 import type { FeedId } from '../../base/types.ts'
 import { sameBytes } from '../../base/wire/bytes.ts'
 import { encodeFrame, type FrameOf, type FrontierEntry } from '../../base/wire/frame.ts'
@@ -9,6 +10,7 @@ import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Link } from '../host/link.ts'
 
 export interface ForksOptions {
+  readonly tasks: Tasks
   probe(link: Link, log: TopicLog, feed: FeedId, seq: number): void
   onProof(log: TopicLog, proof: ForkProof): void
   /** Called once per feed, after the fork has been recorded. */
@@ -30,7 +32,8 @@ export class Forks {
   onEntry(link: Link, log: TopicLog, { feed, last, mark }: FrontierEntry): void {
     const range = log.feeds.get(feed)
     if (range === undefined) return
-    if (range.forked) void this.#sendProof(link, log, feed).catch(() => undefined)
+    if (range.forked)
+      this.#options.tasks.run('prove a fork', this.#sendProof(link, log, feed), [...diskErrors, 'WireError'])
     else if (range.last === last && !sameBytes(range.hash.subarray(0, mark.length), mark))
       this.#options.probe(link, log, feed, last)
   }

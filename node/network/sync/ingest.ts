@@ -67,7 +67,7 @@ export class Ingest {
       return
     }
     this.#queues.set(key, { topic: log.topic, feed, last: head.seq, arrivals: [arrival] })
-    void this.#work(log, key, feed)
+    this.#work(log, key, feed).catch((error) => this.#events.onStorageError(log, error))
   }
 
   get waitingBytes(): number {

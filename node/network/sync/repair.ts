@@ -5,6 +5,7 @@
 
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { sameBytes } from '../../base/wire/bytes.ts'
 import { encodeFrame, type FrameOf } from '../../base/wire/frame.ts'
@@ -71,7 +72,7 @@ export class Repair {
     const damaged = logs.filter((log) => !log.isWhole)
     for (const log of rotated(damaged, this.#first)) {
       // Call this even if no hole is known: lost batches at the end of a feed leave a damaged region but no hole.
-      void log.giveUp(now).catch(() => undefined)
+      this.#options.clock.tasks.run('give up a repair', log.giveUp(now), diskErrors)
       // Count the wait in periods, because the wall clock may be changed and keeps running while the machine sleeps.
       if (this.#askFor(log, now)) log.addRepairWait(periodMs)
     }
@@ -140,7 +141,8 @@ export class Repair {
     const request = this.#requests.get(id)
     if (request?.link.peer !== peer) return true
     this.#requests.delete(id)
-    if (request.answer.next > request.answer.wanted.to) void this.#onComplete(request).catch(() => undefined)
+    if (request.answer.next > request.answer.wanted.to)
+      this.#options.clock.tasks.run('repair a log', this.#onComplete(request), diskErrors)
     else if (request.answer.next < request.answer.wanted.to) this.#askForHalf(request)
     else this.#onFailed(request)
     return true

@@ -82,6 +82,7 @@ export class Replicator {
       friendsOf: (topic) => friends.linksWhere((comparison) => comparison.holds(topic)),
     })
     this.#forks = new Forks({
+      tasks: options.clock.tasks,
       probe: (link, log, feed, seq) => this.#repair.probe(link, log, feed, seq),
       onProof: onFork,
       onFork: (log, proof) => {

@@ -55,7 +55,7 @@ export class WantServer {
   #wake(): void {
     if (this.#busy) return
     this.#busy = true
-    void this.#run().catch(() => this.#link.close('serving failed'))
+    this.#run().catch((error) => this.#link.close(`serving failed: ${error}`))
   }
 
   async #run(): Promise<void> {

@@ -61,7 +61,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     onRemoved: () => {
       events.emit({ type: 'removed' })
       // Close in a later turn, so that listeners receive the event before closing ends their iteration.
-      clock.after(0, () => void peer.close().catch(() => undefined))
+      clock.after(0, () => void peer.close().catch(clock.tasks.reporting('close a removed peer')))
     },
   })
   onClose(() => membership.close())

@@ -1,5 +1,6 @@
 /** The state that the steps of a peer's start-up share, and the modules (`Rooms`) that those steps create. */
 
+import { GrapevineError } from '../../base/errors.ts'
 import type { PeerEvents } from '../../base/peer-events.ts'
 import type { Ports, Timers } from '../../base/ports.ts'
 import type { ClusterSecret, MeshPeer, Namespaces, Peer, Tenants } from '../../base/types.ts'
@@ -122,6 +123,6 @@ export interface Rooms extends NetworkRooms, MessagingRooms {
 }
 
 export function roomsOf({ rooms }: Assembly): Rooms {
-  if (rooms === undefined) throw new Error('the peer has not started')
+  if (rooms === undefined) throw new GrapevineError('PeerClosed', 'the peer has not started', {})
   return rooms
 }

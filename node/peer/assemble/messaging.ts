@@ -1,3 +1,4 @@
+import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../../base/wire/topic.ts'
 import { MeshSchemas } from '../../broker/schemas.ts'
@@ -19,7 +20,6 @@ import { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import { SchemaGate } from '../../messaging/topic/schema-gate.ts'
 import { Topics } from '../../messaging/topic/topics.ts'
 import { ZoneCopy } from '../../messaging/topic/zone-copy.ts'
-
 import { type Assembly, type MessagingRooms, type NetworkRooms, roomsOf } from './assembly.ts'
 
 export function assembleMessaging(assembly: Assembly, network: NetworkRooms): MessagingRooms {
@@ -146,7 +146,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     bindings,
     race,
     policies,
-    onDead: (...dead) => void deadLetters.send(...dead).catch(() => undefined),
+    onDead: (...dead) => void deadLetters.send(...dead).catch(clock.tasks.reporting('move a dead letter', sendErrors)),
     runOf: (peer) => (peer === host.id ? presence.self().run : absences.runOf(peer)),
     givesReceipts: (peer) => presence.card(peer)?.storage !== undefined,
     onLimit: events.onLimit,

@@ -1,5 +1,6 @@
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import { version } from '../../base/version.ts'
 import { signingKeyOf } from '../../base/wire/key.ts'
 import { endpointKind } from '../../broker/endpoints.ts'
@@ -228,9 +229,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     onLimit: events.onLimit,
     onCarryRequest: (topic, extra) => later().placement.onCarryRequest(topic, extra),
     onBridgeRequest: (topic) =>
-      void later()
-        .placement.onBridgeRequest(topic)
-        .catch(() => undefined),
+      void later().placement.onBridgeRequest(topic).catch(clock.tasks.reporting('bridge a topic', operatingErrors)),
     onQuestion: (question) => later().mesh.answer(question),
     onLink: (link) => {
       exchange.onLink(link)

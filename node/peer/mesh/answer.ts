@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { FeedId, MeshPeer, PeerId, RecordSight } from '../../base/types.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { publicKeyOf } from '../../base/wire/key.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 
@@ -95,7 +96,7 @@ export function encodeQuestion(asked: Question): Uint8Array {
 }
 
 export function decodeQuestion(bytes: Uint8Array): Question | undefined {
-  return read(bytes, question)
+  return jsonOf(bytes, question)
 }
 
 export function encodeRecord({ peer: _, ...rest }: RecordSight): Uint8Array {
@@ -103,7 +104,7 @@ export function encodeRecord({ peer: _, ...rest }: RecordSight): Uint8Array {
 }
 
 export function decodeRecord(peer: PeerId, bytes: Uint8Array): RecordSight | undefined {
-  const about = read(bytes, aboutRecord)
+  const about = jsonOf(bytes, aboutRecord)
   return about && ({ peer, ...about } as RecordSight)
 }
 
@@ -116,18 +117,10 @@ export function encodePeer({ id: _, ...rest }: MeshPeer): Uint8Array {
 }
 
 export function decodePeer(id: PeerId, bytes: Uint8Array): MeshPeer | undefined {
-  const about = read(bytes, aboutPeer)
+  const about = jsonOf(bytes, aboutPeer)
   return about && { id, ...about }
 }
 
 function bytesOf(value: object): Uint8Array {
   return Buffer.from(JSON.stringify(value))
-}
-
-function read<T>(bytes: Uint8Array, shape: z.ZodType<T>): T | undefined {
-  try {
-    return shape.safeParse(JSON.parse(Buffer.from(bytes).toString())).data
-  } catch {
-    return undefined
-  }
 }

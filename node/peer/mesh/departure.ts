@@ -4,15 +4,16 @@
  * docs/architecture/members.md, "Removing a member".
  */
 import { z } from 'zod'
+import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { isLogTopic } from '../../base/wire/topic.ts'
 import type { Calls, Subject } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import type { Friends } from '../../network/friends/friends.ts'
-import { within } from '../../network/host/deadline.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -73,7 +74,7 @@ export class Departure {
     const { me, members } = this.#options
     if (this.#hasBegun || members.entries.removalOf(me) === undefined) return
     this.#hasBegun = true
-    this.#leave().catch(() => undefined)
+    this.#leave().catch(this.#options.clock.tasks.reporting('leave the cluster'))
   }
 
   close(): void {
@@ -88,7 +89,7 @@ export class Departure {
     await this.#handOver()
     if (this.#isClosed) return
     // If the disk is full, the write fails, but the entry still reaches the connected peers.
-    await members.entries.setRemoval(me, 'done').catch(() => undefined)
+    await members.entries.setRemoval(me, 'done').catch(expecting(...diskErrors))
     // The command that removes this peer may use this peer's API, and must get its response before the peer stops.
     await this.#pause(2 * lookMs)
     if (!this.#isClosed) onRemoved()
@@ -155,7 +156,7 @@ export class Departure {
   }
 
   #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#options.clock.after(this.#isClosed ? 0 : ms, resolve))
+    return this.#options.clock.tasks.sleep(this.#isClosed ? 0 : ms)
   }
 }
 

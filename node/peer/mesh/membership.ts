@@ -8,6 +8,7 @@
  */
 
 import type { Clock, StateDb } from '../../base/ports.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { LogStatus, PeerId } from '../../base/types.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
@@ -73,7 +74,7 @@ export class Membership {
     this.departure.look()
     if (members.entries.removalOf(peer) !== 'done') return
     friends.forget(peer)
-    this.#holdings.forget(peer).catch(() => undefined)
+    this.#options.clock.tasks.run('forget a peer', this.#holdings.forget(peer), diskErrors)
   }
 
   async close(): Promise<void> {

@@ -3,9 +3,11 @@
  * docs/architecture/members.md, "Removing a member".
  */
 import { z } from 'zod'
+import { within } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { LogPartition, LogStatus, Member, PeerId, RemovePeerOptions, TopicName } from '../../base/types.ts'
 import { checkOptions, invalidOption } from '../../base/validate.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
@@ -13,7 +15,6 @@ import type { Calls, Subject } from '../../cluster/members/calls.ts'
 import type { Holdings } from '../../cluster/members/holdings.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
-import { within } from '../../network/host/deadline.ts'
 import { progressCalls } from './departure.ts'
 import type { MemberList } from './member-list.ts'
 
@@ -74,7 +75,7 @@ export class Removal {
       if (isDone && !force && now !== undefined) this.#refuseLosses(now, await this.list(), await logs())
       if (isDone) await members.entries.setRemoval(id, 'done')
       else if (clock.now() >= endsAt) throw timedOut(id, votes, topics)
-      else await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+      else await clock.tasks.sleep(lookMs)
     }
     return member
   }
@@ -92,7 +93,7 @@ export class Removal {
       if (member?.state === 'absent' && !force) await this.#refuseUnseen(id, all)
       if (members.entries.removalOf(id) === undefined) await members.entries.setRemoval(id, 'begun')
     } finally {
-      release?.().catch(() => undefined)
+      release?.().catch(this.#options.clock.tasks.reporting('release a claim', operatingErrors))
     }
   }
 
@@ -122,7 +123,7 @@ export class Removal {
     for (;;) {
       const result = await claims.claim('removal', { value: '', leaseMs: lockMs, timeoutMs: lockMs })
       if (result.outcome !== 'lost') return result.outcome === 'won' ? result.release : undefined
-      await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+      await clock.tasks.sleep(lookMs)
     }
   }
 

@@ -1,5 +1,6 @@
 /** Saves a copy of damaged bytes, and covers a damaged region with a skip frame when it cannot be repaired. */
 import type { Disk, DiskFile } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import { frameBytes, frameHeaderBytes, skipFrame } from './frame.ts'
 import type { DamagedRegion, Segment } from './segment.ts'
@@ -10,7 +11,7 @@ export type FileRange = Pick<DamagedRegion, 'segment' | 'position' | 'length'>
 
 /** Copies damaged bytes into the topic's `damaged/` directory. Resolves with false if the copy fails. */
 export async function saveDamaged(disk: Disk, folder: string, range: FileRange, file: DiskFile): Promise<boolean> {
-  const copy = await disk.open(savedPath(folder, range.segment, range.position)).catch(() => undefined)
+  const copy = await disk.open(savedPath(folder, range.segment, range.position)).catch(expecting(...diskErrors))
   if (copy === undefined) return false
   try {
     for (let done = 0; done < range.length; done += copyBytes) {
@@ -21,10 +22,10 @@ export async function saveDamaged(disk: Disk, folder: string, range: FileRange, 
     await copy.truncate(range.length)
     await copy.sync()
     return true
-  } catch {
-    return false
+  } catch (error) {
+    return expecting(...diskErrors)(error) ?? false
   } finally {
-    await copy.close().catch(() => {})
+    await copy.close().catch(expecting(...diskErrors))
   }
 }
 

@@ -5,8 +5,10 @@
 import { constants, writevSync } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer, WriteOptions } from '../../base/ports.ts'
+import { expecting, isSystemError } from '../../base/tasks.ts'
 import { freeBytesAt } from './reserve.ts'
 
 /** O_DSYNC is used only on Linux. On macOS it may leave data in the drive's cache, and Windows has no such flag. */
@@ -83,9 +85,7 @@ export async function makeFolder(path: string, root?: string): Promise<void> {
   if (path === root) throw Object.assign(new Error(`the folder ${root} is gone`), { code: 'ENOENT' })
   const above = dirname(path)
   if (above !== path) await makeFolder(above, root)
-  await mkdir(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EEXIST') throw error
-  })
+  await mkdir(path).catch(expecting('EEXIST'))
   await syncFolder(above)
 }
 
@@ -119,7 +119,7 @@ class Writer {
     if (policy === undefined) return (await handle.writev(pieces, position)).bytesWritten
     const isInline = this.#isQuick && bytesOf(pieces) <= inlineBytesMax
     this.#isQuick = false
-    if (isInline) await new Promise<void>((resolve) => void policy.clock.after(0, resolve))
+    if (isInline) await sleep(policy.clock, 0)
     const began = policy.clock.now()
     const bytesWritten = isInline
       ? writevSync(handle.fd, pieces, position)
@@ -158,7 +158,7 @@ class UnsyncedWriter {
 
   /** Resolves with the number of bytes written, or undefined if the second handle cannot be opened. */
   async write(pieces: readonly Uint8Array[], position: number): Promise<number | undefined> {
-    this.#handle ??= await open(this.#path, constants.O_RDWR).catch(() => undefined)
+    this.#handle ??= await open(this.#path, constants.O_RDWR).catch(expecting(isSystemError))
     const handle = this.#handle
     if (handle === undefined) return undefined
     const isSmall = bytesOf(pieces) <= inlineBytesMax

@@ -9,6 +9,7 @@ import type { AbstractBatchOptions } from 'abstract-level'
 import type { StateDb } from '../../base/ports.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { openHead } from '../../base/wire/head.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import type { ForkProof } from '../feed/chain.ts'
 
 export interface FeedStart {
@@ -102,10 +103,6 @@ function readProof(feed: FeedId, value: Uint8Array): ForkProof {
 }
 
 function readStart(value: Uint8Array): FeedStart | undefined {
-  try {
-    const start = JSON.parse(Buffer.from(value).toString()) as FeedStart
-    return Number.isSafeInteger(start.floor) && start.floor > 0 ? start : undefined
-  } catch {
-    return undefined
-  }
+  const start = jsonOf<FeedStart>(value)
+  return start && Number.isSafeInteger(start.floor) && start.floor > 0 ? start : undefined
 }

@@ -42,7 +42,7 @@ export class OpenFiles {
       throw error
     } finally {
       entry.users--
-      if (entry.isClosing && entry.users === 0) this.#close(entry)
+      if (entry.isClosing && entry.users === 0) this.#close(path, entry)
       this.#shrink()
     }
   }
@@ -103,15 +103,16 @@ export class OpenFiles {
     if (entry.isClosing) return
     entry.isClosing = true
     this.#closing.set(path, entry)
-    void entry.closed.promise.then(() => {
-      if (this.#closing.get(path) === entry) this.#closing.delete(path)
-    })
-    if (entry.users === 0) this.#close(entry)
+    if (entry.users === 0) this.#close(path, entry)
   }
 
-  #close(entry: OpenFile): void {
+  #close(path: string, entry: OpenFile): void {
+    const onClosed = () => {
+      if (this.#closing.get(path) === entry) this.#closing.delete(path)
+      entry.closed.resolve()
+    }
     // Close errors are ignored. The data is either synced already, or belongs to a `DelayedSyncFile`, where lost data
     // is later detected and repaired as damage.
-    entry.file.then((file) => file.close()).then(entry.closed.resolve, () => entry.closed.resolve())
+    entry.file.then((file) => file.close()).then(onClosed, onClosed)
   }
 }

@@ -123,6 +123,7 @@ export function parseHead(bytes: Uint8Array): SignedHead | undefined {
   try {
     return openHead(bytes)
   } catch {
+    // The bytes come from a damaged disk, and the caller treats every unreadable head as damage.
     return undefined
   }
 }

@@ -3,7 +3,10 @@
  * appends. A region is a damaged byte range in a segment, and a hole is a run of missing batches in a feed.
  * See docs/architecture/store.md, "Damage and repair".
  */
+
+import { Serial } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId } from '../../base/types.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import { type BoundedHole, mayHaveHeld } from './bounded-hole.ts'
@@ -30,7 +33,7 @@ export class LogRepair {
   #repairBuffer: RepairBuffer | undefined
   /** Regions that cannot be repaired until another batch arrives or another region is repaired. */
   readonly #incomplete = new Set<DamagedRegion>()
-  #lastTurn: Promise<unknown> | undefined
+  readonly #turns = new Serial()
 
   constructor(parts: LogParts, logIndex: LogIndex, effects: LogRepairEffects) {
     this.#parts = parts
@@ -85,9 +88,7 @@ export class LogRepair {
   }
 
   inTurn<T>(act: () => Promise<T>): Promise<T> {
-    const turn = (this.#lastTurn ?? Promise.resolve()).then(act)
-    this.#lastTurn = turn.catch(() => {})
-    return turn
+    return this.#turns.run(act)
   }
 
   markDamaged(offset: number): Promise<void> {
@@ -99,18 +100,18 @@ export class LogRepair {
       const segment = this.#logIndex.segment(row)
       const isSaved = await files
         .use(segment.path, (file) => saveDamaged(disk, folder, { segment, position, length }, file))
-        .catch(() => false)
+        .catch(this.#parts.clock.tasks.reporting('save damaged bytes', diskErrors))
       // Drop the index file. If the batch is repaired at another position, the stale index would list it a second time.
-      await this.#dropIndex(segment).catch(() => {})
+      await this.#dropIndex(segment).catch(expecting(...diskErrors))
       // `row` is still valid: only appends can have changed the log, because all other changes go through `inTurn`.
-      this.#logIndex.markDamaged(row, isSaved)
+      this.#logIndex.markDamaged(row, isSaved === true)
       onDamage({ type: 'damage-found', topic, file: segment.path, position, bytes: length, kind: 'damaged' })
       this.#effects.changed()
     })
   }
 
   async idle(): Promise<void> {
-    await this.#lastTurn
+    await this.#turns.idle
   }
 
   /**
@@ -176,10 +177,8 @@ export class LogRepair {
       await this.#abandon(region)
       return true
     }
-    return await this.#restore(region, batches).then(
-      () => true,
-      () => false,
-    )
+    const onFailed = this.#parts.clock.tasks.reporting('repair a log', diskErrors)
+    return (await this.#restore(region, batches).then(() => true, onFailed)) ?? false
   }
 
   /** Returns the batches to write into the region, or undefined if the region must wait for more batches. */
@@ -312,7 +311,7 @@ export class LogRepair {
     if (!region.isSaved) return
     await this.#dropIndex(segment)
       .then(() => files.use(segment.path, (file) => writeSkipFrame(file, region)))
-      .catch(() => {})
+      .catch(expecting(...diskErrors))
   }
 
   async #dropIndex(segment: Segment): Promise<void> {

@@ -2,6 +2,7 @@
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { DiskFile } from '../../base/ports.ts'
+import { diskErrors, expecting, isSystemError } from '../../base/tasks.ts'
 import { indexPathOf, segmentPath } from './folder.ts'
 import { fileHeader, fileHeaderBytes } from './frame.ts'
 import type { LogIndex } from './log-index.ts'
@@ -55,7 +56,10 @@ export class LogTail {
       return this.#extend(current, frames, bytes, isSynced)
     }
     // Trim the preallocated space, so that the file size matches the index. If this fails, the next start trims it.
-    if (isOpen) await this.#parts.files.use(current.path, (file) => this.#finish(file, current.bytes)).catch(() => {})
+    if (isOpen)
+      await this.#parts.files
+        .use(current.path, (file) => this.#finish(file, current.bytes))
+        .catch(expecting(...diskErrors))
     // If the last segment is empty and unwritable, the new segment replaces it under the same file name.
     const kept = () => this.#logIndex.segments.filter(({ firstOffset }) => firstOffset < this.#logIndex.endOffset)
     const segment = await this.#begin((kept().at(-1)?.id ?? 0) + 1, frames, bytes)
@@ -169,6 +173,7 @@ async function writeOrCut(
       .then(() => file.sync())
       .then(
         () => true,
+        // After any failure the file may end in a partial frame, so the write is not clean.
         () => false,
       )
     throw new WriteFailure(cut && isDiskFull(cause), cause)
@@ -184,8 +189,7 @@ export function isDiskFull(error: unknown): boolean {
 
 /** Converts an error from the disk or the state database to a `GrapevineError`. Returns other errors unchanged. */
 export function storageError(cause: unknown, path: string): unknown {
-  const code = (cause as NodeJS.ErrnoException | undefined)?.code
-  if (cause instanceof GrapevineError || !/^(E[A-Z\d]+|LEVEL_.*)$/.test(code ?? '')) return cause
+  if (!isSystemError(cause)) return cause
   if (isDiskFull(cause)) {
     return new GrapevineError(
       'StorageFull',

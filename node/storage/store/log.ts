@@ -3,8 +3,10 @@
  * and `segment-removal.ts` removes old segments.
  */
 import assert from 'node:assert/strict'
+import { Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
 import { isOwn } from '../../base/wire/topic.ts'
@@ -24,7 +26,6 @@ import { cutFirstSegment, removeUnfinishedCut } from './segment-cut.ts'
 import { writeIndex } from './segment-index.ts'
 import { correctFutureTimes, countRemovable, dropSegments, isLastSegmentExpired } from './segment-removal.ts'
 import { thinSegment } from './segment-thinning.ts'
-import { SharedSync } from './shared-sync.ts'
 import type {
   AppendOptions,
   Damage,
@@ -56,7 +57,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   readonly #feedState: FeedState
   readonly #tail: LogTail
   readonly #commit: GroupCommit
-  readonly #sync: SharedSync
+  readonly #syncs = new Serial()
   readonly #repairs: LogRepair
   readonly #reader: BatchReader
   #listeners: readonly Listener[] = noListeners
@@ -82,10 +83,6 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     this.#feedState = new FeedState(parts.state, topic)
     this.#tail = new LogTail(parts, this.#logIndex)
     this.#commit = new GroupCommit(this, clock)
-    // A closed log's files may have been removed, and opening one to sync it would create it again.
-    this.#sync = new SharedSync(async () => {
-      if (!this.#closed) await this.#tail.sync()
-    })
     this.#repairs = new LogRepair(parts, this.#logIndex, this)
     this.#reader = new BatchReader(parts, this.#logIndex, this.#repairs)
   }
@@ -196,7 +193,8 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   }
 
   sync(): Promise<void> {
-    return this.#sync.run()
+    // A closed log's files may have been removed, and opening one to sync it would create it again.
+    return this.#syncs.share(async () => (this.#closed ? undefined : this.#tail.sync()))
   }
 
   flush(): void {
@@ -353,7 +351,8 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
       // old records again.
       const isIdle = this.#idleMs > maxAgeMs
       // An empty write starts a new segment. If the disk is too full for that, older segments are still removed below.
-      if (isIdle && isLastSegmentExpired(this.#logIndex, maxAgeMs, now)) await this.#commit.add([]).catch(() => {})
+      if (isIdle && isLastSegmentExpired(this.#logIndex, maxAgeMs, now))
+        await this.#commit.add([]).catch(expecting(...diskErrors))
       const before = this.batches
       const count = countRemovable(this.#logIndex, await this.#withHidden(rule), now)
       if (count > 0) {
@@ -405,7 +404,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   async #cutHidden(): Promise<void> {
     const { rows } = this.#logIndex
     // The segment that is being written cannot be replaced, so start a new segment first.
-    if (this.#logIndex.segments.length === 1) await this.#commit.add([]).catch(() => {})
+    if (this.#logIndex.segments.length === 1) await this.#commit.add([]).catch(expecting(...diskErrors))
     const shown = this.#firstShown(rows.first)
     if (shown === rows.end || rows.segment(shown) !== rows.segment(rows.first)) return
     if (this.#logIndex.segments.length === 1) return
@@ -418,7 +417,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     if (!this.hasHidden) return rule
     const { rows } = this.#logIndex
     // If all batches are hidden, start a new segment, because the last segment is never removed.
-    if (this.#firstShown(rows.first) === rows.end) await this.#commit.add([]).catch(() => {})
+    if (this.#firstShown(rows.first) === rows.end) await this.#commit.add([]).catch(expecting(...diskErrors))
     const shown = this.#firstShown(rows.first)
     const end = shown < rows.end ? rows.firstOffset(shown) : this.endOffset
     // Stop at the first damaged region: it may have held visible batches, and may still be repaired.
@@ -453,8 +452,8 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     await this.#repairs.idle()
     await this.#commit.idle()
     await this.#repairs.idle()
-    await this.#sync.run().catch(() => undefined)
-    await this.#tail.close().catch(() => undefined)
+    await this.#syncs.idle
+    await this.#tail.close().catch(this.#parts.clock.tasks.reporting('close a log', diskErrors))
     this.#reader.forgetRecent()
     this.#reader.close()
     await this.#parts.files.close(`${this.#parts.folder}/`)
@@ -515,10 +514,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
 
   #writeIndex(segment: Segment): void {
     if (segment.hasIndex) return
-    void this.#repairs.inTurn(async () => {
+    const writing = this.#repairs.inTurn(async () => {
       if (segment.hasIndex || !this.#logIndex.segments.includes(segment)) return
       segment.hasIndex = await writeIndex(this.#parts, this.#logIndex, segment)
     })
+    this.#parts.clock.tasks.run('write an index', writing)
   }
 
   /**

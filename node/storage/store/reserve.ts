@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto'
 import { open, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { expecting, isSystemError } from '../../base/tasks.ts'
 
 /** On opening, LevelDB writes a table of up to 4 MiB before it deletes its log. The rest covers `spareBytes`. */
 const reserveBytes = 8 * 2 ** 20
@@ -55,8 +56,5 @@ export function freeBytesOf({ bavail, bsize, frsize }: { bavail: number; bsize: 
 }
 
 async function sizeIn(folder: string): Promise<number> {
-  return stat(pathIn(folder)).then(
-    ({ size }) => size,
-    () => 0,
-  )
+  return (await stat(pathIn(folder)).catch(expecting(isSystemError)))?.size ?? 0
 }

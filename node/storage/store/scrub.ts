@@ -3,6 +3,7 @@
  * at startup. The read rate is limited, so that scrubbing does not slow the peer down.
  */
 import { limits } from '../../base/limits.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import { fileHeader, fileHeaderBytes, isFileHeader, isIntact, readFrameHeader } from './frame.ts'
 import type { LogIndex } from './log-index.ts'
 import type { LogParts } from './log-parts.ts'
@@ -19,7 +20,7 @@ interface ScrubOptions extends LogParts {
 
 export async function scrub(parts: ScrubOptions): Promise<void> {
   for (const segment of parts.logIndex.segments.filter(({ hasIndex }) => hasIndex)) {
-    await scrubSegment(parts, segment).catch(() => {})
+    await scrubSegment(parts, segment).catch(parts.clock.tasks.reporting('check a segment', diskErrors))
   }
 }
 

@@ -11,6 +11,7 @@
  */
 import { crc32 } from 'node:zlib'
 import type { Disk } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId } from '../../base/types.ts'
 import { headSigned, type SignedHead } from '../../base/wire/head.ts'
 import type { OpenFiles } from './files.ts'
@@ -61,7 +62,8 @@ export async function writeIndex({ disk, files }: LogParts, logIndex: LogIndex, 
     }
     return true
   } catch {
-    await disk.remove(path).catch(() => {})
+    // An index only speeds up the next start, which otherwise scans the segment.
+    await disk.remove(path).catch(expecting(...diskErrors))
     return false
   }
 }

@@ -1,5 +1,6 @@
 /** Removes expired records from a log. Only whole segments are removed, so no file has to be rewritten. */
 import { limits } from '../../base/limits.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId } from '../../base/types.ts'
 import { removeSaved } from './damage.ts'
 import type { FeedIndex } from './feed-index.ts'
@@ -82,10 +83,7 @@ export async function dropSegments(
     await marks.deleteStarts(forgotten)
   }
   try {
-    const isMarked = await mark().then(
-      () => true,
-      () => false,
-    )
+    const isMarked = await mark().then(() => true, expecting(...diskErrors))
     for (const segment of dropped) {
       await removeSegment({ disk, files }, segment.path)
       await removeSaved(disk, folder, segment)

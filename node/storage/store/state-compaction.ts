@@ -4,6 +4,7 @@
  */
 import type { ClassicLevel } from 'classic-level'
 import type { Clock } from '../../base/ports.ts'
+import { diskErrors } from '../../base/tasks.ts'
 
 /**
  * The size of one LevelDB table, and of the largest database that is compacted here. In a larger database, deleted keys
@@ -38,6 +39,6 @@ export function compactWhenQuiet(
     compacted = tables()
   }
   // A check fails while the database is closed or reopening. The next burst of writes triggers another attempt.
-  const timer = clock.every(quietMs, () => void check().catch(() => undefined))
+  const timer = clock.every(quietMs, () => clock.tasks.run('compact the state', check(), diskErrors))
   return () => timer.cancel()
 }

@@ -7,6 +7,8 @@ import { join, resolve } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
+import { expecting, isSystemError } from '../../base/tasks.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { makeFolder } from './disk.ts'
 import { folderNotCreated } from './folder-access.ts'
 import { isDiskFull } from './log-tail.ts'
@@ -47,6 +49,7 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
   const handle = await open(path).catch(() => undefined)
   const release = () => {
     openFolders.delete(place)
+    // The handle only pins the inode, so nothing depends on how closing it ends.
     handle?.close().catch(() => undefined)
   }
   try {
@@ -98,9 +101,7 @@ export function isOutOfSpace(error: unknown, freeBytes: number): boolean {
 async function assertReadable(path: string): Promise<void> {
   for (const entry of await readdir(path, { withFileTypes: true })) {
     if (entry.isDirectory()) continue
-    const file = await open(join(path, entry.name), 'r+').catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EIO') throw error
-    })
+    const file = await open(join(path, entry.name), 'r+').catch(expecting('EIO'))
     await file?.close()
   }
 }
@@ -185,6 +186,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
       })
     })
     const finish = () => unfinished--
+    // The caller gets the error from `written`.
     last = written.then(finish, finish)
     return written
   }
@@ -259,13 +261,10 @@ async function inUse(folder: string, cause: unknown): Promise<GrapevineError> {
 }
 
 async function holderOf(folder: string): Promise<number> {
-  try {
-    const { pid } = JSON.parse(await readFile(join(folder, 'peer.json'), 'utf8'))
-    // If the file names our own pid, the lock holder is a peer in another container, so the pid is of no use.
-    return Number.isSafeInteger(pid) && pid > 0 && pid !== process.pid && isAlive(pid) ? pid : 0
-  } catch {
-    return 0
-  }
+  const text = await readFile(join(folder, 'peer.json')).catch(expecting(isSystemError))
+  const { pid = 0 } = jsonOf<{ pid?: number }>(text) ?? {}
+  // If the file names our own pid, the lock holder is a peer in another container, so the pid is of no use.
+  return Number.isSafeInteger(pid) && pid > 0 && pid !== process.pid && isAlive(pid) ? pid : 0
 }
 
 export function isAlive(pid: number): boolean {

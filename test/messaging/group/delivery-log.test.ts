@@ -34,7 +34,7 @@ function begin(progress = new Progress()) {
   const disk = { full: true, slow: Promise.resolve(), synced: Promise.resolve() }
   const clock = handClock()
   const tell = async (message: GroupMessage) => {
-    if (disk.full) throw new Error('no space left')
+    if (disk.full) throw Object.assign(new Error('no space left'), { code: 'ENOSPC' })
     told.push(message)
     await disk.slow
     return true
@@ -50,7 +50,7 @@ function beginToLose() {
   const state = ledgerOf('a')
   const begun = begin(state.progress)
   begun.disk.full = false
-  const controlLog = { append: async (message: GroupMessage) => void begun.told.push(message) }
+  const controlLog = { post: (message: GroupMessage) => void begun.told.push(message) }
   const reports = new RecordReports(state, controlLog as unknown as ControlLog)
   const backlog = new Backlog()
   backlog.add(place)

@@ -218,7 +218,7 @@ test('a reader that cannot read some place still gets the records before it', as
   for (let i = 0; i < 10; i++) await author.publish(i)
   const jobsLog = await log(jobs)
   const { at } = jobsLog
-  const fails = () => Promise.reject(new Error('EIO'))
+  const fails = () => Promise.reject(Object.assign(new Error('EIO'), { code: 'EIO' }))
   const broken = Object.assign(jobsLog, {
     at: (offset: number) => (offset === 4 ? fails() : at.call(jobsLog, offset)),
     head: fails,

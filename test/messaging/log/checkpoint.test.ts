@@ -10,6 +10,7 @@ import { type PartitionLog, StoredChain } from '../../../node/messaging/log/stat
 import { TimeIndex } from '../../../node/messaging/log/state/time-index.ts'
 import type { TopicLog } from '../../../node/storage/store/topic-log.ts'
 import { Rng } from '../../../sim/world/random.ts'
+import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 import { folder, startTime, topic } from '../../storage/store/fixture.ts'
 import { creator, RandomLog } from './random-log.ts'
@@ -58,7 +59,7 @@ class Replica {
       },
     })
     const options = { topic, creator, hasKeyIndex, log, breathe: () => undefined }
-    const clock = { now: () => startTime, breathe: () => undefined }
+    const clock = { tasks: handClock().tasks, now: () => startTime, breathe: () => undefined }
     const bases = new BaseKeeper({ ...options, files, clock, send() {}, others: () => [], onTaken() {} })
     const base = await bases.load()
     const create = () => new StoredChain({ ...options, publishersMax: 10, base })

@@ -20,11 +20,12 @@ import type { AppendOutcome, LogMessage } from '../../../node/messaging/log/tran
 import type { RetentionRule } from '../../../node/storage/store/topic-log.ts'
 import { Rng } from '../../../sim/world/random.ts'
 import { VirtualTime } from '../../../sim/world/time.ts'
+import { handClock } from '../../helper/clock.ts'
 import { Client } from './client.ts'
 
 const topic = '$logs.test.0' as TopicName
 
-const fullDisk = new Error('the disk is full')
+const fullDisk = Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })
 
 interface Run {
   name: string
@@ -248,6 +249,7 @@ export class Machine {
       key: this.key,
       log,
       clock: {
+        tasks: handClock().tasks,
         now: () => Math.floor(time.now()),
         after,
         every: (ms, act) => after(ms, act, ms),

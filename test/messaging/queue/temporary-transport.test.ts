@@ -38,7 +38,7 @@ test('acknowledgements that a full disk refused are sent again, in order', async
   const sent: unknown[] = []
   let isFull = true
   const send = async (_: PeerId, message: unknown) => {
-    if (isFull) throw new Error('the disk is full')
+    if (isFull) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })
     sent.push(message)
   }
   const resender = new Resender({ clock, send, isWanted: () => true })

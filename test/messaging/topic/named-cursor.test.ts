@@ -35,7 +35,7 @@ async function room(db?: StateDb, name = 'billing') {
     db: state,
     clock,
     share: async (_name, told) => {
-      if (disk.isFull) throw new Error('the disk is full')
+      if (disk.isFull) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })
       shared.push(told)
     },
     onFailed: () => {},

@@ -111,7 +111,7 @@ test('a topic whose taking up cannot be noted, as on a full disk, is carried and
 }) => {
   const { store } = use(await folder().open())
   const { placement, clock, needs, events } = placementOver(store)
-  store.state.put = () => Promise.reject(new Error('no space left on device'))
+  store.state.put = () => Promise.reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }))
   await placement.carry(topic, 'subscribed')
   clock.pass(1_000)
   assert.is(needs.at(-1), limits.carrierFriendsMin)

@@ -12,6 +12,7 @@ import { type ReadSource, TopicSubscription } from '../../../node/messaging/topi
 import { FeedWriter } from '../../../node/storage/feed/writer.ts'
 import { memoryDisk } from '../../../node/storage/store/memory.ts'
 import type { TopicLog } from '../../../node/storage/store/topic-log.ts'
+import { handClock } from '../../helper/clock.ts'
 import { take } from '../../helper/mesh.ts'
 import { seal } from '../../helper/seal.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
@@ -68,6 +69,7 @@ async function room(use: TestTools['use'], disk?: Disk): Promise<Room> {
           async () => {
             closed++
           },
+          handClock().tasks,
         ),
       ),
   }
@@ -346,6 +348,20 @@ test('what others of this name acknowledged is not waited for, and counts once',
   assert.not.ok(more)
   await first?.[0]?.ack()
   await last
+})
+
+test('a subscription is released once, even if its listener closes it again', async ({ use }) => {
+  const { subscribe, closed } = await room(use)
+  const subscription = subscribe()
+  await subscription.ready
+  let isTold = false
+  subscription.watch(() => {
+    if (isTold) return
+    isTold = true
+    subscription.abort()
+  })
+  await subscription.close()
+  assert.equal([isTold, closed()], [true, 1])
 })
 
 test.run()

@@ -99,7 +99,9 @@ test('a wrong answer is not passed on, so that nobody is blamed for another', ()
 })
 
 test('who fails to answer says nothing, and who has enough to read is sent nothing more', async () => {
-  const { survey, sent, ann, ask } = alone(() => Promise.reject(new Error('the disk failed')))
+  const { survey, sent, ann, ask } = alone(() =>
+    Promise.reject(Object.assign(new Error('the disk failed'), { code: 'EIO' })),
+  )
   survey.onAsk(ann, ask(1))
   await new Promise((resolve) => setImmediate(resolve))
   assert.is(sent.splice(0).length, 1, 'it was passed on')

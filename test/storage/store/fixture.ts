@@ -10,6 +10,7 @@ import { openState } from '../../../node/storage/store/state.ts'
 import { openStore, type Store } from '../../../node/storage/store/store.ts'
 import { SyncMarks } from '../../../node/storage/store/sync-marks.ts'
 import type { DamageEvent, TopicLog } from '../../../node/storage/store/topic-log.ts'
+import { handClock } from '../../helper/clock.ts'
 import { seal } from '../../helper/seal.ts'
 
 export const topic = 'orders' as TopicName
@@ -50,6 +51,7 @@ export interface OpenedStore {
 export function folder(disk: Disk = memoryDisk(), segmentBytesMax?: number) {
   let now = startTime
   const clock: Clock = {
+    tasks: handClock().tasks,
     now: () => now,
     after: (_, act) => {
       setImmediate(act)

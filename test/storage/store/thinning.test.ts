@@ -97,7 +97,8 @@ test('a crash at any step of thinning loses no batch that was to stay, and is no
   for (let stepsLeft = 0, hasCrashed = true; hasCrashed; stepsLeft++) {
     const inner = checkedDisk()
     let left = Number.POSITIVE_INFINITY
-    const step = async <T>(act: () => Promise<T>) => (left-- > 0 ? act() : Promise.reject(new Error('crashed')))
+    const step = async <T>(act: () => Promise<T>) =>
+      left-- > 0 ? act() : Promise.reject(Object.assign(new Error('crashed'), { code: 'EIO' }))
     const disk: Disk = {
       ...inner,
       remove: (path) => step(() => inner.remove(path)),

@@ -3,6 +3,7 @@
  * peers. See docs/architecture/delivery.md, "Freeing the disk".
  */
 import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { passingKindOf, passingTopicOf } from '../../../base/wire/topic.ts'
 import { controlOf, controlPrefix, placeOf, readableTopicMax } from '../control-topic.ts'
@@ -106,7 +107,8 @@ export class OpenSubscriptions {
     if (registry.isDeleted(control) || (placement.openedLog(control)?.bytes ?? 0) > limits.groupNoticeBytesMax / 2)
       return
     const value = encodeMessage({ type: 'subscribed', isOpen })
-    topics.append(control, { value }, { confirm: 0, timeoutMs: limits.groupConfirmMs }).catch(() => {
+    topics.append(control, { value }, { confirm: 0, timeoutMs: limits.groupConfirmMs }).catch((error) => {
+      this.#parts.clock.tasks.report('announce a subscription', error, operatingErrors)
       if (isOpen) this.#sweepsSinceAnnounced.delete(topic)
     })
   }

@@ -4,6 +4,7 @@
  * "Freeing the disk".
  */
 import { limits } from '../../../base/limits.ts'
+import { diskErrors, expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { isOwn } from '../../../base/wire/topic.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
@@ -94,7 +95,7 @@ export class QueueCleanup {
     const { placement, registry } = this.#parts
     for (const control of controls)
       if (!placement.isCarried(control) && !registry.isDeleted(control))
-        placement.carryExtraCopy(control).catch(() => undefined)
+        this.#parts.clock.tasks.run('carry a control topic', placement.carryExtraCopy(control), operatingErrors)
   }
 
   #watch(log: TopicLog, group: string): void {
@@ -114,7 +115,7 @@ export class QueueCleanup {
     watched.isRunning = true
     // Ignore errors, because the next sweep retries. A failing disk is still noticed, because publishing fails too.
     this.#clean(log, watched, endOffset)
-      .catch(() => undefined)
+      .catch(this.#parts.clock.tasks.reporting('clean up a queue', operatingErrors))
       .finally(() => {
         watched.isRunning = false
       })
@@ -127,7 +128,8 @@ export class QueueCleanup {
   async #clean(log: TopicLog, watched: Watched, endOffset: number): Promise<void> {
     const { group } = watched
     const isLastSegmentLarge = (log.segmentRanges().at(-1)?.bytes ?? 0) >= limits.queueIdleBytes
-    if (isLastSegmentLarge && watched.idleSweeps >= idleSweepsMax) await log.endSegment().catch(() => undefined)
+    if (isLastSegmentLarge && watched.idleSweeps >= idleSweepsMax)
+      await log.endSegment().catch(expecting(...diskErrors))
     if (log.segmentCount < 2) return
     const { state } = await this.#overviews.observe(controlOf(log.topic, group))
     const { settings, progress } = state

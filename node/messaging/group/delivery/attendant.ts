@@ -5,6 +5,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Ports, Timer } from '../../../base/ports.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { Member } from '../member.ts'
 import type { LocalConsumer } from './local-consumers.ts'
 
@@ -43,7 +44,10 @@ export class Attendant implements LocalConsumer {
       return
     }
     this.#isJoined = true
-    member.join(this).catch(() => this.end())
+    member.join(this).catch((error) => {
+      member.tasks.report('attend a queue', error, operatingErrors)
+      this.end()
+    })
   }
 
   /**

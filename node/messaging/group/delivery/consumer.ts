@@ -7,6 +7,7 @@ import { limits } from '../../../base/limits.ts'
 import type { Selector } from '../../../base/message/selector/selector.ts'
 import { checkWhere } from '../../../base/message/where.ts'
 import { type Pulled, PullIterator } from '../../../base/pull-iterator.ts'
+import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { ConsumeOptions } from '../../../base/types.ts'
 import { checkConcurrency, checkNames, checkSignal } from '../../../base/validate.ts'
 import type { Codec } from '../../topic/codec.ts'
@@ -138,7 +139,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     const isDone = () => this.isOver || isOver()
     await this.#joining
     if (!isDone()) await this.#member.settled('there')
-    if (!isDone()) await this.#member.queue.othersOffered(isDone).catch(() => undefined)
+    if (!isDone()) await this.#member.queue.othersOffered(isDone).catch(expecting(...operatingErrors))
     if (!isDone()) await this.#picked?.settled()
   }
 
@@ -223,7 +224,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     this.#borrower.end()
     this.#picked?.end()
     this.#member.leave(this)
-    this.#seat?.leave().catch(() => undefined)
+    this.#seat?.leave().catch(this.#member.tasks.reporting('unregister a consumer', operatingErrors))
   }
 
   /** Like `end`, for a client that may open another consumer at once. */
@@ -274,7 +275,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
       if (delivery.heldBy !== 'consumer') continue
       this.#pass(delivery, undefined)
       const value = decode(this.#codec, loaded)
-      if (value === undefined) void dispatcher.onUndecodable(loaded)
+      if (value === undefined) dispatcher.onUndecodable(loaded)
       else if (dispatcher.deliver(delivery)) {
         this.#pass(delivery, 'application')
         this.#prefetch.onDelivered()
@@ -298,7 +299,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     for (let picked = records.next(); picked !== undefined; picked = records.next()) {
       const { loaded, handler } = picked
       const value = decode(this.#codec, loaded)
-      if (value === undefined) handler.onUndecodable(loaded).catch((error) => this.fail(error))
+      if (value === undefined) handler.onUndecodable(loaded)
       else if (handler.deliver(loaded.delivery)) return new DeliveredRecord<T>(handler, loaded, value.value as T)
       // The later records may belong to the same message group, and must not overtake this record.
       else records.returnUnread()
@@ -310,7 +311,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     const { borrowed } = this.#member.queue
     for (let loaded = this.#borrower.next(); loaded && borrowed; loaded = this.#borrower.next()) {
       const value = decode(this.#codec, loaded)
-      if (value === undefined) void borrowed.onUndecodable(loaded)
+      if (value === undefined) borrowed.onUndecodable(loaded)
       else if (borrowed.deliver(loaded.delivery)) return new DeliveredRecord<T>(borrowed, loaded, value.value as T)
     }
     return undefined

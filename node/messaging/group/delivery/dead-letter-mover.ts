@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { diskErrors, expecting, sendErrors, settleErrors } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, GroupSettings } from '../../../base/types.ts'
 import { receivesMaxOf } from '../settings.ts'
 import type { Backlog } from './backlog.ts'
@@ -85,7 +86,8 @@ export class DeadLetterMover {
       // letter. But skip the write if a seek has happened since the delivery. An acknowledgement covers a range of
       // indexes, so it could also cover records that the group must receive again after the seek.
       else if (!backlog.isFromBeforeSeek(delivery)) await deliveryLog.logAck(delivery).written
-    } catch {
+    } catch (error) {
+      this.#options.clock.tasks.report('move a dead letter', error, sendErrors)
       requeue(delivery, limits.groupRetryMs)
     }
   }
@@ -93,8 +95,8 @@ export class DeadLetterMover {
   async #loadAndMove(delivery: Delivery): Promise<void> {
     const { loader, settings, isDeliverable, finish } = this.#options
     const reason = delivery.queued?.deadReason ?? 'max-receives'
-    if (!isKept(settings, reason)) return finish(delivery).catch(() => undefined)
-    const loaded = loader.loaded(delivery) ?? (await loader.load(delivery).catch(() => undefined))
+    if (!isKept(settings, reason)) return finish(delivery).catch(expecting(...settleErrors))
+    const loaded = loader.loaded(delivery) ?? (await loader.load(delivery).catch(expecting(...diskErrors)))
     if (isDeliverable(delivery, loaded)) await this.move(loaded, reason, delivery.attempt - 1)
   }
 }

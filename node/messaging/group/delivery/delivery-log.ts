@@ -5,6 +5,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
+import { awaitedElsewhere, operatingErrors } from '../../../base/tasks.ts'
 import type { FeedId } from '../../../base/types.ts'
 import type { DeliveriesMessage, FeedDeliveries } from '../journal/message.ts'
 import { bySlot, Indexes } from '../progress/indexes.ts'
@@ -100,7 +101,7 @@ export class DeliveryLog {
   /** Resolves when the pending write has succeeded or failed. */
   async written(): Promise<void> {
     this.hurry()
-    await this.#next?.confirmed.catch(() => undefined)
+    await this.#next?.confirmed.catch(awaitedElsewhere)
   }
 
   contributed(): Promise<void> {
@@ -154,7 +155,7 @@ export class DeliveryLog {
         await replicated
         await synced
       })
-      for (const each of [confirmed, written]) each.catch(() => undefined)
+      for (const each of [confirmed, written]) each.catch(awaitedElsewhere)
       this.#next = { confirmed, written, resolve }
       if (this.#writesInFlight > 0 || (this.#isBusy && isPatient) || lingers) this.#finishIn(limits.groupCollectMs)
       else if (this.#isBusy) this.#finishIn(limits.groupCollectSoonMs)
@@ -182,7 +183,9 @@ export class DeliveryLog {
       if (this.#next === own) this.#writeNext()
     }
     const deadline = this.#options.clock.after(limits.groupCollectMs, write)
-    void Promise.all(contributions).then(write, write)
+    Promise.all(contributions)
+      .finally(write)
+      .catch(this.#options.clock.tasks.reporting('log deliveries', operatingErrors))
   }
 
   #writeNext(): void {
@@ -218,8 +221,7 @@ export class DeliveryLog {
       all.every((isReplicated) => isReplicated),
     )
     const synced = Promise.all(writes.map((write) => write.synced)).then(() => undefined)
-    // Prevent an unhandled rejection. Callers await this promise later.
-    synced.catch(() => undefined)
+    synced.catch(awaitedElsewhere)
     return { replicated, synced }
   }
 

@@ -148,5 +148,5 @@ export interface AckHandler extends Settler<Delivery> {
    * Gives the record back for redelivery without counting the attempt. Does nothing if the delivery has already ended.
    */
   returnUnused(delivery: Delivery): void
-  onUndecodable(loaded: LoadedRecord): Promise<void>
+  onUndecodable(loaded: LoadedRecord): void
 }

@@ -5,6 +5,7 @@
  */
 
 import { limits } from '../../../base/limits.ts'
+import { settleErrors, type Tasks } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../../../base/types.ts'
 import type { SteadyClock } from '../../../storage/feed/steady.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
@@ -90,6 +91,7 @@ export interface PostponedRecord {
 }
 
 export class Dispatcher implements AckHandler {
+  readonly #tasks: Tasks
   readonly #options: DispatcherOptions
   readonly #recipients = new Recipients()
   readonly #loader: RecordLoader
@@ -114,6 +116,7 @@ export class Dispatcher implements AckHandler {
 
   constructor(options: DispatcherOptions) {
     this.#options = options
+    this.#tasks = options.clock.tasks
     this.#loader = new RecordLoader(options.log)
     this.#check = new DuplicateCheck(options)
     this.#timer = new WakeTimer(options.clock, () => this.#onTime())
@@ -123,7 +126,7 @@ export class Dispatcher implements AckHandler {
       attemptsOf: this.#attemptsOf,
       isDeliverable: (delivery, loaded) => this.#isDeliverable(delivery, loaded),
       finish: (delivery) => this.#finish(delivery),
-      requeue: (delivery, delayMs) => void this.requeue(delivery, delayMs),
+      requeue: (delivery, delayMs) => this.requeue(delivery, delayMs),
     })
   }
 
@@ -197,7 +200,7 @@ export class Dispatcher implements AckHandler {
       // before that write. Leave the work to that call, so that the acknowledgements and the new attempts share one
       // control message. But do not wait if a consumer is running out of records.
       if (this.#hasChanged && this.#options.deliveryLog.isPatient && !this.#recipients.isAnyLow) return
-      this.#serve()
+      this.#serve()?.catch(this.#tasks.reporting('assign records'))
     })
   }
 
@@ -221,8 +224,9 @@ export class Dispatcher implements AckHandler {
     }
     endHold(delivery)
     this.#timer.wakeAt(until)
-    const { settings, onDelayed } = this.#options
-    if (settings.keepInFlight && now - delivery.announcedAt > lateMs) void onDelayed(delivery, settings.visibilityMs)
+    const { settings } = this.#options
+    if (settings.keepInFlight && now - delivery.announcedAt > lateMs)
+      this.#announceDelay(delivery, settings.visibilityMs)
     return true
   }
 
@@ -245,7 +249,7 @@ export class Dispatcher implements AckHandler {
     this.#throwIfLost(delivery)
     delivery.isSettled = true
     setLate(delivery, 0)
-    const replicated = this.requeue(delivery, delayMs, 'refused')
+    const replicated = this.#requeue(delivery, delayMs, 'refused')
     if (replicated !== undefined) await replicated
     else if (delayMs === 0) await this.#options.onRefused()
   }
@@ -254,11 +258,19 @@ export class Dispatcher implements AckHandler {
     this.#throwIfLost(delivery)
     delivery.isSettled = true
     setLate(delivery, 0)
-    await this.requeue(delivery, 0, 'rejected')
+    await this.#requeue(delivery, 0, 'rejected')
   }
 
   /** Puts a record back into the backlog. Unlike `nack`, this does not throw if the delivery has already ended. */
-  requeue(delivery: Delivery, delayMs = 0, reason: ReturnReason = 'gone'): Promise<unknown> | undefined {
+  requeue(delivery: Delivery, delayMs = 0, reason: ReturnReason = 'gone'): void {
+    this.#requeue(delivery, delayMs, reason)?.catch(this.#tasks.reporting('requeue a record'))
+  }
+
+  #announceDelay(delivery: Delivery, ms: number): void {
+    this.#options.onDelayed(delivery, ms)?.catch(this.#tasks.reporting('announce a delay'))
+  }
+
+  #requeue(delivery: Delivery, delayMs: number, reason: ReturnReason): Promise<unknown> | undefined {
     const { backlog, clock, settings, onDelayed } = this.#options
     const isLast = reason === 'refused' && delivery.attempt >= receivesMaxOf(settings)
     const at = delayMs > 0 && !isLast ? clock.now() + delayMs : 0
@@ -267,7 +279,7 @@ export class Dispatcher implements AckHandler {
     if (reason !== 'rejected' && reason !== 'expired') this.#requeueBehind(delivery)
     if (at > 0) this.#timer.wakeAt(at)
     const replicated = at > 0 ? onDelayed(delivery, delayMs) : undefined
-    if (at === 0 && settings.keepInFlight) void onDelayed(delivery, 0)
+    if (at === 0 && settings.keepInFlight) this.#announceDelay(delivery, 0)
     this.#onChange()
     return this.#deadLetters.moveDead() ?? replicated
   }
@@ -286,10 +298,9 @@ export class Dispatcher implements AckHandler {
   }
 
   extend(delivery: Delivery, ms: number): void {
-    const { settings, onDelayed } = this.#options
     this.#throwIfLost(delivery)
     this.tryExtend(delivery, ms)
-    if (settings.keepInFlight && !delivery.isPurged) void onDelayed(delivery, ms)
+    if (this.#options.settings.keepInFlight && !delivery.isPurged) this.#announceDelay(delivery, ms)
   }
 
   /** Extends the visibility timeout. Unlike `extend`, this does nothing if the record is no longer in flight. */
@@ -340,7 +351,7 @@ export class Dispatcher implements AckHandler {
       this.#onChange()
     }
     if (delivery?.attempt !== attempt || !backlog.isInFlight(delivery)) return
-    if (isRefused) void this.requeue(delivery, ms, 'refused')
+    if (isRefused) this.requeue(delivery, ms, 'refused')
     else this.tryExtend(delivery, ms + (isHere(delivery) ? 0 : limits.groupLoanGraceMs))
   }
 
@@ -403,8 +414,10 @@ export class Dispatcher implements AckHandler {
     this.#onChange()
   }
 
-  async onUndecodable(loaded: LoadedRecord): Promise<void> {
-    await this.#deadLetters.move(loaded, 'undecodable', loaded.delivery.attempt)
+  onUndecodable(loaded: LoadedRecord): void {
+    this.#deadLetters
+      .move(loaded, 'undecodable', loaded.delivery.attempt)
+      .catch(this.#tasks.reporting('move a dead letter'))
   }
 
   /**
@@ -433,7 +446,7 @@ export class Dispatcher implements AckHandler {
     if (now < this.#pausedUntil) return undefined
     backlog.markExpired(this.#options.wallTime())
     if (backlog.nextExpiry !== undefined) this.#timer.wakeAt(clock.of(backlog.nextExpiry))
-    void this.#deadLetters.moveDead()
+    this.#deadLetters.moveDead()?.catch(clock.tasks.reporting('move dead letters'))
     if (this.#options.awaitsUrgent?.()) return undefined
     const termOf = (slot: number) => this.#options.termOf(slot, now)
     for (const { recipient, sharers, isLate } of this.#recipients.turns(now)) {
@@ -485,6 +498,7 @@ export class Dispatcher implements AckHandler {
     onLogged: () => void,
   ): Promise<void> {
     const pauses = this.#pauses
+    const onFailed = this.#tasks.reporting('begin a delivery', settleErrors)
     const loaded: LoadedRecord[] = []
     /**
      * If we requeue a record, we add its lane to this set. We then also requeue the lane's later records, so that they
@@ -492,7 +506,7 @@ export class Dispatcher implements AckHandler {
      */
     const returned = new Set<unknown>()
     for (const delivery of taken) {
-      const one = this.#loader.loaded(delivery) ?? (await this.#loader.load(delivery).catch(() => undefined))
+      const one = this.#loader.loaded(delivery) ?? (await this.#loader.load(delivery).catch(onFailed))
       const lane = delivery.queued?.lane
       if (lane !== undefined && returned.has(lane)) {
         this.requeue(delivery)
@@ -503,13 +517,15 @@ export class Dispatcher implements AckHandler {
         continue
       }
       if (delivery.attempt > receivesMaxOf(this.#options.settings))
-        void this.#deadLetters.move(one, 'max-receives', delivery.attempt - 1)
+        this.#deadLetters
+          .move(one, 'max-receives', delivery.attempt - 1)
+          .catch(this.#tasks.reporting('move a dead letter'))
       else loaded.push(one)
     }
     const write = loaded.length > 0 && this.#options.deliveryLog.logAttempts(loaded.map(({ delivery }) => delivery))
     onLogged()
     if (!write) return previous
-    const isWritten = (await write.confirmed.catch(() => false)) && !this.#options.isCutOff()
+    const isWritten = (await write.confirmed.catch(onFailed)) && !this.#options.isCutOff()
     await previous
     const now = this.#options.clock.now()
     const isNext = isWritten && this.#pauses === pauses
@@ -529,7 +545,7 @@ export class Dispatcher implements AckHandler {
     if (this.#options.progress.isDone(slot, feed, index)) this.onDone(slot, feed, new Indexes(index))
     else if (loaded === 'gone') this.#forget(delivery)
     else if (delivery.queued?.deadReason === undefined && this.#check.isObsolete(delivery)) this.#remove(delivery)
-    else if (loaded === undefined) void this.requeue(delivery, limits.groupRetryMs)
+    else if (loaded === undefined) this.requeue(delivery, limits.groupRetryMs)
     else return true
     return false
   }
@@ -539,8 +555,8 @@ export class Dispatcher implements AckHandler {
    * `'expired'`, which sends the record to the `DeadLetterMover` instead of a consumer.
    */
   #remove(delivery: Delivery): void {
-    if (this.#check.isExpired(delivery)) void this.requeue(delivery, 0, 'expired')
-    else void this.#finish(delivery).catch(() => undefined)
+    if (this.#check.isExpired(delivery)) this.requeue(delivery, 0, 'expired')
+    else this.#finish(delivery).catch(this.#tasks.reporting('drop a duplicate', settleErrors))
   }
 
   #pause(now: number): void {
@@ -612,7 +628,7 @@ export class Dispatcher implements AckHandler {
       release(delivery)
       this.#requeueBehind(delivery)
     }
-    void this.#deadLetters.moveDead()
+    this.#deadLetters.moveDead()?.catch(clock.tasks.reporting('move dead letters'))
     const next = backlog.nextAt()
     if (next !== undefined) this.#timer.wakeAt(next)
     if (this.#pausedUntil > clock.now()) this.#timer.wakeAt(this.#pausedUntil)

@@ -5,6 +5,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { FeedId, GroupSettings } from '../../../base/types.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 
@@ -57,7 +58,7 @@ export class LengthLimit {
     this.#isChecking = true
     // Ignore a disk error, because the next change of the log triggers another check.
     void this.#checkAll()
-      .catch(() => undefined)
+      .catch(this.#options.clock.tasks.reporting('limit the length of a queue', operatingErrors))
       .finally(() => {
         this.#isChecking = false
       })
@@ -105,7 +106,7 @@ export class LengthLimit {
       await this.#measure()
       await this.#dropOldest()
       const pauseMs = Math.max(limits.queueLengthMs, this.#measured.againAt - clock.now())
-      await new Promise<void>((resolve) => void clock.after(pauseMs, resolve))
+      await clock.tasks.sleep(pauseMs)
     }
   }
 

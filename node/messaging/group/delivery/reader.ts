@@ -3,6 +3,7 @@
  * docs/architecture/delivery.md, "Delivery to consumers".
  */
 import { limits } from '../../../base/limits.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import type { FeedId, PeerId } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { RecordBatch } from '../../../base/wire/record.ts'
@@ -153,7 +154,7 @@ export class Reader {
     if (this.#isReading || this.#closed) return
     this.#isReading = true
     // Ignore a disk error, because the next change of the log triggers another read.
-    void this.#readAll().catch(() => undefined)
+    this.#readAll().catch(this.#options.clock.tasks.reporting('read for a group', diskErrors))
   }
 
   /**

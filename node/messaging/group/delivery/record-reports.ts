@@ -5,10 +5,11 @@
  * - `unused` withdraws a delivery attempt that was announced but never reached an application.
  */
 import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { FeedId } from '../../../base/types.ts'
 import type { ControlLog } from '../journal/control-log.ts'
 import type { GroupState } from '../journal/group-state.ts'
-import type { GroupMessage, InFlightMessage, UnusedMessage, WaitMessage } from '../journal/message.ts'
+import type { InFlightMessage, UnusedMessage, WaitMessage } from '../journal/message.ts'
 import type { Delivery, UnusedAttempt } from './delivery.ts'
 
 export class RecordReports {
@@ -49,7 +50,7 @@ export class RecordReports {
   write(): void {
     const { era } = this.#state
     while (this.#doubleDeliveries.length > 0)
-      this.#append({
+      this.#controlLog.post({
         type: 'had',
         records: this.#doubleDeliveries.splice(0, limits.groupWorkMax),
         ...(era && { era }),
@@ -70,12 +71,7 @@ export class RecordReports {
   #endDelays(written?: Promise<unknown>): void {
     const { resolve } = this.#delaysReplicated
     this.#delaysReplicated = Promise.withResolvers()
-    if (written === undefined) resolve()
-    else
-      written.then(
-        () => resolve(),
-        () => resolve(),
-      )
+    resolve(written?.then(() => undefined, this.#controlLog.tasks.reporting('announce delays', operatingErrors)))
   }
 
   /**
@@ -95,11 +91,7 @@ export class RecordReports {
       const records = announced.slice(at, at + limits.groupWorkMax)
       const message: UnusedMessage = { type: 'unused', records, ...(era && { era }) }
       this.#state.onUnused(message)
-      this.#append(message)
+      this.#controlLog.post(message)
     }
-  }
-
-  #append(message: GroupMessage): void {
-    this.#controlLog.append(message).catch(() => undefined)
   }
 }

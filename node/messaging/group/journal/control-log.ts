@@ -5,6 +5,7 @@
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { diskErrors, operatingErrors, type Tasks } from '../../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../../base/types.ts'
 import type { Sync } from '../../../network/sync/sync.ts'
 import type { StoredBatch, TopicLog } from '../../../storage/store/topic-log.ts'
@@ -44,6 +45,7 @@ export interface Announcement {
 }
 
 export class ControlLog {
+  readonly tasks: Tasks
   readonly #options: ControlLogOptions
   #log: TopicLog | undefined
   #offset = 0
@@ -66,6 +68,7 @@ export class ControlLog {
 
   constructor(options: ControlLogOptions) {
     this.#options = options
+    this.tasks = options.clock.tasks
     this.#lastSnapshotAt = options.clock.now()
     this.#isolation = new Isolation(options.sync, options.control)
   }
@@ -80,7 +83,7 @@ export class ControlLog {
     await this.#read()
     this.#isLive = true
     if (!follows) return
-    this.#stopWatching = log.onChange(() => void this.readNew())
+    this.#stopWatching = log.onChange(() => this.tasks.run('read a control topic', this.readNew()))
     await this.#read()
   }
 
@@ -94,7 +97,9 @@ export class ControlLog {
 
   /** Reads the messages that have arrived since the last read. Resolves even if reading fails. */
   readNew(): Promise<void> {
-    this.#reading = this.#reading.then(() => this.#read()).catch(() => undefined)
+    this.#reading = this.#reading
+      .then(() => this.#read())
+      .catch(this.tasks.reporting('read a control topic', diskErrors))
     return this.#reading
   }
 
@@ -157,6 +162,11 @@ export class ControlLog {
     this.#bytesSinceSnapshot = 0
     this.#lastSnapshotAt = this.#options.clock.now()
     this.#versionsAtSnapshot = this.versionVector()
+  }
+
+  /** Appends a message in the background. */
+  post(message: GroupMessage): void {
+    this.tasks.run('write a control message', this.append(message), operatingErrors)
   }
 
   append(message: GroupMessage): Promise<void> {

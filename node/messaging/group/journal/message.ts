@@ -364,6 +364,7 @@ export function decodeMessage(bytes: Uint8Array): GroupMessage | 'unknown' | und
     const any = anyMessage.safeParse(value)
     return any.success && !knownTypes.has(any.data.type) ? 'unknown' : undefined
   } catch {
+    // Any peer can write any bytes to a control topic. The caller reports the author of an invalid message.
     return undefined
   }
 }

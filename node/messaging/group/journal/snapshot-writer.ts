@@ -65,7 +65,7 @@ export class SnapshotWriter {
       const part: SnapshotMessage['part'] = [index, parts.length]
       const message: SnapshotMessage = { ...content, part, ...(index + 1 === parts.length && lastFields) }
       this.#lastSnapshotBytes += encodeMessage(message).length
-      controlLog.append(message).catch(() => undefined)
+      controlLog.post(message)
     }
     controlLog.onSnapshotTaken()
   }

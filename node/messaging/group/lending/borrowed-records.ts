@@ -3,7 +3,9 @@
  * own log. It settles the records by writing messages to the control topic.
  */
 
+import { waitAtMost } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
+import { diskErrors, expecting, operatingErrors, sendErrors } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../../../base/types.ts'
 import type { SteadyClock } from '../../../storage/feed/steady.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
@@ -115,16 +117,10 @@ export class BorrowedRecords implements AckHandler {
     const { to: from, id } = message
     const runs = message.type === 'ask' && message.runs
     const asked = clock.now()
-    const answered = new Promise<Lend | undefined>((resolve) => {
-      const timer = clock.after(limits.groupLoanWaitMs, () => resolve(undefined))
-      this.#asks.set(id, (lend) => {
-        if (lend.from !== from) return
-        timer.cancel()
-        resolve(lend.message)
-      })
-    })
-    await send(message).catch(() => undefined)
-    const lend = await answered
+    const { promise, resolve } = Promise.withResolvers<Lend>()
+    const answered = waitAtMost(clock, limits.groupLoanWaitMs, promise)
+    this.#asks.set(id, (lend) => void (lend.from === from && resolve(lend.message)))
+    const [lend] = await Promise.all([answered, send(message).catch(expecting(...operatingErrors))])
     this.#asks.delete(id)
     if (lend === undefined) return []
     const late: LentRecord[] = []
@@ -220,7 +216,7 @@ export class BorrowedRecords implements AckHandler {
   returnUnused(delivery: Delivery): void {
     if (!this.#borrowed.has(delivery)) return
     this.#options.onUnused([delivery])
-    void this.#returnOne(delivery, 0, { keepPlace: true })
+    this.#options.clock.tasks.run('return a record', this.#returnOne(delivery, 0, { keepPlace: true }))
   }
 
   extend(delivery: Delivery, ms: number): void {
@@ -228,8 +224,8 @@ export class BorrowedRecords implements AckHandler {
     this.#extendLoan(delivery, ms)
   }
 
-  onUndecodable(loaded: LoadedRecord): Promise<void> {
-    return this.#moveToDeadLetters(loaded, 'undecodable')
+  onUndecodable(loaded: LoadedRecord): void {
+    this.#moveToDeadLetters(loaded, 'undecodable').catch(this.#options.clock.tasks.reporting('move a dead letter'))
   }
 
   /**
@@ -243,10 +239,12 @@ export class BorrowedRecords implements AckHandler {
     try {
       await this.#options.moveToDeadLetters(loaded, reason, delivery.attempt)
       await this.#finish(delivery)
-    } catch {
-      const isRejected = reason === 'rejected'
+    } catch (error) {
+      const { tasks } = this.#options.clock
+      tasks.report('move a dead letter', error, sendErrors)
+      const how = reason === 'rejected' ? { rejected: true as const } : {}
       if (this.#borrowed.has(delivery))
-        void this.#returnOne(delivery, limits.groupRetryMs, isRejected ? { rejected: isRejected } : {})
+        tasks.run('return a record', this.#returnOne(delivery, limits.groupRetryMs, how))
     }
   }
 
@@ -255,7 +253,8 @@ export class BorrowedRecords implements AckHandler {
     if (loan === undefined) return
     loan.until = this.#options.clock.now() + ms
     this.#timer.wakeAt(loan.until)
-    void this.#return(loan.from, { nacks: [], extensions: [returnOf(delivery, ms)] })
+    const extensions = [returnOf(delivery, ms)]
+    this.#options.clock.tasks.run('extend a loan', this.#return(loan.from, { nacks: [], extensions }))
   }
 
   async #finish(delivery: Delivery): Promise<void> {
@@ -310,7 +309,7 @@ export class BorrowedRecords implements AckHandler {
    * the record is no longer readable here. The caller then gives the record back to the lender, which has its own copy.
    */
   async #loadAgain(delivery: Delivery): Promise<LoadedRecord | undefined> {
-    const stored = await this.#options.log.at(delivery.offset).catch(() => undefined)
+    const stored = await this.#options.log.at(delivery.offset).catch(expecting(...diskErrors))
     if (stored === undefined || 'damaged' in stored || stored.batch.head.feed !== delivery.feed) return undefined
     const { batch, offset } = stored
     const records = recordsOf(batch)
@@ -324,7 +323,7 @@ export class BorrowedRecords implements AckHandler {
       const delayMs = this.#stalled.delayMsOf(feed, seq, now)
       return [feed, index, attempt, term, delayMs]
     })
-    void this.#return(from, { nacks, extensions: [], keepPlace: true })
+    this.#options.clock.tasks.run('return records', this.#return(from, { nacks, extensions: [], keepPlace: true }))
   }
 
   /**
@@ -348,7 +347,7 @@ export class BorrowedRecords implements AckHandler {
     for (const [from, all] of over)
       for (let at = 0; at < all.length; at += limits.groupConcurrencyMax) {
         const nacks = all.slice(at, at + limits.groupConcurrencyMax)
-        void this.#return(from, { nacks, extensions: [], keepPlace: true })
+        this.#options.clock.tasks.run('return records', this.#return(from, { nacks, extensions: [], keepPlace: true }))
       }
     if (next < Number.POSITIVE_INFINITY) this.#timer.wakeAt(next)
     if (over.size > 0) this.#options.onSettled()
@@ -363,7 +362,7 @@ export class BorrowedRecords implements AckHandler {
   }
 
   async #return(to: PeerId, what: Omit<Returned, 'type' | 'to'>): Promise<void> {
-    await this.#options.send({ type: 'return', to, ...what }).catch(() => undefined)
+    await this.#options.send({ type: 'return', to, ...what }).catch(expecting(...operatingErrors))
   }
 
   maySettle(delivery: Delivery): boolean {

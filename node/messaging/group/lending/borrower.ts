@@ -29,7 +29,7 @@ export class Borrower {
     const lent = this.#asked > 0 || this.#ended || max < 1 ? undefined : this.#member.queue.borrow(max)
     if (lent === undefined) return
     this.#asked = max
-    void lent.then((loaded) => {
+    const taken = lent.then((loaded) => {
       this.#asked = 0
       if (this.#has.size > 2 * this.#heldAtLastCheck) this.#forgetSettled()
       for (const { delivery } of loaded) this.#has.add(delivery)
@@ -37,6 +37,7 @@ export class Borrower {
       if (this.#ended) this.end()
       this.#onLent()
     })
+    taken.catch(this.#member.tasks.reporting('borrow records'))
   }
 
   next(): LoadedRecord | undefined {

@@ -4,6 +4,7 @@
  * traffic.
  */
 
+import { sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { FeedId } from '../../../base/types.ts'
 import type { SteadyClock } from '../../../storage/feed/steady.ts'
@@ -76,7 +77,7 @@ export class EmptyCheck {
     const isFreed = this.#doneAt > clock.now() - recentMs
     const wait = async (record: UnofferedRecord, hasReturned = isBack(record)) => {
       const awaited = { ...record, attempts: record.attempts ?? (hasReturned ? attemptsOf(record) : 0) }
-      while (!isOver() && clock.now() < end && isUnoffered(awaited)) await this.#pollDelay()
+      while (!isOver() && clock.now() < end && isUnoffered(awaited)) await sleep(this.#options.clock, pollMs)
     }
     for (const record of returned(clock.now() - recentMs)) await wait(record, true)
     const [first] = this.#recentMarks()
@@ -112,11 +113,5 @@ export class EmptyCheck {
   #recentMarks(): { at: number; offset: number }[] {
     const since = this.#options.clock.now() - 2 * recentMs
     return this.#marks.filter(({ at }) => at > since)
-  }
-
-  #pollDelay(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#options.clock.after(pollMs, resolve)
-    })
   }
 }

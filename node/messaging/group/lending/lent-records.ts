@@ -3,6 +3,8 @@
  * lent record is slightly longer here than at the borrower. The borrower's timeout therefore expires first.
  */
 import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
+import { diskErrors, expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { FeedId, GroupSettings, PeerId } from '../../../base/types.ts'
 import type { Delivery, DeliveryTarget, LoadedRecord } from '../delivery/delivery.ts'
 import type { Dispatcher } from '../delivery/dispatcher.ts'
@@ -11,6 +13,7 @@ import type { NamedRecord } from '../picking/candidate.ts'
 import type { Ask, Lend, PickMessage, Returned } from './loans.ts'
 
 export interface LentRecordsOptions {
+  clock: Clock
   dispatcher: Dispatcher
   /** The group's settings, which may change at any time. */
   settings: Readonly<Pick<GroupSettings, 'visibilityMs'>>
@@ -53,7 +56,7 @@ export class LentRecords {
     const { dispatcher, readNamed } = this.#options
     const named = records.map(([feed, seq, index, from]) => ({ feed, seq, index, from }))
     const { loan, endIfEmpty } = this.#newLoan(to, id, 0, false)
-    await readNamed(named).catch(() => undefined)
+    await readNamed(named).catch(expecting(...diskErrors))
     await dispatcher.assign(loan, named, max)
     endIfEmpty()
   }
@@ -118,7 +121,8 @@ export class LentRecords {
       const { slot, feed, index, from, attempt, term } = delivery
       return [slot, feed, head.fields.seq, index, from, attempt, term]
     })
-    send({ type: 'lend', to: loan.to, id, visibilityMs, records }).catch(() => {
+    send({ type: 'lend', to: loan.to, id, visibilityMs, records }).catch((error) => {
+      this.#options.clock.tasks.report('lend records', error, operatingErrors)
       for (const { delivery } of lent) dispatcher.requeue(delivery)
     })
   }

@@ -5,6 +5,7 @@
 
 import { limits } from '../../../base/limits.ts'
 import type { Random, Timer } from '../../../base/ports.ts'
+import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { FeedId, GroupSettings, PeerId } from '../../../base/types.ts'
 import type { SteadyClock } from '../../../storage/feed/steady.ts'
 import type { Backlog } from '../delivery/backlog.ts'
@@ -76,7 +77,7 @@ export class WorkSharing {
     }
     this.#dispatcher = parts.dispatcher
     this.#deliveryLog = parts.deliveryLog
-    this.#lent = new LentRecords({ ...parts, send })
+    this.#lent = new LentRecords({ ...parts, send, clock })
     this.#borrowed = new BorrowedRecords({ ...parts, me, clock, send, onAcked, onSettled })
   }
 
@@ -129,7 +130,8 @@ export class WorkSharing {
         break
       case 'pick':
         // If answering fails, the borrower asks again.
-        if (message.to === me && by !== me && !isOld) this.#lent?.onPick(by, message).catch(() => undefined)
+        if (message.to === me && by !== me && !isOld)
+          this.#lent?.onPick(by, message).catch(this.#options.clock.tasks.reporting('lend records', operatingErrors))
         break
       case 'lend':
         if (isOld) this.loans.onMissed()
@@ -207,7 +209,7 @@ export class WorkSharing {
     if (!isQueue) return
     await this.#deliveryLog?.contributed()
     if (!this.#isAnnounced && backlog.ready > 0)
-      await send({ type: 'stock', ready: this.#announceReady() }).catch(() => undefined)
+      await send({ type: 'stock', ready: this.#announceReady() }).catch(expecting(...operatingErrors))
   }
 
   sum(live: readonly PeerId[]): Counts {
@@ -273,11 +275,11 @@ export class WorkSharing {
   }
 
   #writeReady(at: number): void {
-    const { backlog, send } = this.#options
+    const { backlog, send, clock } = this.#options
     this.#timer = undefined
     if (this.#isAnnounced || backlog.ready === 0) return
     if (this.#announcedAt > at - limits.groupStockMs) this.onServed()
-    else send({ type: 'stock', ready: this.#announceReady() }).catch(() => undefined)
+    else clock.tasks.run('offer records', send({ type: 'stock', ready: this.#announceReady() }), operatingErrors)
   }
 
   #announceReady(): number {

@@ -104,7 +104,7 @@ export class Beating {
     const { admission } = parts
     if (admission.isStarting(this.#core.member) && roster.isSettled(clock.now(), 'there'))
       admission.leave(this.#core.member)
-    this.#askRivals().catch(() => undefined)
+    this.#askRivals().catch(clock.tasks.reporting('confirm a heartbeat'))
     // Deliveries may have been waiting for this heartbeat to renew the lease.
     this.#core.opened?.dispatcher.serve()
   }
@@ -127,7 +127,7 @@ export class Beating {
     if (isKnown && !this.#core.isBehind) roster.onBeatKnown(beat, now)
     heartbeat.beatBy(roster.urgentBeatAt(now))
     // If we have written a newer heartbeat in the meantime, check with the other peers again for that heartbeat.
-    if (isKnown && roster.beatToConfirm !== beat) this.#askRivals().catch(() => undefined)
+    if (isKnown && roster.beatToConfirm !== beat) this.#askRivals().catch(clock.tasks.reporting('confirm a heartbeat'))
   }
 
   apply(effects: readonly RosterEffect[]): void {

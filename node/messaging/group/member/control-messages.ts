@@ -1,13 +1,13 @@
 /** Routes each message from the control topic to the part of the member that handles it. */
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId } from '../../../base/types.ts'
 import { type Authored, eraOf, GroupState } from '../journal/group-state.ts'
 import type { GroupMessage, Opening, Seek, SettingsChange } from '../journal/message.ts'
 import type { Beat as BeatMessage } from '../last-beats.ts'
 import { isWanted } from '../progress/position.ts'
 import type { GroupChange } from '../settings.ts'
-
 import type { MemberCore } from './core.ts'
 
 export class ControlMessages {
@@ -150,7 +150,8 @@ export class ControlMessages {
       // If we and another member both created the group, the other member's earlier `open` message has just replaced
       // our settings. In that case, publish our settings again as a settings change. Skip this if any member has
       // already changed the group's settings.
-      if (known?.by === parts.me && state.changedAt === 0) this.publishChange().catch(() => undefined)
+      if (known?.by === parts.me && state.changedAt === 0)
+        this.#core.clock.tasks.run('change a group', this.publishChange(), operatingErrors)
     }
     if (known !== undefined && !this.#core.isClosed) this.#core.opened?.reader.rewind()
   }

@@ -1,6 +1,8 @@
+import { sleep } from '../../../base/async.ts'
 import { EventStream } from '../../../base/events.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random } from '../../../base/ports.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { DeadReason, GroupEvent, PeerId, TopicName } from '../../../base/types.ts'
 import type { RecordInput } from '../../../base/wire/body.ts'
 import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
@@ -221,9 +223,7 @@ export class MemberCore {
   }
 
   pollDelay(): Promise<void> {
-    return new Promise((resolve) => {
-      this.clock.after(pollMs, resolve)
-    })
+    return sleep(this.clock, pollMs)
   }
 
   /**
@@ -254,7 +254,7 @@ export class MemberCore {
     this.consumers.fail(error)
     this.options.onFailed()
     for (const act of this.goneListeners) act()
-    this.member.close().catch(() => undefined)
+    this.member.close().catch(this.clock.tasks.reporting('close a group', operatingErrors))
   }
 
   /**

@@ -1,3 +1,4 @@
+import { awaitedElsewhere } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, PeerId } from '../../../base/types.ts'
 import type { RecordInput } from '../../../base/wire/body.ts'
 import { findRecord } from '../../topic/find.ts'
@@ -6,7 +7,6 @@ import { DeliveryLog } from '../delivery/delivery-log.ts'
 import { Receipts } from '../delivery/receipts.ts'
 import type { DeliveriesMessage } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
-
 import type { MemberCore } from './core.ts'
 
 export class Settlements {
@@ -60,11 +60,7 @@ export class Settlements {
           quorumCommit === undefined
             ? controlLog.announce(full)
             : { replicated: quorumCommit.commit(full), synced: Promise.resolve() }
-        if (keepInFlight)
-          written.replicated.then(
-            () => this.onOut(full, clock.now(), parts.me),
-            () => undefined,
-          )
+        if (keepInFlight) written.replicated.then(() => this.onOut(full, clock.now(), parts.me), awaitedElsewhere)
         return written
       },
     })

@@ -5,6 +5,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Heartbeat } from './heartbeat.ts'
 import type { IdleMember } from './parking.ts'
@@ -209,7 +210,8 @@ export class Rest implements RestingMember, IdleMember {
     if (lastBeat?.rests === undefined) return
     const { rests: _, ...beat } = lastBeat
     const ended = write({ ...beat, n: roster.nextBeat })
-    ended.then(() => pulses.onBeatWritten(this, false)).catch(() => undefined)
+    const written = ended.then(() => pulses.onBeatWritten(this, false))
+    this.#options.clock.tasks.run('write a heartbeat', written, operatingErrors)
   }
 
   #isPulsing(peer: PeerId): boolean {

@@ -3,6 +3,7 @@
  * can be granted without the usual waiting time. See docs/architecture/groups.md, "Known claims".
  */
 
+import { sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
@@ -83,7 +84,7 @@ export class Rivals {
 
   async #waitUntilReady(): Promise<void> {
     for (const end = this.#clock.now() + readyMs; !this.#isReady && this.#clock.now() < end; )
-      await new Promise<void>((resolve) => void this.#clock.after(pollMs, resolve))
+      await sleep(this.#clock, pollMs)
   }
 
   close(): void {

@@ -60,7 +60,7 @@ export class PatternConsumer<T> extends PullIterator<DeliveredRecord<T>> impleme
     if (this.isOver) return
     const topic = new TopicConsumer(this, member)
     this.#topics.add(topic)
-    void topic.join()
+    topic.join().catch((error) => topic.fail(error))
   }
 
   override next(): Promise<Pulled<DeliveredRecord<T>>> {
@@ -148,7 +148,7 @@ export class PatternConsumer<T> extends PullIterator<DeliveredRecord<T>> impleme
       if (dispatcher === undefined || !from.take(loaded)) continue
       this.pass(loaded.delivery, undefined)
       const value = decode(this.#codec, loaded)
-      if (value === undefined) void dispatcher.onUndecodable(loaded)
+      if (value === undefined) dispatcher.onUndecodable(loaded)
       else if (dispatcher.deliver(loaded.delivery)) {
         this.pass(loaded.delivery, 'application')
         this.#prefetch.onDelivered()

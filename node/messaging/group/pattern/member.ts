@@ -4,6 +4,7 @@
  */
 import { closedError } from '../../../base/errors.ts'
 import { EventStream } from '../../../base/events.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type {
   ConsumeOptions,
   GroupEvent,
@@ -100,9 +101,11 @@ export class PatternMember {
   }
 
   listen(): AsyncIterable<GroupEvent> {
-    if (!this.#isListened) for (const member of this.#members.values()) void this.#passOnEvents(member)
+    if (!this.#isListened)
+      for (const member of this.#members.values())
+        this.#passOnEvents(member).catch(this.#parts.clock.tasks.reporting('pass on events'))
     this.#isListened = true
-    this.open().catch(() => undefined)
+    this.open().catch(this.#parts.clock.tasks.reporting('open a group', operatingErrors))
     return this.events.listen()
   }
 
@@ -163,7 +166,7 @@ export class PatternMember {
       const member = this.#parts.groups.member(topic, name, { ...checkGroupOptions(topic, name, options), from })
       this.#members.set(topic, member)
       member.onGone(() => this.#members.delete(topic))
-      if (this.#isListened) void this.#passOnEvents(member)
+      if (this.#isListened) this.#passOnEvents(member).catch(this.#parts.clock.tasks.reporting('pass on events'))
       for (const consumer of this.#consumers) consumer.join(member)
     } catch (error) {
       this.#giveUp(error)
@@ -179,7 +182,7 @@ export class PatternMember {
     this.#failure = { error }
     this.#options.onFailed()
     for (const consumer of [...this.#consumers]) consumer.fail(error)
-    void this.close().catch(() => undefined)
+    this.close().catch(this.#parts.clock.tasks.reporting('close a group', operatingErrors))
   }
 
   async #passOnEvents(member: Member): Promise<void> {

@@ -43,12 +43,8 @@ export class TopicConsumer implements LocalConsumer {
   }
 
   async join(): Promise<void> {
-    try {
-      this.dispatcher = await this.#member.join(this)
-      if (this.dispatcher === undefined && !this.#hasLeft) this.#owner.end()
-    } catch (error) {
-      this.fail(error)
-    }
+    this.dispatcher = await this.#member.join(this)
+    if (this.dispatcher === undefined && !this.#hasLeft) this.#owner.end()
   }
 
   get concurrency(): number {

@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Selectable } from '../../../base/message/selector/selector.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import type { FeedId } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { RecordBatch } from '../../../base/wire/record.ts'
@@ -119,7 +120,7 @@ export class Finder {
     if (this.#scanning !== undefined || !this.#hasWork) return
     // After a disk error, the next change of the log or the next sweep starts another scan.
     this.#scanning = this.#readAll()
-      .catch(() => false)
+      .catch(this.#parts.clock.tasks.reporting('search a queue', diskErrors))
       .then((isComplete) => {
         this.#scanning = undefined
         if (isComplete) this.#scan()

@@ -1,4 +1,6 @@
 /** Requests records by name from the holders of their slots, and answers such requests for our own slots. */
+
+import { settleErrors } from '../../../base/tasks.ts'
 import type { PeerId } from '../../../base/types.ts'
 import type { Delivery, DeliveryTarget, LoadedRecord } from '../delivery/delivery.ts'
 import type { BorrowedRecords } from '../lending/borrowed-records.ts'
@@ -52,7 +54,8 @@ export class Holders {
         const isHere = holder === parts.me
         const request = isHere ? this.#takeHere(some, max) : this.#borrowed.pick(holder, some, max)
         const handler = isHere ? this.#opened.dispatcher : this.#borrowed
-        addAnswers(answers, { asked: some, granted: await request.catch(() => []), max, handler })
+        const granted = (await request.catch(this.#core.clock.tasks.reporting('pick records', settleErrors))) ?? []
+        addAnswers(answers, { asked: some, granted, max, handler })
       }),
     )
     return answers

@@ -3,6 +3,7 @@
  * them from the holders of their slots, and divides the granted records among the takers.
  */
 
+import { sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { SteadyClock } from '../../../storage/feed/steady.ts'
 import type { Delivery } from '../delivery/delivery.ts'
@@ -98,7 +99,7 @@ export class Picker {
       this.isHeldUp = isHeldUp
       // A long list of records that belong to other consumers must not be searched again for every new record.
       const pauseMs = chosen.length === 0 ? Math.floor(examined / limits.groupPickSearchedPerMs) : 0
-      if (pauseMs > 0) await new Promise<void>((resolve) => void this.#parts.clock.after(pauseMs, resolve))
+      if (pauseMs > 0) await sleep(this.#parts.clock, pauseMs)
       if (chosen.length === 0) continue
       const room = [...rooms.values()].reduce((sum, each) => sum + each, 0)
       this.#divide(chosen, await this.#parts.request(chosen, Math.min(room, chosen.length)))

@@ -7,6 +7,8 @@
  * - `picker.ts` serves the consumers that share a selector, and `choice.ts` decides which candidates it requests.
  * - `holders.ts` sends the requests.
  */
+
+import { sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import { type Selector, textOf } from '../../../base/message/selector/selector.ts'
 import type { Delivery } from '../delivery/delivery.ts'
@@ -50,7 +52,7 @@ export class Pickers {
       settled: async () => {
         const { clock } = this.#parts
         const end = clock.now() + limits.queueTakeMs
-        const pause = () => new Promise<void>((resolve) => void clock.after(limits.groupPickRetryMsMin, resolve))
+        const pause = () => sleep(clock, limits.groupPickRetryMsMin)
         while (picker.takers.has(taker) && (picker.busy !== undefined || (picker.isHeldUp && clock.now() < end)))
           await (picker.busy ?? pause())
       },

@@ -429,10 +429,11 @@ export class PublicLog<T> implements Log<T> {
     onStart?.(readers.map(({ number, next }) => [number, next]))
     let isOver = false
     let wake = () => {}
-    void ended.then(() => {
+    const end = () => {
       isOver = true
       wake()
-    })
+    }
+    ended.then(end).catch(this.#logs.clock.tasks.reporting('end a read'))
     const offs = readers.map(({ partition }) => this.#logs.onChange(partition.topic, () => wake()))
     try {
       while (!isOver && !this.#logs.isClosed) {

@@ -5,9 +5,12 @@
  *
  * See docs/architecture/logs.md, "Reading".
  */
+
+import { waitAtMost } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { LogReadOptions, TopicName } from '../../../base/types.ts'
 import { isMajority } from '../consensus/majority.ts'
 import { peerOf } from '../consensus/replica-id.ts'
@@ -140,7 +143,8 @@ export class Reads {
       const isStopped = view.voters.length > 0 && !isMajority(view.voters, (voter) => !view.missing.includes(voter))
       return hasAsked && isStopped ? view.end : undefined
     }
-    if (end() === undefined) ask().catch(() => undefined)
+    if (end() === undefined)
+      ask().catch(this.#options.clock.tasks.reporting('ask for the end of a log', operatingErrors))
     await waits.until(() => end() !== undefined || nameOf(topic) === undefined, timeoutMs)
     isOver = true
     const known = end()
@@ -154,10 +158,8 @@ export class Reads {
     const isEnded = () => waits.isClosed || partition(topic) === undefined
     if (isEnded()) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const timer = clock.after(timeoutMs, resolve)
     const off = onChange(topic, () => (isDone() || isEnded()) && resolve())
-    await promise
-    timer.cancel()
+    await waitAtMost(clock, timeoutMs, promise)
     off()
   }
 }

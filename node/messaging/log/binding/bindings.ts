@@ -5,6 +5,7 @@
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Timer } from '../../../base/ports.ts'
+import { operatingErrors, sendErrors } from '../../../base/tasks.ts'
 import type { LogBinding, LogGroup, PeerId, TopicName } from '../../../base/types.ts'
 import { nameOf } from '../../../base/wire/namespace.ts'
 import type { Members } from '../../../cluster/members/members.ts'
@@ -125,20 +126,22 @@ export class LogBindings {
     const run = async () => {
       // After a failure, the next check starts the binding again.
       await forward({
+        tasks: this.#options.logs.clock.tasks,
         log,
         group,
         signal: stop.signal,
         send: async (letter) => {
           const current = this.#current(binding)
           // A message that is sent to a deleted queue would create the queue again.
-          if (current === undefined) throw new Error('the binding was removed')
+          if (current === undefined)
+            throw new GrapevineError('GroupDeleted', 'the binding was removed', { topic: log, group: binding.group })
           await routing.sendTo(binding, letter, current.route ?? log)
         },
-      }).catch(() => undefined)
+      }).catch(this.#options.logs.clock.tasks.reporting('forward records', sendErrors))
       this.#running.delete(binding.group)
       if (!this.#isClosed && this.#current(binding) === undefined) await group.delete()
     }
-    run().catch(() => undefined)
+    run().catch(this.#options.logs.clock.tasks.reporting('end a binding', operatingErrors))
   }
 
   /** Reads the binding again. Returns undefined if it has been removed, or replaced by a binding with another group. */

@@ -1,14 +1,14 @@
-/** Sends the records of a log to a queue or an exchange, as one member of the binding's consumer group. */
-import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { ownPrefix } from '../../../base/message/headers.ts'
 import { packContent } from '../../../base/message/overflow.ts'
+import { isExpected, sendErrors, type Tasks } from '../../../base/tasks.ts'
 import type { LogGroup, LogGroupRecord } from '../../../base/types.ts'
 import type { Letter } from '../../queue/intake.ts'
 import { printOf } from '../../routing/entries.ts'
 import { keyBytesOf } from '../state/block-part.ts'
 
 export interface ForwardOptions {
+  readonly tasks: Tasks
   /** The name of the log, without its namespace. */
   log: string
   group: LogGroup<Uint8Array>
@@ -22,16 +22,16 @@ export async function forward(options: ForwardOptions): Promise<void> {
   const { group, signal } = options
   // If the record cannot be settled, its lease expires and the group delivers the record again.
   for await (const record of group.consume({ concurrency: limits.logBindingInFlightMax, signal }))
-    forwardOne(options, record).catch(() => undefined)
+    forwardOne(options, record).catch(options.tasks.reporting('forward a record', sendErrors))
 }
 
-async function forwardOne({ log, send }: ForwardOptions, record: LogGroupRecord<Uint8Array>): Promise<void> {
+async function forwardOne({ log, send, tasks }: ForwardOptions, record: LogGroupRecord<Uint8Array>): Promise<void> {
   try {
     await send(letterOf(log, record))
   } catch (error) {
-    const isPermanent =
-      isError(error, 'RecordTooLarge') || isError(error, 'InvalidOption') || isError(error, 'SchemaViolation')
-    return isPermanent ? record.reject() : record.nack({ delayMs: limits.logBindingRetryMs })
+    if (isExpected(error, ['RecordTooLarge', 'InvalidOption', 'SchemaViolation'])) return record.reject()
+    tasks.report('forward a record', error, sendErrors)
+    return record.nack({ delayMs: limits.logBindingRetryMs })
   }
   await record.ack()
 }

@@ -1,7 +1,9 @@
 /** Creates logs, adds partitions to them, and deletes them. See docs/architecture/logs.md, "Names". */
 
+import { sleep } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import type { Claims } from '../../../cluster/claim/claims.ts'
 import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
@@ -65,7 +67,9 @@ export class Creation {
     await this.#logs.entries.remove(entry)
     await Promise.all(topicsOf(entry).map((topic) => this.#options.topicRegistry.delete(topic)))
     await forgetGrowth(this.#growthParts, entry)
-    this.#logs.naming.release(entry).catch(() => undefined)
+    this.#logs.naming
+      .release(entry)
+      .catch(this.#logs.clock.tasks.reporting('release the name of a log', operatingErrors))
   }
 
   get #growthParts(): GrowthParts {
@@ -106,9 +110,7 @@ export class Creation {
         return waiting.length < before
       }
       await this.#options.waits.until(hasProgress, limits.logLeaseMs)
-      await new Promise<void>((resolve) =>
-        waiting.length > 1 ? void this.#logs.clock.after(limits.logTellMs, resolve) : resolve(),
-      )
+      if (waiting.length > 1) await sleep(this.#logs.clock, limits.logTellMs)
     }
   }
 
@@ -118,7 +120,8 @@ export class Creation {
    */
   openIfFounder(entry: LogEntry): void {
     for (const topic of topicsOf(entry))
-      if (founderOf(entry, topic) === this.#logs.me) this.#logs.open(topic).catch(() => undefined)
+      if (founderOf(entry, topic) === this.#logs.me)
+        this.#logs.clock.tasks.run('open a replica', this.#logs.open(topic), operatingErrors)
   }
 
   #hasEnoughVoters(topic: TopicName): boolean {

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
+import { expecting } from '../../../base/tasks.ts'
 import type { LogSettings, LogSummary, TopicName } from '../../../base/types.ts'
 import { isTopicName, logNameOf, logTopicOf } from '../../../base/wire/topic.ts'
 import { type Entry, openEntry } from '../../../cluster/registry/entry.ts'
@@ -129,8 +130,8 @@ export class LogEntries {
   read(signed: string): LogEntry | undefined {
     try {
       return parse(openEntry(Buffer.from(signed, 'base64')))
-    } catch {
-      return undefined
+    } catch (error) {
+      return expecting('WireError')(error)
     }
   }
 

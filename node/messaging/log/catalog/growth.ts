@@ -5,6 +5,7 @@
 
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import { invalidOption } from '../../../base/validate.ts'
 import type { Claims } from '../../../cluster/claim/claims.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
@@ -49,6 +50,6 @@ export async function grow(parts: GrowthParts, log: LogEntry, partitions: number
 export async function forgetGrowth({ entries, claims }: GrowthParts, { id, founders = [] }: LogEntry): Promise<void> {
   for (const { from } of founders) {
     await entries.put(growthNameOf(id, from), '')
-    claims.release(growthNameOf(id, from), () => true).catch(() => undefined)
+    claims.release(growthNameOf(id, from), () => true).catch(claims.tasks.reporting('release a claim', operatingErrors))
   }
 }

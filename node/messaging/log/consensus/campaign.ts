@@ -3,6 +3,7 @@
  * leader. See docs/architecture/logs.md, "Electing a leader".
  */
 
+import { Serial } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import { stretchedMs } from '../../../network/host/round-trips.ts'
 import type { PartitionOptions } from '../replica/partition.ts'
@@ -51,7 +52,7 @@ export class Campaign {
   readonly election: Election
   /** The election state that was last written to disk. */
   #saved: Promised
-  saving = Promise.resolve()
+  readonly saves = new Serial()
   /**
    * True if this replica may have lost batches that it had acknowledged. See election rule 10 in
    * docs/architecture/logs.md.
@@ -195,8 +196,7 @@ export class Campaign {
       await this.#options.save(promised)
       this.#saved = promised
     }
-    this.saving = this.saving.then(save, save)
-    return this.saving
+    return this.saves.run(save)
   }
 
   /**

@@ -4,14 +4,15 @@
  * docs/architecture/logs.md, "Recovery".
  */
 import { z } from 'zod'
+import { within } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { awaitedElsewhere } from '../../../base/tasks.ts'
 import type { PeerId, RecoveredPartition, TopicName } from '../../../base/types.ts'
 import type { Calls, Subject } from '../../../cluster/members/calls.ts'
 import type { Members } from '../../../cluster/members/members.ts'
 import type { Friends } from '../../../network/friends/friends.ts'
-import { within } from '../../../network/host/deadline.ts'
 import type { Presence } from '../../../network/presence/presence.ts'
 import type { Sync } from '../../../network/sync/sync.ts'
 import { type LogEntries, type LogEntry, topicsOf } from '../catalog/entries.ts'
@@ -79,7 +80,7 @@ export class Recovery {
       const onAnswer = () => {
         isAnswered = true
       }
-      answer.then(onAnswer, onAnswer)
+      answer.finally(onAnswer).catch(awaitedElsewhere)
       // The other peer may wait a long time for the records of a partition that was deleted meanwhile.
       await waits.until(() => isAnswered || entries.isDeleted(entry), limits.logRecoverMs)
       if (entries.isDeleted(entry))

@@ -10,6 +10,7 @@
  */
 import { GrapevineError, isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { NamePattern } from '../../../base/wire/name-pattern.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../../base/wire/namespace.ts'
@@ -173,7 +174,7 @@ export class Coordination {
     const journal = new Journal(partition, this.#newPublisher())
     const takeover = new Takeover(this.#logs, journal, (records, log) => running.state?.adopt(records, log))
     const load = async () => {
-      const records = await journal.load().catch(() => undefined)
+      const records = await journal.load().catch(this.#logs.clock.tasks.reporting('load the coordinator', diskErrors))
       // The log is superseded, although this peer has not learned of the older log yet.
       if (records?.has(sealKey)) return undefined
       running.state = records && new CoordinatorState(this.#stateParts(), journal, records)
@@ -228,6 +229,7 @@ function patternOf(text: string, charsMax?: number): NamePattern {
   try {
     return new NamePattern(text, charsMax)
   } catch {
+    // The pattern comes from a client, which learns from the refusal that the pattern cannot be compiled.
     return refuse('invalid-pattern')
   }
 }

@@ -1,6 +1,7 @@
 /**
  * The reasons why the coordinator refuses a request. A gateway translates each reason into an error of its protocol.
  */
+import { type Expected, operatingErrors } from '../../../base/tasks.ts'
 
 export type CoordinatorRefusal =
   | 'no-group'
@@ -44,3 +45,5 @@ export class CoordinatorRefused extends Error {
 export function refuse(refusal: CoordinatorRefusal): never {
   throw new CoordinatorRefused(refusal)
 }
+
+export const coordinatorErrors: Expected = [...operatingErrors, (error) => error instanceof CoordinatorRefused]

@@ -11,6 +11,7 @@ import type { Partition } from '../replica/partition.ts'
 import type { LeaderCall } from '../transport/leader-calls.ts'
 import { Journal, type JournalRecord } from './journal.ts'
 import { offsetPrefix } from './offsets.ts'
+import { coordinatorErrors } from './refusal.ts'
 import { transactionPrefix } from './transactions.ts'
 
 /** No coordinator runs on a journal that has this key. */
@@ -84,7 +85,7 @@ export class Takeover {
     for (const entry of entries.all()) {
       if (!isSuperseded(this.#logs, entry) || this.#since.has(entry.id)) continue
       this.#since.set(entry.id, steady.now())
-      this.#run(entry).catch(() => undefined)
+      this.#run(entry).catch(this.#logs.clock.tasks.reporting('take over a coordinator'))
     }
   }
 
@@ -99,8 +100,9 @@ export class Takeover {
         from += records.length
         await this.#journal.confirmed()
         if (records.length === 0 && this.#journal.isCurrent) await this.#logs.delete(entry)
-      } catch {
-        if (!this.#logs.isClosed) await new Promise<void>((resolve) => void clock.after(limits.logTickMs, resolve))
+      } catch (error) {
+        clock.tasks.report('take over a coordinator', error, coordinatorErrors)
+        await clock.tasks.sleep(limits.logTickMs)
       }
     }
     this.#since.delete(entry.id)

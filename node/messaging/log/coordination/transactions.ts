@@ -3,14 +3,17 @@
  * with the transaction's offsets. Markers then go to the partitions, and the next coordinator repeats that step if this
  * peer fails. See docs/architecture/coordinator.md, "Transactions".
  */
+
+import { waitAtMost } from '../../../base/async.ts'
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { expecting } from '../../../base/tasks.ts'
 import { encodeMarker } from '../../../base/wire/block.ts'
 import type { Journal } from './journal.ts'
 import type { PartitionKey } from './member.ts'
 import type { CommittedOffset, Offsets } from './offsets.ts'
-import { refuse } from './refusal.ts'
+import { coordinatorErrors, refuse } from './refusal.ts'
 
 export interface ProducerRef {
   readonly producer: number
@@ -241,7 +244,9 @@ export class Transactions {
 
   #finishSoon(ending: StoredTransaction): void {
     if (this.#ending.has(ending.id)) return
-    const attempt = this.#finish(ending).catch(() => undefined)
+    const attempt = this.#finish(ending).catch(
+      this.#parts.clock.tasks.reporting('end a transaction', [...coordinatorErrors, isError]),
+    )
     this.#ending.set(
       ending.id,
       attempt.finally(() => this.#ending.delete(ending.id)),
@@ -254,10 +259,7 @@ export class Transactions {
     if (!journal.isCurrent) return
     const { marked = ending, number: transaction, outcome: marker } = ending
     const block = encodeMarker({ ...refOf(marked), transaction, marker }, Math.floor(this.#now))
-    const mark = (partition: PartitionKey) =>
-      append(partition, block).catch((error) => {
-        if (!isError(error, 'NoLog')) throw error
-      })
+    const mark = (partition: PartitionKey) => append(partition, block).catch(expecting('NoLog'))
     await Promise.all(ending.partitions.map(mark))
     this.#save({ ...ending, state: 'ended', marked: undefined, partitions: [] })
   }
@@ -270,11 +272,7 @@ export class Transactions {
 
   async #awaitMarkers(id: string): Promise<void> {
     const ending = this.#ending.get(id)
-    if (ending === undefined) return
-    const { promise: late, resolve } = Promise.withResolvers<void>()
-    const timer = this.#parts.clock.after(limits.logLeaseMs, resolve)
-    await Promise.race([ending, late])
-    timer.cancel()
+    if (ending !== undefined) await waitAtMost(this.#parts.clock, limits.logLeaseMs, ending)
   }
 
   #raised({ producer, epoch }: ProducerRef): ProducerRef {

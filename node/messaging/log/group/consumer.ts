@@ -1,9 +1,11 @@
 /** The result of one `consume()` call: an async iterator over the records that the group member delivers. */
 import { isError } from '../../../base/errors.ts'
 import { PullIterator } from '../../../base/pull-iterator.ts'
+import type { Tasks } from '../../../base/tasks.ts'
 import type { ConsumeOptions, TopicName } from '../../../base/types.ts'
 import { checkConcurrency, checkNames, checkSignal } from '../../../base/validate.ts'
 import type { Codec } from '../../topic/codec.ts'
+import { sharingErrors } from '../sharing/calls.ts'
 import type { LogDelivery } from './holding.ts'
 import { DeliveredLogRecord } from './record.ts'
 
@@ -11,6 +13,7 @@ import { DeliveredLogRecord } from './record.ts'
 export type TakeNext = (onEnd: () => void) => LogDelivery | undefined
 
 export interface LogConsumerOptions {
+  readonly tasks: Tasks
   readonly log: TopicName
   readonly codec: Codec
   readonly leaseMs: number
@@ -50,7 +53,9 @@ export class LogConsumer<T> extends PullIterator<DeliveredLogRecord<T>> {
         return new DeliveredLogRecord<T>(log, codec, delivery, leaseMs)
       } catch (error) {
         if (!isError(error, 'CodecFailed')) throw error
-        delivery.holding.onUndecodable(delivery).catch(() => undefined)
+        delivery.holding
+          .onUndecodable(delivery)
+          .catch(this.#options.tasks.reporting('move a dead letter', sharingErrors))
       }
     }
     return undefined

@@ -1,13 +1,14 @@
 /** Shows the groups of Kafka clients, which the coordinator manages, like the other groups of a log. */
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { LogGroupStatus, PeerId, TopicName } from '../../../base/types.ts'
 import { namespaceOf } from '../../../base/wire/namespace.ts'
 import { coordinatorLog, logTopicOf } from '../../../base/wire/topic.ts'
 import { type LogEntry, topicsOf } from '../catalog/entries.ts'
 import { coordinatedNameOf } from '../coordination/coordination.ts'
 import { partitionKeyOf, placeOf } from '../coordination/member.ts'
-import { CoordinatorRefused } from '../coordination/refusal.ts'
+import { CoordinatorRefused, coordinatorErrors } from '../coordination/refusal.ts'
 import type { GroupOnLog } from '../coordination/state.ts'
 import type { Logs } from '../logs.ts'
 import { coordinatedPrefix } from './settings.ts'
@@ -28,7 +29,7 @@ export class CoordinatedGroups {
 
   /** Returns undefined if the coordinator does not respond. */
   async names(): Promise<string[] | undefined> {
-    const groups = await this.#all(limits.logKnownMs).catch(() => undefined)
+    const groups = await this.#all(limits.logKnownMs).catch(expecting(...coordinatorErrors))
     return groups?.map(({ group }) => shownNameOf(group))
   }
 
@@ -80,9 +81,8 @@ export class CoordinatedGroups {
 export async function groupsCoordinatedHere(logs: Logs): Promise<LogGroupStatus[]> {
   const coordinator = logs.entries.find(coordinatorLog)
   if (coordinator === undefined || !logs.partition(logTopicOf(coordinator.id, 0))?.isLeading) return []
-  const { groups } = await logs.coordination
-    .ask('groupsOn', { log: '' }, limits.logKnownMs)
-    .catch(() => ({ groups: [] }))
+  const asking = logs.coordination.ask('groupsOn', { log: '' }, limits.logKnownMs)
+  const { groups = [] } = (await asking.catch(expecting(...coordinatorErrors))) ?? {}
   const ids = new Set(groups.flatMap(({ offsets }) => offsets.map(({ partition }) => placeOf(partition).log)))
   const entries = [...ids].flatMap((id) => logs.entries.ofTopic(logTopicOf(id, 0)) ?? [])
   const statusesOf = async (entry: LogEntry) => {
@@ -96,13 +96,10 @@ export async function groupsCoordinatedHere(logs: Logs): Promise<LogGroupStatus[
 function rangesOf(logs: Logs, entry: LogEntry): Promise<Range[]> {
   const startOf = (topic: TopicName) =>
     logs.partition(topic)?.start ??
-    logs.blocks.bounds(topic, limits.logKnownMs).then(
-      ({ start }) => start,
-      () => 0,
-    )
+    logs.blocks.bounds(topic, limits.logKnownMs).then(({ start }) => start, expecting(...operatingErrors))
   return Promise.all(
     topicsOf(entry).map(async (topic) => {
-      const [start, view] = await Promise.all([startOf(topic), logs.view(topic)])
+      const [start = 0, view] = await Promise.all([startOf(topic), logs.view(topic)])
       return { start, end: view?.end ?? 0 }
     }),
   )

@@ -95,7 +95,7 @@ export class Coordinator {
       // Stop tracking the group if the leadership has changed or the group was deleted.
       if (this.#options.termOf(topic) !== term || this.#options.committed(topic, name) === undefined)
         this.#groups.delete(key)
-      else void this.#rebalance(group)
+      else this.#rebalance(group).catch(this.#options.clock.tasks.reporting('rebalance a group'))
     }
   }
 

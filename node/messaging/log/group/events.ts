@@ -1,8 +1,9 @@
 /** Provides the events that an application receives from `events()` of a consumer group on a log. */
-import { isError } from '../../../base/errors.ts'
+import { sleep } from '../../../base/async.ts'
 import { Inbox } from '../../../base/inbox.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { expecting } from '../../../base/tasks.ts'
 import type { GroupEvent, TopicName } from '../../../base/types.ts'
 import { type GroupMemberEntry, peerOfMember } from './members.ts'
 
@@ -46,9 +47,7 @@ export interface Watching {
 export async function watchMembers({ inbox, clock, look }: Watching): Promise<void> {
   let before: readonly GroupMemberEntry[] | undefined
   while (!inbox.hasEnded) {
-    const members = await look().catch((error) => {
-      if (!isError(error, 'NoMajority')) throw error
-    })
+    const members = await look().catch(expecting('NoMajority'))
     const tell = (type: 'joined' | 'left', some: readonly GroupMemberEntry[], others: readonly GroupMemberEntry[]) => {
       for (const { id } of some)
         if (!others.some((other) => other.id === id)) inbox.push({ type, peer: peerOfMember(id), time: clock.now() })
@@ -58,6 +57,6 @@ export async function watchMembers({ inbox, clock, look }: Watching): Promise<vo
       tell('left', before, members)
     }
     before = members ?? before
-    await new Promise<void>((resolve) => void clock.after(limits.logGroupReportMs, resolve))
+    await sleep(clock, limits.logGroupReportMs)
   }
 }

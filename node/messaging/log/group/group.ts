@@ -78,6 +78,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
         log: this.log,
         codec: this.#parts.codec,
         leaseMs: this.#settings.leaseMs,
+        tasks: this.#parts.logs.clock.tasks,
         take: (onEnd) => member?.take(onEnd),
         onEnd: () => member?.remove(consumer),
       },
@@ -98,7 +99,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     const { logs, codec, find } = this.#parts
     const { leaseMs, maxReceives, from } = this.#settings
     let member: SharedMember | undefined
-    const parts = { log: this.log, codec, leaseMs, onEnd: () => void member?.leave() }
+    const { tasks } = logs.clock
+    const onEnd = () => void member?.leave().catch(tasks.reporting('leave a group'))
+    const parts = { log: this.log, codec, leaseMs, tasks, onEnd }
     const consumer = new LogConsumer<T>({ ...parts, take: (onEnd) => member?.take(onEnd) }, options)
     const join = async () => {
       this.#refuseCoordinated()

@@ -6,8 +6,10 @@
  * our process was paused, our writes fail. So a replaced member cannot acknowledge any more records.
  */
 
+import { sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
+import { operatingErrors, sendErrors, settleErrors } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId } from '../../../base/types.ts'
 import type { Settler } from '../../group/delivery/delivery.ts'
 import { leaseLost } from '../../group/delivery/lease-lost.ts'
@@ -111,13 +113,12 @@ export class Holding implements DeliverySource {
     // record one delivery attempt. So after a failure, start with a limit of one record in flight. Each finished record
     // raises the limit by one.
     this.#inFlightMax = options.isAfterFailure ? 1 : Number.POSITIVE_INFINITY
-    const { copy, progress, redrivenRegister, onReady } = options
     const onSkipped = () => {
       this.#isChanged = true
       this.#writeSoon()
     }
-    this.#reader = new ReadAhead({ copy, progress, redrivenRegister, window: this.#window, onReady, onSkipped })
-    void this.#reader.load()
+    this.#reader = new ReadAhead({ ...options, window: this.#window, onSkipped })
+    this.#reader.load()
   }
 
   get number(): number {
@@ -130,14 +131,14 @@ export class Holding implements DeliverySource {
     const { clock, number, leaseMs, maxReceives } = this.#options
     const now = clock.now()
     const record = this.#window.take(now)
-    if (this.#window.waiting < limits.logGroupAheadMin) void this.#reader.load()
+    if (this.#window.waiting < limits.logGroupAheadMin) this.#reader.load()
     if (record === undefined) return undefined
     const tries = this.#triesOf(record)
     if (tries >= receivesMaxOf({ maxReceives })) {
       // The record has already used its last allowed attempt. A previous holder made that attempt, and then crashed or
       // left without settling the record.
       const last = { record, feed: `${number}` as FeedId, index: record.offset, attempt: tries }
-      this.#sendToDeadLetters(last, 'max-receives').catch(() => undefined)
+      this.#sendToDeadLetters(last, 'max-receives').catch(clock.tasks.reporting('move a dead letter', settleErrors))
       return this.take(onEnd)
     }
     const delivery: LogDelivery = {
@@ -215,7 +216,7 @@ export class Holding implements DeliverySource {
     // A newer version of the progress means that another member has taken the partition, unless our own write is
     // pending. In that case the version may be ours, because we can see the commit before the response to our write.
     if (this.#writing === undefined && known !== undefined && known.version > this.#version) this.#lose('taken')
-    else void this.#reader.load()
+    else this.#reader.load()
   }
 
   /** Ends the deliveries whose deadline has passed. Call this every `limits.logTickMs`. */
@@ -224,9 +225,9 @@ export class Holding implements DeliverySource {
     for (const delivery of this.#inFlight) {
       if (now < delivery.until) continue
       this.#endDelivery(delivery, 'expired')
-      void this.#onFailedDelivery(delivery, 0).catch(() => undefined)
+      this.#onFailedDelivery(delivery, 0).catch(this.#options.clock.tasks.reporting('expire a delivery', settleErrors))
     }
-    if (this.#reader.takeRedriven()) void this.#reader.load()
+    if (this.#reader.takeRedriven()) this.#reader.load()
     // Check for deliverable records on every tick, because a nacked record's redelivery delay may have ended.
     if (this.#window.waiting > 0) this.#options.onReady()
   }
@@ -261,7 +262,8 @@ export class Holding implements DeliverySource {
         this.#options.onReleased()
         for (const { resolve } of waiters) resolve()
       } else this.#rejectAll(waiters, 'taken')
-    } catch {
+    } catch (error) {
+      this.#options.clock.tasks.report('release a partition', error, operatingErrors)
       this.#rejectAll(waiters, 'unheard')
     }
     this.#lose('taken')
@@ -329,8 +331,9 @@ export class Holding implements DeliverySource {
       try {
         await sendToDeadLetters(record, reason, attempt)
         break
-      } catch {
-        await new Promise<void>((resolve) => void clock.after(limits.logVoteMs, resolve))
+      } catch (error) {
+        clock.tasks.report('move a dead letter', error, sendErrors)
+        await sleep(clock, limits.logVoteMs)
       }
     }
     this.#deadLettering--
@@ -392,8 +395,9 @@ export class Holding implements DeliverySource {
         this.#isUnsure = false
         this.#options.onReady()
       }
-      void this.#reader.load()
-    } catch {
+      this.#reader.load()
+    } catch (error) {
+      this.#options.clock.tasks.report('save the progress of a group', error, operatingErrors)
       this.#rejectAll(waiters, 'unheard')
       this.#lose('unheard')
     }

@@ -8,6 +8,7 @@
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
+import { awaitedElsewhere, expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { DeadReason, GroupEvent, TopicName } from '../../../base/types.ts'
 import { peerOf } from '../consensus/replica-id.ts'
 import type { Logs } from '../logs.ts'
@@ -92,7 +93,7 @@ export class LogMember {
 
   remove(consumer: MemberConsumer): void {
     this.#consumers.delete(consumer)
-    if (this.#consumers.size === 0) void this.leave()
+    if (this.#consumers.size === 0) this.leave().catch(this.#clock.tasks.reporting('leave a group'))
   }
 
   /** Returns the next deliverable record. The member's partitions take turns. */
@@ -143,7 +144,7 @@ export class LogMember {
     this.#ticking.cancel()
     for (const consumer of this.#consumers) consumer.end()
     for (const holding of this.#holdings.values()) holding.close()
-    for (const copy of this.#copies.values()) void copy.then(({ off }) => off()).catch(() => undefined)
+    for (const copy of this.#copies.values()) copy.then(({ off }) => off(), awaitedElsewhere)
     this.#options.onLeft()
   }
 
@@ -159,7 +160,7 @@ export class LogMember {
     // Wait for any heartbeat in flight. If that heartbeat reached the coordinator after our request to leave, the
     // coordinator would add this member again.
     await this.#reporting
-    if (!this.#isOver) await this.#ask(true).catch(() => undefined)
+    if (!this.#isOver) await this.#ask(true).catch(expecting(...operatingErrors))
     this.close()
   }
 
@@ -198,7 +199,8 @@ export class LogMember {
         for (const holding of this.#holdings.values()) holding.confirm()
       this.#heardAt = now
       this.#evaluate()
-    } catch {
+    } catch (error) {
+      this.#clock.tasks.report('report to a coordinator', error, operatingErrors)
       // If the log still exists, assume that the coordinator is temporarily unavailable. The next heartbeat tries
       // again.
       if (logs.entries.ofTopic(topicOf(0)) !== undefined) return
@@ -237,15 +239,16 @@ export class LogMember {
     const released = holding?.release()
     if (released === undefined) return
     this.#releasing.add(released)
-    void released.finally(() => this.#releasing.delete(released))
+    released.finally(() => this.#releasing.delete(released)).catch(this.#clock.tasks.reporting('release a partition'))
   }
 
   async #change(number: number, isAssigned: boolean): Promise<void> {
     try {
       const { partition } = await this.#copyOf(number)
       await (isAssigned ? this.#take(number, partition) : this.#clearHolder(number, partition))
-    } catch {
-      // Ignore the error, because the change is retried after the next heartbeat.
+    } catch (error) {
+      // The change is retried after the next heartbeat.
+      this.#clock.tasks.report('take a partition', error, operatingErrors)
     }
   }
 
@@ -361,6 +364,7 @@ export class LogMember {
       return { partition, off: logs.onChange(topic, onCommitted) }
     })
     this.#copies.set(number, opening)
+    // The caller gets the error, and the next call tries again.
     opening.catch(() => this.#copies.delete(number))
     return opening
   }

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod'
 import type { LogGroupMode, PeerId } from '../../../base/types.ts'
+import { jsonOf } from '../../../base/wire/json.ts'
 
 export interface GroupMemberEntry {
   /** The member's peer id plus a random id, so that a restarted member counts as a new member. */
@@ -60,12 +61,8 @@ export function encodeMembers(
 export function decodeMembers(register: { version: number; value: Uint8Array } | undefined): MemberList {
   if (register === undefined) return { version: 0, members: [] }
   const { version, value } = register
-  try {
-    return { version, ...stored.parse(JSON.parse(Buffer.from(value).toString())) }
-  } catch {
-    // Treat an unreadable list as empty. A later release may have written it in a new format.
-    return { version, members: [] }
-  }
+  // Treat an unreadable list as empty. A later release may have written it in a new format.
+  return { version, members: [], ...jsonOf(value, stored) }
 }
 
 /**

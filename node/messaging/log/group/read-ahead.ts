@@ -3,6 +3,8 @@
  * are to be delivered again (redriven) are prefetched too.
  */
 import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LogPart } from '../state/log-part.ts'
 import type { Progress } from './progress.ts'
@@ -10,6 +12,7 @@ import { decodeRedriveList, redrivenAfter } from './redriven.ts'
 import type { OpenRecord, Window } from './window.ts'
 
 export interface ReadAheadOptions {
+  readonly clock: Clock
   readonly copy: Partition
   readonly progress: Progress
   /** The name under which the partition stores the list of dead letters to deliver again. */
@@ -41,8 +44,12 @@ export class ReadAhead {
     this.#isClosed = true
   }
 
-  async load(): Promise<void> {
-    if (this.#isLoading) return
+  /** After a failure, the next call reads the same records again. */
+  load(): void {
+    if (!this.#isLoading) this.#load().catch(this.#options.clock.tasks.reporting('read for a group', diskErrors))
+  }
+
+  async #load(): Promise<void> {
     const { copy, progress, window } = this.#options
     const { next } = progress
     this.#isLoading = true
@@ -63,8 +70,6 @@ export class ReadAhead {
         }
         this.#skipCompacted(found.next)
       }
-    } catch {
-      // The disk failed or the log is closed. The next load retries the same records.
     } finally {
       this.#isLoading = false
       if (isNew) this.#options.onReady()

@@ -6,6 +6,7 @@
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { deadLetterHeaders } from '../../../base/message/headers.ts'
+import { awaitedElsewhere } from '../../../base/tasks.ts'
 import type { Headers, TopicName } from '../../../base/types.ts'
 import type { Letter } from '../../queue/redrive.ts'
 import type { Logs } from '../logs.ts'
@@ -70,7 +71,7 @@ export class Redriver {
     }
     const added = [one]
     const write = async () => {
-      await this.#writing.get(topic)?.catch(() => undefined)
+      await this.#writing.get(topic)?.catch(awaitedElsewhere)
       this.#next.delete(topic)
       const writing = this.#write(topic, added)
       this.#writing.set(topic, writing)

@@ -3,8 +3,10 @@
  * what is particular to applications: the time limit for each record, the delivery limit, and dead letters.
  */
 
+import { waitAtMost } from '../../../base/async.ts'
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { sendErrors } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, TopicName } from '../../../base/types.ts'
 import { recordsOfBlock } from '../../../base/wire/block.ts'
 import { leaseLost } from '../../group/delivery/lease-lost.ts'
@@ -12,7 +14,7 @@ import { receivesMaxOf } from '../../group/settings.ts'
 import { peerOf } from '../consensus/replica-id.ts'
 import type { Logs } from '../logs.ts'
 import { Borrower, type Loan } from '../sharing/borrower.ts'
-import { type Position, type SharingMode, SharingRefused } from '../sharing/calls.ts'
+import { type Position, type SharingMode, SharingRefused, sharingErrors } from '../sharing/calls.ts'
 import { openIn } from '../sharing/held.ts'
 import { partOfRecords } from '../state/block-part.ts'
 import type { DeliverySource, LogDelivery } from './holding.ts'
@@ -81,7 +83,7 @@ export class Share implements DeliverySource {
     if (ready === undefined) return undefined
     const { record, tries, token } = ready
     if (tries >= receivesMaxOf({ maxReceives })) {
-      this.#sendToDeadLetters({ record, attempt: tries }, 'max-receives').catch(() => undefined)
+      this.#sendToDeadLetters({ record, attempt: tries }, 'max-receives').catch(this.#onUnsettled)
       return this.take(wanted, onEnd)
     }
     const place = { feed: `${this.number}` as FeedId, index: record.offset, attempt: tries + 1, term: token }
@@ -112,7 +114,7 @@ export class Share implements DeliverySource {
   returnUnused(delivery: LogDelivery): void {
     if (delivery.end !== undefined) return
     this.#end(delivery, 'settled')
-    void this.#borrower?.giveBack({ ranges: rangeOf(delivery.record), delayMs: 0, isFailure: false })
+    this.#giveBack(rangeOf(delivery.record), false)
   }
 
   onUndecodable(delivery: LogDelivery): Promise<void> {
@@ -126,14 +128,21 @@ export class Share implements DeliverySource {
     for (const delivery of this.#deliveries) {
       if (now < delivery.until) continue
       this.#end(delivery, 'expired')
-      this.#onFailed(delivery, 0).catch(() => undefined)
+      this.#onFailed(delivery, 0).catch(this.#onUnsettled)
     }
     if (this.#borrower === undefined) this.#open()
     if (this.#ready.length > 0) onReady()
     // An application that has stopped taking records must not keep them from the other consumers.
     if (mode !== 'shared' || this.#ready.length === 0 || now - this.#takenAt < leaseMs) return
     const ranges = new OffsetSet(this.#ready.splice(0).flatMap(({ record }) => rangeOf(record))).ranges()
-    void this.#borrower?.giveBack({ ranges, delayMs: 0, isFailure: false })
+    this.#giveBack(ranges, false)
+  }
+
+  readonly #onUnsettled = (error: unknown) =>
+    this.#options.logs.clock.tasks.report('settle a record', error, sharingErrors)
+
+  #giveBack(ranges: ReturnType<typeof rangeOf>, isFailure: boolean): void {
+    this.#borrower?.giveBack({ ranges, delayMs: 0, isFailure }).catch(this.#onUnsettled)
   }
 
   async leave(): Promise<void> {
@@ -141,13 +150,11 @@ export class Share implements DeliverySource {
     this.#isLeaving = true
     await this.#opening
     const { promise: waited, resolve } = Promise.withResolvers<void>()
-    const late = logs.steady.after(leaseMs, resolve)
     this.#onIdle = () => void (this.#deliveries.size + this.#deadLettering.size === 0 && resolve())
     this.#onIdle()
-    await waited
-    late.cancel()
+    await waitAtMost(logs.steady, leaseMs, waited)
     const unsettled = [...this.#deliveries].flatMap(({ record }) => rangeOf(record))
-    if (unsettled.length > 0) void this.#borrower?.giveBack({ ranges: unsettled, delayMs: 0, isFailure: true })
+    if (unsettled.length > 0) this.#giveBack(unsettled, true)
     this.#dropRecords()
     await this.#borrower?.leave()
   }
@@ -211,7 +218,7 @@ export class Share implements DeliverySource {
       this.#ready.push({ record, tries: tries.get(offset) ?? 0, token })
     }
     // An entry that cannot be decoded is a single record, and its other offsets have no record.
-    if (open.size > 0) void this.#borrower?.ack(open.ranges())
+    if (open.size > 0) this.#borrower?.ack(open.ranges()).catch(this.#onUnsettled)
   }
 
   #dropRecords(): void {
@@ -255,11 +262,10 @@ export class Share implements DeliverySource {
     const borrower = this.#borrower
     const send = async () => {
       while (borrower === this.#borrower && !this.#isClosed) {
-        const isStored = await sendToDeadLetters(this.number, record, reason, attempt).then(
-          () => true,
-          () => new Promise<false>((resolve) => void logs.steady.after(limits.logVoteMs, () => resolve(false))),
-        )
+        const onFailed = logs.clock.tasks.reporting('move a dead letter', sendErrors)
+        const isStored = await sendToDeadLetters(this.number, record, reason, attempt).then(() => true, onFailed)
         if (isStored) return borrower?.ack(rangeOf(record))
+        await logs.clock.tasks.sleep(limits.logVoteMs)
       }
       throw new SharingRefused('expired')
     }

@@ -6,6 +6,7 @@
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random } from '../../../base/ports.ts'
+import { awaitedElsewhere, diskErrors, expecting } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { SigningKey } from '../../../base/wire/key.ts'
@@ -375,10 +376,7 @@ export class Partition {
     const baseEnd = chain.endOf(base)
     if (offset < baseEnd) {
       const none = { ...partOfRecords([], baseEnd), author: peerOf(this.#options.me) }
-      return this.#bases.read(offset).then(
-        (kept) => kept ?? none,
-        () => undefined,
-      )
+      return this.#bases.read(offset).then((kept) => kept ?? none, expecting(...diskErrors, 'WireError'))
     }
     const found = await this.batchAt(offset)
     // A new base snapshot may have replaced the batch, and dropped the aborted transactions in it.
@@ -489,8 +487,8 @@ export class Partition {
     this.#isClosed = true
     this.#off?.()
     this.#stepDown()
-    await this.#reading?.catch(() => undefined)
-    await this.#campaign.saving.catch(() => undefined)
+    await this.#reading?.catch(awaitedElsewhere)
+    await this.#campaign.saves.idle
     await this.#bases.idle()
     await this.#checkpoints.close(this.#stored)
   }

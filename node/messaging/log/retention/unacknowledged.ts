@@ -99,6 +99,7 @@ export class Backlog {
     let needed: number | undefined
     if (backlog !== undefined || releasedBy(Number.POSITIVE_INFINITY) > removed) {
       this.#isReviewing = true
+      // Without an answer, all records count as needed, so no error can cause a removal.
       needed = await this.#sources?.neededElsewhere().catch(() => undefined)
       this.#isReviewing = false
       this.#neededElsewhere = needed ?? this.#neededElsewhere

@@ -4,6 +4,7 @@
  */
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { awaitedElsewhere, expecting } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { recordsOfBlock, splitBlocks } from '../../../base/wire/block.ts'
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
@@ -25,6 +26,7 @@ import {
   type Settlements,
   SharingRefused,
   settleCall,
+  sharingErrors,
   type Terms,
 } from './calls.ts'
 import { Held } from './held.ts'
@@ -56,6 +58,7 @@ export class Borrower {
   readonly #options: BorrowerOptions
   readonly #sink: LoanSink
   readonly #settler = new Settler((settlements) => this.#settle(settlements))
+  readonly #onFailed = (error: unknown) => this.#end(error)
   #held = new Held()
   #generation: number | undefined
   #session = 0
@@ -96,14 +99,14 @@ export class Borrower {
   /** Joins the group, and creates it if necessary. Rejects with `SharingRefused`, `NoLog` or `NoMajority`. */
   async open(): Promise<void> {
     const joining = this.#join(0)
-    this.#joining = joining.catch(() => undefined)
+    this.#joining = joining.catch(awaitedElsewhere)
     await joining
-    void this.#run(0)
+    this.#run(0).catch(this.#onFailed)
   }
 
   grant(credit: number): void {
     this.#granted += credit
-    if (!this.#isGranting) void this.#tellGranted()
+    if (!this.#isGranting) this.#tellGranted().catch(this.#onFailed)
   }
 
   resume(): void {
@@ -142,7 +145,9 @@ export class Borrower {
     await this.#settler.done()
     this.close()
     await this.#joining
-    await this.#logs.sharing.ask(this.#topic, leaveCall, this.#ref, limits.logLeaseMs).catch(() => undefined)
+    await this.#logs.sharing
+      .ask(this.#topic, leaveCall, this.#ref, limits.logLeaseMs)
+      .catch(expecting(...sharingErrors))
   }
 
   close(): void {
@@ -171,7 +176,7 @@ export class Borrower {
     this.#used = 0
     this.resume()
     this.#joining = this.#retry(next, () => this.#join(next))
-    void this.#joining.then(() => this.#run(next))
+    this.#joining.then(() => this.#run(next)).catch(this.#onFailed)
   }
 
   /** Repeats a call until it has a result. Resolves with undefined if the session or the consumer ends first. */
@@ -239,7 +244,7 @@ export class Borrower {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#wake = resolve
     const timer = this.#logs.steady.after(this.#options.terms.leaseMs / 4, () => {
-      if (!this.#isGranting) void this.#tellGranted({ isHeartbeat: true })
+      if (!this.#isGranting) this.#tellGranted({ isHeartbeat: true }).catch(this.#onFailed)
       resolve()
     })
     await promise

@@ -1,4 +1,6 @@
 /** The calls from a consumer's peer to the leader that holds a shared group. See docs/architecture/log-sharing.md. */
+
+import { type Expected, settleErrors } from '../../../base/tasks.ts'
 import type { LogGroupMode, PeerId } from '../../../base/types.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import type { LeaderCall } from '../transport/leader-calls.ts'
@@ -191,3 +193,5 @@ export const listCall: Call<object, { groups: string[] }> = { name: 'group-list'
 export const locateCall: Call<{ offsets: readonly (number | 'last')[] }, { extents: (Extent | null)[] }> = {
   name: 'locate',
 }
+
+export const sharingErrors: Expected = [...settleErrors, (error) => error instanceof SharingRefused]

@@ -1,12 +1,13 @@
 /** The shared groups and the registered producers of one partition, for one period in which this peer is its leader. */
 import { limits } from '../../../base/limits.ts'
+import { awaitedElsewhere } from '../../../base/tasks.ts'
 import { findByTime } from '../api/block-reads.ts'
 import { decodeMembers, groupsIn, memberPrefix } from '../group/members.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import { Progress, progressPrefix } from '../group/progress.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
-import { type JoinRequest, type NewGroup, type Position, refuse } from './calls.ts'
+import { type JoinRequest, type NewGroup, type Position, refuse, sharingErrors } from './calls.ts'
 import { Ledger } from './ledger.ts'
 import { Lender } from './lender.ts'
 import { Writers } from './writers.ts'
@@ -64,7 +65,7 @@ export class Leadership {
 
   /** Resolves when no seek or deletion of the group is in progress. */
   async replaced(group: string): Promise<void> {
-    while (this.#replacing.has(group)) await this.#replacing.get(group)?.saving.catch(() => undefined)
+    while (this.#replacing.has(group)) await this.#replacing.get(group)?.saving.catch(awaitedElsewhere)
   }
 
   find(group: string): Lender | undefined {
@@ -146,7 +147,7 @@ export class Leadership {
         // A reader whose lease has expired returns with a position of its own, so its group is deleted at once.
         known.usedAt = isTemporary ? Number.NEGATIVE_INFINITY : now
       } else if (now - known.usedAt < limits.logSharedIdleMs) continue
-      else if (isTemporary) this.delete(group).catch(() => undefined)
+      else if (isTemporary) this.delete(group).catch(this.#logs.clock.tasks.reporting('delete a group', sharingErrors))
       else if (lender.ledger.isSaved && pending.length === 0) this.#drop(group)
     }
   }

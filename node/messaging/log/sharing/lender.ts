@@ -3,6 +3,7 @@
  * Inputs only change the state, and `#lend` then decides. See docs/architecture/log-sharing.md.
  */
 import { limits } from '../../../base/limits.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from '../group/members.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import type { Logs } from '../logs.ts'
@@ -181,7 +182,7 @@ export class Lender {
     const redriven = this.ledger.takeRedriven()
     this.#supply?.putBack(redriven)
     this.skipRemoved()
-    void this.#decideTransactions()
+    this.#logs.clock.tasks.run('settle a transaction', this.#decideTransactions())
     // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
     if (!this.#logs.sharing.authority.holds(this.#partition)) return
     if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
@@ -189,7 +190,7 @@ export class Lender {
     const [now, { next }] = [this.#logs.steady.now(), this.ledger.progress]
     const { seats, isComplete } = this.roster
     for (const seat of seats) seat.respond({ isActive: isComplete ? this.isActive(seat) : undefined, token, next }, now)
-    void this.#supply?.read()
+    this.#logs.clock.tasks.run('read for a group', this.#supply?.read())
   }
 
   #isWanted(): boolean {
@@ -284,7 +285,9 @@ export class Lender {
     const ended = this.#isDeciding ? undefined : ledger.shared.pending.find((each) => hasEnded(this.#partition, each))
     if (ended === undefined) return
     this.#isDeciding = true
-    const outcome = await outcomeOf(this.#partition, ended).catch(() => undefined)
+    const outcome = await outcomeOf(this.#partition, ended).catch(
+      this.#logs.clock.tasks.reporting('read a marker', diskErrors),
+    )
     this.#isDeciding = false
     if (outcome === undefined || this.#isClosed) return
     ledger.shared.pending = ledger.shared.pending.filter((each) => each !== ended)

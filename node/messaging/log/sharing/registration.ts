@@ -2,8 +2,10 @@
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Timer } from '../../../base/ports.ts'
+import { awaitedElsewhere, expecting } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import type { Logs } from '../logs.ts'
+import { sharingErrors } from './calls.ts'
 import { type Registered, registerCall, unregisterCall, type WriterTerms } from './writers.ts'
 
 export interface RegistrationEvents {
@@ -37,7 +39,7 @@ export class Registration {
     const isRenewal = this.#epoch !== undefined
     const request = { ...this.#terms, id: this.#id, isRenewal, epoch: this.#epoch ?? this.#terms.epoch }
     const asking = this.#logs.sharing.ask(this.#topic, registerCall, request)
-    this.#asking = asking.catch(() => undefined)
+    this.#asking = asking.catch(awaitedElsewhere)
     const registered = await asking
     this.#epoch = registered.epoch
     this.#renewLater()
@@ -51,12 +53,13 @@ export class Registration {
     await this.#asking
     await this.#logs.sharing
       .ask(this.#topic, unregisterCall, { id: this.#id }, limits.logLeaseMs)
-      .catch(() => undefined)
+      .catch(expecting(...sharingErrors))
   }
 
   #renewLater(): void {
     const ms = this.#epoch === undefined ? limits.logTickMs : limits.logLeaseMs / 3
-    if (!this.#isClosed) this.#timer = this.#logs.steady.after(ms, () => void this.#renew())
+    const renew = () => void this.#renew().catch(this.#logs.clock.tasks.reporting('renew a producer'))
+    if (!this.#isClosed) this.#timer = this.#logs.steady.after(ms, renew)
   }
 
   async #renew(): Promise<void> {

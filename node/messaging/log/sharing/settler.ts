@@ -3,6 +3,7 @@
  * settlements that arrive meanwhile share the next call.
  */
 import { limits } from '../../../base/limits.ts'
+import { awaitedElsewhere } from '../../../base/tasks.ts'
 import { type OffsetRange, OffsetSet } from '../group/offset-set.ts'
 import type { AcksInTransaction, Return, Settlements } from './calls.ts'
 
@@ -59,7 +60,7 @@ export class Settler {
 
   /** Resolves when all settlements so far have been confirmed or have failed. */
   async done(): Promise<void> {
-    await this.#rounds.at(-1)?.outcome.promise.catch(() => undefined)
+    await this.#rounds.at(-1)?.outcome.promise.catch(awaitedElsewhere)
   }
 
   #roundFor(transaction: AcksInTransaction | undefined): Round {
@@ -70,7 +71,7 @@ export class Settler {
       last?.transaction?.isCumulative === transaction?.isCumulative
     if (last !== undefined && isSame && !last.isFull && (this.#rounds.length > 1 || !this.#isSending)) return last
     const round = new Round(transaction)
-    if (this.#rounds.push(round) === 1) queueMicrotask(() => void this.#sendAll())
+    if (this.#rounds.push(round) === 1) queueMicrotask(() => void this.#sendAll().catch(round.outcome.reject))
     return round
   }
 

@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import type { CodecName } from '../../../base/types.ts'
 import { type OffsetRange, OffsetSet } from '../group/offset-set.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -96,7 +97,8 @@ export class Supply {
     const { partition, tombstones, onRead } = this.#options
     const isWanted = (first: number, end: number) => this.#unread.overlaps(first, end)
     for (let offset = this.#nextToRead(); offset !== undefined; offset = this.#nextToRead()) {
-      const read = await readUnits(partition, { offset, tombstones: tombstones(), isWanted }).catch(() => undefined)
+      const onFailed = this.#options.clock.tasks.reporting('read for a group', [...diskErrors, 'WireError'])
+      const read = await readUnits(partition, { offset, tombstones: tombstones(), isWanted }).catch(onFailed)
       // The records are damaged on this replica, or retention has just removed them.
       if (read === undefined && offset >= partition.start) partition.handOver()
       if (read === undefined || this.#isClosed) break

@@ -8,6 +8,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import type { RetentionRule } from '../../../storage/store/topic-log.ts'
 import { beginning, isLater, latest, type Position } from '../consensus/position.ts'
@@ -25,7 +26,7 @@ export interface BaseKeeperOptions {
   readonly hasKeyIndex: boolean
   readonly files: BaseFiles
   readonly log: PartitionLog
-  readonly clock: Pick<Clock, 'now' | 'breathe'>
+  readonly clock: Pick<Clock, 'now' | 'breathe' | 'tasks'>
   send(to: ReplicaId, message: LogMessage): void
   /** Returns the other reachable replicas. */
   others(): readonly ReplicaId[]
@@ -70,6 +71,7 @@ export class BaseKeeper {
       this.#base = pieces && decodeBase(pieces)
       return this.#base && { ...this.#base, keys: await this.#keys() }
     } catch {
+      // A snapshot that cannot be decoded for any reason counts as damaged, and is fetched from another replica.
       this.#base = undefined
       return undefined
     }
@@ -119,7 +121,7 @@ export class BaseKeeper {
     this.#working = act()
       // Ignore the error, because the work is retried later. By then, a full disk may have space again, or a damaged
       // batch may have been repaired.
-      .catch(() => undefined)
+      .catch(this.#options.clock.tasks.reporting('write a snapshot', [...diskErrors, 'WireError']))
       .finally(() => {
         this.#working = undefined
       })

@@ -1,4 +1,6 @@
 /** Computes a replica's next base snapshot from the current snapshot and the batches that follow it. */
+
+import { DamageError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { FeedId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
@@ -142,7 +144,7 @@ export class BaseMove {
     let offset = base?.offset ?? 0
     for (const { feed, seq } of this.#steps) {
       const batch = await log.read(feed, seq)
-      if (batch === undefined) throw new Error('a batch cannot be read')
+      if (batch === undefined) throw new DamageError('a batch cannot be read')
       for (const part of this.#partsOf(batch, offset)) {
         yield part
         offset = part.next

@@ -1,5 +1,6 @@
 /** Decides when a replica writes a checkpoint, and whether a start can use it. See `checkpoint.ts`. */
 import { limits } from '../../../base/limits.ts'
+import { diskErrors, expecting } from '../../../base/tasks.ts'
 import type { StoredChain } from '../state/stored-chain.ts'
 import { type Checkpoint, decodeCheckpoint, encodeCheckpoint } from './checkpoint.ts'
 import type { BaseFiles } from './stored-base.ts'
@@ -25,7 +26,7 @@ export class CheckpointKeeper {
    * returns a log that has read nothing yet. `create` must return a new log that starts at the base snapshot.
    */
   async open(create: () => StoredChain): Promise<StoredChain> {
-    const bytes = await this.#files.get(name).catch(() => undefined)
+    const bytes = await this.#files.get(name).catch(expecting(...diskErrors))
     if (bytes === undefined) return create()
     const checkpoint = decodeCheckpoint(bytes)
     const stored = create()
@@ -33,7 +34,7 @@ export class CheckpointKeeper {
       this.#bytes = bytes.length
       return stored
     }
-    await this.#files.clear(name).catch(() => undefined)
+    await this.#files.clear(name).catch(expecting(...diskErrors))
     return create()
   }
 

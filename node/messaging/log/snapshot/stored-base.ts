@@ -4,6 +4,7 @@
  * are still downloading it.
  */
 import { crc32 } from 'node:zlib'
+import { DamageError } from '../../../base/errors.ts'
 import type { Position } from '../consensus/position.ts'
 import { type KeptPart, keptPartOf } from '../state/log-part.ts'
 
@@ -91,7 +92,7 @@ export class StoredBase {
     const at = firsts.indexOf(first)
     const piece = await this.#read(index, sums.length - firsts.length + at)
     const part = piece && keptPartOf(piece, firsts[at + 1] ?? index.end)
-    if (part === undefined) throw new Error('a piece of a base snapshot is damaged')
+    if (part === undefined) throw new DamageError('a piece of a base snapshot is damaged')
     return part
   }
 

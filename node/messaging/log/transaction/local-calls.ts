@@ -1,6 +1,7 @@
 /** Implements `ProducerCalls` on a peer, with the operations that also serve Kafka's producers. */
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
+import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { recordsOfBlock, setBlockTransaction } from '../../../base/wire/block.ts'
 import { nameOf, namespaceOf } from '../../../base/wire/namespace.ts'
@@ -25,7 +26,7 @@ export function localProducerParts(logs: Logs): ProducerParts {
     steadyNow: () => logs.steady.now(),
     async pause(ms) {
       if (logs.isClosed) throw closedError()
-      await new Promise<void>((resolve) => void logs.clock.after(ms, resolve))
+      await logs.clock.tasks.sleep(ms)
     },
   }
 }
@@ -90,7 +91,7 @@ class LocalCalls implements ProducerCalls {
 
   /** Makes `latest()` on this peer wait for the marker, so that the application reads what it has committed. */
   async #learnEnd(topic: TopicName): Promise<void> {
-    const bounds = await this.#logs.blocks.bounds(topic, limits.logKnownMs).catch(() => undefined)
+    const bounds = await this.#logs.blocks.bounds(topic, limits.logKnownMs).catch(expecting(...operatingErrors))
     if (bounds !== undefined) this.#logs.reads.onCommitted(topic, bounds.end)
   }
 

@@ -97,8 +97,8 @@ export class PublicProducer implements Producer {
     }
   }
 
-  /** If this request fails, the next transaction or the timeout aborts the transaction. */
   async #abort(ref: TransactionRef): Promise<void> {
+    // The caller already has an error to report. If this fails too, the next transaction or the timeout aborts.
     const next = await this.#parts.calls.end({ ...ref, outcome: 'abort', partitions: [] }).catch(() => ref)
     this.#ref = { ...next, id: this.id }
   }

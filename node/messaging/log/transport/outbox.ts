@@ -24,7 +24,7 @@ export class Outbox {
 
   send(message: Uint8Array): void {
     this.#waiting.push(message)
-    if (!this.#isSending) void this.#sendAll()
+    if (!this.#isSending) this.#sendAll().catch((error) => this.#link.close(`sending failed: ${error}`))
   }
 
   async #sendAll(): Promise<void> {

@@ -123,7 +123,10 @@ export class RegisterService {
     if (!this.#logs.hearsMajority(partition)) return true
     if (member === undefined) answer(partition.stored.registers.committed(name))
     // If the report fails, the member gets no answer and repeats its heartbeat.
-    else this.#coordinator.onReport(partition.topic, name, member).then(answer, () => undefined)
+    else
+      this.#coordinator
+        .onReport(partition.topic, name, member)
+        .then(answer, this.#logs.clock.tasks.reporting('hear a member'))
     return true
   }
 

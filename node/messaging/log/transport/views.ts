@@ -1,4 +1,6 @@
 /** Fetches the state of a partition from its leader, so that a peer can show a log's status without storing the log. */
+
+import { waitAtMost } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { TopicName } from '../../../base/types.ts'
@@ -51,10 +53,9 @@ export class Views {
     this.#ask(topic)
     // Repeat the request, because the first response may only identify the leader, or the link may not be open yet.
     const asking = this.#clock.every(limits.logTickMs, () => this.#ask(topic))
-    const late = this.#clock.after(limits.logKnownMs, () => asked.resolve(undefined))
-    const view = await asked.promise
+    const view = await waitAtMost(this.#clock, limits.logKnownMs, asked.promise)
+    asked.resolve(view)
     asking.cancel()
-    late.cancel()
     this.#asked.delete(topic)
     return view
   }

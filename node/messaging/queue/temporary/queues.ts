@@ -6,6 +6,7 @@ import { GrapevineError, isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { TypedBindOptions } from '../../../base/message/properties.ts'
 import type { Random, Timer } from '../../../base/ports.ts'
+import { diskErrors, operatingErrors, sendErrors } from '../../../base/tasks.ts'
 import type { DeadReason, PeerId, PublishOptions } from '../../../base/types.ts'
 import { invalidOption } from '../../../base/validate.ts'
 import { shown } from '../../../base/wire/given.ts'
@@ -328,16 +329,17 @@ export class TemporaryQueues {
    * the client came from that peer, which has now cleared the entry of its leftover.
    */
   #yieldOrReclaim(queue: TemporaryQueue, value: string): void {
-    const { registry, tell } = this.#options
     if (value !== '') {
       queue.delete()
       return
     }
     const [id] = [...this.#byTarget].find(([, each]) => each === queue) ?? []
-    registry
-      .put(`${temporaryEntries}${queue.name}`, `${id} ${queue.about}`)
-      .then(tell)
-      .catch(() => undefined)
+    this.#announce(`${temporaryEntries}${queue.name}`, `${id} ${queue.about}`)
+  }
+
+  #announce(entry: string, value: string): void {
+    const { registry, tell, clock } = this.#options
+    clock.tasks.run('announce a temporary queue', registry.put(entry, value).then(tell), operatingErrors)
   }
 
   /**
@@ -345,20 +347,19 @@ export class TemporaryQueues {
    * entry wins, and the winning queue receives the messages of the losing queue.
    */
   #resolveNameConflict(name: string): void {
-    const { registry, me, tell } = this.#options
+    const { registry, me } = this.#options
     const [queue, id] = [this.#byName.get(name), this.#sharedIds.get(name)]
     const entry = registry.get(`${temporaryEntries}${name}`)
     if (queue === undefined || id === undefined || entry === undefined || entry.author === me) return
-    if (entry.value === '')
-      registry
-        .put(entry.name, `${id} ${queue.about}`)
-        .then(tell)
-        .catch(() => undefined)
+    if (entry.value === '') this.#announce(entry.name, `${id} ${queue.about}`)
     else if (this.#placeOf(name) !== undefined)
       // The other peer's queue has won the name, so move our messages there. Ignore send errors. A send fails if that
       // peer has stopped, but then the messages would be lost with its queue anyway.
       queue.mergeInto(
-        ({ value, headers }) => void Promise.resolve(this.send(name, value, { headers })).catch(() => undefined),
+        ({ value, headers }) =>
+          void Promise.resolve(this.send(name, value, { headers })).catch(
+            this.#options.clock.tasks.reporting('merge a queue', sendErrors),
+          ),
       )
   }
 
@@ -416,7 +417,10 @@ export class TemporaryQueues {
     const message = { value, headers, targets: [], about }
     if ('re' in about || unansweredRequests.includes(about.do)) this.#transport.sendUntilStored(to, message)
     // The other requests time out if they cannot be sent. They must not take effect after that.
-    else this.#transport.send(to, message, { confirm: 0 }).catch(() => undefined)
+    else
+      this.#transport
+        .send(to, message, { confirm: 0 })
+        .catch(this.#options.clock.tasks.reporting('send a request', sendErrors))
   }
 
   #onMessage(from: PeerId, { targets, value, headers, expiresMs, about, receipt }: PeerMessage): void {
@@ -455,13 +459,13 @@ export class TemporaryQueues {
     const { registry, tell } = this.#options
     // Leave the entry alone if another peer took the name during a network partition.
     if (entryIn(registry.get(entry)?.value ?? '').target !== id) return
-    const withdrawing = registry.put(entry, '').then(
+    const { tasks } = this.#options.clock
+    const withdrawing: Promise<void> = registry
+      .put(entry, '')
       // Send the cleared entry to our friends, but do not wait for them to confirm it.
-      (emptied) => void tell(emptied),
-      () => undefined,
-    )
+      .then((emptied) => tasks.run('send a registry entry', tell(emptied)), tasks.reporting('free a name', diskErrors))
+      .finally(() => this.#withdrawing.delete(withdrawing))
     this.#withdrawing.add(withdrawing)
-    void withdrawing.then(() => this.#withdrawing.delete(withdrawing))
   }
 }
 

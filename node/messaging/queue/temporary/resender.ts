@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
+import { sendErrors } from '../../../base/tasks.ts'
 import type { PeerId } from '../../../base/types.ts'
 import type { PeerMessage } from './message.ts'
 
@@ -36,7 +37,10 @@ export class Resender {
   }
 
   #attempt(to: PeerId, numbered: Numbered): void {
-    this.#options.send(to, numbered.message).catch(() => this.#postpone(to, numbered))
+    this.#options.send(to, numbered.message).catch((error) => {
+      this.#options.clock.tasks.report('send to a temporary queue', error, sendErrors)
+      this.#postpone(to, numbered)
+    })
   }
 
   #postpone(to: PeerId, numbered: Numbered): void {

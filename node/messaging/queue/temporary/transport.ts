@@ -6,6 +6,7 @@
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
+import { diskErrors } from '../../../base/tasks.ts'
 import type { PeerId, PublishOptions, Subscription, Topic, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { passingTopicOf } from '../../../base/wire/topic.ts'
@@ -115,7 +116,7 @@ export class QueueTransport {
       unread.add(topic)
       if (!this.#unread.has(topic)) continue
       this.#topics.delete(topic.slice(inboxes.length) as PeerId)
-      void topicRegistry.delete(topic).catch(() => undefined)
+      this.#options.clock.tasks.run('delete an inbox', topicRegistry.delete(topic), diskErrors)
     }
     this.#unread = unread
   }

@@ -4,10 +4,10 @@
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import { z } from 'zod'
+import { within } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, WideArea } from '../../../base/ports.ts'
 import { addressOf, isOnThisMachine, isWebSocket, machineOf } from '../address.ts'
-import { within } from '../deadline.ts'
 import { converse } from './conversation.ts'
 
 export const dialBackProtocol = '/grapevine/dial-back/1'
@@ -65,6 +65,7 @@ async function probeAny({ clock, probe }: DialBackServer, texts: readonly string
     )
     return true
   } catch {
+    // Every failure of a probe means that the address is not reachable from here.
     return false
   } finally {
     done.abort()

@@ -5,9 +5,9 @@
 import type { Connection, MultiaddrConnection, Stream, Transport, Upgrader } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { z } from 'zod'
+import { sleep, within } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random } from '../../../base/ports.ts'
-import { within } from '../deadline.ts'
 import { converse } from './conversation.ts'
 
 export const holePunchProtocol = '/grapevine/hole-punch/1'
@@ -67,9 +67,7 @@ export class HolePunch {
     })
     if ('declined' in remote) throw new Error(`${needsTcp}, and the other peer has none`)
     // The other peer dials when `start` arrives, which takes half a round trip.
-    await new Promise<void>((resolve) => {
-      clock.after(Math.min(rttMs / 2, limits.hangUpMs), resolve)
-    })
+    await sleep(clock, Math.min(rttMs / 2, limits.hangUpMs))
     await this.#dial(relayed, own, remote, 'outbound').catch((cause: unknown) => {
       throw new Error('hole punching failed, probably because a router changes the ports of connections', { cause })
     })

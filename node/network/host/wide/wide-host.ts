@@ -5,12 +5,12 @@
  */
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { within } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random, WideArea } from '../../../base/ports.ts'
 import type { PeerId } from '../../../base/types.ts'
 import { isOnThisMachine, isRelayed } from '../address.ts'
 import type { HostLibp2p } from '../assemble.ts'
-import { within } from '../deadline.ts'
 import { watchTransport, watchUpgrader } from '../transport.ts'
 import { Circuits } from './circuits.ts'
 import { answerDialBack, askDialBack, type DialBackRequest, dialBackProtocol } from './dial-back.ts'

@@ -1,0 +1,78 @@
+/** Timeouts, and ways to order asynchronous work. Work that no caller awaits belongs to `tasks.ts`. */
+import type { Timers } from './ports.ts'
+import { awaitedElsewhere } from './tasks.ts'
+
+/** For the short pauses of a loop that notices by itself when its owner closes. Otherwise use `Tasks.sleep`. */
+export function sleep(timers: Timers, ms: number): Promise<void> {
+  return new Promise((resolve) => void timers.after(ms, resolve))
+}
+
+/** Settles like `work`, or resolves with undefined after `ms`. The work itself goes on. */
+export function waitAtMost<T>(timers: Timers, ms: number, work: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = timers.after(ms, () => resolve(undefined))
+    work.then(resolve, reject).finally(() => timer.cancel())
+  })
+}
+
+/** Runs `act` with a signal that aborts after `ms`, like `AbortSignal.timeout` on the given timers. */
+export async function within<T>(timers: Timers, ms: number, act: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const limit = new AbortController()
+  const timer = timers.after(ms, () => limit.abort(new DOMException(`not done within ${ms} ms`, 'TimeoutError')))
+  try {
+    return await act(limit.signal)
+  } finally {
+    timer.cancel()
+  }
+}
+
+/** Settles like `work`, but rejects as soon as `signal` is aborted. The work itself goes on. */
+export function raceSignal<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work
+  return new Promise((resolve, reject) => {
+    const onAbort = () => reject(signal.reason)
+    if (signal.aborted) onAbort()
+    signal.addEventListener('abort', onAbort, { once: true })
+    work.finally(() => signal.removeEventListener('abort', onAbort)).then(resolve, reject)
+  })
+}
+
+/** Lets loops wait until their condition may have changed. */
+export class Wakeup {
+  #next: PromiseWithResolvers<void> | undefined
+
+  /** Resolves at the next call of `wake`. */
+  next(): Promise<void> {
+    this.#next ??= Promise.withResolvers()
+    return this.#next.promise
+  }
+
+  wake(): void {
+    this.#next?.resolve()
+    this.#next = undefined
+  }
+}
+
+const resolved = Promise.resolve()
+
+/** Runs steps one at a time, in the order of the calls. A failed step does not affect the next step. */
+export class Serial {
+  /** Resolves when all steps so far have ended. */
+  idle: Promise<void> = resolved
+  #shared: Promise<void> | undefined
+
+  run<T>(step: () => Promise<T>): Promise<T> {
+    const result = this.idle.then(step)
+    this.idle = result.then(awaitedElsewhere, awaitedElsewhere)
+    return result
+  }
+
+  /** Like `run`, but callers share a step until it starts. A running step may not cover a later caller's change. */
+  share(step: () => Promise<void>): Promise<void> {
+    this.#shared ??= this.run(() => {
+      this.#shared = undefined
+      return step()
+    })
+    return this.#shared
+  }
+}
