@@ -210,8 +210,9 @@ export class PublicTopic<T> implements Topic<T> {
       }
     })()
     await Promise.race([adding, bulk.failed])
+    if (bulk.error === undefined) return
     // As in `for await`, the error that ends the loop takes precedence over an error of the source's cleanup.
-    if (bulk.error !== undefined) iterator.return?.().catch(() => undefined)
+    iterator.return?.().catch(() => undefined)
   }
 
   subscribe(options: InternalSubscribeOptions = {}): Subscription<T> {

@@ -182,8 +182,9 @@ export class Friendships {
   }
 
   hangUp(peer: PeerId): void {
+    if (this.#closed) return
     // libp2p aborts a connection that it cannot close in order, so the connection ends after any error.
-    if (!this.#closed) this.#host.hangUp(peer).catch(() => undefined)
+    this.#host.hangUp(peer).catch(() => undefined)
   }
 
   #now(): number {

@@ -302,7 +302,7 @@ test('a keeper that hears of very many topics at once takes no more than it may'
   let opened = 0
   const open = async () => {
     opened++
-    throw new Error('not for this test')
+    throw Object.assign(new Error('not for this test'), { code: 'EIO' })
   }
   const { placement, clock, known } = placementOver({ open } as unknown as Store, { keep: ranked.length })
   for (let i = 0; i < limits.topicsMax + 9; i++) known.add(`t${i}` as TopicName)

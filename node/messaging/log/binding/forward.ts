@@ -1,3 +1,4 @@
+/** Sends the records of a log to a queue or an exchange, as one member of the binding's consumer group. */
 import { limits } from '../../../base/limits.ts'
 import { ownPrefix } from '../../../base/message/headers.ts'
 import { packContent } from '../../../base/message/overflow.ts'

@@ -76,11 +76,10 @@ export class Recovery {
       const [peer = me] = presence.ranked(topic, peers)
       const ask = (signal: AbortSignal) => calls.call(peer, recoverCalls, { topic, isDryRun }, signal)
       let isAnswered = false
-      const answer = within(clock, limits.logRecoverMs, ask)
-      const onAnswer = () => {
+      const answer = within(clock, limits.logRecoverMs, ask).finally(() => {
         isAnswered = true
-      }
-      answer.finally(onAnswer).catch(awaitedElsewhere)
+      })
+      answer.catch(awaitedElsewhere)
       // The other peer may wait a long time for the records of a partition that was deleted meanwhile.
       await waits.until(() => isAnswered || entries.isDeleted(entry), limits.logRecoverMs)
       if (entries.isDeleted(entry))

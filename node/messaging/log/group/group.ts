@@ -100,7 +100,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     const { leaseMs, maxReceives, from } = this.#settings
     let member: SharedMember | undefined
     const { tasks } = logs.clock
-    const onEnd = () => void member?.leave().catch(tasks.reporting('leave a group'))
+    const onEnd = () => {
+      member?.leave().catch(tasks.reporting('leave a group'))
+    }
     const parts = { log: this.log, codec, leaseMs, tasks, onEnd }
     const consumer = new LogConsumer<T>({ ...parts, take: (onEnd) => member?.take(onEnd) }, options)
     const join = async () => {
