@@ -44,8 +44,8 @@ export const syncMutants: Mutant[] = [
   {
     name: 'keep-the-proof-of-a-fork',
     file: 'node/network/sync/forks.ts',
-    find: '    if (range.forked) void this.#sendProof(link, log, feed).catch(() => undefined)\n    else if',
-    replace: '    if',
+    find: '    if (range.forked)\n',
+    replace: '    if (false)\n',
     breaks: 'G6',
     why: 'who has the longer branch of a fork follows it for ever',
   },

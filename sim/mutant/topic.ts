@@ -158,8 +158,8 @@ export const topicMutants: Mutant[] = [
   {
     name: 'forget-a-friends-death',
     file: 'node/network/friends/friendships.ts',
-    find: '    else void this.#redial(friend)\n',
-    replace: '',
+    find: 'this.#redial(friend)',
+    replace: 'Promise.resolve()',
     breaks: 'G4',
     why: 'a dead friend counts as a friend for ever, and is neither replaced nor dialled again',
   },
