@@ -79,6 +79,7 @@ const doors = [
   'node/base/namespace.ts',
   'node/base/diagnosis/diagnosis.ts',
   'node/base/ports.ts',
+  'node/base/tasks.ts',
   'node/create.ts',
   'sim/index.ts',
   'node/cluster/registry/entry.ts',
