@@ -100,7 +100,7 @@ const ambient: [found: RegExp, instead: string][] = [
 const ambientAllowed = ['node/network/host/system.ts', 'node/storage/store/disk.ts']
 const purePolicies = ['policy.ts', 'scheduler.ts', 'chain.ts', 'judge.ts', 'slots.ts', 'liveness.ts', 'leases.ts']
 purePolicies.push('quorum.ts', 'roster.ts', 'progress.ts', 'backlog.ts', 'ready-queue.ts', 'duplicates.ts')
-purePolicies.push('delivery-order.ts', 'record-index.ts', 'queued-record.ts', 'prefetch.ts')
+purePolicies.push('delivery-order.ts', 'record-index.ts', 'queued-record.ts', 'prefetch.ts', 'confirm-policy.ts')
 const impure: [found: RegExp, instead: string][] = [
   [/\bprocess\./, 'an argument'],
   [/\basync\b|\bawait\b/, 'effects returned to the caller'],

@@ -433,8 +433,11 @@ class RunningPeer implements Peer {
     earlySends.release()
     patternGroups.end()
     presence.announceLeaving({ isForGood: false })
-    const handingOver = Promise.allSettled([logs.handOver(timeoutMs), claims.handOver(timeoutMs)])
-    await Promise.race([Promise.all([groups.drain(), logs.drain(), topics.finish(), subjects.drain()]), late.promise])
+    const handingOver = Promise.allSettled([logs.replicas.handOver(timeoutMs), claims.handOver(timeoutMs)])
+    await Promise.race([
+      Promise.all([groups.drain(), logs.drain(), topics.readers.finish(), subjects.drain()]),
+      late.promise,
+    ])
     await topics.drain(late.promise)
     await Promise.race([handingOver, late.promise])
     timer.cancel()

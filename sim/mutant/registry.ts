@@ -20,7 +20,7 @@ export const registryMutants: Mutant[] = [
   },
   {
     name: 'publish-into-the-past',
-    file: 'node/messaging/topic/topics.ts',
+    file: 'node/messaging/topic/publishers.ts',
     find: 'time: Math.max(stamp.time, registry.deletedAt(topic) + 1)',
     replace: 'time: stamp.time',
     breaks: 'deletion',
@@ -28,7 +28,7 @@ export const registryMutants: Mutant[] = [
   },
   {
     name: 'read-on-after-a-deletion',
-    file: 'node/messaging/topic/topics.ts',
+    file: 'node/messaging/topic/subscriptions.ts',
     find: '      subscription.fail(error)\n',
     replace: '',
     breaks: 'deletion',

@@ -59,7 +59,7 @@ export const syncMutants: Mutant[] = [
   },
   {
     name: 'reuse-a-sequence-number',
-    file: 'node/messaging/topic/topics.ts',
+    file: 'node/messaging/topic/publishers.ts',
     find: 'const writer = new FeedWriter(key, topic, started, random.bytes(8), ',
     replace: 'const writer = new FeedWriter(key, topic, 1, new Uint8Array(8), ',
     breaks: 'G6',

@@ -1,9 +1,10 @@
 /**
- * The entry point of the module for ordered logs. It owns this peer's replicas and routes messages to them. Batches are
+ * The entry point of the module for ordered logs. It wires the parts, and tracks the leaders. Batches are
  * sent and stored like the batches of topics. A replica never votes or acknowledges a batch before the data is on disk,
  * and safety never depends on clocks. See docs/architecture/logs.md, "Files".
  *
  * - An append flows from `log.ts` (the public API) through `appender.ts` (retries) to `lead.ts` on the leader.
+ * - `replicas.ts` opens and removes replicas, and `dispatch.ts` routes the messages of other peers.
  * - `partition.ts` is one replica, `campaign.ts` runs its elections, and `stored-chain.ts` tracks its log.
  * - `remotes.ts` speaks `/grapevine/log/1`, `creation.ts` creates logs, and `group/` implements consumer groups.
  */
@@ -11,11 +12,10 @@
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
-import { diskErrors, expecting, operatingErrors } from '../../base/tasks.ts'
+import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { CodecName, LogOptions, LogStatus, LogSummary, PeerId, TopicName } from '../../base/types.ts'
-import { WireError } from '../../base/wire/error.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
-import { coordinatorLog, isLogTopic, isOwn } from '../../base/wire/topic.ts'
+import { isLogTopic, isOwn } from '../../base/wire/topic.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
@@ -29,9 +29,7 @@ import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
 import type { Store } from '../../storage/store/store.ts'
-import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { RedriveParts } from '../queue/redrive.ts'
-import { AgeClock } from '../topic/age-clock.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
@@ -40,40 +38,32 @@ import { Blocks } from './api/blocks.ts'
 import { PublicLog } from './api/log.ts'
 import { Reads } from './api/reads.ts'
 import { type CheckedLogOptions, changedKeeping, checkLogOptions, type LogChange } from './api/settings.ts'
-import { statusOf } from './api/status.ts'
+import { logStatusesOf } from './api/status.ts'
 import { LogBindings, type LogBindingsOptions } from './binding/bindings.ts'
 import { Creation } from './catalog/creation.ts'
-import { founderOf, LogEntries, type LogEntry, partitionOf, settingsNameOf, topicsOf } from './catalog/entries.ts'
+import { LogEntries, type LogEntry, partitionOf, settingsNameOf } from './catalog/entries.ts'
 import { NamespaceDefaults } from './catalog/namespace-defaults.ts'
 import { Naming } from './catalog/naming.ts'
 import { isMajority } from './consensus/majority.ts'
 import { Recovery } from './consensus/recovery.ts'
 import { peerOf, type ReplicaId, replicaIdOf } from './consensus/replica-id.ts'
-import {
-  baseFilesOf,
-  folderIdOf,
-  readPromise,
-  removeState,
-  savedPartitions,
-  savePromise,
-} from './consensus/replica-state.ts'
-import { VoterChoice } from './consensus/voter-choice.ts'
+import { folderIdOf, savedPartitions } from './consensus/replica-state.ts'
 import { Coordination } from './coordination/coordination.ts'
-import { CoordinatedGroups } from './group/coordinated.ts'
 import { GroupEvents } from './group/events.ts'
 import type { LogMember } from './group/member.ts'
 import type { Append } from './replica/lead.ts'
-import { Pacing } from './replica/pacing.ts'
-import { Partition } from './replica/partition.ts'
+import type { Partition } from './replica/partition.ts'
+import { Replicas } from './replica/replicas.ts'
 import { Backlogs } from './retention/backlogs.ts'
 import { Sharing } from './sharing/sharing.ts'
+import { dispatch } from './transport/dispatch.ts'
 import { LeaderCalls } from './transport/leader-calls.ts'
 import { Leaders } from './transport/leaders.ts'
-import type { AppendOutcome, LogMessage, RegisterRequest } from './transport/message.ts'
+import type { RegisterRequest } from './transport/message.ts'
 import type { RegisterAnswer } from './transport/register-requests.ts'
 import { RegisterService } from './transport/register-service.ts'
 import { Remotes } from './transport/remotes.ts'
-import { appendOf, requestOf } from './transport/requests.ts'
+import { requestOf } from './transport/requests.ts'
 import type { PartitionView } from './transport/views.ts'
 import { Waits } from './waits.ts'
 
@@ -112,28 +102,25 @@ export interface LogsOptions {
   onMisbehaved(peer: PeerId, reason: string): void
 }
 
-const fetchMs = 1_000
 const closeGraceMs = 500
 
 export class Logs {
   readonly #options: LogsOptions
+  readonly friends: LogsOptions['friends']
+  readonly replicas: Replicas
   readonly entries: LogEntries
-  readonly #partitions = new Map<TopicName, Partition>()
-  readonly #opening = new Map<TopicName, Promise<Partition>>()
   /** The appenders that are waiting for responses, keyed by publisher id. */
-  readonly #appenders = new Map<string, { topic: TopicName; appender: Appender }>()
+  readonly appenders = new Map<string, { topic: TopicName; appender: Appender }>()
 
   readonly #listeners = new Map<TopicName, Set<() => void>>()
 
-  readonly #leaders: Leaders
-  readonly #registers: RegisterService
+  readonly leaders: Leaders
+  readonly registers: RegisterService
   /** The group members that run in this process. */
   readonly members = new Set<Pick<LogMember, 'leave' | 'close'> & Partial<Pick<LogMember, 'onMembersChanged'>>>()
   readonly groupEvents = new GroupEvents()
   /** The last known leader and term of each partition. */
   readonly #leads = new Map<TopicName, string>()
-  readonly #fetching = new Set<TopicName>()
-  readonly #voterChoice: VoterChoice
   readonly #waits: Waits
   readonly #creation: Creation
   readonly naming: Naming
@@ -145,12 +132,10 @@ export class Logs {
   readonly coordination: Coordination
   readonly sharing: Sharing
   readonly bindings: LogBindings
-  readonly #pacing = new Pacing()
   /** The periodic timer. It starts on first use, so that a peer without logs runs no timer. */
   #ticking: Timer | undefined
-  readonly #ageClock: AgeClock
   #folder = ''
-  #remotes: Remotes | undefined
+  remotes: Remotes | undefined
 
   constructor(options: LogsOptions) {
     this.#options = options
@@ -165,40 +150,39 @@ export class Logs {
       waits,
       me: () => this.me,
       isThere: (replica: ReplicaId) => this.isThere(replica),
-      remotes: () => this.#remotes,
+      remotes: () => this.remotes,
     }
     const newId = () => Buffer.from(random.bytes(8)).toString('hex')
     this.naming = new Naming({ ...shared, newId, now: () => clock.now() })
-    this.#voterChoice = new VoterChoice({
+    this.replicas = new Replicas(this, shared)
+    this.friends = options.friends
+    this.#creation = new Creation(this, {
       ...shared,
-      hasDisk: !options.isMemory,
-      reach: (peer) => options.friends.reach(peer),
+      desiredVoters: (...given) => this.replicas.desiredVoters(...given),
     })
-    this.#creation = new Creation(this, { ...shared, desiredVoters: (...given) => this.#desiredVoters(...given) })
-    this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.open(topic) })
+    this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.replicas.open(topic) })
     this.reads = new Reads({
       ...shared,
-      partition: (topic) => this.#partitions.get(topic),
+      partition: (topic) => this.partition(topic),
       nameOf: (topic) => entries.ofTopic(topic)?.name,
       joined: () => options.topics.joined(),
-      ownView: (partition) => this.#leaders.viewOf(partition),
-      askOthers: (topic) => this.#leaders.views.of(topic),
+      ownView: (partition) => this.leaders.viewOf(partition),
+      askOthers: (topic) => this.leaders.views.of(topic),
       onChange: (topic, act) => this.onChange(topic, act),
     })
-    this.#ageClock = new AgeClock(options.clock.now())
-    this.#leaders = new Leaders({
+    this.leaders = new Leaders({
       ...shared,
-      partition: (topic) => this.#partitions.get(topic),
-      onChange: (topic) => this.#changed(topic),
+      partition: (topic) => this.partition(topic),
+      onChange: (topic) => this.changed(topic),
     })
     this.calls = new LeaderCalls({
       clock: options.host.clock,
       random,
       me: () => this.me,
-      partition: (topic) => this.#partitions.get(topic),
+      partition: (topic) => this.partition(topic),
       findLeader: (topic) => this.#findLeader(topic),
-      send: (to, topic, message) => this.#remotes?.send(to, topic, message) === true,
-      redirect: (to, topic) => this.#leaders.sendView(to, topic),
+      send: (to, topic, message) => this.remotes?.send(to, topic, message) === true,
+      redirect: (to, topic) => this.leaders.sendView(to, topic),
       lateError: (topic) => this.#noMajority(topic),
       onFailed: options.onStorageError,
     })
@@ -207,10 +191,10 @@ export class Logs {
     this.coordination = new Coordination(this)
     this.sharing = new Sharing(this)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
-    this.#registers = new RegisterService(this, {
+    this.registers = new RegisterService(this, {
       ...shared,
-      leaders: this.#leaders,
-      roundTripMs: (topic) => this.#roundTripMs(this.votersOf(topic)),
+      leaders: this.leaders,
+      roundTripMs: (topic) => this.roundTripMs(this.votersOf(topic)),
       lateError: (topic) => this.#noMajority(topic),
     })
   }
@@ -219,20 +203,20 @@ export class Logs {
   async start(): Promise<void> {
     const { host, store, isMemory, random, friends, roundTrips, onMisbehaved } = this.#options
     this.#folder = await folderIdOf(store.state, random)
-    await this.#ageClock.resume(store.state)
-    this.#remotes = new Remotes({
+    await this.replicas.ageClock.resume(store.state)
+    this.remotes = new Remotes({
       host,
       folder: this.#folder,
       hasDisk: !isMemory,
       roundTrips,
       isUnreachable: (peer) => friends.isUnreachable(peer),
-      onMessage: (from, topic, message) => this.#onMessage(from, topic, message),
+      onMessage: (from, topic, message) => dispatch(this, from, topic, message),
       onReachable: (replica) => this.#onReachable(replica),
       onMisbehaved,
     })
     for await (const topic of savedPartitions(store.state))
       if (this.entries.ofTopic(topic) !== undefined)
-        this.clock.tasks.run('open a replica', this.open(topic), operatingErrors)
+        this.clock.tasks.run('open a replica', this.replicas.open(topic), operatingErrors)
     for (const entry of this.entries.all()) this.#creation.openIfFounder(entry)
     this.bindings.watch()
   }
@@ -250,34 +234,8 @@ export class Logs {
     return all.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Returns the status of a log as the leaders of its partitions report it. */
-  async status(entry: LogEntry): Promise<LogStatus> {
-    const views = Promise.all(topicsOf(entry).map((topic) => this.view(topic)))
-    const [known, coordinated] = await Promise.all([views, new CoordinatedGroups(this, entry).names()])
-    const status = statusOf(this.entries.summaryOf(entry), known)
-    const bindings = this.bindings.list(entry)
-    return {
-      ...status,
-      groups: [...status.groups, ...(coordinated ?? [])].sort(),
-      ...(coordinated === undefined && { lacksKafkaGroups: true }),
-      ...(bindings.length > 0 && { bindings }),
-    }
-  }
-
-  /**
-   * Returns the status of all logs. If `isLocal` is true, no other peer is asked, and the result has only the
-   * partitions that this peer stores.
-   */
-  async statuses(isLocal: boolean): Promise<LogStatus[]> {
-    if (!isLocal) return Promise.all(this.entries.all().map((entry) => this.status(entry)))
-    return this.entries.all().map((entry) => {
-      const partitions = topicsOf(entry).map((topic) => this.#partitions.get(topic))
-      const status = statusOf(
-        this.entries.summaryOf(entry),
-        partitions.map((each) => each && this.#leaders.viewOf(each)),
-      )
-      return { ...status, state: status.state.filter(({ voters }) => voters.length > 0) }
-    })
+  statuses(isLocal: boolean): Promise<LogStatus[]> {
+    return logStatusesOf(this, isLocal)
   }
 
   get random(): Random {
@@ -337,21 +295,14 @@ export class Logs {
     return this.#options.topicRegistry.settings(settingsNameOf(entry))
   }
 
-  /**
-   * Returns this peer's replica of a partition, and opens or creates the replica if necessary. Rejects with `NoLog`.
-   */
-  open(topic: TopicName, known?: LogEntry): Promise<Partition> {
-    if (this.isClosed) return Promise.reject(closedError())
-    const open = this.#partitions.get(topic)
-    if (open !== undefined) return Promise.resolve(open)
-    const opening = this.#opening.get(topic) ?? this.#open(topic, known)
-    this.#opening.set(topic, opening)
-    return opening.finally(() => this.#opening.delete(topic))
+  /** See `Replicas.copyOf`. */
+  copyOf(topic: TopicName): Promise<Partition> {
+    return this.replicas.copyOf(topic)
   }
 
   /** Returns this peer's replica of a partition, if the replica is open. */
   partition(topic: TopicName): Partition | undefined {
-    return this.#partitions.get(topic)
+    return this.replicas.partitions.get(topic)
   }
 
   /** Calls `act` after each commit and each change of leader. Returns a function that removes this listener. */
@@ -364,24 +315,24 @@ export class Logs {
   }
 
   isThere(replica: ReplicaId): boolean {
-    return replica === this.me || this.#remotes?.isAlive(replica) === true
+    return replica === this.me || this.remotes?.isAlive(replica) === true
   }
 
   /** Returns a partition's state as its leader reports it. Without a leader, returns the locally known state. */
   async view(topic: TopicName): Promise<PartitionView | undefined> {
     if (this.isClosed) throw closedError()
-    return this.#leaders.view(topic)
+    return this.leaders.view(topic)
   }
 
   /** Returns the peer that leads a partition, as far as this peer knows without asking. */
   leaderOf(topic: TopicName): PeerId | undefined {
-    const leader = this.#leaders.leaderOf(topic)
+    const leader = this.leaders.leaderOf(topic)
     return leader !== undefined && this.isThere(leader) ? peerOf(leader) : undefined
   }
 
   /** Returns the voters of a partition, as far as this peer knows without asking. */
   votersOf(topic: TopicName): readonly ReplicaId[] {
-    return (this.#partitions.get(topic) ?? this.#leaders.remoteViews.get(topic))?.voters ?? []
+    return (this.partition(topic) ?? this.leaders.remoteViews.get(topic))?.voters ?? []
   }
 
   /** Whether the partition is known to have neither a leader nor enough reachable voters to elect one. */
@@ -393,13 +344,13 @@ export class Logs {
       !voters.includes(this.me) && this.#options.presence.card(peer) !== undefined && !this.hasLost(peer)
     if (isMajority(voters, (voter) => this.isThere(voter) || mayBeRunning(peerOf(voter)))) return false
     // The voters may have been replaced since this peer last heard of the partition.
-    if (!this.#partitions.has(topic)) this.#leaders.ask(topic)
+    if (!this.replicas.partitions.has(topic)) this.leaders.ask(topic)
     return true
   }
 
   /** Whether this peer had a link to the other peer, and no longer hears from it. */
   hasLost(peer: PeerId): boolean {
-    const replica = this.#remotes?.replicaOf(peer)
+    const replica = this.remotes?.replicaOf(peer)
     return (
       replica !== undefined &&
       this.#options.presence.card(peer)?.topics.some(isLogTopic) === true &&
@@ -408,14 +359,14 @@ export class Logs {
   }
 
   hasOutdatedLeader(topic: TopicName): boolean {
-    if (this.#partitions.get(topic)?.isLeading) return false
+    if (this.partition(topic)?.isLeading) return false
     const leader = this.leaderOf(topic)
-    return leader !== undefined && this.#remotes?.isOutdated(leader) === true
+    return leader !== undefined && this.remotes?.isOutdated(leader) === true
   }
 
   /** Whether a majority of the partition's voters has sent a message recently. */
   hearsMajority({ voters }: Partition, withinMs: number = limits.logHeardMs): boolean {
-    const silentMs = (voter: ReplicaId) => this.#remotes?.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY
+    const silentMs = (voter: ReplicaId) => this.remotes?.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY
     return isMajority(voters, (voter) => voter === this.me || silentMs(voter) < withinMs)
   }
 
@@ -429,15 +380,15 @@ export class Logs {
       clock,
       send: (append) => {
         if (this.isClosed) appender.close(closedError())
-        this.#appenders.set(publisher, { topic, appender })
-        this.#beginTicking()
+        this.appenders.set(publisher, { topic, appender })
+        this.beginTicking()
         return this.#send(topic, { ...append, hasBlocks }, appender)
       },
       isSending: () => {
-        const leader = this.#leaders.leaderOf(topic)
-        return leader !== undefined && this.#remotes?.isSending(leader) === true
+        const leader = this.leaders.leaderOf(topic)
+        return leader !== undefined && this.remotes?.isSending(leader) === true
       },
-      roundTripMs: () => this.#roundTripMs(this.votersOf(topic)),
+      roundTripMs: () => this.roundTripMs(this.votersOf(topic)),
       noMajority: () => this.#noMajority(topic, log),
       onCommitted: (end) => this.reads.onCommitted(topic, end),
     })
@@ -451,29 +402,8 @@ export class Logs {
     timeoutMs: number = limits.confirmTimeoutMs,
   ): Promise<RegisterAnswer> {
     if (this.isClosed) return Promise.reject(closedError())
-    this.#beginTicking()
-    return this.#registers.requests.ask(topic, request, timeoutMs)
-  }
-
-  /**
-   * Returns this peer's replica of a partition. If the replica must be opened first, waits briefly for it to catch up.
-   */
-  async copyOf(topic: TopicName): Promise<Partition> {
-    const known = this.#partitions.get(topic)
-    if (known !== undefined) return known
-    const partition = await this.open(topic)
-    // Do not rely on `catchUp` alone, because it waits for every friend, even an unresponsive one. It is enough to
-    // catch up with the leader.
-    await Promise.race([this.catchUp(topic), this.#catchUpWithLeader(partition)])
-    await partition.refresh()
-    return partition
-  }
-
-  /** Resolves when the replica has every record that the leader has committed so far, or after a short timeout. */
-  async #catchUpWithLeader(partition: Partition): Promise<void> {
-    const view = await this.#leaders.views.of(partition.topic)
-    const isCaughtUp = () => view?.leader !== undefined && partition.stored.chain.committedEnd >= view.end
-    await this.#waits.until(isCaughtUp, fetchMs)
+    this.beginTicking()
+    return this.registers.requests.ask(topic, request, timeoutMs)
   }
 
   /** Makes all local group members hand over their partitions and leave their groups. */
@@ -482,29 +412,11 @@ export class Logs {
     await Promise.all([...this.members].map((member) => member.leave()))
   }
 
-  /**
-   * Waits until other peers have replaced this peer as a leader and as a voter, in every partition where that is
-   * possible. Stops waiting after `timeoutMs`.
-   */
-  async handOver(timeoutMs: number): Promise<void> {
-    await this.#waits.until(
-      () =>
-        ![...this.#partitions.values()].some((each) =>
-          this.#voterChoice.isHandingOver(each, this.#desiredVoters(each.topic, each.voters)),
-        ),
-      timeoutMs,
-    )
-  }
-
   /** Returns the number of partitions in which this peer is a voter or the leader. */
   countVotes(): number {
-    return [...this.#partitions.values()].filter(({ isLeading, electors }) => isLeading || electors.includes(this.me))
-      .length
-  }
-
-  /** Fetches missing batches from friends. Resolves when that is done, or after a short timeout. */
-  async catchUp(topic: TopicName): Promise<void> {
-    await this.#options.sync.settled(topic, fetchMs, 'level')
+    return [...this.replicas.partitions.values()].filter(
+      ({ isLeading, electors }) => isLeading || electors.includes(this.me),
+    ).length
   }
 
   onEntry(registryEntry: Entry): void {
@@ -516,200 +428,90 @@ export class Logs {
       this.#onDeleted(ref)
       return
     }
-    if (this.#remotes !== undefined) this.#creation.openIfFounder(entry)
+    if (this.remotes !== undefined) this.#creation.openIfFounder(entry)
     // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
     // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
-    for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.#changed(topic)
+    for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.changed(topic)
   }
 
   #onDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): void {
     const isOfLog = (topic: TopicName) => topic.split('.')[1] === id
     if (this.entries.find(name) === undefined) this.naming.forget(name)
     const error = new GrapevineError('NoLog', `log ${name} was deleted`, { log: name })
-    for (const { topic, appender } of this.#appenders.values()) if (isOfLog(topic)) appender.close(error)
+    for (const { topic, appender } of this.appenders.values()) if (isOfLog(topic)) appender.close(error)
     this.calls.fail(isOfLog, error)
     this.blocks.forget(isOfLog)
-    for (const topic of new Set([...this.#partitions.keys(), ...this.#leaders.remoteViews.keys()].filter(isOfLog))) {
-      const partition = this.#partitions.get(topic)
-      this.#partitions.delete(topic)
-      this.#changed(topic)
+    for (const topic of new Set(
+      [...this.replicas.partitions.keys(), ...this.leaders.remoteViews.keys()].filter(isOfLog),
+    )) {
+      const partition = this.partition(topic)
+      this.replicas.partitions.delete(topic)
+      this.changed(topic)
       this.#leads.delete(topic)
-      this.#leaders.remoteViews.delete(topic)
+      this.leaders.remoteViews.delete(topic)
       this.reads.forget(topic)
-      if (partition !== undefined) this.clock.tasks.run('remove a replica', this.#remove(partition), diskErrors)
+      if (partition !== undefined) this.clock.tasks.run('remove a replica', this.replicas.remove(partition), diskErrors)
     }
-  }
-
-  async #remove(partition: Partition): Promise<void> {
-    const { store, placement } = this.#options
-    const { topic } = partition
-    this.#pacing.forget(partition)
-    await partition.close()
-    placement.drop(topic, 'carried')
-    await removeState(store.state, topic)
   }
 
   async close(): Promise<void> {
     for (const member of this.members) member.close()
     this.groupEvents.close()
     await this.#waits.until(
-      () => [...this.#partitions.values()].every(({ isReplaceable }) => isReplaceable),
+      () => [...this.replicas.partitions.values()].every(({ isReplaceable }) => isReplaceable),
       closeGraceMs,
     )
     this.#waits.isClosed = true
     this.#ticking?.cancel()
-    this.#leaders.views.close()
-    this.#registers.requests.close(closedError())
+    this.leaders.views.close()
+    this.registers.requests.close(closedError())
     this.calls.close()
-    for (const { appender } of this.#appenders.values()) appender.close(closedError())
-    await Promise.allSettled(this.#opening.values())
-    await Promise.all([...this.#partitions.values()].map((partition) => partition.close()))
-    for (const topic of this.#listeners.keys()) this.#changed(topic)
-    await this.#remotes?.close()
+    for (const { appender } of this.appenders.values()) appender.close(closedError())
+    await this.replicas.close()
+    for (const topic of this.#listeners.keys()) this.changed(topic)
+    await this.remotes?.close()
   }
 
   get isClosed(): boolean {
     return this.#waits.isClosed
   }
 
-  async #open(topic: TopicName, known?: LogEntry): Promise<Partition> {
-    const { store, placement, key, clock, random, hybrid, sync, presence, syncEveryMs, onStorageError } = this.#options
-    const entry = known ?? this.entries.ofTopic(topic)
-    if (entry === undefined || partitionOf(topic) >= entry.partitions)
-      throw new GrapevineError('NoLog', 'the log was deleted', { log: topic })
-    const log = await placement.carry(topic, 'carried')
-    const promised = await readPromise(store.state, topic)
-    const partition = new Partition({
-      topic,
-      me: this.me,
-      creator: founderOf(entry, topic),
-      hasKeyIndex: entry.keyIndex !== false,
-      isRecreated: entry.isRecreated === true,
-      key,
-      log,
-      clock,
-      random,
-      promised,
-      isCut:
-        store.found.some((found) => found.topic === topic && (found.kind !== 'torn-end' || found.isUnsure)) ||
-        (syncEveryMs > 0 && promised.term > 0),
-      save: (next) => savePromise(store.state, topic, next),
-      baseFiles: baseFilesOf(store.state, topic),
-      retention: () => {
-        const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs } =
-          this.backlogs.settingsOf(entry)
-        const rule = { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs }
-        return { rule, now: this.#ageClock.look(clock.now()) }
-      },
-      backlog: {
-        rules: () => this.backlogs.rulesOf(entry),
-        now: () => this.#ageClock.look(clock.now()),
-        neededElsewhere: () => this.backlogs.neededElsewhere(entry, topic),
-      },
-      others: () => presence.carriersOf(topic).flatMap((peer) => this.#remotes?.replicaOf(peer) ?? []),
-      stamp: () => hybrid.stamp(),
-      send: (to, message) => void this.#remotes?.send(to, topic, message),
-      isAlive: (replica) => this.isThere(replica),
-      roundTripMs: (replicas) => this.#roundTripMs(replicas),
-      readsBlocks: (replica) => this.#remotes?.isOutdated(peerOf(replica)) !== true,
-      foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
-      // Moving the coordinator gains nothing, and repeats the requests that are in progress.
-      mayTransfer: () => entry.name !== coordinatorLog && this.#pacing.mayTransfer(),
-      isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
-      ranked: (replicas) => {
-        const peers = presence.ranked(topic, replicas.map(peerOf))
-        return replicas.toSorted((a, b) => peers.indexOf(peerOf(a)) - peers.indexOf(peerOf(b)))
-      },
-      desiredVoters: (voters) => this.#desiredVoters(topic, voters),
-      witnesses: () => this.#voterChoice.witnesses(this.entries.ofTopic(topic) ?? { replicas: 1 }),
-      sendBatch: (...sending) => sync.sendToCarriers(...sending),
-      announce: (batch, sent) => sync.announce(batch, sent),
-      fetch: () => this.#fetch(topic),
-      copiesFetched: () => this.#copiesFetched(log),
-      onChange: () => this.#changed(topic),
-      onFailed: (error) => onStorageError(topic, error),
-    })
-    await partition.open()
-    if (this.isClosed) {
-      await partition.close()
-      throw closedError()
-    }
-    if (this.entries.isDeleted(entry)) {
-      await this.#remove(partition)
-      throw new GrapevineError('NoLog', `log ${entry.name} was deleted`, { log: entry.name })
-    }
-    this.#partitions.set(topic, partition)
-    this.#beginTicking()
-    this.#changed(topic)
-    return partition
-  }
-
-  #beginTicking(): void {
+  beginTicking(): void {
     if (!this.isClosed)
-      this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.#remotes?.gather(() => this.#tick()))
+      this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.remotes?.gather(() => this.#tick()))
   }
 
   #tick(): void {
-    const { friends, members } = this.#options
-    if (this.#partitions.size > 0) this.#remotes?.tick()
-    const cluster = [this.me, ...(this.#remotes?.alive() ?? [])].map(
-      (each) => `${each} ${members.departureOf(peerOf(each))}`,
-    )
-    for (const partition of this.#pacing.due([...this.#partitions.values()], cluster.join())) {
-      partition.tick()
-      if (!partition.isVoter) continue
-      // While the voters change, an election also needs the new voters, which may not be friends of this peer.
-      for (const voter of partition.electors) {
-        if (voter === this.me) continue
-        if (this.isThere(voter)) friends.keep(peerOf(voter))
-        else friends.reach(peerOf(voter))
-      }
-    }
-    for (const [publisher, { topic, appender }] of this.#appenders) {
-      if (appender.pending === 0) this.#appenders.delete(publisher)
+    this.replicas.tick()
+    for (const [publisher, { topic, appender }] of this.appenders) {
+      if (appender.pending === 0) this.appenders.delete(publisher)
       else appender.tick()
       // A peer without a replica learns of a new leader only by asking.
       if (appender.hasSentAll) this.#findLeader(topic)
     }
-    this.#registers.tick()
+    this.registers.tick()
     this.calls.tick()
     this.coordination.tick()
     this.sharing.tick()
-    if (this.#partitions.size > 0) this.clock.tasks.run('save the time', this.#ageClock.save(this.#options.store.state))
-  }
-
-  async #copiesFetched(log: TopicLog): Promise<void> {
-    const { members, sync } = this.#options
-    await members.met().catch(expecting(...operatingErrors))
-    // If our log has damaged batches, wait for them to be fetched again from friends, which happens in the background.
-    if (members.known().length > 1) await sync.until(() => log.holes().length === 0, limits.repairWaitMs)
-    await sync.settled(log.topic, limits.logLeaseMs, 'level')
-  }
-
-  #fetch(topic: TopicName): void {
-    if (this.#fetching.has(topic)) return
-    this.#fetching.add(topic)
-    const fetching = this.#options.sync.settled(topic, fetchMs, 'level').finally(() => this.#fetching.delete(topic))
-    this.clock.tasks.run('fetch a log', fetching)
   }
 
   /**
    * Notifies appenders and listeners that the partition has a new commit or a new leader. `isLinkNew` is true if the
    * link to the leader was re-established, in which case requests in flight may have been lost.
    */
-  #changed(topic: TopicName, isLinkNew = false): void {
-    const leader = this.#leaders.leaderOf(topic)
-    const lead = `${leader} ${this.#partitions.get(topic)?.term}`
+  changed(topic: TopicName, isLinkNew = false): void {
+    const leader = this.leaders.leaderOf(topic)
+    const lead = `${leader} ${this.partition(topic)?.term}`
     // Pending requests are resent only if the leader, the term or the link to the leader has changed. Most calls of
     // this method only signal a new commit.
     const isNew = isLinkNew || lead !== this.#leads.get(topic)
     this.#leads.set(topic, lead)
-    const partition = this.#partitions.get(topic)
-    if (partition !== undefined) this.#pacing.onNews(partition)
-    if (isNew) this.#registers.requests.onLeader(topic)
+    const partition = this.partition(topic)
+    if (partition !== undefined) this.replicas.pacing.onNews(partition)
+    if (isNew) this.registers.requests.onLeader(topic)
     if (isNew) this.calls.onLeader(topic)
     if (isNew || partition === undefined) this.sharing.onLeader(topic)
-    for (const { topic: its, appender } of this.#appenders.values()) {
+    for (const { topic: its, appender } of this.appenders.values()) {
       if (its !== topic) continue
       if (isNew) appender.onLeader()
       else appender.onCommit()
@@ -717,27 +519,21 @@ export class Logs {
     for (const act of this.#listeners.get(topic) ?? []) act()
   }
 
-  #desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
-    const { replicas = 1 } = this.entries.ofTopic(topic) ?? {}
-    const hasBlocks = this.#partitions.get(topic)?.stored.hasBlocks
-    return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks })
-  }
-
-  #roundTripMs(replicas: readonly ReplicaId[]): number {
+  roundTripMs(replicas: readonly ReplicaId[]): number {
     return this.#options.roundTrips.longestMs(replicas.map(peerOf))
   }
 
   #noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
-    return noMajority(log, partitionOf(topic), [...this.#leaders.missing(topic)], this.votersOf(topic).length)
+    return noMajority(log, partitionOf(topic), [...this.leaders.missing(topic)], this.votersOf(topic).length)
   }
 
   /** Returns the partition's leader if it is reachable. Otherwise asks other peers for the leader. */
   #findLeader(topic: TopicName): ReplicaId | undefined {
-    this.#beginTicking()
-    if (this.#partitions.get(topic)?.isLeading) return this.me
-    const leader = this.#leaders.leaderOf(topic)
+    this.beginTicking()
+    if (this.partition(topic)?.isLeading) return this.me
+    const leader = this.leaders.leaderOf(topic)
     if (leader !== undefined && leader !== this.me && this.isThere(leader)) return leader
-    this.#leaders.seek(topic)
+    this.leaders.seek(topic)
     return undefined
   }
 
@@ -745,78 +541,25 @@ export class Logs {
    * Passes records to the leader. Returns false if no leader is reachable or the local leader's write queue is full.
    */
   #send(topic: TopicName, append: Append, appender: Appender): boolean {
-    const partition = this.#partitions.get(topic)
+    const partition = this.partition(topic)
     if (partition?.isLeading) return partition.append(append, (outcomes) => appender.onOutcomes(outcomes), this.me)
-    const leader = this.#leaders.leaderOf(topic)
+    const leader = this.leaders.leaderOf(topic)
     if (leader !== undefined && leader !== this.me && this.isThere(leader))
       if (
-        this.#remotes?.send(leader, topic, { type: append.hasBlocks ? 'blocks' : 'append', request: requestOf(append) })
+        this.remotes?.send(leader, topic, { type: append.hasBlocks ? 'blocks' : 'append', request: requestOf(append) })
       )
         return true
-    this.#leaders.seek(topic)
+    this.leaders.seek(topic)
     return false
   }
 
   #onReachable(replica: ReplicaId): void {
     this.calls.onReachable(replica)
-    for (const [topic, partition] of this.#partitions) {
+    for (const [topic, partition] of this.replicas.partitions) {
       partition.onReachable(replica)
-      if (partition.leader === replica) this.#changed(topic, true)
+      if (partition.leader === replica) this.changed(topic, true)
     }
-    for (const [topic, { leader }] of this.#leaders.remoteViews)
-      if (leader === replica && !this.#partitions.has(topic)) this.#changed(topic, true)
-  }
-
-  #onMessage(from: ReplicaId, topic: TopicName, message: LogMessage): void {
-    if (!isLogTopic(topic)) throw new WireError('not a partition of a log')
-    this.#options.friends.keep(peerOf(from))
-    const partition = this.#partitions.get(topic)
-    if (partition !== undefined && message.type !== 'ask' && message.type !== 'call') this.#pacing.onNews(partition)
-    switch (message.type) {
-      case 'copy':
-        if (partition === undefined && this.entries.ofTopic(topic) !== undefined)
-          this.clock.tasks.run('open a replica', this.open(topic), operatingErrors)
-        return
-      case 'call':
-        this.calls.onCall(from, topic, message)
-        return
-      case 'called':
-        this.calls.onCalled(from, message)
-        return
-      case 'append':
-      case 'blocks': {
-        const append = appendOf(message.request, message.type === 'blocks')
-        const { publisher } = append
-        const answer = (outcomes: AppendOutcome[]) =>
-          void this.#remotes?.send(from, topic, { type: 'appended', publisher, outcomes })
-        const isTaken = partition?.append(append, answer, from)
-        if (!isTaken) this.#leaders.sendView(from, topic)
-        return
-      }
-      case 'appended': {
-        const known = this.#appenders.get(message.publisher)
-        if (known?.topic === topic) known.appender.onOutcomes(message.outcomes)
-        return
-      }
-      case 'register':
-      case 'registered':
-        this.#registers.onMessage(from, topic, message)
-        return
-      case 'ask':
-        this.#leaders.sendView(from, topic)
-        return
-      case 'leads':
-        this.#leaders.onLeader(topic, from, message)
-        return
-      case 'held':
-        // Only leaders receive `held`. If the partition is not open, this peer has restarted since it was the leader,
-        // and loading its log may take a long time. Tell the sender now that our term is over, so that an election can
-        // start.
-        if (partition === undefined) this.#remotes?.send(from, topic, { type: 'over', term: message.held.term })
-        else partition.onMessage(from, message)
-        return
-      default:
-        partition?.onMessage(from, message)
-    }
+    for (const [topic, { leader }] of this.leaders.remoteViews)
+      if (leader === replica && !this.replicas.partitions.has(topic)) this.changed(topic, true)
   }
 }

@@ -299,7 +299,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
 function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]['events'] {
   const { events, ports } = assembly
   return {
-    onConfirmed: (...confirmed) => assembly.rooms?.topics.onConfirmed(...confirmed),
+    onConfirmed: (...confirmed) => assembly.rooms?.topics.publishers.onConfirmed(...confirmed),
     onMisbehaved: (peer, reason) => assembly.rooms?.friends.misbehaved(peer, reason),
     onFork: (topic, proof) => {
       const { author } = proof.a

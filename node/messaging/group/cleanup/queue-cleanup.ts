@@ -57,7 +57,7 @@ export class QueueCleanup {
    */
   sweep(isThorough: boolean): void {
     const { placement, topics } = this.#parts
-    const subscribed = topics.subscribed()
+    const subscribed = topics.readers.subscribed()
     const logs: TopicLog[] = []
     for (const [topic, { log }] of placement.held())
       if (!isOwn(topic) && (isThorough || isLarge(log) || subscribed.has(topic))) logs.push(log)

@@ -51,6 +51,7 @@ import {
   type LogChange,
   type LogKeeping,
 } from './settings.ts'
+import { logStatusOf } from './status.ts'
 
 export interface InternalReadOptions extends LogReadOptions {
   /** For each partition that was read before, the offset at which to resume. These offsets override `from`. */
@@ -276,7 +277,7 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async status(): Promise<LogStatus> {
-    return this.#logs.status(await this.#logs.naming.lookUp(this.name))
+    return logStatusOf(this.#logs, await this.#logs.naming.lookUp(this.name))
   }
 
   group(name: string, options: LogGroupOptions = {}): PublicLogGroup<T> {

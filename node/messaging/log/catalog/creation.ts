@@ -84,7 +84,7 @@ export class Creation {
   /** Opens new partitions, and resolves when their first batches are on this peer's disk. */
   async #found(entry: LogEntry, topics: readonly TopicName[]): Promise<void> {
     // The first tick begins the partition's log.
-    await Promise.all(topics.map(async (topic) => (await this.#logs.open(topic, entry)).tick()))
+    await Promise.all(topics.map(async (topic) => (await this.#logs.replicas.open(topic, entry)).tick()))
     const isOpen = () => topics.every((topic) => this.#logs.partition(topic)?.stored.chain.held.term !== 0)
     if (await this.#options.waits.until(isOpen, limits.confirmTimeoutMs)) return
     const { name } = entry
@@ -121,7 +121,7 @@ export class Creation {
   openIfFounder(entry: LogEntry): void {
     for (const topic of topicsOf(entry))
       if (founderOf(entry, topic) === this.#logs.me)
-        this.#logs.clock.tasks.run('open a replica', this.#logs.open(topic), operatingErrors)
+        this.#logs.clock.tasks.run('open a replica', this.#logs.replicas.open(topic), operatingErrors)
   }
 
   #hasEnoughVoters(topic: TopicName): boolean {

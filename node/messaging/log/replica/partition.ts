@@ -3,37 +3,35 @@
  * Elections are in `campaign.ts`. All access to the disk, the network and the clock goes through `PartitionOptions`.
  * Rule numbers in this file refer to docs/architecture/logs.md, "Electing a leader".
  */
+
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random } from '../../../base/ports.ts'
-import { awaitedElsewhere, diskErrors, expecting } from '../../../base/tasks.ts'
+import { diskErrors, expecting } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { SigningKey } from '../../../base/wire/key.ts'
 import type { Recipients } from '../../../network/sync/broadcast.ts'
 import { FeedWriter } from '../../../storage/feed/writer.ts'
 import { Campaign, type Promised, termsPerRecovery } from '../consensus/campaign.ts'
-import { isMajority } from '../consensus/majority.ts'
 import type { Opening } from '../consensus/opening.ts'
-import { isLater, type Position } from '../consensus/position.ts'
+import type { Position } from '../consensus/position.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
-import { RecordSources } from '../consensus/sources.ts'
 import type { PartitionSizes } from '../retention/backlogs.ts'
 import { bytesFrom, type LogRule, type Release, removalBy } from '../retention/removal.ts'
 import { Backlog, type BacklogSources } from '../retention/unacknowledged.ts'
-import type { Base } from '../snapshot/base.ts'
-import { BaseKeeper } from '../snapshot/base-keeper.ts'
-import { CheckpointKeeper } from '../snapshot/checkpoint-keeper.ts'
 import type { BaseFiles } from '../snapshot/stored-base.ts'
 import { nothingRemoved, removesMore } from '../state/batch-notes.ts'
 import { partOfRecords } from '../state/block-part.ts'
 import { type LogPart, partsOf } from '../state/log-part.ts'
 import type { Register } from '../state/registers.ts'
-import { type PartitionLog, StoredChain } from '../state/stored-chain.ts'
+import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage, RegisterRequest } from '../transport/message.ts'
 import type { ReplicaCopy } from '../transport/views.ts'
 import { Admission } from './admission.ts'
 import { type Append, Lead, type OnOutcomes } from './lead.ts'
+import { LeaderDuties } from './leader-duties.ts'
+import { Loader } from './loader.ts'
 
 export type { Promised }
 
@@ -101,76 +99,42 @@ export interface PartitionOptions {
 
 export class Partition {
   readonly #options: PartitionOptions
-  #stored: StoredChain
-  readonly #bases: BaseKeeper
-  readonly #checkpoints: CheckpointKeeper
+  readonly rewinds: Loader['rewinds']
+  readonly #loader: Loader
+  readonly #duties: LeaderDuties
   readonly #campaign: Campaign
   readonly #backlog: Backlog
   #admission = new Admission()
 
-  #off: (() => void) | undefined
-
   #lead: Lead | undefined
-  #leadSince = 0
-  readonly #sources = new RecordSources()
-  #reading: Promise<void> | undefined
-  #isStale = true
   /** The latest term whose leader is known to have stepped down. */
   #resignedTerm = 0
   #lastTime = 0
   #retainedAt = 0
-  #invitedAt = Number.NEGATIVE_INFINITY
   #isClosed = false
-  /**
-   * A forced recovery can discard records that this replica had committed. For each such recovery, this list has the
-   * first discarded offset.
-   */
-  readonly rewinds: number[] = []
 
   constructor(options: PartitionOptions) {
     this.#options = options
-    const { topic, log, creator, clock, baseFiles: files, hasKeyIndex, send, others } = options
-    this.#stored = this.#storedFrom(undefined)
-    const onTaken = (base: Base) => this.#beginAt(base)
-    this.#bases = new BaseKeeper({ topic, creator, hasKeyIndex, files, log, clock, send, others, onTaken })
-    this.#backlog = new Backlog(() => this.#stored, log, options.backlog)
-    this.#checkpoints = new CheckpointKeeper(files)
+    const onFailed = this.#onBackgroundError
+    const stepDown = () => this.#stepDown()
+    this.#loader = new Loader(options, { onStored: () => this.#onStored(), onRewind: stepDown, onFailed })
+    this.rewinds = this.#loader.rewinds
+    this.#backlog = new Backlog(() => this.stored, options.log, options.backlog)
     this.#campaign = new Campaign(options, {
-      stored: () => this.#stored,
+      stored: () => this.stored,
       isLeading: () => this.isLeading,
       isClosed: () => this.#isClosed,
       electors: () => this.#electors(),
       isFollowing: (opening) => this.#isFollowing(opening),
       begin: (opening) => this.#begin(opening),
-      stepDown: () => this.#stepDown(),
+      stepDown,
       onHeld: (held) => this.#onHeld(options.me, held, false),
     })
+    this.#duties = new LeaderDuties({ ...options, partition: this, campaign: this.#campaign, stepDown, onFailed })
   }
 
-  #storedFrom(base: Base | undefined): StoredChain {
-    const { topic, log, creator, clock, hasKeyIndex } = this.#options
-    const breathe = () => clock.breathe()
-    return new StoredChain({ topic, log, creator, hasKeyIndex, publishersMax: limits.logPublishersMax, breathe, base })
-  }
-
-  /**
-   * Replaces the local log with a base snapshot that another replica sent. Does nothing unless the snapshot is ahead of
-   * the local log.
-   */
-  #beginAt(base: Base): void {
-    if (this.#isClosed || !isLater(base.position, this.#stored.chain.held)) return
-    this.#stored = this.#storedFrom(base)
-    this.#options.onChange()
-    this.#readInBackground()
-  }
-
-  /** Loads the base snapshot, the checkpoint and the rest of the log from disk. */
   async open(): Promise<void> {
-    const base = await this.#bases.load()
-    this.#stored = await this.#checkpoints.open(() => this.#storedFrom(base))
-    // Listen only now, because a batch that arrived earlier would have started a read of the whole log.
-    this.#off = this.#options.log.onChange(() => this.#readInBackground())
-    await this.#read()
+    await this.#loader.open()
     if (this.#campaign.noteDamage()) await this.#campaign.savePromise()
     this.#campaign.reportHeld()
     if (this.#campaign.isUnsure) this.#awaitCopies().catch(this.#onBackgroundError)
@@ -184,14 +148,14 @@ export class Partition {
   async #awaitCopies(): Promise<void> {
     this.#campaign.awaitsCopies = true
     await this.#options.copiesFetched()
-    await this.#read().finally(() => {
+    await this.#loader.read().finally(() => {
       this.#campaign.awaitsCopies = false
     })
   }
 
   /** Resolves when the replica has processed every batch that is on disk now. */
   refresh(): Promise<void> {
-    return this.#read()
+    return this.#loader.read()
   }
 
   /** Performs a forced recovery: this replica becomes the leader and the only voter, without an election. */
@@ -209,7 +173,7 @@ export class Partition {
    * Before the first feed exists, only the log's creator takes part.
    */
   get electors(): readonly ReplicaId[] {
-    const { chain } = this.#stored
+    const { chain } = this.stored
     if (chain.held.term === 0) return [this.#options.creator]
     return chain.committed.term === chain.held.term ? this.voters : this.#electors()
   }
@@ -219,22 +183,22 @@ export class Partition {
   }
 
   get stored(): StoredChain {
-    return this.#stored
+    return this.#loader.stored
   }
 
   /** The first offset that can be read. */
   get start(): number {
-    return this.#stored.contents.start
+    return this.stored.contents.start
   }
 
   /** The size on disk of the records that can be read. */
   get bytes(): number {
-    return this.#bases.bytes + bytesFrom(this.#stored, this.#options.log, this.start)
+    return this.#loader.bases.bytes + bytesFrom(this.stored, this.#options.log, this.start)
   }
 
   get sizes(): PartitionSizes {
     const { first, blockage } = this.#backlog
-    return { bytes: this.bytes, backlogBytes: bytesFrom(this.#stored, this.#options.log, first), blockage }
+    return { bytes: this.bytes, backlogBytes: bytesFrom(this.stored, this.#options.log, first), blockage }
   }
 
   /** On the leader, the end of the records that have expired or were evicted. Subscriptions skip those records. */
@@ -266,14 +230,14 @@ export class Partition {
 
   /** The newest known leader. Undefined if that leader is unreachable or has stepped down. */
   get leader(): ReplicaId | undefined {
-    const { newest } = this.#stored.chain
+    const { newest } = this.stored.chain
     if (this.isLeading) return this.#options.me
     if (newest === undefined || !this.#isFollowing(newest)) return undefined
     return newest.leader
   }
 
   get term(): number {
-    return this.#stored.chain.newest?.term ?? 0
+    return this.stored.chain.newest?.term ?? 0
   }
 
   /**
@@ -281,13 +245,13 @@ export class Partition {
    * that batch is committed.
    */
   get voters(): readonly ReplicaId[] {
-    const { newest, committed } = this.#stored.chain
+    const { newest, committed } = this.stored.chain
     return (newest?.term === committed.term ? newest?.voters : newest?.before) ?? []
   }
 
   /** The end offset that each replica has acknowledged. Empty unless this replica is the leader. */
   get copies(): ReplicaCopy[] {
-    const { chain } = this.#stored
+    const { chain } = this.stored
     const lead = this.#lead
     const term = lead?.opening?.term
     if (lead === undefined || term === undefined) return []
@@ -312,11 +276,11 @@ export class Partition {
    */
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
     if (this.#lead?.hasRoom !== true) return false
-    const verdict = this.#admission.judge(append, this.#stored, this.#backlog.blockage)
+    const verdict = this.#admission.judge(append, this.stored, this.#backlog.blockage)
     this.#lead.append(verdict?.admitted ?? append, onOutcomes)
     // The refusal may be based on uncommitted changes, or on the outdated log of a leader that has been replaced.
     if (verdict?.refused.length) this.#lead.confirm(() => onOutcomes([...verdict.refused]))
-    if (source !== undefined) this.#sources.add(source, append.items.length)
+    if (source !== undefined) this.#duties.sources.add(source, append.items.length)
     return true
   }
 
@@ -352,16 +316,12 @@ export class Partition {
 
   /** Invites another voter to become the leader, because this leader cannot read its own records. */
   handOver(): void {
-    const { clock, me, isAlive, random, send } = this.#options
-    const others = this.voters.filter((voter) => voter !== me && isAlive(voter) && this.#lead?.isCaughtUp(voter))
-    if (others.length === 0 || clock.now() - this.#invitedAt < limits.logVoteMs) return
-    this.#invitedAt = clock.now()
-    send(others[Math.floor(random.float() * others.length)] as ReplicaId, { type: 'invite', term: this.term })
+    if (this.#lead !== undefined) this.#duties.handOver(this.#lead)
   }
 
   /** Removes the records before `offset`, which must be committed. Has no effect unless this replica is the leader. */
   removeBefore(offset: number): void {
-    const { newestRemoval } = this.#stored.contents
+    const { newestRemoval } = this.stored.contents
     if (offset > newestRemoval.start) this.#lead?.remove({ ...newestRemoval, start: offset })
   }
 
@@ -369,14 +329,14 @@ export class Partition {
    * Reads the next committed records from `offset`, unless `offset` has reached `end`. Markers and aborted records are
    * left out. Returns undefined if the records are damaged or have not arrived yet.
    */
-  async read(offset: number, end = this.#stored.stableEnd): Promise<LogPart | undefined> {
+  async read(offset: number, end = this.stored.stableEnd): Promise<LogPart | undefined> {
     if (offset >= end) return undefined
-    const { chain, producers } = this.#stored
+    const { chain, producers } = this.stored
     const { base } = chain
     const baseEnd = chain.endOf(base)
     if (offset < baseEnd) {
       const none = { ...partOfRecords([], baseEnd), author: peerOf(this.#options.me) }
-      return this.#bases.read(offset).then((kept) => kept ?? none, expecting(...diskErrors, 'WireError'))
+      return this.#loader.bases.read(offset).then((kept) => kept ?? none, expecting(...diskErrors, 'WireError'))
     }
     const found = await this.batchAt(offset)
     // A new base snapshot may have replaced the batch, and dropped the aborted transactions in it.
@@ -387,7 +347,7 @@ export class Partition {
 
   /** Reads the committed batch that contains `offset`. The result's `offset` is that of the batch's first record. */
   async batchAt(offset: number): Promise<{ batch: Batch; offset: number } | undefined> {
-    const place = this.#stored.chain.find(offset)
+    const place = this.stored.chain.find(offset)
     const batch = place && (await this.#options.log.read(place.feed, place.position.seq))
     return batch && { batch, offset: place.offset }
   }
@@ -414,24 +374,24 @@ export class Partition {
         this.#campaign.onCaughtUp(message.held)
         return
       case 'behind':
-        this.#bases.onBehind(from, message).catch(this.#onBackgroundError)
+        this.#loader.bases.onBehind(from, message).catch(this.#onBackgroundError)
         return
       case 'base':
-        this.#bases.onBase(from, message, this.#stored)
+        this.#loader.bases.onBase(from, message, this.stored)
         return
       case 'invite':
         if (message.term === this.term && this.isVoter && !this.isLeading && !this.#campaign.election.isCandidate)
           this.#campaign.startElection().catch(this.#onBackgroundError)
         return
       default:
-        // `logs.ts` handles the remaining message types.
+        // `dispatch.ts` handles the remaining message types.
         return
     }
   }
 
   /** Called when a link to a replica opens, for the first time or after a disconnect. */
   onReachable(replica: ReplicaId): void {
-    const { newest } = this.#stored.chain
+    const { newest } = this.stored.chain
     if (newest?.leader === replica) this.#campaign.reportHeld()
     // If we were the latest leader and have stepped down, tell the replica. It may have missed that announcement while
     // it was disconnected.
@@ -451,10 +411,9 @@ export class Partition {
   /** Does the periodic work for elections, leadership and retention. Call this every `limits.logTickMs`. */
   tick(): void {
     if (this.#isClosed) return
-    if (this.#lead !== undefined) this.#tickAsLeader(this.#lead)
+    if (this.#lead !== undefined) this.#duties.tick(this.#lead)
     else this.#campaign.tickAsFollower()
-    this.#bases.tick(this.#stored)
-    this.#checkpoints.tick(this.#stored)
+    this.#loader.tick()
     this.#retain()
   }
 
@@ -468,8 +427,8 @@ export class Partition {
     const lead = this.#lead
     const remove = (release?: Release) => {
       if (lead !== this.#lead || !lead?.isOpeningCommitted || lead.isPaused) return
-      const removal = removalBy(this.#stored, log, rule, now, this.#bases.bytes, release)
-      if (removesMore(removal, this.#stored.contents.newestRemoval)) lead.remove(removal)
+      const removal = removalBy(this.stored, log, rule, now, this.#loader.bases.bytes, release)
+      if (removesMore(removal, this.stored.contents.newestRemoval)) lead.remove(removal)
     }
     const rules = lead && this.#backlog.rules
     if (this.#backlog.expire(rules)) this.#options.onChange()
@@ -480,21 +439,19 @@ export class Partition {
         .then((release) => release && remove(release))
         .catch(this.#onBackgroundError)
     const isAsked = Object.values(rule).some((limit) => limit !== undefined)
-    if (isAsked || this.#stored.contents.removal !== nothingRemoved) this.#bases.removeFrom(this.#stored, rule, now)
+    if (isAsked || this.stored.contents.removal !== nothingRemoved)
+      this.#loader.bases.removeFrom(this.stored, rule, now)
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#off?.()
     this.#stepDown()
-    await this.#reading?.catch(awaitedElsewhere)
+    await this.#loader.close()
     await this.#campaign.saves.idle
-    await this.#bases.idle()
-    await this.#checkpoints.close(this.#stored)
   }
 
   #electors(): ReplicaId[] {
-    const { chain } = this.#stored
+    const { chain } = this.stored
     const { voters = [], before = [] } = chain.opening(chain.held.term) ?? {}
     return [...new Set([...voters, ...before])]
   }
@@ -502,11 +459,6 @@ export class Partition {
   #isFollowing({ leader, term }: Opening): boolean {
     const { me, isAlive } = this.#options
     return leader !== me && term > this.#resignedTerm && isAlive(leader)
-  }
-
-  /** Starts `#read` without waiting for it. If it fails, it is not retried until the stored log changes again. */
-  #readInBackground(): void {
-    this.#read().catch(this.#onBackgroundError)
   }
 
   /**
@@ -517,52 +469,14 @@ export class Partition {
     if (!this.#isClosed && !isError(error, 'PeerClosed')) this.#options.onFailed(error)
   }
 
-  /**
-   * Updates the replica's in-memory state from the batches that were newly stored on disk. Only one such read runs at a
-   * time, and it continues until no new batches are left.
-   */
-  #read(): Promise<void> {
-    this.#isStale = true
-    this.#reading ??= this.#readAll().finally(() => {
-      this.#reading = undefined
-    })
-    return this.#reading
-  }
-
-  async #readAll(): Promise<void> {
-    while (this.#isStale && !this.#isClosed) {
-      this.#isStale = false
-      await this.#stored.read()
-      const { chain } = this.#stored
-      const recovery = chain.voidedBy(chain.committed)
-      if (recovery === undefined) this.#onStored()
-      else await this.#rewind(recovery)
-    }
-  }
-
-  /**
-   * Rebuilds the state from disk. Called when a forced recovery has discarded records that this replica had already
-   * committed.
-   */
-  async #rewind({ offset }: Opening): Promise<void> {
-    const { chain } = this.#stored
-    this.#stepDown()
-    await this.#bases.idle()
-    if (chain.voidedBy(chain.base) !== undefined) await this.#bases.clear()
-    this.#stored = this.#storedFrom(await this.#bases.load())
-    this.rewinds.push(offset)
-    this.#isStale = true
-    this.#options.onChange()
-  }
-
   #onStored(): void {
-    const { chain } = this.#stored
+    const { chain } = this.stored
     const led = this.#lead?.opening?.term
     // Step down if we have stored a batch from the leader of a later term.
     if (led !== undefined && chain.held.term > led) this.#stepDown()
     // Acknowledge the stored batches before doing anything else, because the leader is waiting for that.
     this.#campaign.reportHeld()
-    if (this.#stored.commit()) this.#options.onChange()
+    if (this.stored.commit()) this.#options.onChange()
     this.#campaign.openFeed()
   }
 
@@ -579,9 +493,9 @@ export class Partition {
     const { me, key, topic, clock, random, onChange } = this.#options
     const { term } = this.#campaign.election.ballot
     this.#campaign.onElected()
-    this.#leadSince = clock.now()
+    this.#duties.leadSince = clock.now()
     if (this.#lead === undefined) {
-      this.#stored.addUncommitted()
+      this.stored.addUncommitted()
       this.#lead = this.#newLead()
       this.#admission = new Admission()
     }
@@ -596,14 +510,14 @@ export class Partition {
       isRecreated: isRecreated === true,
       readsBlocks,
       witnesses: this.#options.witnesses,
-      stored: this.#stored,
+      stored: this.stored,
       clock,
       stamp: () => this.#stamp(),
       send: sendBatch,
       announce,
       write: async (batch) => {
         await log.append([batch])
-        await this.#read()
+        await this.#loader.read()
       },
       onFailed: (error) => {
         this.#stepDown()
@@ -618,82 +532,6 @@ export class Partition {
     const stamp = this.#options.stamp()
     this.#lastTime = Math.max(this.#lastTime, stamp.time)
     return { ...stamp, time: this.#lastTime }
-  }
-
-  /**
-   * The leader's periodic work. It steps down if it has lost contact with a majority, changes the voters when needed,
-   * and transfers leadership if another voter is better suited.
-   */
-  #tickAsLeader(lead: Lead): void {
-    const { clock, me, isAlive, isLeaving, send, ranked, desiredVoters } = this.#options
-    const now = clock.now()
-    const { voters, term } = lead.opening as Opening
-    const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
-    this.requestCopies()
-    if (!isMajority(voters, isThere)) {
-      this.#campaign.silentSince ??= now
-      if (now - this.#campaign.silentSince >= limits.logLeaseMs) this.#stepDown()
-      return
-    }
-    this.#campaign.silentSince = undefined
-    const desired = desiredVoters(voters)
-    const isCaughtUp = (replica: ReplicaId) => replica === me || lead.isCaughtUp(replica)
-    lead.standbys = voters.length === 1 ? desired.filter((each) => !voters.includes(each) && isCaughtUp(each)) : []
-    lead.advanceCommit()
-    if (this.#campaign.election.isCandidate && now >= this.#campaign.nextAttemptAt) {
-      this.#campaign.election.giveUp()
-      this.#stepDown()
-      return
-    }
-    if (lead.isPaused) return
-    if (this.#campaign.higherTerm > term) {
-      this.#reelectSelf(lead, undefined).catch(this.#onBackgroundError)
-      return
-    }
-    const added = desired.filter((replica) => !voters.includes(replica))
-    // A sole voter may need a new replica as the witness of its first batch.
-    if (lead.isOpeningCommitted || voters.length === 1)
-      for (const replica of added) if (!isCaughtUp(replica)) send(replica, { type: 'copy' })
-    if (!lead.isOpeningCommitted) return
-    const isOther = desired.length !== voters.length || added.length > 0
-    const isReady = (replica: ReplicaId) => isThere(replica) && isCaughtUp(replica)
-    const mayChange = isOther && desired.length % 2 === 1 && added.every(isReady) && isMajority(desired, isReady)
-    if (mayChange) {
-      this.#reelectSelf(lead, desired).catch(this.#onBackgroundError)
-      return
-    }
-    const there = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
-    const first = there.find((voter) => voter === this.#sources.main) ?? ranked(there)[0]
-    const mustGo = !there.includes(me) && now - this.#invitedAt >= limits.logVoteMs
-    if (
-      first !== undefined &&
-      first !== me &&
-      (mustGo || now - this.#leadSince >= limits.logLeadMsMin) &&
-      isCaughtUp(first) &&
-      (isLeaving(me) || this.#options.mayTransfer())
-    ) {
-      this.#leadSince = this.#invitedAt = now
-      send(first, { type: 'invite', term })
-    }
-  }
-
-  /**
-   * Makes the leader run for election in the next term. There are two reasons to do so:
-   * - The leader wants to change the voters, which is possible only at the start of a term (docs/architecture/logs.md,
-   *   "Electing a leader", rule 9).
-   * - A voter has moved on to a later term, and no longer acknowledges batches of the current term.
-   */
-  async #reelectSelf(lead: Lead, desired: readonly ReplicaId[] | undefined): Promise<void> {
-    this.#campaign.desiredVoters = desired
-    await lead.pause()
-    await this.#read().catch(this.#onBackgroundError)
-    const { held } = this.#stored.chain
-    if (this.#lead !== lead) return
-    if (held.term !== lead.opening?.term || held.seq !== lead.length) {
-      this.#stepDown()
-      return
-    }
-    await this.#campaign.startElection()
   }
 
   /** Gives up the leadership, and immediately notifies the other voters and the local publishers. */

@@ -1,0 +1,118 @@
+/** Decides when a leader steps down, changes the voters, or hands over to another voter. */
+
+import { limits } from '../../../base/limits.ts'
+import type { Campaign } from '../consensus/campaign.ts'
+import { isMajority } from '../consensus/majority.ts'
+import type { Opening } from '../consensus/opening.ts'
+import type { ReplicaId } from '../consensus/replica-id.ts'
+import { RecordSources } from '../consensus/sources.ts'
+import type { Lead } from './lead.ts'
+import type { Partition, PartitionOptions } from './partition.ts'
+
+interface DutiesParts extends PartitionOptions {
+  readonly partition: Partition
+  readonly campaign: Campaign
+  stepDown(): void
+}
+
+export class LeaderDuties {
+  readonly #options: DutiesParts
+  readonly #campaign: Campaign
+  readonly #partition: Partition
+  readonly sources = new RecordSources()
+  leadSince = 0
+  #invitedAt = Number.NEGATIVE_INFINITY
+
+  constructor(options: DutiesParts) {
+    this.#options = options
+    this.#campaign = options.campaign
+    this.#partition = options.partition
+  }
+
+  handOver(lead: Lead): void {
+    const { clock, me, isAlive, random, send } = this.#options
+    const others = this.#partition.voters.filter((voter) => voter !== me && isAlive(voter) && lead.isCaughtUp(voter))
+    if (others.length === 0 || clock.now() - this.#invitedAt < limits.logVoteMs) return
+    this.#invitedAt = clock.now()
+    send(others[Math.floor(random.float() * others.length)] as ReplicaId, {
+      type: 'invite',
+      term: this.#partition.term,
+    })
+  }
+
+  /**
+   * The leader's periodic work. It steps down if it has lost contact with a majority, changes the voters when needed,
+   * and transfers leadership if another voter is better suited.
+   */
+  tick(lead: Lead): void {
+    const { clock, me, isAlive, isLeaving, send, ranked, desiredVoters } = this.#options
+    const now = clock.now()
+    const { voters, term } = lead.opening as Opening
+    const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
+    this.#partition.requestCopies()
+    if (!isMajority(voters, isThere)) {
+      this.#campaign.silentSince ??= now
+      if (now - this.#campaign.silentSince >= limits.logLeaseMs) this.#options.stepDown()
+      return
+    }
+    this.#campaign.silentSince = undefined
+    const desired = desiredVoters(voters)
+    const isCaughtUp = (replica: ReplicaId) => replica === me || lead.isCaughtUp(replica)
+    lead.standbys = voters.length === 1 ? desired.filter((each) => !voters.includes(each) && isCaughtUp(each)) : []
+    lead.advanceCommit()
+    if (this.#campaign.election.isCandidate && now >= this.#campaign.nextAttemptAt) {
+      this.#campaign.election.giveUp()
+      this.#options.stepDown()
+      return
+    }
+    if (lead.isPaused) return
+    if (this.#campaign.higherTerm > term) {
+      this.#reelectSelf(lead, undefined).catch(this.#options.onFailed)
+      return
+    }
+    const added = desired.filter((replica) => !voters.includes(replica))
+    // A sole voter may need a new replica as the witness of its first batch.
+    if (lead.isOpeningCommitted || voters.length === 1)
+      for (const replica of added) if (!isCaughtUp(replica)) send(replica, { type: 'copy' })
+    if (!lead.isOpeningCommitted) return
+    const isOther = desired.length !== voters.length || added.length > 0
+    const isReady = (replica: ReplicaId) => isThere(replica) && isCaughtUp(replica)
+    const mayChange = isOther && desired.length % 2 === 1 && added.every(isReady) && isMajority(desired, isReady)
+    if (mayChange) {
+      this.#reelectSelf(lead, desired).catch(this.#options.onFailed)
+      return
+    }
+    const there = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
+    const first = there.find((voter) => voter === this.sources.main) ?? ranked(there)[0]
+    const mustGo = !there.includes(me) && now - this.#invitedAt >= limits.logVoteMs
+    if (
+      first !== undefined &&
+      first !== me &&
+      (mustGo || now - this.leadSince >= limits.logLeadMsMin) &&
+      isCaughtUp(first) &&
+      (isLeaving(me) || this.#options.mayTransfer())
+    ) {
+      this.leadSince = this.#invitedAt = now
+      send(first, { type: 'invite', term })
+    }
+  }
+
+  /**
+   * Makes the leader run for election in the next term. There are two reasons to do so:
+   * - The leader wants to change the voters, which is possible only at the start of a term (docs/architecture/logs.md,
+   *   "Electing a leader", rule 9).
+   * - A voter has moved on to a later term, and no longer acknowledges batches of the current term.
+   */
+  async #reelectSelf(lead: Lead, desired: readonly ReplicaId[] | undefined): Promise<void> {
+    this.#campaign.desiredVoters = desired
+    await lead.pause()
+    await this.#partition.refresh().catch(this.#options.onFailed)
+    const { held } = this.#partition.stored.chain
+    if (this.#partition.leadership !== lead) return
+    if (held.term !== lead.opening?.term || held.seq !== lead.length) {
+      this.#options.stepDown()
+      return
+    }
+    await this.#campaign.startElection()
+  }
+}

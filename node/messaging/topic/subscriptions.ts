@@ -1,0 +1,236 @@
+/** Owns the open subscriptions of a peer, and the names and cursors of the named subscriptions. */
+
+import { closedError, GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import { checkWhere } from '../../base/message/where.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
+import type { StartPosition, TopicName } from '../../base/types.ts'
+import { isOwn } from '../../base/wire/topic.ts'
+import type { Deletion } from '../../cluster/registry/topics.ts'
+import type { Codec } from './codec.ts'
+import type { Confirm } from './confirm.ts'
+import type { CursorState } from './cursor.ts'
+import { findUnshared, forgetCursors, NamedCursor } from './named-cursor.ts'
+import { Patterns } from './patterns.ts'
+import { ackStall, type Stall, unackedStall } from './stall-alerts.ts'
+import { TopicSubscription } from './subscription.ts'
+import { controlTopicOf, type OpeningPattern, type SubscriptionStart } from './subscription-start.ts'
+import type { InternalSubscribeOptions } from './topic.ts'
+import type { Topics, TopicsOptions } from './topics.ts'
+
+const shareTimeoutMs = 3_000
+
+interface OpenSubscription {
+  topic: TopicName
+  cursor: NamedCursor | undefined
+  openedAt: number
+}
+
+export class Subscriptions {
+  readonly patterns: Patterns
+  readonly #topics: Topics
+  readonly #options: TopicsOptions
+  readonly #start: SubscriptionStart
+  readonly #subscriptions = new Map<TopicSubscription<unknown>, OpenSubscription>()
+  readonly #cursors = new Map<string, NamedCursor>()
+  /** True while new subscriptions are refused. Handlers of records in flight can still publish and send requests. */
+  #isFinishing = false
+
+  constructor(topics: Topics, start: SubscriptionStart, options: TopicsOptions) {
+    this.#topics = topics
+    this.#start = start
+    this.#options = options
+    this.patterns = new Patterns({
+      ...options,
+      start: this.#start,
+      cursors: () => this.#cursors.values(),
+      claimName: (pattern, name) => this.#claimName(pattern, name),
+      releaseName: (cursor) => this.#releaseName(cursor),
+      newCursor: (pattern, name) => this.#newCursor(pattern, name),
+      subscribe: (topic, asked, codec, pattern) => this.subscribe(topic, asked, codec, pattern),
+    })
+  }
+
+  /** Returns the topics that have an open subscription on this peer. */
+  subscribed(): Set<TopicName> {
+    return new Set(Array.from(this.#subscriptions.values(), ({ topic }) => topic))
+  }
+
+  *stalls(): Generator<[object, Stall]> {
+    for (const [subscription, { cursor }] of this.#subscriptions) {
+      if (cursor === undefined) continue
+      const { topic, name } = cursor
+      const [acked, saved] = [subscription.ackedWhenFull, cursor.ackedWhenFull]
+      if (acked !== undefined) yield [subscription, unackedStall(topic, name, acked)]
+      if (saved !== undefined) yield [cursor, ackStall(topic, name, saved)]
+    }
+  }
+
+  async onDeleted({ topic, subscription: name, time }: Deletion, error: GrapevineError): Promise<void> {
+    // A named subscription counts from its cursor's creation, which may precede the deletion even if it was opened
+    // later.
+    const isCurrent = ({ openedAt, cursor }: OpenSubscription) => (cursor?.since ?? openedAt) > time
+    const isMeant = (each: OpenSubscription) =>
+      each.topic === topic && (name === undefined || each.cursor?.name === name)
+    const open = [...this.#subscriptions].filter(([, each]) => isMeant(each))
+    for (const [subscription, each] of open) {
+      if (isCurrent(each)) continue
+      if (each.cursor !== undefined) {
+        each.cursor.discard()
+        // Release the name now, because closing the subscription may have to wait for other peers.
+        this.#forgetName(each.cursor)
+      }
+      subscription.fail(error)
+    }
+    if (open.some(([, each]) => isCurrent(each))) await this.#options.registry.use(topic)
+    const isGone = (each: string) => (name ?? each) === each && !this.#cursors.has(keyOf(topic, each))
+    // A failure, as on a full disk, is harmless: the remaining cursors predate the deletion, so they are ignored.
+    await forgetCursors(this.#options.state, topic, isGone).catch(expecting(...diskErrors))
+  }
+
+  async finish(): Promise<void> {
+    this.#isFinishing = true
+    const late = Promise.withResolvers<void>()
+    const timer = this.#options.clock.after(limits.lastRecordMs, late.resolve)
+    await Promise.all(this.all().map((subscription) => subscription.finish(late.promise)))
+    timer.cancel()
+  }
+
+  /** Lists pattern subscriptions first, because they keep opening per-topic subscriptions until they are closed. */
+  all() {
+    return [...this.patterns.subscriptions(), ...this.#subscriptions.keys()]
+  }
+
+  subscribe(
+    topic: TopicName,
+    options: InternalSubscribeOptions,
+    codec: Codec,
+    pattern?: OpeningPattern,
+  ): TopicSubscription<unknown> {
+    if (this.#isFinishing && !isOwn(topic)) throw drainingError()
+    const from = checkFrom(options.from ?? 'latest')
+    const { name, keepsOffsets = true } = options
+    const selector = checkWhere(options.where)
+    const cursor = name === undefined ? undefined : this.#claimName(topic, name, pattern)
+    let carried: readonly TopicName[] = []
+    const carry = async (each: TopicName) => {
+      const log = await this.#options.placement.carry(each, 'subscribed')
+      carried = carried.concat(each)
+      return log
+    }
+    const currentCursor = () => (name === undefined ? undefined : this.#cursors.get(keyOf(topic, name)))
+    const open = async (ended: Promise<void>) => {
+      const wasCarried = this.#options.placement.isCarried(topic)
+      const source = await this.#start.open({ topic, from, cursor, currentCursor, carry, ended, keepsOffsets, pattern })
+      source.selector = selector
+      source.copies = {
+        areMade: () => this.#options.registry.settings(topic).compact !== undefined,
+        deletedAt: () => this.#options.registry.deletedAt(topic),
+      }
+      if (options.marksEnd !== true) return source
+      await this.#topics.fill({ log: source.log, wasCarried, ended })
+      return { ...source, end: source.log.endOffset }
+    }
+    const onClose = async () => {
+      this.#subscriptions.delete(subscription)
+      try {
+        if (cursor !== undefined) await this.#releaseName(cursor)
+      } finally {
+        for (const each of carried) this.#options.placement.drop(each, 'subscribed')
+      }
+    }
+    const subscription = new TopicSubscription<unknown>(open, codec, options.signal, onClose, this.#options.clock.tasks)
+    this.#subscriptions.set(subscription, { topic, cursor, openedAt: this.#options.clock.now() })
+    return subscription
+  }
+
+  async #releaseName(cursor: NamedCursor): Promise<void> {
+    try {
+      await cursor.close()
+    } finally {
+      this.#forgetName(cursor)
+    }
+  }
+
+  #forgetName(cursor: NamedCursor): void {
+    const key = keyOf(cursor.topic, cursor.name)
+    if (this.#cursors.get(key) === cursor) this.#cursors.delete(key)
+  }
+
+  /** Reserves a subscription name on a topic. `pattern` is set if a pattern subscription already holds the name. */
+  #claimName(topic: TopicName, name: string, pattern?: OpeningPattern): NamedCursor {
+    checkName(name)
+    const key = keyOf(topic, name)
+    const rival = this.#cursors.has(key) ? topic : pattern === undefined && this.patterns.rivalOf(topic, name)
+    if (rival) {
+      throw new GrapevineError(
+        'SubscriptionInUse',
+        `a subscription named ${name} on ${rival} is open on this peer: close it first, or take another name`,
+        { name, topic: rival },
+      )
+    }
+    const cursor = this.#newCursor(topic, name)
+    this.#cursors.set(key, cursor)
+    return cursor
+  }
+
+  #newCursor(topic: TopicName, name: string): NamedCursor {
+    const { state, clock, registry, onStorageError } = this.#options
+    const share = (as: string, cursor: CursorState) =>
+      this.share(controlTopicOf(topic), as, cursor, this.#topics.state === 'closing' ? 0 : 'auto').catch(
+        expecting('ConfirmTimeout'),
+      )
+    return new NamedCursor({
+      topic,
+      name,
+      db: state,
+      clock,
+      deletedAt: () => registry.subscriptionDeletedAt(topic, name),
+      share,
+      onFailed: (error) => onStorageError(topic, error),
+      isOver: () => this.#topics.state === 'closed',
+    })
+  }
+
+  /** Shares acknowledgements that were saved but not shared before a crash. Open subscriptions share their own. */
+  async shareLeftovers(): Promise<void> {
+    for (const [topic, name] of await findUnshared(this.#options.state)) {
+      if (this.#topics.state !== 'open') return
+      if (!this.#cursors.has(keyOf(topic, name))) await this.#newCursor(topic, name).shareStored()
+    }
+  }
+
+  async share(control: TopicName, name: string, state: CursorState, confirm: Confirm): Promise<void> {
+    if (this.#topics.state === 'closed') throw closedError()
+    const record = { value: Buffer.from(JSON.stringify(state)), key: name }
+    await this.#topics.publishers.write(control, record, { confirm, timeoutMs: shareTimeoutMs })
+  }
+}
+
+export function checkName(name: string): void {
+  if (/^[A-Za-z0-9._-]{1,249}$/.test(name)) return
+  const sentence = `name ${JSON.stringify(name)} is not allowed: 1 to 249 of A-Z a-z 0-9 . _ -`
+  throw new GrapevineError('InvalidOption', sentence, { option: 'name' })
+}
+
+function keyOf(topic: TopicName, name: string): string {
+  return `${topic}/${name}`
+}
+
+function checkFrom(from: StartPosition): StartPosition {
+  const valid =
+    from === 'earliest' ||
+    from === 'latest' ||
+    (from instanceof Date && !Number.isNaN(from.getTime())) ||
+    (Number.isSafeInteger(from) && (from as number) >= 0)
+  if (valid) return from
+  throw new GrapevineError(
+    'InvalidOption',
+    `from is ${String(from)}: it is 'earliest', 'latest', a Date or an offset from 0`,
+    { option: 'from' },
+  )
+}
+
+export function drainingError(): GrapevineError {
+  return new GrapevineError('PeerClosed', 'the peer is draining', {})
+}
