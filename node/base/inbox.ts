@@ -1,3 +1,5 @@
+import { Wakeup } from './async.ts'
+
 /**
  * Makes the generator's `return()` call `end` first, so that the iteration can stop immediately. By itself, `return()`
  * would wait for a pending `next()`.
@@ -20,7 +22,7 @@ export class Inbox<T> implements AsyncIterable<T> {
   #items: T[] = []
   #ended = false
   #error: unknown
-  #waiting: (() => void)[] = []
+  readonly #changes = new Wakeup()
 
   /** Without `max`, the queue is unbounded, so the caller must limit how much it pushes. */
   constructor(max = Number.POSITIVE_INFINITY) {
@@ -29,7 +31,7 @@ export class Inbox<T> implements AsyncIterable<T> {
 
   push(item: T): void {
     if (!this.#ended && this.#items.push(item) > this.#max) this.#items.shift()
-    this.#wake()
+    this.#changes.wake()
   }
 
   get hasEnded(): boolean {
@@ -39,7 +41,7 @@ export class Inbox<T> implements AsyncIterable<T> {
   /** Stops accepting items. Readers still receive the items that are already queued. */
   end(): void {
     this.#ended = true
-    this.#wake()
+    this.#changes.wake()
   }
 
   /** Like `end`, but readers get `error` after the last queued item. */
@@ -58,18 +60,12 @@ export class Inbox<T> implements AsyncIterable<T> {
     while (this.#items.length === 0) {
       if (this.#error !== undefined) throw this.#error
       if (this.#ended) return undefined
-      await new Promise<void>((resolve) => this.#waiting.push(resolve))
+      await this.#changes.next()
     }
     return this.#items.shift()
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T> {
     for (let item = await this.take(); item !== undefined; item = await this.take()) yield item
-  }
-
-  #wake(): void {
-    const waiting = this.#waiting
-    this.#waiting = []
-    for (const resolve of waiting) resolve()
   }
 }

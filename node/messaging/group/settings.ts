@@ -22,17 +22,19 @@ export const commonShape = {
 const position = z.union([z.enum(['earliest', 'latest']), z.date()])
 const positionText = "takes 'earliest', 'latest' or a Date"
 
+export const leaseShape = z
+  .number()
+  .min(limits.groupLeaseMsMin)
+  .max(limits.groupLeaseMsMax)
+  .default(limits.groupLeaseMs)
+  .describe(`takes milliseconds from ${limits.groupLeaseMsMin} to ${limits.groupLeaseMsMax}`)
+
 const shape = z.strictObject({
   type: z
     .enum(groupTypes)
     .default('shared')
     .describe(`takes one of ${groupTypes.join(', ')}`),
-  leaseMs: z
-    .number()
-    .min(limits.groupLeaseMsMin)
-    .max(limits.groupLeaseMsMax)
-    .default(limits.groupLeaseMs)
-    .describe(`takes milliseconds from ${limits.groupLeaseMsMin} to ${limits.groupLeaseMsMax}`),
+  leaseMs: leaseShape,
   ...commonShape,
   where: z.string().optional().describe('takes a selector'),
   from: position.default('latest').describe(positionText),

@@ -543,12 +543,10 @@ export class Logs {
   #send(topic: TopicName, append: Append, appender: Appender): boolean {
     const partition = this.partition(topic)
     if (partition?.isLeading) return partition.append(append, (outcomes) => appender.onOutcomes(outcomes), this.me)
-    const leader = this.leaders.leaderOf(topic)
-    if (leader !== undefined && leader !== this.me && this.isThere(leader))
-      if (
-        this.remotes?.send(leader, topic, { type: append.hasBlocks ? 'blocks' : 'append', request: requestOf(append) })
-      )
-        return true
+    const leader = this.#findLeader(topic)
+    if (leader === undefined) return false
+    const type = append.hasBlocks ? 'blocks' : 'append'
+    if (this.remotes?.send(leader, topic, { type, request: requestOf(append) })) return true
     this.leaders.seek(topic)
     return false
   }

@@ -1,5 +1,6 @@
 /** Pure functions that track the done indexes of a sequence as a low-water mark plus separate ranges above it. */
 import { limits } from '../../base/limits.ts'
+import { bisect } from '../../base/wire/bisect.ts'
 
 export interface DoneRanges {
   low: number
@@ -66,11 +67,5 @@ function insert(ranges: [number, number][], from: number, to: number, rangesMax:
 
 /** Counts the ranges that begin at or before `index`. Uses binary search, because it runs for every record. */
 function countUpTo(ranges: readonly Range[], index: number): number {
-  let [from, to] = [0, ranges.length]
-  while (from < to) {
-    const middle = (from + to) >>> 1
-    if ((ranges[middle] as Range)[0] <= index) from = middle + 1
-    else to = middle
-  }
-  return from
+  return bisect(0, ranges.length, (at) => (ranges[at] as Range)[0] <= index)
 }

@@ -9,6 +9,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb, Timer } from '../../base/ports.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, TopicName } from '../../base/types.ts'
+import { bisect } from '../../base/wire/bisect.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -191,12 +192,7 @@ export class NamedCursor {
   #wait(feed: FeedId, ack: WaitingAck): void {
     const waiting = this.#waiting.get(feed) ?? []
     this.#waiting.set(feed, waiting)
-    let [from, to] = [0, waiting.length]
-    while (from < to) {
-      const middle = (from + to) >>> 1
-      if ((waiting[middle] as WaitingAck).index > ack.index) to = middle
-      else from = middle + 1
-    }
+    const from = bisect(0, waiting.length, (at) => (waiting[at] as WaitingAck).index <= ack.index)
     waiting.splice(from, 0, ack)
   }
 

@@ -3,6 +3,7 @@
  * await confirmation at once. See docs/architecture/topics.md, "Publishing and confirmation".
  */
 
+import { Wakeup } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
@@ -112,8 +113,8 @@ export class Publisher {
   #running = false
   #writer: FeedWriter | undefined
   #log: TopicLog | undefined
-  #roomWaiters: (() => void)[] = []
-  #idleWaiters: (() => void)[] = []
+  readonly #room = new Wakeup()
+  readonly #idle = new Wakeup()
   #inFlight = 0
   #sealed = 0
 
@@ -185,7 +186,7 @@ export class Publisher {
   }
 
   async room(): Promise<void> {
-    while (!this.hasRoom) await new Promise<void>((resolve) => this.#roomWaiters.push(resolve))
+    while (!this.hasRoom) await this.#room.next()
   }
 
   get isIdle(): boolean {
@@ -193,13 +194,13 @@ export class Publisher {
   }
 
   async idle(): Promise<void> {
-    while (!this.isIdle) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
+    while (!this.isIdle) await this.#idle.next()
   }
 
   async stop(): Promise<void> {
     const closed = new GrapevineError('PeerClosed', 'the peer was closed before the record was written', {})
     this.#queuedBytes = 0
-    for (const wake of this.#roomWaiters.splice(0)) wake()
+    this.#room.wake()
     for (const { runs } of this.#queue.splice(0))
       for (const run of runs) run.sink.onFailed(run.count, run.bytes, closed, run.from)
     this.#options.linger?.end()
@@ -209,7 +210,7 @@ export class Publisher {
   async #run(): Promise<void> {
     for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
       if (this.#inFlight >= limits.unconfirmedBatchesMax) {
-        await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
+        await this.#idle.next()
         continue
       }
       const linger = this.#options.linger?.wait({
@@ -226,7 +227,7 @@ export class Publisher {
       await this.#publishOne(next)
     }
     this.#running = false
-    this.#wakeIdle()
+    this.#idle.wake()
   }
 
   async #publishOne({ body, runs }: OpenBatch): Promise<void> {
@@ -256,7 +257,7 @@ export class Publisher {
       if (error !== deletedError) this.#options.onFailed(error)
       for (const { sink, count, bytes, from } of runs) sink.onFailed(count, bytes, error, from)
     }
-    for (const wake of this.#roomWaiters.splice(0)) wake()
+    this.#room.wake()
   }
 
   #confirm(runs: readonly Run[], { head }: Batch): void {
@@ -290,14 +291,10 @@ export class Publisher {
         )
         .finally(() => {
           this.#inFlight--
-          this.#wakeIdle()
+          this.#idle.wake()
         })
       from = to
     }
-  }
-
-  #wakeIdle(): void {
-    for (const wake of this.#idleWaiters.splice(0)) wake()
   }
 }
 

@@ -1,22 +1,24 @@
 /** Queues a table's changes for one reader. A slow reader gets only the newest change of each key. */
+
+import { Wakeup } from '../../base/async.ts'
 import { endable } from '../../base/inbox.ts'
 import type { TableChange } from '../../base/types.ts'
 
 export class TableChanges<T> {
   readonly #waiting = new Map<string, TableChange<T>>()
-  #wake: (() => void) | undefined
+  readonly #changes = new Wakeup()
   #ended: { error?: unknown } | undefined
 
   push(change: TableChange<T>): void {
     // Delete first, so that the key moves to the end and the map stays ordered by latest change.
     this.#waiting.delete(change.key)
     this.#waiting.set(change.key, change)
-    this.#wake?.()
+    this.#changes.wake()
   }
 
   end(error?: unknown): void {
     this.#ended ??= { error }
-    this.#wake?.()
+    this.#changes.wake()
   }
 
   /** Returns the stream of changes. `onEnd` is called when the reader stops iterating. */
@@ -37,9 +39,7 @@ export class TableChanges<T> {
       }
       if (this.#ended?.error !== undefined) throw this.#ended.error
       if (this.#ended !== undefined) return
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve
-      })
+      await this.#changes.next()
     }
   }
 }

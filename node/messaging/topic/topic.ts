@@ -1,5 +1,6 @@
 /** The `Topic` object that applications use. It validates options and encodes values for the publisher. */
 
+import { Wakeup } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type {
@@ -189,7 +190,7 @@ export class PublicTopic<T> implements Topic<T> {
       bulk.error ??= error
     }
     bulk.isFilling = false
-    while (bulk.queued > 0) await bulk.change()
+    while (bulk.queued > 0) await bulk.changes.next()
     if (bulk.error !== undefined) throw bulk.error
     return bulk.result()
   }
@@ -299,7 +300,7 @@ export class PublicTopic<T> implements Topic<T> {
   /** Resolves when the queue may have space. The caller must check again, because other publishers compete for it. */
   #room(bulk: Bulk): Promise<void> {
     bulk.isFilling = false
-    return bulk.queuedBytes >= bulkBytes ? bulk.change() : this.#parts.publisher().room()
+    return bulk.queuedBytes >= bulkBytes ? bulk.changes.next() : this.#parts.publisher().room()
   }
 
   #add(bulk: Bulk, record: RecordInput): void {
@@ -398,7 +399,7 @@ class Bulk implements Sink {
   #published = 0
   #confirmed = 0
   #copies = Number.POSITIVE_INFINITY
-  #wake: (() => void) | undefined
+  readonly changes = new Wakeup()
   readonly #failed = Promise.withResolvers<void>()
   readonly failed = this.#failed.promise
   queued = 0
@@ -429,12 +430,6 @@ class Bulk implements Sink {
     this.#settle(count, bytes)
   }
 
-  change(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#wake = resolve
-    })
-  }
-
   #settle(count: number, bytes: number): void {
     this.queued -= count
     this.queuedBytes -= bytes
@@ -445,6 +440,6 @@ class Bulk implements Sink {
       this.error ??= error
     }
     if (this.error !== undefined) this.#failed.resolve()
-    this.#wake?.()
+    this.changes.wake()
   }
 }

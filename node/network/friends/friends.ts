@@ -9,6 +9,7 @@
  *   `survey`.
  */
 
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Random, StateDb, Timer } from '../../base/ports.ts'
 import type { FriendStatus, JoinStatus, PeerId, Reachability, TopicName } from '../../base/types.ts'
@@ -300,17 +301,9 @@ export class Friends implements LinkHandler {
   }
 
   #untilDisconnected(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const done = () => {
-        timer.cancel()
-        off()
-        resolve()
-      }
-      const timer = this.#host.clock.after(ms, done)
-      const off = this.#host.onDisconnect(() => {
-        if (this.#host.connected().length === 0) done()
-      })
-    })
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const off = this.#host.onDisconnect(() => this.#host.connected().length === 0 && resolve())
+    return waitAtMost(this.#host.clock, ms, promise).finally(off)
   }
 
   /** Closes without notifying the friends. */

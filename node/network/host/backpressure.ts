@@ -1,5 +1,6 @@
 import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
+import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 
 /**
@@ -10,16 +11,16 @@ export async function* readWithBackpressure(stream: Stream): AsyncGenerator<Uint
   const waiting: (Uint8Array | Uint8ArrayList)[] = []
   let bytes = 0
   let ended = stream.status !== 'open' || stream.readableEnded
-  let wake: (() => void) | undefined
+  const changes = new Wakeup()
   const onMessage = (event: { data: Uint8Array | Uint8ArrayList }) => {
     waiting.push(event.data)
     bytes += event.data.byteLength
     if (bytes > limits.readAheadBytes && stream.readStatus === 'readable') stream.pause()
-    wake?.()
+    changes.wake()
   }
   const onEnd = () => {
     ended = true
-    wake?.()
+    changes.wake()
   }
   stream.addEventListener('message', onMessage)
   stream.addEventListener('end', onEnd)
@@ -32,10 +33,7 @@ export async function* readWithBackpressure(stream: Stream): AsyncGenerator<Uint
         if (bytes < limits.readAheadBytes / 2 && stream.readStatus === 'paused') stream.resume()
       }
       if (ended) return
-      await new Promise<void>((resolve) => {
-        wake = resolve
-      })
-      wake = undefined
+      await changes.next()
     }
   } finally {
     stream.removeEventListener('message', onMessage)

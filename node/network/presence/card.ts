@@ -227,10 +227,7 @@ function encodeBody(card: Card, key: Uint8Array): Uint8Array {
 }
 
 function signedBytes(body: Uint8Array): Uint8Array {
-  const all = new Uint8Array(domain.length + body.length)
-  all.set(domain)
-  all.set(body, domain.length)
-  return all
+  return Buffer.concat([domain, body])
 }
 
 function openAddress(bytes: Uint8Array): string {

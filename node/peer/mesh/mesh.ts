@@ -3,6 +3,7 @@
  * through connected peers (`friends/survey`).
  */
 
+import { waitAtMost } from '../../base/async.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { FeedId, MeshPeer, PeerId, RecordSight } from '../../base/types.ts'
 import type { Friends } from '../../network/friends/friends.ts'
@@ -74,15 +75,13 @@ export class Mesh {
     const found: T[] = []
     const missing = new Set(known())
     const { promise, resolve } = Promise.withResolvers<void>()
-    const timer = clock.after(timeoutMs, resolve)
     friends.ask(encodeQuestion(question), (peer, bytes) => {
       const answer = decode(peer, bytes)
       if (answer !== undefined) found.push(answer)
       missing.delete(peer)
       if (missing.size === 0) resolve()
     })
-    if (missing.size > 0) await promise
-    timer.cancel()
+    if (missing.size > 0) await waitAtMost(clock, timeoutMs, promise)
     // Returns a copy, because late answers are still added to `found`.
     return [...found]
   }

@@ -5,6 +5,7 @@
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { FeedId } from '../../base/types.ts'
+import { bisect } from '../../base/wire/bisect.ts'
 import type { SignedHead } from '../../base/wire/head.ts'
 import { type BoundedHole, boundHoles, mayHaveHeld } from './bounded-hole.ts'
 import { FeedIndex, type FeedTip } from './feed-index.ts'
@@ -79,13 +80,8 @@ export class LogIndex {
 
   segment(row: number): Segment {
     const id = this.rows.segment(row)
-    let [low, high] = [0, this.segments.length - 1]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.segments[middle] as Segment).id < id) low = middle + 1
-      else high = middle
-    }
-    return this.segments[low] as Segment
+    const { segments } = this
+    return segments[bisect(0, segments.length - 1, (at) => (segments[at] as Segment).id < id)] as Segment
   }
 
   /** Returns the range of rows in a segment. `end` is exclusive. */

@@ -1,5 +1,6 @@
 /** An in-memory `Disk`. Large buffers are kept without copying, to reduce garbage collection. */
 import type { Disk, DiskFile } from '../../base/ports.ts'
+import { bisect } from '../../base/wire/bisect.ts'
 
 const uncopiedBytesMin = 4096
 const roomBytesMax = 1024 * 1024
@@ -141,13 +142,7 @@ class Content {
   }
 
   #find(position: number): number {
-    let [low, high] = [0, this.#extents.length]
-    while (high - low > 1) {
-      const middle = (low + high) >>> 1
-      if ((this.#extents[middle] as Extent).at <= position) low = middle
-      else high = middle
-    }
-    return low
+    return bisect(1, this.#extents.length, (at) => (this.#extents[at] as Extent).at <= position) - 1
   }
 }
 

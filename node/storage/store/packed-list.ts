@@ -1,4 +1,6 @@
 /** A list with one number for each batch of a feed. All but the newest numbers are packed: see `packed-pages.ts`. */
+
+import { bisect } from '../../base/wire/bisect.ts'
 import { PackedPages, pack, pageRows, unpack } from './packed-pages.ts'
 
 const columns = [undefined]
@@ -85,12 +87,7 @@ export class PackedList {
       low = Math.max(0, first)
       high = first + pageRows - 1
     }
-    while (low < high) {
-      const middle = Math.ceil((low + high) / 2)
-      if ((this.at(middle) as number) <= max) low = middle
-      else high = middle - 1
-    }
-    return low
+    return bisect(low + 1, high + 1, (at) => (this.at(at) as number) <= max) - 1
   }
 
   /** Returns the first `length` values. */

@@ -9,6 +9,7 @@
  *
  * A page is a Latin-1 string, because a typed array would cost another 200 bytes.
  */
+import { bisect } from '../../base/wire/bisect.ts'
 export const pageRows = 256
 
 /**
@@ -63,13 +64,7 @@ export class PackedPages {
 
   /** Returns the first row of the last page that begins at or below `value`. The first column must never decrease. */
   pageStartOf(value: number): number {
-    let [low, high] = [0, this.#firsts.length - 1]
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1
-      if ((this.#firsts[middle] as number) <= value) low = middle
-      else high = middle - 1
-    }
-    return low * pageRows
+    return (bisect(1, this.#firsts.length, (page) => (this.#firsts[page] as number) <= value) - 1) * pageRows
   }
 
   /** Drops the pages that end at or before `row`. Returns the number of dropped rows. */

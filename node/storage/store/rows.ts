@@ -2,6 +2,8 @@
  * A compact table with one row for each batch of a log, in order of arrival. The newest rows are plain, and take 36
  * bytes each. Older rows are packed. Inserting or removing a row renumbers all later rows.
  */
+
+import { bisect } from '../../base/wire/bisect.ts'
 import { type Columns, PackedPages, pageRows } from './packed-pages.ts'
 
 export interface Row {
@@ -109,12 +111,7 @@ export class Rows {
       low = Math.max(this.first, page)
       high = page + pageRows
     }
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.endOffset(middle) > offset) high = middle
-      else low = middle + 1
-    }
-    return low
+    return bisect(low, high, (row) => this.endOffset(row) <= offset)
   }
 
   push(row: Row): number {

@@ -2,6 +2,8 @@
  * Verifies, in the background, the checksums of segments that were loaded from their index files and so were not read
  * at startup. The read rate is limited, so that scrubbing does not slow the peer down.
  */
+
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import { fileHeader, fileHeaderBytes, isFileHeader, isIntact, readFrameHeader } from './frame.ts'
@@ -43,7 +45,7 @@ async function scrubSegment(parts: ScrubOptions, segment: Segment): Promise<void
       if (!isRowIntact(frame, row) && !isClosed()) await markDamaged(row.firstOffset)
     }
     offset = last.firstOffset + last.count
-    await new Promise<void>((resume) => clock.after((read / limits.scrubBytesPerSecond) * 1_000, resume))
+    await sleep(clock, (read / limits.scrubBytesPerSecond) * 1_000)
   }
 }
 

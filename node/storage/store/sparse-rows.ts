@@ -1,4 +1,5 @@
 /** The rows of batches that remain in a feed although later batches were removed, sorted by batch number. */
+import { bisect } from '../../base/wire/bisect.ts'
 export interface SparseRow {
   readonly seq: number
   /** Undefined while the batch is lost to damage. */
@@ -52,12 +53,6 @@ export class SparseRows {
   }
 
   #indexOf(seq: number): number {
-    let [low, high] = [0, this.#entries.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#entries[middle] as SparseRow).seq < seq) low = middle + 1
-      else high = middle
-    }
-    return low
+    return bisect(0, this.#entries.length, (at) => (this.#entries[at] as SparseRow).seq < seq)
   }
 }

@@ -4,6 +4,7 @@
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { deadLetterHeaders, earlierPrefix } from '../../../base/message/headers.ts'
+import { expecting } from '../../../base/tasks.ts'
 import type { DeadReason, GroupSettings, PeerId, TopicName } from '../../../base/types.ts'
 import type { RecordInput } from '../../../base/wire/body.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
@@ -80,10 +81,6 @@ export async function moveToDeadLetters(
  * one is available. Rejects with the same errors as `publish`.
  */
 export async function appendDeadLetter(topics: Topics, to: string, record: RecordInput): Promise<void> {
-  try {
-    await topics.append(parseTopic(to), record, { confirm: 'auto', timeoutMs: 5_000 })
-  } catch (error) {
-    // A timeout is not a failure: the dead letter is on our disk and will be replicated later.
-    if (!isError(error, 'ConfirmTimeout')) throw error
-  }
+  // A timeout is not a failure: the dead letter is on our disk and will be replicated later.
+  await topics.append(parseTopic(to), record, { confirm: 'auto', timeoutMs: 5_000 }).catch(expecting('ConfirmTimeout'))
 }

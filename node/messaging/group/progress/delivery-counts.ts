@@ -5,6 +5,8 @@
  * run. A run takes about as much memory as the entry of a single record. If a change affects only part of a run, the
  * run may be split into one entry for each record.
  */
+
+import { bisect } from '../../../base/wire/bisect.ts'
 import type { Indexes } from './indexes.ts'
 
 interface Run {
@@ -126,12 +128,6 @@ export class DeliveryCounts {
   }
 
   #placeOf(index: number): number {
-    let [from, to] = [0, this.#runs.length]
-    while (from < to) {
-      const middle = (from + to) >>> 1
-      if ((this.#runs[middle] as Run).indexes.last < index) from = middle + 1
-      else to = middle
-    }
-    return from
+    return bisect(0, this.#runs.length, (at) => (this.#runs[at] as Run).indexes.last < index)
   }
 }

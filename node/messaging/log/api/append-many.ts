@@ -2,6 +2,8 @@
  * Implements `Log.appendMany` for both embedded peers and clients of the local API. Records that fit into one batch are
  * appended atomically. Larger inputs are appended as a stream of single records.
  */
+
+import { Wakeup } from '../../../base/async.ts'
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { AppendManyOptions, AppendOptions, OutgoingLogRecord } from '../../../base/types.ts'
@@ -108,21 +110,18 @@ async function stream<R>(
 ): Promise<{ appended: number }> {
   let [pending, appended] = [0, 0]
   let failure: { error: unknown } | undefined
-  let wake = () => {}
+  const changes = new Wakeup()
   const onAppended = () => {
     appended++
     pending--
-    wake()
+    changes.wake()
   }
   const onFailed = (error: unknown) => {
     failure ??= { error }
-    wake()
+    changes.wake()
   }
   const fallBelow = async (count: number) => {
-    while (pending >= count && failure === undefined)
-      await new Promise<void>((resolve) => {
-        wake = resolve
-      })
+    while (pending >= count && failure === undefined) await changes.next()
     if (failure !== undefined) throw failure.error
   }
   for await (const each of values) {

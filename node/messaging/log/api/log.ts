@@ -1,5 +1,6 @@
 /** The public `Log` API. It validates options, encodes values and selects the partition. */
 
+import { Wakeup } from '../../../base/async.ts'
 import { closedError, GrapevineError, isError } from '../../../base/errors.ts'
 import { endable } from '../../../base/inbox.ts'
 import { limits } from '../../../base/limits.ts'
@@ -429,18 +430,16 @@ export class PublicLog<T> implements Log<T> {
     const readers = await Promise.all(numbers.map((number) => readerOf(number, next.length > 0 ? 'earliest' : from)))
     onStart?.(readers.map(({ number, next }) => [number, next]))
     let isOver = false
-    let wake = () => {}
+    const changes = new Wakeup()
     const end = () => {
       isOver = true
-      wake()
+      changes.wake()
     }
     ended.then(end).catch(this.#logs.clock.tasks.reporting('end a read'))
-    const offs = readers.map(({ partition }) => this.#logs.onChange(partition.topic, () => wake()))
+    const offs = readers.map(({ partition }) => this.#logs.onChange(partition.topic, () => changes.wake()))
     try {
       while (!isOver && !this.#logs.isClosed) {
-        const changed = new Promise<void>((resolve) => {
-          wake = resolve
-        })
+        const changed = changes.next()
         let isIdle = true
         this.#logs.naming.check(this.name, entry.id)
         const partitions =
@@ -448,7 +447,7 @@ export class PublicLog<T> implements Log<T> {
         while (readers.length < partitions) {
           const added = await readerOf(readers.length, 'earliest')
           readers.push(added)
-          offs.push(this.#logs.onChange(added.partition.topic, () => wake()))
+          offs.push(this.#logs.onChange(added.partition.topic, () => changes.wake()))
         }
         for (const reader of readers) {
           for (const end of reader.partition.rewinds.slice(reader.rewinds)) {

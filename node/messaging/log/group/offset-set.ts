@@ -1,4 +1,5 @@
 /** A set of offsets that is stored as ranges, so that its memory depends on the gaps and not on the offsets. */
+import { bisect } from '../../../base/wire/bisect.ts'
 
 /** The offsets from `from` up to `to`, excluding `to`. */
 export type OffsetRange = readonly [from: number, to: number]
@@ -89,12 +90,6 @@ export class OffsetSet {
 
   /** Counts the bounds that are at most `offset`. */
   #countUpTo(offset: number): number {
-    let [low, high] = [0, this.#bounds.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#bounds[middle] as number) <= offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return bisect(0, this.#bounds.length, (at) => (this.#bounds[at] as number) <= offset)
   }
 }

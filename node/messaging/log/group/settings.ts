@@ -4,17 +4,12 @@ import { limits } from '../../../base/limits.ts'
 import type { LogGroupOptions, StartPosition, TopicName } from '../../../base/types.ts'
 import { checkOptions, invalidOption } from '../../../base/validate.ts'
 import { shown } from '../../../base/wire/given.ts'
-import { checkDeadLetter, commonShape, groupNameMax } from '../../group/settings.ts'
+import { checkDeadLetter, commonShape, groupNameMax, leaseShape } from '../../group/settings.ts'
 
 const position = z.union([z.enum(['earliest', 'latest']), z.date()])
 
 const shape = z.strictObject({
-  leaseMs: z
-    .number()
-    .min(limits.groupLeaseMsMin)
-    .max(limits.groupLeaseMsMax)
-    .default(limits.groupLeaseMs)
-    .describe(`takes milliseconds from ${limits.groupLeaseMsMin} to ${limits.groupLeaseMsMax}`),
+  leaseMs: leaseShape,
   maxReceives: commonShape.maxReceives,
   deadLetter: commonShape.deadLetter,
   mode: z

@@ -1,6 +1,7 @@
 /** Computes a leader's retention and compaction offsets. See docs/architecture/logs.md, "Removing records". */
 import { limits } from '../../../base/limits.ts'
 import type { CodecName } from '../../../base/types.ts'
+import { bisect } from '../../../base/wire/bisect.ts'
 import type { RetentionRule } from '../../../storage/store/topic-log.ts'
 import type { Removal } from '../state/batch-notes.ts'
 import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
@@ -78,14 +79,9 @@ export function startOfLast(
   log: Pick<PartitionLog, 'offsetOf' | 'bytesFrom'>,
   bytes: number,
 ): number {
-  let [low, high] = [stored.contents.start, stored.chain.committedEnd]
+  const [low, high] = [stored.contents.start, stored.chain.committedEnd]
   if (bytesFrom(stored, log, low) <= bytes) return 0
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
-    if (bytesFrom(stored, log, middle) > bytes) low = middle + 1
-    else high = middle
-  }
-  return low
+  return bisect(low, high, (offset) => bytesFrom(stored, log, offset) > bytes)
 }
 
 /** Returns the end of the records that are older than `ageMs`. Searches from `known`, if that is below `endMax`. */

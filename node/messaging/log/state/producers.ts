@@ -4,6 +4,7 @@
  * aborted. This file does no IO. See docs/architecture/log-blocks.md, "Producers".
  */
 import { limits } from '../../../base/limits.ts'
+import { bisect } from '../../../base/wire/bisect.ts'
 import type { BlockHeader, EntryHeader } from '../../../base/wire/block.ts'
 
 /** Why a leader refuses a block. */
@@ -158,12 +159,7 @@ export class Producers {
 
   /** Returns the aborted transactions that overlap the offsets from `from` up to `to`. */
   abortedIn(from: number, to: number): AbortedRange[] {
-    let [low, high] = [0, this.#aborted.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#aborted[middle] as AbortedRange).last < from) low = middle + 1
-      else high = middle
-    }
+    const low = bisect(0, this.#aborted.length, (at) => (this.#aborted[at] as AbortedRange).last < from)
     const found: AbortedRange[] = []
     for (let at = low; at < this.#aborted.length; at++) {
       const range = this.#aborted[at] as AbortedRange

@@ -8,6 +8,7 @@ import type { Clock, Random } from '../../../base/ports.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { buffer } from '../../../base/wire/bytes.ts'
 import { WireError } from '../../../base/wire/error.ts'
+import { jsonOf } from '../../../base/wire/json.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LogMessage } from './message.ts'
@@ -175,9 +176,7 @@ export class LeaderCalls {
 }
 
 function parsed(json: string): object {
-  try {
-    return Object(JSON.parse(json))
-  } catch (cause) {
-    throw new WireError('a call is not JSON', { cause })
-  }
+  const value = jsonOf(json)
+  if (value === undefined) throw new WireError('a call is not JSON')
+  return Object(value)
 }

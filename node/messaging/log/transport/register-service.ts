@@ -121,12 +121,10 @@ export class RegisterService {
     // the leader. This check also applies to the heartbeats of group members, which arrive as read requests. A member
     // stops delivering records when its heartbeats get no answer.
     if (!this.#logs.hearsMajority(partition)) return true
+    const onFailed = this.#logs.clock.tasks.reporting('answer a group member')
     if (member === undefined) answer(partition.stored.registers.committed(name))
     // If the report fails, the member gets no answer and repeats its heartbeat.
-    else
-      this.#coordinator
-        .onReport(partition.topic, name, member)
-        .then(answer, this.#logs.clock.tasks.reporting('hear a member'))
+    else this.#coordinator.onReport(partition.topic, name, member).then(answer, onFailed)
     return true
   }
 

@@ -1,4 +1,5 @@
 /** The ready messages of a temporary queue, ordered by priority and then by arrival. */
+import { bisect } from '../../../base/wire/bisect.ts'
 
 export interface WaitingMessage {
   /** The sequence number of the message in its queue, in arrival order. */
@@ -56,12 +57,7 @@ class PriorityLevel<M extends WaitingMessage> {
   }
 
   #removeInside(message: M): boolean {
-    let [low, high] = [this.#first, this.#fresh.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#fresh[middle] as M).number < message.number) low = middle + 1
-      else high = middle
-    }
+    const low = bisect(this.#first, this.#fresh.length, (at) => (this.#fresh[at] as M).number < message.number)
     const isFresh = this.#fresh[low] === message
     const [list, at] = isFresh ? [this.#fresh, low] : [this.#returned, this.#returned.lastIndexOf(message)]
     if (at >= 0) list.splice(at, 1)
