@@ -67,14 +67,15 @@ export function withExistingQueue<R>(
   })
 }
 
-/** A queue that was never opened is not listed, but exists if it is bound to an exchange or holds dead letters. */
+/** Whether the name belongs to a queue, which need not have been opened, or to dead letters. */
 export async function isQueue(peer: Peer, name: string): Promise<boolean> {
-  const queues = await peer.queues()
-  if (queues.some((queue) => queue.name === name)) return true
+  const topic = (await peer.topics()).find((each) => each.name === name)
+  if (topic?.kinds !== undefined) return true
+  // A queue has no topic before its first record, and releases before 0.3.0 store no kinds.
+  const isMeant = (queue: QueueSummary) => queue.name === name || (topic && queue.settings.deadLetter === name)
+  if ((await peer.queues()).some(isMeant)) return true
   const bindings = (await peer.exchanges()).flatMap((exchange) => exchange.bindings)
-  if (bindings.some((binding) => binding.to === 'queue' && binding.name === name)) return true
-  const isForDeadLetters = queues.some(({ settings }) => settings.deadLetter === name)
-  return isForDeadLetters && (await peer.topics()).some((topic) => topic.name === name)
+  return bindings.some((binding) => binding.to === 'queue' && binding.name === name)
 }
 
 /** Whether a topic or queue has this name. Waits a while, because another peer may have just created the queue. */

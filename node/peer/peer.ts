@@ -258,15 +258,17 @@ class RunningPeer implements Peer {
   }
 
   async topics(): Promise<TopicStatus[]> {
-    const { placement, presence } = this.#running
+    const { placement, presence, queues } = this.#running
     const list: TopicStatus[] = []
     const taken = new Map(placement.held())
     for (const name of [...new Set([...taken.keys(), ...presence.topics()])].sort()) {
       if (isOwn(name) || placement.isDeleted(name)) continue
       const held = taken.get(name)
       const carried = held !== undefined && held.because.length > 0
+      const kinds = queues.rules.catalog.kindsOf(name)
       list.push({
         name,
+        ...(kinds.length > 0 && { kinds }),
         held: held === undefined ? 'none' : carried ? 'carry' : 'own',
         because: [...new Set(held?.because)],
         feeds: held?.log.feeds.size ?? 0,

@@ -46,6 +46,8 @@ export interface Reachability {
 
 export interface TopicStatus {
   name: TopicName
+  /** Whether the topic is also a queue, or has received dead letters. Absent for a plain topic. */
+  kinds?: ('queue' | 'dead-letters')[]
   /**
    * How much of the topic this peer stores. `carry` means the whole topic, and `own` means only the records that this
    * peer published. `none` means that only other peers store the topic.

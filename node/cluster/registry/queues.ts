@@ -1,11 +1,15 @@
 /** Stores the rules of queues in the registry, together with protocol-specific settings such as SQS tags. */
 import type { z } from 'zod'
-import type { TopicName } from '../../base/types.ts'
+import { limits } from '../../base/limits.ts'
+import { operatingErrors } from '../../base/tasks.ts'
+import type { TopicName, TopicStatus } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
 import type { Registry } from './registry.ts'
 import { deletionsOf, type TopicRegistry } from './topics.ts'
+
+export type TopicKind = NonNullable<TopicStatus['kinds']>[number]
 
 const queueEntries = 'queue/'
 
@@ -80,6 +84,21 @@ export class QueueRegistry {
     const written = this.entry(queue, about)
     const second = later !== undefined && written?.value === value ? [put(...later, written.time)] : []
     await Promise.all((await Promise.all([...second, first])).map(this.#tell))
+  }
+
+  /** The entry's value is the time of the last deletion that its author knew, so any other deletion ends the kind. */
+  hasKind(topic: TopicName, kind: TopicKind): boolean {
+    return Number(this.get(topic, `kind.${kind}`)) >= this.#topics.deletedAt(topic) && !this.isDeleted(topic)
+  }
+
+  /** Stores a kind in the background. The user did not ask for the entry, so it must leave half the registry free. */
+  addKind(topic: TopicName, kind: TopicKind): void {
+    const registry = this.#registry
+    if (this.hasKind(topic, kind) || this.isDeleted(topic) || registry.counts.live >= limits.registryEntriesMax / 2)
+      return
+    const deletedAt = this.#topics.deletedAt(topic)
+    const stored = registry.put(`${queueEntries}${topic}/kind.${kind}`, String(deletedAt), deletedAt)
+    registry.tasks.run('store the kind of a topic', stored.then(this.#tell), operatingErrors)
   }
 
   /** Returns the queues that have the setting `about`. */

@@ -157,20 +157,6 @@ export class Groups {
     return this.#overviews.of({ control: controlOf(topic, group), topic, group, attributesOf })
   }
 
-  /**
-   * Returns the topics that have a group called `name`, in sorted order. The search covers the control topics in
-   * `known`, and the groups that were opened on this peer.
-   */
-  topicsOf(known: Iterable<TopicName>, name: string): TopicName[] {
-    const topics = new Set<TopicName>()
-    for (const control of known) {
-      const place = placeOf(control)
-      if (place?.group === name) topics.add(place.topic)
-    }
-    for (const { options } of this.#members.values()) if (options.group === name) topics.add(options.topic)
-    return [...topics].sort()
-  }
-
   /** Deletes a group by deleting its control topic. Rejects with the same errors as `TopicRegistry.delete`. */
   delete(topic: TopicName, group: string): Promise<void> {
     return this.#parts.registry.delete(controlOf(topic, group))

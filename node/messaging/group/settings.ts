@@ -70,6 +70,8 @@ export interface CheckedGroupOptions {
   asked: GroupChange
   /** Where a new group starts. If this is a function, it is called only when the group is new. */
   from: GroupPosition | (() => Promise<GroupPosition>)
+  /** Called when this peer has opened the group. */
+  onOpened?(): void
 }
 
 export function checkGroupOptions(topic: TopicName, name: string, options: GroupOptions): CheckedGroupOptions {

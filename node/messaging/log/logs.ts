@@ -14,6 +14,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { CodecName, LogOptions, LogStatus, LogSummary, PeerId, TopicName } from '../../base/types.ts'
+import type { RecordInput } from '../../base/wire/body.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
 import { isLogTopic, isOwn } from '../../base/wire/topic.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
@@ -29,6 +30,7 @@ import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
 import type { Store } from '../../storage/store/store.ts'
+import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
 import type { RedriveParts } from '../queue/redrive.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
@@ -81,6 +83,7 @@ export interface LogsOptions {
   topics: Topics
   /** Opens a dead-letter queue. */
   deadLettersIn(name: TopicName): Promise<RedriveParts['dead']>
+  onDeadLetter(to: TopicName): void
   routing: LogBindingsOptions['routing']
   sync: Sync
   presence: Presence
@@ -257,6 +260,11 @@ export class Logs {
 
   deadLettersIn(name: TopicName): Promise<RedriveParts['dead']> {
     return this.#options.deadLettersIn(name)
+  }
+
+  async sendDeadLetter(to: TopicName, letter: RecordInput): Promise<void> {
+    await appendDeadLetter(this.topics, to, letter)
+    this.#options.onDeadLetter(to)
   }
 
   get me(): ReplicaId {

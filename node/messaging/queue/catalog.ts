@@ -1,7 +1,7 @@
 /**
  * Tracks which durable queues exist and which rules they have. A declared queue has an entry in the registry. An
- * application can also open a queue without declaring it. Such a queue has no rules, and the only sign that it exists
- * is its control topic.
+ * application can also open a queue without declaring it. Such a queue has no rules, and the registry stores only its
+ * kind. Releases before 0.3.0 stored no kind, so a queue's control topic counts as well.
  */
 import type { z } from 'zod'
 import type { Clock } from '../../base/ports.ts'
@@ -11,7 +11,7 @@ import { forwardingQueue, nameOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { FirstSync } from '../../cluster/registry/first-sync.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
-import type { QueueRegistry } from '../../cluster/registry/queues.ts'
+import type { QueueRegistry, TopicKind } from '../../cluster/registry/queues.ts'
 import { placeOf } from '../group/control-topic.ts'
 import { queueGroup } from '../group/settings.ts'
 import type { Policies } from './policies.ts'
@@ -82,7 +82,18 @@ export class Catalog {
 
   has(queue: TopicName): boolean {
     const { registry, isOpened } = this.#options
-    return this.isDeclared(queue) || (!registry.isDeleted(queue) && isOpened(queue))
+    if (this.isDeclared(queue) || registry.hasKind(queue, 'queue')) return true
+    return !registry.isDeleted(queue) && isOpened(queue)
+  }
+
+  kindsOf(topic: TopicName): TopicKind[] {
+    const kinds: TopicKind[] = this.has(topic) ? ['queue'] : []
+    return this.#options.registry.hasKind(topic, 'dead-letters') ? [...kinds, 'dead-letters'] : kinds
+  }
+
+  /** A declared queue needs no second entry to say that it is a queue. */
+  addKind(topic: TopicName, kind: TopicKind): void {
+    if (kind !== 'queue' || !this.isDeclared(topic)) this.#options.registry.addKind(topic, kind)
   }
 
   isDeclared(queue: TopicName): boolean {
@@ -108,7 +119,8 @@ export class Catalog {
   names(): TopicName[] {
     const { registry, known } = this.#options
     const { topics, open } = known()
-    const names = new Set([...open, ...this.declared()])
+    const stored = registry.names('kind.queue').filter((name) => registry.hasKind(name, 'queue'))
+    const names = new Set([...open, ...stored, ...this.declared()])
     for (const topic of topics) {
       const place = placeOf(topic)
       if (place?.group === queueGroup) names.add(place.topic)

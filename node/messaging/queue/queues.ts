@@ -18,6 +18,7 @@ import type {
 import { forwardingQueue } from '../../base/wire/namespace.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
 import { isTopicName, parseTopic } from '../../base/wire/topic.ts'
+import { controlOf } from '../group/control-topic.ts'
 import type { Groups } from '../group/groups.ts'
 import type { DeadLetters, Member } from '../group/member.ts'
 import { type CheckedGroupOptions, type GroupChange, queueGroup } from '../group/settings.ts'
@@ -145,7 +146,9 @@ export class Queues {
    */
   async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
     const { groups } = this.#options
-    const opened = groups.topicsOf(known, queueGroup).filter((name) => name !== forwardingQueue)
+    const opened = this.rules.catalog
+      .names()
+      .filter((name) => known.has(controlOf(name, queueGroup)) || this.#open.has(name))
     const declared = new Set(this.rules.catalog.declared().filter((name) => !this.rules.isOpened(name)))
     const names = [...new Set([...opened, ...declared])].sort()
     const deadOf = async (text: string) => {
@@ -276,8 +279,11 @@ export class Queues {
   #openQueue(name: TopicName, checked: CheckedGroupOptions, asOf?: number): OpenQueue {
     const { groups, clock } = this.#options
     const rules = this.rules.catalog.rulesOf(name)
-    const settings = rules && { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
-    const member = groups.member(name, queueGroup, settings ? { ...checked, settings } : checked, attributesOf)
+    const settings = rules
+      ? { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
+      : checked.settings
+    const onOpened = () => this.rules.catalog.addKind(name, 'queue')
+    const member = groups.member(name, queueGroup, { ...checked, settings, onOpened }, attributesOf)
     if (rules !== undefined) this.#rules.set(member, rules)
     if (asOf !== undefined) member.open(asOf).catch(awaitedElsewhere)
     member.queue.attend()

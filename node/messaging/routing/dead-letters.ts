@@ -127,10 +127,11 @@ export class DeadLetters {
     return true
   }
 
-  #append(queue: TopicName, letter: Letter): Promise<void> {
+  async #append(queue: TopicName, letter: Letter): Promise<void> {
     const { topics, queues } = this.#options
     const headers = queues.rules.intake.headersOfDead(queue, letter.headers)
-    return appendDeadLetter(topics, queue, { value: letter.value, key: letter.key, headers })
+    await appendDeadLetter(topics, queue, { value: letter.value, key: letter.key, headers })
+    queues.rules.catalog.addKind(queue, 'dead-letters')
   }
 
   #historyOf(queue: string, headers: Headers, reason: DeadReason): string {

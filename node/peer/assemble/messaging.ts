@@ -201,6 +201,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     topicRegistry: registry,
     placement,
     topics,
+    onDeadLetter: (to) => queues.rules.catalog.addKind(to, 'dead-letters'),
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
     routing,
     sync,

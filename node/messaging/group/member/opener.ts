@@ -52,7 +52,9 @@ export class Opener {
       if (!this.#core.isClosed) await controlLog.replicate({ type: 'open', ...opening })
     } else await this.#core.control.publishChange()
     if (this.#core.failure !== undefined) throw this.#core.failure
-    if (!this.#core.isClosed) this.#begin(log)
+    if (this.#core.isClosed) return
+    this.#begin(log)
+    options.onOpened?.()
   }
 
   /**

@@ -20,7 +20,7 @@ import { invalidOption } from '../../../base/validate.ts'
 import type { RecordInput } from '../../../base/wire/body.ts'
 import type { RecordBatch } from '../../../base/wire/record.ts'
 import { logTopicOf } from '../../../base/wire/topic.ts'
-import { appendDeadLetter, moveToDeadLetters } from '../../group/delivery/dead-letter.ts'
+import { moveToDeadLetters } from '../../group/delivery/dead-letter.ts'
 import { browse } from '../../queue/browse.ts'
 import { browseMax } from '../../queue/queue.ts'
 import { redrive } from '../../queue/redrive.ts'
@@ -316,7 +316,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     return (partition, { batch, at, offset }, reason, attempts) => {
       const delivery = { feed: logTopicOf(id, partition) as string as FeedId, index: offset }
       const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts }
-      const send = (letter: RecordInput) => appendDeadLetter(this.#parts.logs.topics, this.#settings.deadLetter, letter)
+      const send = (letter: RecordInput) => this.#parts.logs.sendDeadLetter(this.#settings.deadLetter, letter)
       return moveToDeadLetters({ delivery, batch, at }, { send, ...cause })
     }
   }
