@@ -60,7 +60,7 @@ export class QueueRegistry {
   }
 
   entry(queue: TopicName, about: string): Entry | undefined {
-    const entry = this.#registry.get(`${queueEntries}${queue}/${about}`)
+    const entry = this.#registry.live(`${queueEntries}${queue}/${about}`)
     if (entry === undefined || entry.time <= this.#topics.deletedAt(queue)) return undefined
     return this.#hasShape(entry, this.#shapes.get(about)) ? entry : undefined
   }
@@ -88,7 +88,8 @@ export class QueueRegistry {
 
   /** The entry's value is the time of the last deletion that its author knew, so any other deletion ends the kind. */
   hasKind(topic: TopicName, kind: TopicKind): boolean {
-    return Number(this.get(topic, `kind.${kind}`)) >= this.#topics.deletedAt(topic) && !this.isDeleted(topic)
+    const known = this.get(topic, `kind.${kind}`)
+    return known !== undefined && Number(known) >= this.#topics.deletedAt(topic) && !this.isDeleted(topic)
   }
 
   /** Stores a kind in the background. The user did not ask for the entry, so it must leave half the registry free. */

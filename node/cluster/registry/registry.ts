@@ -114,6 +114,11 @@ export class Registry {
     }
   }
 
+  /** Like `get`, but only for live entries, so it never reads the disk. */
+  live(name: string): Entry | undefined {
+    return this.#table.live.has(name) ? this.get(name) : undefined
+  }
+
   /** Whether the name of any live entry or remembered tombstone begins with `prefix`. */
   hasAny(prefix: string): Promise<boolean> {
     return this.#stored.hasAny(prefix)

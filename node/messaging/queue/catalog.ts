@@ -83,7 +83,7 @@ export class Catalog {
   has(queue: TopicName): boolean {
     const { registry, isOpened } = this.#options
     if (this.isDeclared(queue) || registry.hasKind(queue, 'queue')) return true
-    return !registry.isDeleted(queue) && isOpened(queue)
+    return isOpened(queue) && !registry.isDeleted(queue)
   }
 
   kindsOf(topic: TopicName): TopicKind[] {
