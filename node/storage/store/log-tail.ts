@@ -55,11 +55,7 @@ export class LogTail {
     if (isOpen && (fits || this.#logIndex.endOffset === current.firstOffset)) {
       return this.#extend(current, frames, bytes, isSynced)
     }
-    // Trim the preallocated space, so that the file size matches the index. If this fails, the next start trims it.
-    if (isOpen)
-      await this.#parts.files
-        .use(current.path, (file) => this.#finish(file, current.bytes))
-        .catch(expecting(...diskErrors))
+    if (isOpen) await this.#finish(current)
     // If the last segment is empty and unwritable, the new segment replaces it under the same file name.
     const kept = () => this.#logIndex.segments.filter(({ firstOffset }) => firstOffset < this.#logIndex.endOffset)
     const segment = await this.#begin((kept().at(-1)?.id ?? 0) + 1, frames, bytes)
@@ -106,10 +102,17 @@ export class LogTail {
     marks.advance(topic, endOffset)
   }
 
-  async #finish(file: DiskFile, bytes: number): Promise<void> {
-    await file.truncate(bytes)
-    if (this.#isBehind) await file.sync()
-    this.#isBehind = false
+  async #finish({ path, bytes }: Segment): Promise<void> {
+    const { files } = this.#parts
+    // Trim the preallocated space, so that the file size matches the index. If this fails, the next start trims it.
+    await files.use(path, (file) => file.truncate(bytes)).catch(expecting(...diskErrors))
+    try {
+      if (this.#isBehind) await files.use(path, (file) => file.sync())
+      this.#isBehind = false
+    } catch (error) {
+      this.#sealed = true
+      throw storageError(error, path)
+    }
   }
 
   async #extend(segment: Segment, frames: readonly Uint8Array[], bytes: number, isSynced: boolean) {

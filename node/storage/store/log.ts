@@ -167,7 +167,10 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     if (hidden.length > 0) {
       const skipping = this.#skip(hidden)
       this.#skipped = Promise.allSettled([this.#skipped, skipping]).then(() => undefined)
-      await skipping
+      await skipping.catch((error) => {
+        for (const [feed, batch] of newest) if (this.newestPending(feed) === batch) this.#newestPending?.delete(feed)
+        throw storageError(error, 'state')
+      })
     }
     const shown = hidden.length > 0 ? batches.filter((batch) => !hidden.includes(batch)) : batches
     if (shown.length > 0)
