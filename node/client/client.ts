@@ -53,7 +53,7 @@ import { parseRecordId } from '../base/wire/record-id.ts'
 import { parseTopic } from '../base/wire/topic.ts'
 import { lazySchemas } from '../broker/schemas.ts'
 import type { Archiver } from '../cluster/backup/backup.ts'
-import { base64Of } from '../gateway/http/respond.ts'
+import { base64Of } from '../gateway/http/value.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { checkTransactionalId, PublicProducer } from '../messaging/log/transaction/producer.ts'
 import { checkRequestOptions } from '../messaging/queue/requests.ts'
@@ -61,24 +61,21 @@ import { checkQueueOptions } from '../messaging/queue/settings.ts'
 import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { patternIn } from '../messaging/topic/pattern.ts'
+import { remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
 import { remoteEvents } from './events.ts'
 import { remoteExchange } from './exchange.ts'
 import { Link } from './link.ts'
 import { checkLinkOptions, type LinkOptions } from './link-options.ts'
 import { appending, RemoteLog } from './log.ts'
-import { remoteNamespaces } from './namespaces.ts'
 import type { OpenResource, RemoteOwner } from './owner.ts'
 import { remoteProducerParts } from './producer.ts'
 import { RemoteQueue } from './queue.ts'
 import { remoteSchemas } from './schemas.ts'
-import { remoteSecret } from './secret.ts'
 import { RemoteSender } from './sender.ts'
-import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
+import { type Ask, askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
-import { remoteTenants } from './tenants.ts'
 import { publishing, RemoteTopic } from './topic.ts'
-import { remoteUsers } from './users.ts'
 
 export interface ConnectOptions extends LinkOptions {
   /** The `HOST:PORT` of the peer's local API, which `grapevine up` prints. */
@@ -111,7 +108,7 @@ export async function connectPeer({ api, token, ...options }: ConnectOptions): P
 export async function pageLink({ api, token }: ConnectOptions): Promise<string> {
   const endpoint = endpointOf(api, token)
   await identifyPeer(endpoint)
-  const { path } = await askJson<{ path: string }>(endpoint, '/v1/link', {})
+  const { path } = await askJson(endpoint, 'POST /v1/link')
   return `${endpoint.url}${path}`
 }
 
@@ -170,7 +167,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   }
 
   exchanges(): Promise<ExchangeSummary[]> {
-    return this.#get('/v1/exchanges')
+    return this.ask('GET /v1/exchanges')
   }
 
   log<T = unknown>(name: string, options: LogOptions<CodecName> = {}): Log<T> {
@@ -178,7 +175,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   }
 
   logs(): Promise<LogSummary[]> {
-    return this.#get('/v1/logs')
+    return this.ask('GET /v1/logs')
   }
 
   producer(id: string, options?: ProducerOptions): Producer {
@@ -190,13 +187,12 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   }
 
   transactions(): Promise<TransactionSummary[]> {
-    return this.#get('/v1/transactions')
+    return this.ask('GET /v1/transactions')
   }
 
   async abortTransaction(id: string): Promise<void> {
     checkTransactionalId(id)
-    this.assertConnected()
-    await this.link.ask('/v1/transactions/abort', { id })
+    await this.ask('POST /v1/transactions/abort', { id })
   }
 
   /**
@@ -204,20 +200,18 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
    * of its queues.
    */
   async importDefinitions(definitions: unknown): Promise<Imported> {
-    this.assertConnected()
-    return this.link.ask('/v1/exchanges/import', Object(definitions))
+    return this.ask('POST /v1/exchanges/import', Object(definitions))
   }
 
   /** Used by the public `exportDefinitions`. */
   async exportDefinitions(): Promise<object> {
-    this.assertConnected()
-    return this.link.ask('/v1/exchanges/export', {})
+    return this.ask('POST /v1/exchanges/export', {})
   }
 
   /** Returns a stream with the bytes of a new backup. Used by `createBackup`. */
   async archive(): Promise<Readable> {
     this.assertConnected()
-    const archive = await this.link.askStream('/v1/backup', {})
+    const archive = await this.link.askStream('POST /v1/backup')
     const open = this.adopt({ close: () => void archive.destroy(connectionClosed()) })
     return archive.once('close', () => this.release(open))
   }
@@ -228,7 +222,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
     const codec = codecOf(name)
     const body = { topic: parseTopic(topic), value: base64Of(codec.encode(value)), timeoutMs, headers }
     const stop = new AbortController()
-    const asking = this.link.ask<{ value: string }>('/v1/request', body, stop.signal)
+    const asking = this.link.ask('POST /v1/request', body, stop.signal)
     const open = this.adopt({ close: () => stop.abort(connectionClosed()), drain: () => Promise.allSettled([asking]) })
     try {
       return codec.decode(Buffer.from((await asking).value, 'base64')) as T
@@ -238,15 +232,15 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   }
 
   status(): Promise<PeerStatus> {
-    return this.#get('/v1/status')
+    return this.ask('GET /v1/status')
   }
 
   friends(): Promise<FriendStatus[]> {
-    return this.#get('/v1/friends')
+    return this.ask('GET /v1/friends')
   }
 
   peers(): Promise<Member[]> {
-    return this.#get('/v1/peers')
+    return this.ask('GET /v1/peers')
   }
 
   async removePeer(name: string, options: RemovePeerOptions = {}): Promise<Member> {
@@ -254,45 +248,50 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
     const stop = new AbortController()
     const open = this.adopt({ close: () => stop.abort(connectionClosed()) })
     try {
-      return await this.link.ask('/v1/peers/remove', { ...options, peer: name }, stop.signal)
+      return await this.link.ask('POST /v1/peers/remove', { ...options, peer: name }, stop.signal)
     } finally {
       this.release(open)
     }
   }
 
   shortfalls(): Promise<Shortfall[]> {
-    return this.#get('/v1/shortfalls')
+    return this.ask('GET /v1/shortfalls')
   }
 
   topics(): Promise<TopicStatus[]> {
-    return this.#get('/v1/topics')
+    return this.ask('GET /v1/topics')
   }
 
   async groups(topic?: string): Promise<GroupSummary[]> {
-    return this.#get(topic === undefined ? '/v1/groups' : `/v1/groups?topic=${parseTopic(topic)}`)
+    return this.ask('GET /v1/groups', { topic: topic === undefined ? undefined : parseTopic(topic) })
   }
 
   queues(): Promise<QueueSummary[]> {
-    return this.#get('/v1/queues')
+    return this.ask('GET /v1/queues')
   }
 
   async mesh(options: { timeoutMs?: number } = {}): Promise<MeshPeer[]> {
-    return this.#get(`/v1/mesh${meshQuery(options)}`)
+    return this.ask('GET /v1/mesh', meshQuery(options))
   }
 
   async why(id: string, options: { timeoutMs?: number } = {}): Promise<RecordSight[]> {
     parseRecordId(id)
-    return this.#get(`/v1/why${meshQuery(options, { id })}`)
+    return this.ask('GET /v1/why', { id, ...meshQuery(options) })
   }
 
   async metrics(): Promise<string> {
     this.assertConnected()
-    return this.link.askText('/metrics')
+    return this.link.askText('GET /metrics')
   }
 
-  async #get<T>(path: string): Promise<T> {
+  readonly ask: Ask = async (route, ...asked) => {
     this.assertConnected()
-    return this.link.ask<T>(path)
+    return this.link.ask(route, ...asked)
+  }
+
+  readonly askOpen: Ask = async (route, ...asked) => {
+    this.assertOpen()
+    return this.track(this.link.ask(route, ...asked))
   }
 
   events(): AsyncIterable<PeerEvent> {
@@ -378,12 +377,11 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   }
 }
 
-/** Builds the query string for `mesh()` and `why()`. Throws `InvalidOption`. */
-function meshQuery(options: { timeoutMs?: number }, more: Record<string, string> = {}): string {
+/** Builds the query for `mesh()` and `why()`. Throws `InvalidOption`. */
+function meshQuery(options: { timeoutMs?: number }): { timeoutMs: number | undefined } {
   checkObject('options', options)
   const { timeoutMs } = options
   if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs > 0))
     throw invalidArgument('timeoutMs', timeoutMs, 'a time in ms above 0')
-  const query = timeoutMs === undefined ? more : { ...more, timeoutMs: `${Math.min(timeoutMs, limits.apiPollMs)}` }
-  return `?${new URLSearchParams(query)}`
+  return { timeoutMs: timeoutMs && Math.min(timeoutMs, limits.apiPollMs) }
 }

@@ -3,6 +3,7 @@ import { GrapevineError, isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { checkMessage, checkSchedule, checkWork } from '../base/message/addressed.ts'
 import type { AddressedMessage, CommitWork, Schedules } from '../base/types.ts'
+import type { Input } from '../gateway/http/api/api.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import type { RemoteOwner } from './owner.ts'
 
@@ -11,7 +12,7 @@ export async function remoteCommit(owner: RemoteOwner, work: CommitWork): Promis
   const { send, ack } = checkWork(work)
   const body = checkSize({ send: send.map(jsonOf), ack })
   try {
-    await owner.track(owner.link.ask('/v1/commit', body))
+    await owner.track(owner.link.ask('POST /v1/commit', body))
   } catch (error) {
     if (!isError(error, 'ApiFailed') || error.data.status !== 0) throw error
     const sentence = 'the peer did not answer the commit: either all or none of the transaction takes effect'
@@ -25,27 +26,21 @@ export function remoteSchedules(owner: RemoteOwner): Schedules {
       owner.assertOpen()
       checkSchedule(schedule)
       const body = checkSize({ message: jsonOf(checkMessage(message)), schedule })
-      return (await owner.track(owner.link.ask<{ id: string }>('/v1/schedule/add', body))).id
+      return (await owner.track(owner.link.ask('POST /v1/schedule/add', body))).id
     },
-    async list() {
-      owner.assertConnected()
-      return owner.link.ask('/v1/schedules')
-    },
-    async cancel(id) {
-      owner.assertConnected()
-      return (await owner.link.ask<{ isCancelled: boolean }>('/v1/schedule/cancel', { id })).isCancelled
-    },
+    list: () => owner.ask('GET /v1/schedules'),
+    cancel: async (id) => (await owner.ask('POST /v1/schedule/cancel', { id })).isCancelled,
   }
 }
 
 /** The peer may close the connection in the middle of a larger request, which would look like an unknown outcome. */
-function checkSize(body: object): object {
+function checkSize<B>(body: B): B {
   const [bytes, limitBytes] = [Buffer.byteLength(JSON.stringify(body)), limits.apiBodyBytesMax]
   if (bytes <= limitBytes) return body
   const sentence = `the request has ${bytes} bytes in base64, the limit is ${limitBytes}: send fewer or smaller messages`
   throw new GrapevineError('RecordTooLarge', sentence, { bytes, limitBytes })
 }
 
-function jsonOf({ codec, value, ...rest }: AddressedMessage): object {
+function jsonOf({ codec, value, ...rest }: AddressedMessage): Input<'POST /v1/schedule/add'>['message'] {
   return { ...rest, value: Buffer.from(codecOf(codec).encode(value)).toString('base64') }
 }

@@ -5,11 +5,12 @@
 
 import { endable, Inbox } from '../base/inbox.ts'
 import { limits } from '../base/limits.ts'
+import type { SocketPath } from '../gateway/http/api/api.ts'
 import { errorOf } from '../gateway/http/frame.ts'
 import type { RemoteOwner } from './owner.ts'
 import { Stream } from './stream.ts'
 
-export function remoteEvents<E>(owner: RemoteOwner, path: string, first?: object): AsyncIterable<E> {
+export function remoteEvents<E>(owner: RemoteOwner, path: SocketPath, first?: object): AsyncIterable<E> {
   const inbox = new Inbox<E>(limits.eventsMax)
   const stream = new Stream(owner.link, {
     opening: () => ({ path, ...(first && { first }) }),

@@ -1,6 +1,6 @@
 /** Implements an exchange over the local API. */
 
-import type { BindOptions, Exchange, ExchangeBinding, ExchangeOptions, Routed, RouteOptions } from '../base/types.ts'
+import type { BindOptions, Exchange, ExchangeBinding, ExchangeOptions, RouteOptions } from '../base/types.ts'
 import { parseTopic } from '../base/wire/topic.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import type { RemoteOwner } from './owner.ts'
@@ -12,19 +12,24 @@ export async function remoteExchange<T>(
 ): Promise<Exchange<T>> {
   const name = parseTopic(text)
   const codec = codecOf(options.codec)
-  await ask(owner, 'declare', { exchange: name, options })
+  await owner.askOpen('POST /v1/exchange/declare', { exchange: name, options })
   const itself = { to: 'exchange', name } as const
   return {
     name,
     publish: async (value: T, asked: RouteOptions = {}) => {
       const base64 = Buffer.from(codec.encode(value)).toString('base64')
-      return ask<Routed>(owner, 'publish', { exchange: name, value: base64, encoding: 'base64', options: asked })
+      return owner.askOpen('POST /v1/exchange/publish', {
+        exchange: name,
+        value: base64,
+        encoding: 'base64',
+        options: asked,
+      })
     },
     bind: (source, asked) => bind(owner, 'bind', itself, source, asked),
     unbind: (source, asked) => bind(owner, 'unbind', itself, source, asked),
-    configure: (change = {}) => ask(owner, 'configure', { exchange: name, settings: change }),
+    configure: (change = {}) => owner.askOpen('POST /v1/exchange/configure', { exchange: name, settings: change }),
     delete: async () => {
-      await ask(owner, 'delete', { exchange: name })
+      await owner.askOpen('POST /v1/exchange/delete', { exchange: name })
     },
   }
 }
@@ -36,10 +41,5 @@ export async function bind(
   source: string,
   options: BindOptions = {},
 ): Promise<void> {
-  await ask(owner, act, { exchange: parseTopic(source), ...destination, options })
-}
-
-async function ask<R>(owner: RemoteOwner, what: string, body: object): Promise<R> {
-  owner.assertOpen()
-  return owner.track(owner.link.ask<R>(`/v1/exchange/${what}`, body))
+  await owner.askOpen(`POST /v1/exchange/${act}`, { exchange: parseTopic(source), ...destination, options })
 }

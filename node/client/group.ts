@@ -15,7 +15,7 @@ import type {
 import { checkConcurrency, checkObject, checkSignal } from '../base/validate.ts'
 import { parseTopic } from '../base/wire/topic.ts'
 import { wireOptions, wirePosition } from '../gateway/http/frame.ts'
-import type { DeadLettersJson } from '../gateway/http/group.ts'
+import type { DeadLettersJson } from '../gateway/http/record-json.ts'
 import { checkPosition } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/queue/browse.ts'
 import { browseMax } from '../messaging/queue/queue.ts'
@@ -63,20 +63,20 @@ export class RemoteGroup<T> implements Group<T> {
 
   async status(): Promise<GroupStatus> {
     this.#owner.assertOpen()
-    return this.#settings.track(this.#owner.link.ask('/v1/group', this.#opening()))
+    return this.#settings.track(this.#owner.link.ask('POST /v1/group', this.#opening()))
   }
 
   async seek(to: GroupPosition): Promise<void> {
     this.#owner.assertOpen()
     const asked = { ...this.#opening(), to: wirePosition(checkPosition(to)) }
-    await this.#settings.track(this.#owner.link.ask('/v1/group/seek', asked))
+    await this.#settings.track(this.#owner.link.ask('POST /v1/group/seek', asked))
   }
 
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
     const max = Math.min(checkMax('browse', options, browseMax), Number.MAX_SAFE_INTEGER)
     this.#owner.assertOpen()
     const asked = { ...this.#opening(), max }
-    const { records } = await this.#settings.track(this.#owner.link.ask<DeadLettersJson>('/v1/group/dead', asked))
+    const { records } = await this.#settings.track(this.#owner.link.ask('POST /v1/group/dead', asked))
     return lettersOf(records, this.#codec)
   }
 
@@ -84,12 +84,12 @@ export class RemoteGroup<T> implements Group<T> {
     const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     this.#owner.assertOpen()
     const asked = { ...this.#opening(), ...(Number.isFinite(max) && { max }) }
-    return (await this.#settings.track(this.#owner.link.ask<{ count: number }>('/v1/group/redrive', asked))).count
+    return (await this.#settings.track(this.#owner.link.ask('POST /v1/group/redrive', asked))).count
   }
 
   async delete(): Promise<void> {
     this.#owner.assertOpen()
-    await this.#settings.track(this.#owner.link.ask('/v1/group/delete', this.#opening()))
+    await this.#settings.track(this.#owner.link.ask('POST /v1/group/delete', this.#opening()))
   }
 
   events(): AsyncIterable<GroupEvent> {

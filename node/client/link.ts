@@ -5,9 +5,20 @@
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { GrapevineError, isError } from '../base/errors.ts'
+import type { Answer, Route, RouteOf, SocketPath } from '../gateway/http/api/api.ts'
 import type { Channel, ChannelHandler } from '../gateway/http/channel.ts'
 import type { ConnectionState, LinkOptions } from './link-options.ts'
-import { type ApiEndpoint, askFrame, askJson, askStream, askText, endpointOf, openChannel } from './socket.ts'
+import {
+  type ApiEndpoint,
+  type Ask,
+  type Asked,
+  askFrame,
+  askJson,
+  askStream,
+  askText,
+  endpointOf,
+  openChannel,
+} from './socket.ts'
 
 /** Whether the error means that the peer is unreachable or is shutting down, in which case it may be back soon. */
 export function isPeerGone(error: unknown): error is GrapevineError {
@@ -36,23 +47,21 @@ export class Link {
     return this.#endpoint
   }
 
-  ask<T>(path: string, body?: object, signal?: AbortSignal): Promise<T> {
-    return this.#orLocatePeer(askJson<T>(this.#endpoint, path, body, signal))
+  readonly ask: Ask = (route, ...asked) => this.#orLocatePeer(askJson(this.#endpoint, route, ...asked))
+
+  askFrame<R extends Route>(route: R, ...asked: Asked<R>): Promise<Answer<R> | Buffer> {
+    return this.#orLocatePeer(askFrame(this.#endpoint, route, ...asked))
   }
 
-  askFrame<T>(path: string, body: object, signal?: AbortSignal): Promise<T | Buffer> {
-    return this.#orLocatePeer(askFrame<T>(this.#endpoint, path, body, signal))
+  askStream(route: RouteOf<Readable>): Promise<Readable> {
+    return this.#orLocatePeer(askStream(this.#endpoint, route))
   }
 
-  askStream(path: string, body: object): Promise<Readable> {
-    return this.#orLocatePeer(askStream(this.#endpoint, path, body))
+  askText(route: RouteOf<string>): Promise<string> {
+    return this.#orLocatePeer(askText(this.#endpoint, route))
   }
 
-  askText(path: string): Promise<string> {
-    return this.#orLocatePeer(askText(this.#endpoint, path))
-  }
-
-  open(path: string, handler: ChannelHandler): Promise<Channel> {
+  open(path: SocketPath, handler: ChannelHandler): Promise<Channel> {
     return this.#orLocatePeer(openChannel(this.#endpoint, path, handler))
   }
 

@@ -13,7 +13,6 @@ import type {
 } from '../base/types.ts'
 import { checkConcurrency, checkObject, checkSignal } from '../base/validate.ts'
 import { wirePosition } from '../gateway/http/frame.ts'
-import type { DeadLettersJson } from '../gateway/http/group.ts'
 import { checkLogGroupOptions, checkSeek } from '../messaging/log/group/settings.ts'
 import { browseMax } from '../messaging/queue/queue.ts'
 import { checkMax } from '../messaging/queue/settings.ts'
@@ -60,19 +59,18 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
   }
 
   async status(): Promise<LogGroupStatus> {
-    this.#owner.assertConnected()
-    return this.#owner.link.ask(`/v1/log/group?${new URLSearchParams({ log: this.log, group: this.name })}`)
+    return this.#owner.ask('GET /v1/log/group', this.#ref)
   }
 
   async seek(to: StartPosition, options: { partition?: number } = {}): Promise<void> {
     const { to: position, partition } = checkSeek(to, options)
-    await this.#ask('seek', { to: wirePosition(position), partition })
+    await this.#owner.askOpen('POST /v1/log/group/seek', { ...this.#ref, to: wirePosition(position), partition })
   }
 
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
     const max = Math.min(checkMax('browse', options, browseMax), Number.MAX_SAFE_INTEGER)
     const { deadLetter } = this.#options
-    const { records } = await this.#ask<DeadLettersJson>('dead', { deadLetter, max })
+    const { records } = await this.#owner.askOpen('POST /v1/log/group/dead', { ...this.#ref, deadLetter, max })
     return lettersOf(records, this.#codec)
   }
 
@@ -80,7 +78,7 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
     const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     const { deadLetter } = this.#options
     const asked = { deadLetter, ...(Number.isFinite(max) && { max }) }
-    return (await this.#ask<{ count: number }>('redrive', asked)).count
+    return (await this.#owner.askOpen('POST /v1/log/group/redrive', { ...this.#ref, ...asked })).count
   }
 
   events(): AsyncIterable<GroupEvent> {
@@ -90,17 +88,15 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
   }
 
   async delete(): Promise<void> {
-    await this.#ask('delete')
+    await this.#owner.askOpen('POST /v1/log/group/delete', { ...this.#ref })
   }
 
   async drain(): Promise<void> {
     await Promise.all([...this.#consumers].map((consumer) => consumer.drain()))
   }
 
-  async #ask<R>(what: string, more: object = {}): Promise<R> {
-    this.#owner.assertOpen()
-    const { log, name: group } = this
-    return this.#owner.track(this.#owner.link.ask<R>(`/v1/log/group/${what}`, { log, group, ...more }))
+  get #ref(): { log: string; group: string } {
+    return { log: this.log, group: this.name }
   }
 }
 

@@ -14,7 +14,6 @@ import type {
   LogPlace,
   LogRecord,
   LogStatus,
-  LogSummary,
   LogTarget,
   OutgoingLogRecord,
   RawLogRecord,
@@ -23,8 +22,7 @@ import type {
   TopicName,
 } from '../base/types.ts'
 import type { RecordInput } from '../base/wire/body.ts'
-import type { LogRecordJson } from '../gateway/http/log.ts'
-import { base64Of } from '../gateway/http/respond.ts'
+import { base64Of } from '../gateway/http/value.ts'
 import { appendMany, type BatchOptions, type EncodedRecord } from '../messaging/log/api/append-many.ts'
 import type { InternalReadOptions } from '../messaging/log/api/log.ts'
 import {
@@ -78,14 +76,13 @@ export class RemoteLog<T> implements Log<T> {
   }
 
   async #shape(): Promise<LogShape> {
-    this.#owner.assertConnected()
-    const shape = await this.#owner.link.ask<LogShape>('/v1/producer/log', { log: this.name })
+    const shape = await this.#owner.ask('POST /v1/producer/log', { log: this.name })
     if (this.#partition === undefined || this.#partition >= shape.partitions) this.#partition = shape.keyless
     return { ...shape, keyless: this.#partition }
   }
 
   async create(codec: CodecName = this.#codec.name): Promise<void> {
-    await this.#ask('create', { options: this.#options, codec })
+    await this.#owner.askOpen('POST /v1/log/create', { log: this.name, options: this.#options, codec })
   }
 
   append(value: T, options?: AppendOptions): Promise<LogPlace> {
@@ -153,13 +150,13 @@ export class RemoteLog<T> implements Log<T> {
     this.#owner.assertConnected()
     const isKeyless = partition === undefined && records.every(({ key }) => key === undefined)
     if (isKeyless && this.#partition === undefined) {
-      const logs = await this.#owner.link.ask<LogSummary[]>('/v1/logs')
+      const logs = await this.#owner.link.ask('GET /v1/logs')
       const { partitions = 1 } = logs.find(({ name }) => name === this.name) ?? {}
       this.#partition ??= Math.floor(Math.random() * partitions)
     }
     try {
       const options = { partition: isKeyless ? this.#partition : partition, timeoutMs, atomic }
-      await this.#owner.link.ask('/v1/log/append-many', { log: this.name, records, ...options })
+      await this.#owner.link.ask('POST /v1/log/append-many', { log: this.name, records, ...options })
       return true
     } catch (error) {
       // A peer of the second release (98695bed) lacks this route. The caller then appends the records one by one.
@@ -181,7 +178,7 @@ export class RemoteLog<T> implements Log<T> {
 
   async latest(key: string, options?: LatestOptions): Promise<LogRecord<T> | undefined> {
     checkLatestOptions(key, options)
-    const { record } = await this.#ask<{ record?: LogRecordJson }>('latest', { key, ...options })
+    const { record } = await this.#owner.askOpen('POST /v1/log/latest', { log: this.name, key, ...options })
     if (record === undefined) return undefined
     return { ...record, key, value: decodeValue(this.#codec, Buffer.from(record.value, 'base64')) as T }
   }
@@ -191,52 +188,50 @@ export class RemoteLog<T> implements Log<T> {
   }
 
   async configure(settings: LogChange = {}, codec: CodecName = this.#codec.name): Promise<LogKeeping> {
-    return this.#ask('configure', { settings, codec })
+    return this.#owner.askOpen('POST /v1/log/configure', { log: this.name, settings, codec })
   }
 
   async settings(): Promise<LogKeeping> {
-    return this.#ask('settings')
+    return this.#owner.askOpen('POST /v1/log/settings', { log: this.name })
   }
 
   async status(): Promise<LogStatus> {
-    this.#owner.assertConnected()
-    return this.#owner.link.ask(`/v1/log?log=${encodeURIComponent(this.name)}`)
+    return this.#owner.ask('GET /v1/log', { log: this.name })
   }
 
   async recover(options?: RecoverOptions): Promise<RecoveredPartition[]> {
-    return this.#ask('recover', checkRecoverOptions(options))
+    return this.#owner.askOpen('POST /v1/log/recover', { log: this.name, ...checkRecoverOptions(options) })
   }
 
   async grow(partitions: number): Promise<void> {
-    await this.#ask('grow', { partitions })
+    await this.#owner.askOpen('POST /v1/log/grow', { log: this.name, partitions })
   }
 
   async terminate(): Promise<{ ends: number[] }> {
-    return this.#ask('terminate', {})
+    return this.#owner.askOpen('POST /v1/log/terminate', { log: this.name })
   }
 
   async trim(place: Parameters<Log<T>['trim']>[0]): Promise<void> {
     checkTrimOptions(place)
-    await this.#ask('trim', place)
+    await this.#owner.askOpen('POST /v1/log/trim', { log: this.name, ...place })
   }
 
   async bind(options: LogBindOptions): Promise<void> {
     const { from } = checkBindOptions(options)
-    await this.#ask('bind', { ...options, from: from instanceof Date ? from.getTime() : from })
+    await this.#owner.askOpen('POST /v1/log/bind', {
+      log: this.name,
+      ...options,
+      from: from instanceof Date ? from.getTime() : from,
+    })
   }
 
   async unbind(target: LogTarget): Promise<void> {
     checkTarget(target)
-    await this.#ask('unbind', target)
+    await this.#owner.askOpen('POST /v1/log/unbind', { log: this.name, ...target })
   }
 
   async delete(): Promise<void> {
-    await this.#ask('delete')
-  }
-
-  async #ask<R>(what: string, more: object = {}): Promise<R> {
-    this.#owner.assertOpen()
-    return this.#owner.track(this.#owner.link.ask<R>(`/v1/log/${what}`, { log: this.name, ...more }))
+    await this.#owner.askOpen('POST /v1/log/delete', { log: this.name })
   }
 }
 

@@ -2,6 +2,7 @@
 import type { AppendOptions, LogPlace, PublishOptions, Receipt } from '../base/types.ts'
 import type { Link } from './link.ts'
 import type { RemoteSender } from './sender.ts'
+import type { Ask } from './socket.ts'
 
 export type ConfirmOptions = Pick<PublishOptions, 'confirm' | 'timeoutMs'>
 
@@ -9,6 +10,10 @@ export type PlaceOptions = Pick<AppendOptions, 'partition' | 'expect' | 'timeout
 
 export interface RemoteOwner {
   readonly link: Link
+  /** Rejects with `PeerClosed` if the client is closed. */
+  readonly ask: Ask
+  /** Like `ask`, but also rejects while the client drains, and `drain()` waits for the response. */
+  readonly askOpen: Ask
   readonly publisher: RemoteSender<ConfirmOptions, Receipt>
   readonly appender: RemoteSender<PlaceOptions, LogPlace>
   /** Throws `PeerClosed` if the client is draining or closed. */

@@ -4,16 +4,13 @@ import type { ProducerParts } from '../messaging/log/transaction/calls.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteProducerParts(owner: RemoteOwner): ProducerParts {
-  const ask = async <R>(step: string, body: object): Promise<R> => {
-    owner.assertConnected()
-    return owner.link.ask<R>(`/v1/producer/${step}`, body)
-  }
   return {
     calls: {
-      start: (request) => ask('start', request),
-      append: (request) => ask('append', { ...request, block: request.block.toString('base64') }),
-      verify: (request) => ask('verify', request),
-      end: (request) => ask('end', request),
+      start: (request) => owner.ask('POST /v1/producer/start', request),
+      append: (request) =>
+        owner.ask('POST /v1/producer/append', { ...request, block: request.block.toString('base64') }),
+      verify: (request) => owner.ask('POST /v1/producer/verify', request),
+      end: (request) => owner.ask('POST /v1/producer/end', request),
     },
     now: () => Date.now(),
     steadyNow: () => performance.now(),

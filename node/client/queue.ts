@@ -21,9 +21,11 @@ import type {
   TopicName,
 } from '../base/types.ts'
 import { checkExtension, checkNames } from '../base/validate.ts'
+import { buffer } from '../base/wire/bytes.ts'
+import type { Input } from '../gateway/http/api/api.ts'
 import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
 import { openFrame, receivedHead, usualReceipt } from '../gateway/http/frame.ts'
-import type { BrowsedJson, QueueRecordJson } from '../gateway/http/queue.ts'
+import type { QueueRecordJson } from '../gateway/http/record-json.ts'
 import { checkNackOptions, queueGroup } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/queue/browse.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
@@ -36,13 +38,9 @@ import { RemoteGroup } from './group.ts'
 import { isPeerGone, type Link } from './link.ts'
 import { type Fields, fieldsOf, RemoteMessage } from './message.ts'
 import type { RemoteOwner } from './owner.ts'
-import { type AcksAnswer, ReceiptAcks } from './receipt-acks.ts'
+import { ReceiptAcks } from './receipt-acks.ts'
 import { SettingsSender } from './settings-sender.ts'
-import { connectionClosed } from './socket.ts'
-
-interface ReceiveAnswer {
-  records: QueueRecordJson[]
-}
+import { type Ask, connectionClosed } from './socket.ts'
 
 export interface RemoteQueueParts<T> {
   owner: RemoteOwner
@@ -69,7 +67,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const ref = { topic: parts.name, group: queueGroup, options: settings, queue: true }
     this.#group = new RemoteGroup<T>(parts.owner, parts.codec, ref)
     this.#acks = new ReceiptAcks(
-      (receipts) => this.#ask<AcksAnswer>('ack', { receipts }),
+      (receipts) => this.#ask('POST /v1/queue/ack', { ...this.#ref, receipts }),
       (work) => parts.owner.track(work),
     )
   }
@@ -93,7 +91,9 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   }
 
   async hasRoom(): Promise<boolean> {
-    return this.#parts.options.overflow !== 'reject-publish' || (await this.#ask<{ hasRoom: boolean }>('room')).hasRoom
+    return (
+      this.#parts.options.overflow !== 'reject-publish' || (await this.#ask('POST /v1/queue/room', this.#ref)).hasRoom
+    )
   }
 
   async receive(options: ReceiveOptions = {}): Promise<RemoteQueueRecord<T>[]> {
@@ -121,7 +121,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
       for (;;) {
         signal.throwIfAborted()
         const leftMs = Math.max(0, end - performance.now())
-        const asked = { max, waitMs: Math.min(leftMs, limits.apiPollMs), ...(runs && { runs }), where }
+        const asked = { ...this.#ref, max, waitMs: Math.min(leftMs, limits.apiPollMs), ...(runs && { runs }), where }
         const answer = await this.#askToReceive(asked, signal).catch(async (error) => {
           signal.throwIfAborted()
           this.#parts.owner.assertOpen()
@@ -140,20 +140,18 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     }
   }
 
-  async #askToReceive(asked: object, signal: AbortSignal): Promise<Received[]> {
+  async #askToReceive(asked: Input<'POST /v1/queue/receive'>, signal: AbortSignal): Promise<Received[]> {
     this.#parts.owner.assertOpen()
-    const answer = await this.#track((link) =>
-      link.askFrame<ReceiveAnswer>('/v1/queue/receive?batches', this.#bodyOf(asked), signal),
-    )
+    const answer = await this.#track((link) => link.askFrame('POST /v1/queue/receive', asked, signal))
     // The response is JSON instead of a binary message if it has no records, or if the peer runs an older version. An
     // older peer needs a separate request for each acknowledgement.
-    if (!Buffer.isBuffer(answer))
+    if ('records' in answer)
       return answer.records.map((record) => {
         const { receipt = '', attempt = 1, fencingToken = 0, firstReceivedAt } = record
         const settling = this.byReceipt(receipt)
         return { fields: this.#fields(record), receipt, attempt, fencingToken, firstReceivedAt, settling }
       })
-    const { head, body } = openFrame(answer, receivedHead)
+    const { head, body } = openFrame(buffer(answer), receivedHead)
     const { firstReceivedAt: times } = head
     return fieldsOf(head, body, this.name, this.#parts.codec).map((fields, at) => {
       const attempt = head.attempts?.[at] ?? 1
@@ -186,7 +184,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     let offset = from || undefined
     do {
       const asked = { max: max - found.length, offset, where: options.where }
-      const { records, next } = await this.#ask<BrowsedJson>('browse', asked)
+      const { records, next } = await this.#ask('POST /v1/queue/browse', { ...this.#ref, ...asked })
       for (const record of records) found.push(new RemoteMessage<T>(this.#fields(record), ack))
       offset = next
     } while (offset !== undefined && found.length < max)
@@ -195,21 +193,21 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
 
   async purge(options: { keepInFlight?: boolean } = {}): Promise<number> {
     checkNames('purge', options)
-    return (await this.#ask<{ count: number }>('purge', options)).count
+    return (await this.#ask('POST /v1/queue/purge', { ...this.#ref, ...options })).count
   }
 
   async redrive(options: { max?: number; to?: string } = {}): Promise<number> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
     const asked = { ...(Number.isFinite(max) && { max }), ...(options.to !== undefined && { to: options.to }) }
-    return (await this.#ask<{ count: number }>('redrive', asked)).count
+    return (await this.#ask('POST /v1/queue/redrive', { ...this.#ref, ...asked })).count
   }
 
   configure(change: QueueRulesChange = {}): Promise<QueueRules> {
-    return this.#ask('configure', { change })
+    return this.#ask('POST /v1/queue/configure', { ...this.#ref, change })
   }
 
   stats(): Promise<QueueStats> {
-    return this.#ask('stats')
+    return this.#ask('POST /v1/queue/stats', this.#ref)
   }
 
   delete(): Promise<void> {
@@ -238,7 +236,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   }
 
   readonly #settle: Settle = async (receipt, act, ms) => {
-    await this.#ask('settle', { receipt, act, ms })
+    await this.#ask('POST /v1/queue/settle', { ...this.#ref, receipt, act, ms })
   }
 
   /**
@@ -261,15 +259,15 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     return { topic: this.name, bytes, codec, key, headers, time, publisher, feed, seq, index, offset }
   }
 
-  #ask<R>(what: string, more: object = {}): Promise<R> {
+  readonly #ask: Ask = (route, ...asked) => {
     // After `drain()`, the application may still acknowledge or return the records that it received earlier.
-    if (what === 'settle' || what === 'ack') this.#parts.owner.assertConnected()
+    if (route === 'POST /v1/queue/settle' || route === 'POST /v1/queue/ack') this.#parts.owner.assertConnected()
     else this.#parts.owner.assertOpen()
-    return this.#track((link) => link.ask<R>(`/v1/queue/${what}`, this.#bodyOf(more)))
+    return this.#track((link) => link.ask(route, ...asked))
   }
 
-  #bodyOf(more: object): object {
-    return { queue: this.name, options: this.#settings.options, ...more }
+  get #ref(): Input<'POST /v1/queue/stats'> {
+    return { queue: this.name, options: this.#settings.options }
   }
 
   #track<R>(ask: (link: Link) => Promise<R>): Promise<R> {

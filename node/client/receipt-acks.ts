@@ -1,11 +1,10 @@
 /** Acknowledges records from `receive()`. The acknowledgements of one event-loop turn share one HTTP request. */
 import { setImmediate } from 'node:timers/promises'
 import { limits } from '../base/limits.ts'
-import { errorOf, type Failure } from '../gateway/http/frame.ts'
+import type { Answer } from '../gateway/http/api/api.ts'
+import { errorOf } from '../gateway/http/frame.ts'
 
-export interface AcksAnswer {
-  failed: { receipt: string; failure: Failure }[]
-}
+type AcksAnswer = Answer<'POST /v1/queue/ack'>
 
 export class ReceiptAcks {
   readonly #ask: (receipts: string[]) => Promise<AcksAnswer>

@@ -9,7 +9,6 @@ import type { FeedId, StartPosition, TopicName } from '../base/types.ts'
 import { invalidArgument } from '../base/validate.ts'
 import { hasWildcard } from '../base/wire/topic.ts'
 import type { DeliveryHead } from '../gateway/http/frame.ts'
-import type { ShownRecords } from '../gateway/http/search.ts'
 import { Cursor } from '../messaging/topic/cursor.ts'
 import { checkPatternStart } from '../messaging/topic/pattern.ts'
 import type { DeliveredPoint, InternalSubscribeOptions } from '../messaging/topic/topic.ts'
@@ -93,7 +92,7 @@ export class Resume {
   async #findResumePoint(link: Link): Promise<ResumePoint | undefined> {
     for (const point of this.#points.get(this.#topic) ?? []) {
       const { offset, feed, index } = point
-      const { records } = await link.ask<ShownRecords>(`/v1/records?topic=${this.#topic}&offset=${offset}&max=1`)
+      const { records } = await link.ask('GET /v1/records', { topic: this.#topic, offset, max: 1 })
       const [found] = records
       if (found?.offset === offset && found.feed === feed && found.index === index) return point
     }

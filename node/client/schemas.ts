@@ -6,26 +6,24 @@ import { buffer } from '../base/wire/bytes.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteSchemas(owner: RemoteOwner, namespace: string): Schemas {
-  owner.assertConnected()
-  const ask = <T>(verb: string, body: object) => owner.link.ask<T>(`/v1/schema/${verb}`, { ...body, namespace })
   return {
-    register: (subject, definition) => ask('register', { subject, definition }),
-    check: (subject, definition) => ask('check', { subject, definition }),
-    get: (subject, version) => ask('get', { subject, version }),
-    byId: (id) => ask('by-id', { id }),
-    list: () => owner.link.ask(`/v1/schemas?${new URLSearchParams({ namespace })}`),
-    delete: (subject, options) => ask('delete', { subject, options }),
+    register: (subject, definition) => owner.ask('POST /v1/schema/register', { namespace, subject, definition }),
+    check: (subject, definition) => owner.ask('POST /v1/schema/check', { namespace, subject, definition }),
+    get: (subject, version) => owner.ask('POST /v1/schema/get', { namespace, subject, version }),
+    byId: (id) => owner.ask('POST /v1/schema/by-id', { namespace, id }),
+    list: () => owner.ask('GET /v1/schemas', { namespace }),
+    delete: (subject, options) => owner.ask('POST /v1/schema/delete', { namespace, subject, options }),
     async setCompatibility(level, subject) {
-      await ask('compatibility', { level, subject })
+      await owner.ask('POST /v1/schema/compatibility', { namespace, level, subject })
     },
     async setRequired(name, isRequired) {
-      await ask('require', { name, isRequired })
+      await owner.ask('POST /v1/schema/require', { namespace, name, isRequired })
     },
     decode(name, records) {
       if (!Array.isArray(records) || !records.every((record) => types.isUint8Array(record?.value)))
         throw invalidArgument('records', records, 'an array of objects whose `value` is a Uint8Array')
       const encoded = records.map(({ value, headers }) => ({ value: buffer(value).toString('base64'), headers }))
-      return ask('decode', { name, records: encoded })
+      return owner.ask('POST /v1/schema/decode', { namespace, name, records: encoded })
     },
   }
 }

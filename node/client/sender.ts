@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
 import type { RecordInput } from '../base/wire/body.ts'
+import type { SocketPath } from '../gateway/http/api/api.ts'
 import type { Channel } from '../gateway/http/channel.ts'
 import { errorOf, packOutgoing, parseJson } from '../gateway/http/frame.ts'
 import type { Taken, Untaken } from '../gateway/http/publish.ts'
@@ -15,7 +16,7 @@ import { connectionLost } from './socket.ts'
  * Describes how sending differs between topics and logs. `O` is the type of the options, and `R` is the result type.
  */
 export interface SendingRule<O, R> {
-  path: string
+  path: SocketPath
   /** The JSON field that holds the name of the topic or log. */
   field: 'topic' | 'log'
   /** Whether two records with these options can be sent in the same message. */

@@ -11,6 +11,7 @@ import { limits } from '../base/limits.ts'
 import type { PeerStatus } from '../base/types.ts'
 import { version } from '../base/version.ts'
 import { reasonOf } from '../base/wire/reason.ts'
+import type { Answer, Input, Route, RouteOf, SocketPath } from '../gateway/http/api/api.ts'
 import { Channel, type ChannelHandler } from '../gateway/http/channel.ts'
 import { frameType, parseFailure } from '../gateway/http/frame.ts'
 
@@ -72,7 +73,7 @@ function notAPeer({ url }: Pick<ApiEndpoint, 'url'>, why: string, cause?: unknow
 /** Checks that a peer responds at the endpoint. Otherwise rejects with an `ApiFailed` that says what responded. */
 export async function identifyPeer(endpoint: ApiEndpoint): Promise<PeerStatus> {
   const late = AbortSignal.timeout(identifyMs)
-  const status = await askJson<Partial<PeerStatus> | null>(endpoint, '/v1/status', undefined, late).catch((error) => {
+  const status = await askJson(endpoint, 'GET /v1/status', undefined, late).catch((error) => {
     if (late.aborted)
       throw connectionLost(`the server at ${endpoint.url} did not respond within ${identifyMs / 1_000} s`, error)
     // A peer's libp2p port resets HTTP connections, so the user may have given that port by mistake.
@@ -80,24 +81,32 @@ export async function identifyPeer(endpoint: ApiEndpoint): Promise<PeerStatus> {
       throw notAPeer(endpoint, 'it closed the connection', error)
     throw error
   })
-  if (typeof status?.id === 'string') return status as PeerStatus
+  if (typeof status?.id === 'string') return status
   throw notAPeer(endpoint, 'it sent an unexpected response')
 }
 
-/** Sends a GET request, or a POST request if `body` is given. Rejects with the peer's error or with `ApiFailed`. */
-export async function askJson<T>(endpoint: ApiEndpoint, path: string, body?: object, signal?: AbortSignal): Promise<T> {
-  return jsonIn<T>(endpoint, await ask(endpoint, path, body, signal))
+/** The arguments that follow the name of a route. */
+export type Asked<R extends Route> =
+  undefined extends Input<R> ? [input?: Input<R>, signal?: AbortSignal] : [input: Input<R>, signal?: AbortSignal]
+/** Calls a route. Rejects with the peer's error or with `ApiFailed`. */
+export type Ask = <R extends Route>(route: R, ...asked: Asked<R>) => Promise<Answer<R>>
+
+export async function askJson<R extends Route>(
+  endpoint: ApiEndpoint,
+  route: R,
+  ...[input, signal]: Asked<R>
+): Promise<Answer<R>> {
+  return jsonIn(endpoint, await ask(endpoint, route, input, signal))
 }
 
 /** Like `askJson`, but resolves with a Buffer if the peer responds with a binary message instead of JSON. */
-export async function askFrame<T>(
+export async function askFrame<R extends Route>(
   endpoint: ApiEndpoint,
-  path: string,
-  body: object,
-  signal?: AbortSignal,
-): Promise<T | Buffer> {
-  const response = await ask(endpoint, path, body, signal)
-  if (response.headers['content-type'] !== frameType) return jsonIn<T>(endpoint, response)
+  route: R,
+  ...[input, signal]: Asked<R>
+): Promise<Answer<R> | Buffer> {
+  const response = await ask(endpoint, `${route}?batches`, input, signal)
+  if (response.headers['content-type'] !== frameType) return jsonIn(endpoint, response)
   const chunks: Buffer[] = []
   try {
     for await (const chunk of response) chunks.push(chunk)
@@ -108,8 +117,8 @@ export async function askFrame<T>(
 }
 
 /** Sends a POST request and returns the response body. The stream fails with `ApiFailed` if the body is cut off. */
-export async function askStream(endpoint: ApiEndpoint, path: string, body: object): Promise<Readable> {
-  const response = await ask(endpoint, path, body)
+export async function askStream(endpoint: ApiEndpoint, route: RouteOf<Readable>): Promise<Readable> {
+  const response = await ask(endpoint, route)
   const stream = new PassThrough()
   response.on('error', (error) => stream.destroy(connectionLost('the response from the peer was cut off', error)))
   // Avoid an unhandled `error` event. A caller that starts to read after the failure still gets the error.
@@ -125,12 +134,19 @@ async function jsonIn<T>(endpoint: ApiEndpoint, response: IncomingMessage): Prom
   })) as T
 }
 
-export async function askText(endpoint: ApiEndpoint, path: string): Promise<string> {
-  const response = await ask(endpoint, path)
+export async function askText(endpoint: ApiEndpoint, route: RouteOf<string>): Promise<string> {
+  const response = await ask(endpoint, route)
   return text(response).catch((error) => Promise.reject(connectFailure(endpoint, error)))
 }
 
-async function ask(endpoint: ApiEndpoint, path: string, body?: object, signal?: AbortSignal): Promise<IncomingMessage> {
+async function ask(
+  endpoint: ApiEndpoint,
+  route: string,
+  input: unknown = {},
+  signal?: AbortSignal,
+): Promise<IncomingMessage> {
+  const [method, path] = route.split(' ')
+  const [body, query] = method === 'GET' ? [undefined, queryOf(Object(input))] : [input, '']
   const headers = { authorization: `Bearer ${endpoint.token}`, 'user-agent': agent }
   const post = { method: 'POST', headers: { ...headers, 'content-type': 'application/json' } }
   const end = signal ?? (body === undefined ? AbortSignal.timeout(readMsMax) : undefined)
@@ -144,7 +160,7 @@ async function ask(endpoint: ApiEndpoint, path: string, body?: object, signal?: 
   for (let turn = 0; turn < 2; turn++) await setImmediate()
   try {
     response = await new Promise((resolve, reject) => {
-      request(endpoint.url + path, options, resolve)
+      request(endpoint.url + path + query, options, resolve)
         .on('error', reject)
         .end(text)
     })
@@ -157,7 +173,12 @@ async function ask(endpoint: ApiEndpoint, path: string, body?: object, signal?: 
   return response
 }
 
-export function openChannel(endpoint: ApiEndpoint, path: string, handler: ChannelHandler): Promise<Channel> {
+function queryOf(input: object): string {
+  const given = Object.entries(input).filter(([, value]) => value !== undefined)
+  return given.length === 0 ? '' : `?${new URLSearchParams(given)}`
+}
+
+export function openChannel(endpoint: ApiEndpoint, path: SocketPath, handler: ChannelHandler): Promise<Channel> {
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(endpoint.url.replace(/^http/, 'ws') + path, {
       headers: { authorization: `Bearer ${endpoint.token}`, 'user-agent': agent },

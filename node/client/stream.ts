@@ -3,6 +3,7 @@
  * error, or when the peer has been unreachable for `patienceMs`.
  */
 import { type GrapevineError, isError } from '../base/errors.ts'
+import type { SocketPath } from '../gateway/http/api/api.ts'
 import type { Channel } from '../gateway/http/channel.ts'
 import { isPeerGone, type Link } from './link.ts'
 import { connectionLost } from './socket.ts'
@@ -19,7 +20,7 @@ export interface StreamParts {
 }
 
 export interface Opening {
-  path: string
+  path: SocketPath
   first?: object
 }
 

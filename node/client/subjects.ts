@@ -1,8 +1,8 @@
 /** Implements subjects over the local API. */
 
-import type { SubjectBinding, SubjectSubscriber, SubjectValue } from '../base/types.ts'
+import type { SubjectValue } from '../base/types.ts'
 import { errorOf } from '../gateway/http/frame.ts'
-import { base64Of } from '../gateway/http/respond.ts'
+import { base64Of } from '../gateway/http/value.ts'
 import type { SubjectBackend, SubscribeRequest } from '../messaging/subject/public-subjects.ts'
 import type { OpenSubscription, SubscriptionEvents } from '../messaging/subject/public-subscription.ts'
 import type { RemoteOwner } from './owner.ts'
@@ -10,33 +10,32 @@ import { connectionClosed, connectionLost } from './socket.ts'
 import { Stream } from './stream.ts'
 
 export function remoteSubjects(owner: RemoteOwner, namespace: string): SubjectBackend {
-  const ask = async <R>(what: string, body?: object): Promise<R> => {
-    owner.assertOpen()
-    const query = body === undefined ? `?${new URLSearchParams({ namespace })}` : ''
-    return owner.track(owner.link.ask<R>(`/v1/subject/${what}${query}`, body && { ...body, namespace }))
-  }
   /** Resolves when the latest publish has reached the peer. Concurrent HTTP requests would lose their order. */
   let published: Promise<unknown> = Promise.resolve()
   return {
     async publish(subject, value, options) {
       owner.assertOpen()
-      const body = { namespace, subject, value: base64Of(value), encoding: 'base64', ...options }
-      const publishing = published.then(() => owner.link.ask('/v1/subject/publish', body))
+      const body = { namespace, subject, value: base64Of(value), encoding: 'base64' as const, ...options }
+      const publishing = published.then(() => owner.link.ask('POST /v1/subject/publish', body))
       published = publishing.catch(() => undefined)
       await owner.track(publishing)
     },
     open: (request, events) => new RemoteSubscription(owner, { ...request, namespace }, events),
-    retained: async (filter, max) => (await ask<SubjectValue<string>[]>('retained', { filter, max })).map(withBytes),
+    retained: async (filter, max) =>
+      (await owner.askOpen('POST /v1/subject/retained', { namespace, filter, max })).map(withBytes),
     // JSON has no `undefined`, so the absent fields are restored.
     subscribers: async () =>
-      (await ask<SubjectSubscriber[]>('subscribers')).map((each) => ({
+      (await owner.askOpen('GET /v1/subject/subscribers', { namespace })).map((each) => ({
         ...each,
         peer: each.peer,
         expiresAt: each.expiresAt,
       })),
-    bindings: async () => (await ask<SubjectBinding[]>('bindings')).map((each) => ({ ...each, where: each.where })),
-    deleteSubscriber: async (name) => (await ask<{ deleted: boolean }>('delete-subscriber', { name })).deleted,
-    change: async (change, binding) => void (await ask(change, binding)),
+    bindings: async () =>
+      (await owner.askOpen('GET /v1/subject/bindings', { namespace })).map((each) => ({ ...each, where: each.where })),
+    deleteSubscriber: async (name) =>
+      (await owner.askOpen('POST /v1/subject/delete-subscriber', { namespace, name })).deleted,
+    change: async (change, binding) =>
+      void (await owner.askOpen(`POST /v1/subject/${change}`, { ...binding, namespace })),
   }
 }
 

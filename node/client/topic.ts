@@ -188,22 +188,20 @@ export class RemoteTopic<T> implements Topic<T> {
     const { name: codec } = this.#codec
     // Send the codec only if compaction needs it and it is not the default, because older peers reject the field.
     const body = { topic: this.name, settings, ...(codec !== 'json' && settings.compact && { codec }) }
-    return this.#owner.track(this.#owner.link.ask('/v1/topic/configure', body))
+    return this.#owner.track(this.#owner.link.ask('POST /v1/topic/configure', body))
   }
 
   async settings(): Promise<TopicSettings> {
     this.#owner.assertOpen()
-    return this.#owner.link.ask('/v1/topic/settings', { topic: this.name })
+    return this.#owner.link.ask('POST /v1/topic/settings', { topic: this.name })
   }
 
   async delete(): Promise<void> {
-    this.#owner.assertOpen()
-    await this.#owner.track(this.#owner.link.ask('/v1/topic/delete', { topic: this.name }))
+    await this.#owner.askOpen('POST /v1/topic/delete', { topic: this.name })
   }
 
   async deleteSubscription(name: string): Promise<void> {
-    this.#owner.assertOpen()
-    await this.#owner.track(this.#owner.link.ask('/v1/subscription/delete', { topic: this.name, name }))
+    await this.#owner.askOpen('POST /v1/subscription/delete', { topic: this.name, name })
   }
 
   async table(): Promise<Table<T>> {

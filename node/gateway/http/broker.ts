@@ -38,12 +38,18 @@ import type {
 import type { Broker as LocalBroker } from '../../broker/broker.ts'
 import type { InternalReadOptions } from '../../messaging/log/api/log.ts'
 import type { LogChange, LogKeeping } from '../../messaging/log/api/settings.ts'
-import type { ProducerCalls, ProducerParts, TransactionTarget } from '../../messaging/log/transaction/calls.ts'
+import type {
+  LogShape,
+  ProducerCalls,
+  ProducerParts,
+  TransactionTarget,
+} from '../../messaging/log/transaction/calls.ts'
 import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../messaging/queue/queue.ts'
 import type { SubscriptionSummary } from '../../messaging/topic/cursor-overview.ts'
 import type { InternalSubscribeOptions, Outcomes } from '../../messaging/topic/topic.ts'
+import type { GroupOpening } from './frame.ts'
 
-export type { SubscriptionSummary }
+export type { LogShape, ProducerCalls, SubscriptionSummary }
 export { browseMax }
 
 export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
@@ -218,4 +224,8 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
 export function returnUnused(record: QueueRecord<Uint8Array> & Partial<BrokerRecord>): void {
   if (record.returnUnused !== undefined) record.returnUnused()
   else record.nack().catch(() => undefined)
+}
+
+export function groupOf(broker: ApiBroker, { topic, group, options, queue }: GroupOpening): BrokerGroup | BrokerQueue {
+  return queue ? broker.queue(topic, options) : broker.group(topic, group, options)
 }

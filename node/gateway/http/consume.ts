@@ -6,7 +6,14 @@ import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConsumeOptions } from '../../base/types.ts'
 import type { Connection } from '../served.ts'
-import { type ApiBroker, type BrokerGroup, type BrokerRecord, type Deliveries, returnUnused } from './broker.ts'
+import {
+  type ApiBroker,
+  type BrokerGroup,
+  type BrokerRecord,
+  type Deliveries,
+  groupOf,
+  returnUnused,
+} from './broker.ts'
 import { Channel } from './channel.ts'
 import {
   badRequest,
@@ -19,7 +26,6 @@ import {
   packDelivery,
   parseJson,
 } from './frame.ts'
-import { groupOf } from './queue.ts'
 import { RecordBatcher } from './record-batcher.ts'
 import { type Suspects, suspectsOf } from './suspects.ts'
 

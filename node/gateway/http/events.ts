@@ -1,9 +1,8 @@
 /** Streams events as JSON text. A client that falls behind by more than `limits.eventsMax` loses the oldest events. */
 import type { WebSocket } from 'ws'
 import type { GroupEvent, PeerEvent } from '../../base/types.ts'
-import type { ApiBroker } from './broker.ts'
+import { type ApiBroker, groupOf } from './broker.ts'
 import { failureOf, groupOpening, parseJson } from './frame.ts'
-import { groupOf } from './queue.ts'
 
 export function serveEvents(socket: WebSocket, { peer }: ApiBroker): void {
   pump(socket, peer.events())

@@ -8,7 +8,6 @@ import { limits } from '../../base/limits.ts'
 import type {
   FeedId,
   GroupOptions,
-  GroupPosition,
   Outgoing,
   PeerId,
   PlainMessage,
@@ -107,10 +106,6 @@ export const groupOpening = z.strictObject({
   queue: z.boolean().optional(),
   log: z.boolean().optional(),
 })
-export const groupSeek = groupOpening.extend({ to: positionOf<GroupPosition>() })
-export const groupsQuery = z.strictObject({ topic: z.string().optional() })
-export const meshQuery = z.strictObject({ timeoutMs: z.coerce.number().positive().max(limits.apiPollMs).optional() })
-export const whyQuery = meshQuery.extend({ id: z.string() })
 export type GroupOpening = z.infer<typeof groupOpening>
 /** Stands for `Infinity`, which JSON cannot encode. */
 export const unlimited = 'unlimited'
@@ -209,7 +204,7 @@ export function wirePosition(position: StartPosition): unknown {
   return position instanceof Date ? { time: position.getTime() } : position
 }
 
-export function wireOptions({ from, ...options }: GroupOptions & QueueOptions): object {
+export function wireOptions({ from, ...options }: GroupOptions & QueueOptions): Record<string, unknown> {
   return from === undefined ? options : { ...options, from: wirePosition(from) }
 }
 

@@ -2,25 +2,15 @@
  * Keeps one hour of history for the web console: rates, lag, queue depth and events. Only the topics, queues and groups
  * that this peer already stores are sampled. The peer spends at most 5% of its time on sampling.
  */
-import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { PeerEvent } from '../../base/types.ts'
+import type { HistoryJson, LogsJson } from './api/console.ts'
 import type { ApiBroker } from './broker.ts'
-import type { LogsJson } from './health.ts'
-import { type Route, route } from './route.ts'
 import { Samples } from './samples.ts'
 
 /** The maximum fraction of its time that the peer spends on sampling. */
 const shareMax = 1 / 20
 const totalNames = ['published', 'sent', 'appended', 'queued', 'lag', 'logLag']
-
-export interface HistoryJson {
-  everyMs: number
-  /** When the last sample was taken. */
-  time: number
-  /** The samples of each metric, oldest first. A missing sample is null. */
-  values: Record<string, (number | null)[]>
-}
 
 export class History {
   readonly #broker: ApiBroker
@@ -158,26 +148,4 @@ class Rates {
       return last === undefined ? undefined : Math.max(0, counter - last) / seconds
     }
   }
-}
-
-export function historyRoutes(history: History): Route[] {
-  return [
-    route({
-      method: 'GET',
-      path: '/v1/history',
-      summary:
-        'Returns the last hour of `peer`, `total`, `topic/NAME`, `queue/NAME`, `group/TOPIC/NAME`, `log/NAME` or `log/NAME/GROUP`. Topics, queues and groups are sampled if this peer stores them. Logs are sampled when `/v1/logs/status` is requested.',
-      answers:
-        '{ everyMs, time, values }: the samples of each value, oldest first. The last sample was taken at `time`, and a missing sample is null. `published`, `appended`, `sent` and `received` are per second',
-      query: z.strictObject({ of: z.string() }),
-      handle: ({ query }) => history.of(query.of),
-    }),
-    route({
-      method: 'GET',
-      path: '/v1/events/recent',
-      summary: 'Returns the latest events of the peer, oldest first.',
-      answers: 'PeerEvent[]',
-      handle: () => history.events,
-    }),
-  ]
 }

@@ -1,12 +1,11 @@
 /**
  * Searches the records of one partition of a log. Like any read, a search first replicates the partition to this peer.
  */
-import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { LogRecord, StartPosition } from '../../base/types.ts'
-import type { ApiBroker, BrokerLog } from './broker.ts'
-import { type Route, route } from './route.ts'
-import { type Found, type Range, type ShownValue, scan, scanQuery, shownValueOf, whole, withRange } from './scan.ts'
+import type { ScanQuery } from './api/topic.ts'
+import type { BrokerLog } from './broker.ts'
+import { type Found, type Range, type ShownValue, scan, shownValueOf, withRange } from './scan.ts'
 
 export interface ShownLogRecord extends LogRecord<string>, ShownValue {
   /** `partition/offset`. */
@@ -15,20 +14,10 @@ export interface ShownLogRecord extends LogRecord<string>, ShownValue {
 
 type BytesRecord = LogRecord<Uint8Array>
 
-const logQuery = scanQuery.extend({ log: z.string(), partition: whole.default(0) })
-
-export function logRecordsRoute(broker: ApiBroker): Route {
-  return route({
-    method: 'GET',
-    path: '/v1/log/records',
-    summary: 'Returns records of one partition of a log. The filters and the paging are those of `/v1/records`.',
-    answers: '{ records, next, looked, lookedTo, startOffset, endOffset }',
-    query: logQuery,
-    handle: ({ query }) => search(broker.log(query.log), query),
-  })
-}
-
-async function search(log: BrokerLog, query: z.infer<typeof logQuery>): Promise<Found<ShownLogRecord> & Range> {
+export async function searchLog(
+  log: BrokerLog,
+  query: ScanQuery & { partition: number },
+): Promise<Found<ShownLogRecord> & Range> {
   const { partition, offset } = query
   // A lookup by time waits until this peer's replica has caught up, so that the scan sees every committed record.
   const [startOffset, endOffset] = await Promise.all([

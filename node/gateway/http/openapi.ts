@@ -1,6 +1,8 @@
 /** Generates the OpenAPI 3.1 description of the API from the route definitions. */
 import { z } from 'zod'
-import type { Route } from './route.ts'
+import { version } from '../../base/version.ts'
+import { api, sockets } from './api/api.ts'
+import type { Definition } from './api/definition.ts'
 
 const failure = {
   description: 'The request failed. The body has the fields of a `GrapevineError`.',
@@ -15,14 +17,13 @@ const failure = {
   },
 }
 
-export function describeApi(
-  routes: readonly Route[],
-  sockets: readonly Pick<Route, 'path' | 'summary'>[],
-  version: string,
-): object {
+export function describeApi(): object {
   const paths: Record<string, object> = {}
-  for (const each of routes) paths[each.path] = { ...paths[each.path], [each.method.toLowerCase()]: operationOf(each) }
-  for (const { path, summary } of sockets) paths[path] = { get: socketOperation(summary) }
+  for (const [route, definition] of Object.entries(api)) {
+    const [method = '', path = ''] = route.split(' ')
+    paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(definition) }
+  }
+  for (const [path, summary] of Object.entries(sockets)) paths[path] = { get: socketOperation(summary) }
   return {
     openapi: '3.1.0',
     info: {
@@ -38,13 +39,13 @@ export function describeApi(
   }
 }
 
-function operationOf({ summary, answers, type = 'application/json', query, body, isPublic }: Route): object {
+function operationOf({ summary, answers, type = 'application/json', query, body, isPublic }: Definition): object {
   return {
     summary: summary,
     ...(isPublic && { security: [] }),
     ...(query && { parameters: parametersOf(schemaOf(query)) }),
     ...(body && { requestBody: { required: true, content: { 'application/json': { schema: schemaOf(body) } } } }),
-    responses: { 200: { description: answers, content: { [type]: {} } }, default: failure },
+    responses: { 200: { description: answers?.description ?? '{}', content: { [type]: {} } }, default: failure },
   }
 }
 

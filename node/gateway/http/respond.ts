@@ -7,14 +7,8 @@ import { reasonOf } from '../../base/wire/reason.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, parseJson } from './frame.ts'
-import { type Route, route } from './route.ts'
+import { base64Of } from './value.ts'
 
-const requestBody = z.strictObject({
-  topic: z.string(),
-  value: z.base64(),
-  timeoutMs: z.number().optional(),
-  headers: z.record(z.string(), z.string()).optional(),
-})
 const respondOpening = z.strictObject({ topic: z.string(), concurrency: z.number().optional() })
 /** A responder sends a reply, a failure, or `end`. After `end`, it still answers the requests that it has received. */
 const responderMessage = z.union([
@@ -23,24 +17,6 @@ const responderMessage = z.union([
   z.strictObject({ id: z.int().min(0), failure: z.unknown().optional() }),
   z.strictObject({ type: z.literal('end') }),
 ])
-
-export function requestRoute({ peer }: ApiBroker): Route {
-  return route({
-    method: 'POST',
-    path: '/v1/request',
-    summary: 'Sends a request to one responder of a topic, and returns the reply. Values are base64.',
-    answers: '{ value }',
-    body: requestBody,
-    async handle({ body: { topic, value, timeoutMs, headers } }) {
-      const given = await peer.request<Uint8Array>(topic, Buffer.from(value, 'base64'), {
-        codec: 'bytes',
-        timeoutMs,
-        headers,
-      })
-      return { value: base64Of(given) }
-    },
-  })
-}
 
 /**
  * Serves a client that answers requests over a WebSocket. The peer sends a `ready` message once the client can receive
@@ -109,8 +85,4 @@ export function serveRespond(socket: WebSocket, broker: ApiBroker, query: object
     if ('value' in said) waits?.resolve(Buffer.from(said.value, 'base64'))
     else waits?.reject(new Error(reasonOf(said.failure)))
   }
-}
-
-export function base64Of(value: Uint8Array): string {
-  return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
 }

@@ -1,26 +1,20 @@
-/** The definition of a route. Both the server and the OpenAPI description are generated from these definitions. */
+/** Serves routes: checks each request against its definition in `api/`, and calls its handler. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { z } from 'zod'
+import type { Api, Route } from './api/api.ts'
+import type { Answers, Definition, Definitions } from './api/definition.ts'
 import { checkShape } from './frame.ts'
 
-export interface Route<Q = unknown, B = unknown> {
-  method: 'GET' | 'POST'
-  path: string
-  summary: string
-  /** The type name of the response, or a description of the response. */
-  answers: string
-  /** Content type. Default: JSON. */
-  type?: string
-  query?: z.ZodType<Q>
-  body?: z.ZodType<B>
-  /** A public route needs no token. */
-  isPublic?: boolean
-  handle(asked: { query: Q; body: B; request: FastifyRequest; reply: FastifyReply }): unknown
-}
+type Checked<D, K extends string> = D extends Record<K, infer S> ? z.output<S> : undefined
+export type Body<R extends Route> = Checked<Api[R], 'body'>
 
-/** Infers the types of `query` and `body` for `handle`. */
-export function route<Q, B>(route: Route<Q, B>): Route {
-  return route as Route
+type Handler<Q, B, A> = (asked: { query: Q; body: B; request: FastifyRequest; reply: FastifyReply }) => A | Promise<A>
+export type Handlers<D> = {
+  [R in keyof D]: Handler<
+    Checked<D[R], 'query'>,
+    Checked<D[R], 'body'>,
+    D[R] extends { answers: Answers<infer A> } ? A : void
+  >
 }
 
 declare module 'fastify' {
@@ -42,20 +36,23 @@ export const withoutSchemas = {
   schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
 }
 
-export function register(app: FastifyInstance, routes: readonly Route[]): void {
-  for (const { method, path, type, isPublic = false, query, body, handle } of routes) {
+export function register<D extends Definitions>(app: FastifyInstance, definitions: D, handlers: Handlers<D>): void {
+  for (const [route, { type, isPublic = false, query, body, answers }] of Object.entries<Definition>(definitions)) {
+    const [method = '', url = ''] = route.split(' ')
+    const handle = handlers[route as keyof D] as Handler<unknown, unknown, unknown>
     app.route({
       method,
-      url: path,
+      url,
       config: { isPublic },
       handler: async (request, reply) => {
         if (type !== undefined) reply.type(type)
-        return handle({
+        const result = await handle({
           query: query && checkShape(request.query, query),
           body: body && checkShape(request.body, body),
           request,
           reply,
         })
+        return answers === undefined ? {} : result
       },
     })
   }

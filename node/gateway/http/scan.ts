@@ -3,32 +3,10 @@
  * limit. The result says where the next scan should continue.
  */
 import { isUtf8 } from 'node:buffer'
-import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { Message, StartPosition } from '../../base/types.ts'
-import { base64Of } from './respond.ts'
-
-export const whole = z.coerce.number().int().min(0)
-
-export const scanQuery = z.strictObject({
-  /**
-   * Where a scan with the order `oldest` starts. `offset` takes precedence over `time` (in ms). Without either, the
-   * scan starts at the earliest record.
-   */
-  offset: whole.optional(),
-  time: whole.optional(),
-  order: z.enum(['oldest', 'newest']).default('oldest'),
-  /** With the order `newest`, only records before this offset are returned. */
-  before: whole.optional(),
-  key: z.string().optional(),
-  /** A header that the record must have: `NAME` for any value, or `NAME=VALUE`. */
-  header: z.string().optional(),
-  /** Text that the value must contain, as UTF-8. */
-  text: z.string().optional(),
-  max: whole.min(1).max(limits.apiRecordsMax).default(50),
-})
-
-export type ScanQuery = z.infer<typeof scanQuery>
+import type { ScanQuery } from './api/topic.ts'
+import { base64Of } from './value.ts'
 
 type Scanned = Pick<Message<Uint8Array>, 'value' | 'key' | 'headers' | 'offset' | 'time'>
 

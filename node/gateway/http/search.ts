@@ -6,9 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { limits } from '../../base/limits.ts'
 import type { Message, PlainMessage, StartPosition, TopicStatus } from '../../base/types.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
+import type { ScanQuery } from './api/topic.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import { fieldsOf } from './frame.ts'
-import { type Found, type Range, type ScanQuery, type ShownValue, scan, shownValueOf, withRange } from './scan.ts'
+import { type Found, type Range, type ShownValue, scan, shownValueOf, withRange } from './scan.ts'
 
 export interface ShownRecord extends Omit<PlainMessage<string>, 'topic'>, ShownValue {}
 

@@ -7,6 +7,7 @@ import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { Served } from '../served.ts'
+import { api } from './api/api.ts'
 import { pageRoutes } from './assets.ts'
 import { apiBrokerOf } from './broker.ts'
 import { failureOf } from './frame.ts'
@@ -14,7 +15,7 @@ import { isEqualInConstantTime, parseListen, refusalOf, socketProtocol } from '.
 import { History } from './history.ts'
 import { addressOf } from './monitor.ts'
 import { register, withoutSchemas } from './route.ts'
-import { routesOf, socketRoutes } from './routes.ts'
+import { handlersOf, socketHandlers } from './routes.ts'
 import { linkOf, Sessions } from './session.ts'
 
 export interface GatewayOptions {
@@ -118,9 +119,9 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     served.close()
     history.close()
   })
-  register(app, routesOf(broker, sessions, history, served))
+  register(app, api, handlersOf(broker, sessions, history, served))
   pageRoutes(app)
-  for (const { path, serve } of socketRoutes)
+  for (const [path, serve] of Object.entries(socketHandlers))
     app.get(path, { websocket: true }, (socket, { raw, query }) => {
       const connection = served.connectionOf(raw)
       connection.did(actionOf(path))

@@ -3,10 +3,7 @@
  * token. The code is in the link's fragment (after the `#`), so it appears in no request URL and in no access log.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { z } from 'zod'
-import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { type Route, route } from './route.ts'
 
 export class Sessions {
   /**
@@ -38,32 +35,6 @@ function createSecret(hashes: Set<string>): string {
 
 function hashOf(secret: string): string {
   return createHash('sha256').update(secret).digest('base64')
-}
-
-export function sessionRoutes(sessions: Sessions): Route[] {
-  return [
-    route({
-      method: 'POST',
-      path: '/v1/link',
-      summary: 'Creates a link that signs one browser in to the web console, and that works only once.',
-      answers: '{ path }, to be appended to the address of the API',
-      handle: () => ({ path: linkOf(sessions) }),
-    }),
-    route({
-      method: 'POST',
-      path: '/v1/session',
-      summary: 'Exchanges `word`, the one-time code of a sign-in link, for a token.',
-      answers: '{ token }',
-      isPublic: true,
-      body: z.strictObject({ word: z.string() }),
-      handle({ body: { word } }) {
-        const token = sessions.redeem(word)
-        if (token !== undefined) return { token }
-        const sentence = 'the link was used already, or belongs to another peer: `grapevine open` creates a new link'
-        throw new GrapevineError('ApiFailed', sentence, { status: 401 })
-      },
-    }),
-  ]
 }
 
 export function linkOf(sessions: Sessions): string {

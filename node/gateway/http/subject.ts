@@ -1,4 +1,4 @@
-/** Defines the HTTP routes and the WebSocket for subjects. They leave the validation of options to the core. */
+/** Serves the WebSocket `/v1/subject/subscribe`. */
 import type { WebSocket } from 'ws'
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
@@ -6,23 +6,10 @@ import type { SubjectSubscription, SubjectValue } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, parseJson } from './frame.ts'
-import { base64Of } from './respond.ts'
-import { type Route, route } from './route.ts'
-import { publishedValue, valueBytes } from './value.ts'
+import { base64Of } from './value.ts'
 
-const inNamespace = z.strictObject({ namespace: z.string().optional() })
-const bindBody = inNamespace.extend({ queue: z.string(), filter: z.string(), where: z.string().optional() })
-const publishBody = publishedValue(
-  inNamespace.extend({
-    subject: z.string(),
-    value: z.string(),
-    encoding: z.enum(['text', 'base64']).default('text'),
-    headers: z.record(z.string(), z.string()).optional(),
-    retain: z.boolean().optional(),
-    expiresMs: z.number().optional(),
-  }),
-)
-const opening = inNamespace.extend({
+const opening = z.strictObject({
+  namespace: z.string().optional(),
   filter: z.string(),
   name: z.string().optional(),
   where: z.string().optional(),
@@ -31,78 +18,12 @@ const opening = inNamespace.extend({
 /** `taken` says that the client has room again after the messages up to number `n`. */
 const subscriberMessage = z.strictObject({ type: z.enum(['taken', 'ack', 'end']), n: z.int().min(0).default(0) })
 
-function subjectsOf({ peer }: ApiBroker, namespace: string | undefined) {
+export function subjectsOf({ peer }: ApiBroker, namespace: string | undefined) {
   return peer.subjects<Uint8Array>({ codec: 'bytes', namespace })
 }
 
-function jsonOf({ subject, value, headers, time }: SubjectValue<Uint8Array>): object {
+export function jsonOf({ subject, value, headers, time }: SubjectValue<Uint8Array>): SubjectValue<string> {
   return { subject, value: base64Of(value), headers, time }
-}
-
-export function subjectRoutes(broker: ApiBroker): Route[] {
-  const changes = [
-    ['bind', 'Leads the messages that match a filter into a queue.'],
-    ['unbind', 'Removes the binding of a queue to a filter, if there is one.'],
-  ] as const
-  return [
-    route({
-      method: 'POST',
-      path: '/v1/subject/publish',
-      summary: 'Publishes a message to a subject. The value is text or base64.',
-      answers: '{}',
-      body: publishBody,
-      async handle({ body: { namespace, subject, value, encoding, ...options } }) {
-        await subjectsOf(broker, namespace).publish(subject, valueBytes(value, encoding), options)
-        return {}
-      },
-    }),
-    route({
-      method: 'POST',
-      path: '/v1/subject/retained',
-      summary: 'Returns the retained values that match a filter. The values are base64.',
-      answers: 'SubjectValue[]',
-      body: inNamespace.extend({ filter: z.string(), max: z.number().optional() }),
-      handle: async ({ body: { namespace, filter, max } }) =>
-        (await subjectsOf(broker, namespace).retained(filter, { max })).map(jsonOf),
-    }),
-    route({
-      method: 'GET',
-      path: '/v1/subject/subscribers',
-      summary: 'Lists the durable subscribers of subjects, including the sessions of MQTT clients.',
-      answers: 'SubjectSubscriber[]',
-      query: inNamespace,
-      handle: ({ query }) => subjectsOf(broker, query.namespace).subscribers(),
-    }),
-    route({
-      method: 'POST',
-      path: '/v1/subject/delete-subscriber',
-      summary: 'Deletes a durable subscriber of subjects on all peers.',
-      answers: '{ deleted }',
-      body: inNamespace.extend({ name: z.string() }),
-      handle: async ({ body }) => ({ deleted: await subjectsOf(broker, body.namespace).deleteSubscriber(body.name) }),
-    }),
-    route({
-      method: 'GET',
-      path: '/v1/subject/bindings',
-      summary: 'Lists the bindings of queues to subjects.',
-      answers: 'SubjectBinding[]',
-      query: inNamespace,
-      handle: ({ query }) => subjectsOf(broker, query.namespace).bindings(),
-    }),
-    ...changes.map(([change, summary]) =>
-      route({
-        method: 'POST',
-        path: `/v1/subject/${change}`,
-        summary,
-        answers: '{}',
-        body: bindBody,
-        async handle({ body: { namespace, queue, filter, where } }) {
-          await subjectsOf(broker, namespace)[change](queue, filter, { where })
-          return {}
-        },
-      }),
-    ),
-  ]
 }
 
 /** Delivers the messages of a subscription. The client's first message has the filter and the options. */

@@ -21,3 +21,7 @@ export function publishedValue<T extends z.ZodType<{ value: string; encoding: Va
 export function valueBytes(value: string, encoding: ValueEncoding): Uint8Array {
   return Buffer.from(value, encoding === 'text' ? 'utf8' : 'base64')
 }
+
+export function base64Of(value: Uint8Array): string {
+  return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
+}

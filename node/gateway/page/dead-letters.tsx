@@ -1,6 +1,6 @@
 /** Shows the dead letters of a consumer group, and lets the user redrive them. The group may read a topic or a log. */
 import { useEffect, useState } from 'preact/hooks'
-import type { DeadLettersJson } from '../http/group.ts'
+import type { DeadLettersJson } from '../http/record-json.ts'
 import type { ShownRecord } from '../http/search.ts'
 import { post } from './api.ts'
 import { Ask } from './forms.tsx'

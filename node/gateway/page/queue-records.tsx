@@ -1,8 +1,8 @@
 /** Browses, moves and purges the messages of a queue, and redrives its dead letters. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { QueueSummary } from '../../base/types.ts'
-import type { Rules } from '../http/health.ts'
-import type { BrowsedJson } from '../http/queue.ts'
+import type { Rules } from '../../broker/queue-catalog.ts'
+import type { BrowsedJson } from '../http/api/queue.ts'
 import type { ShownRecord } from '../http/search.ts'
 import { post } from './api.ts'
 import { Ask, repeat } from './forms.tsx'

@@ -1,7 +1,7 @@
 /** Describes every setting and rule that is in effect for a queue. */
 import type { ComponentChildren } from 'preact'
 import type { GroupSettings, QueueSummary } from '../../base/types.ts'
-import type { Rules } from '../http/health.ts'
+import type { Rules } from '../../broker/queue-catalog.ts'
 import { Fact, Named } from './parts.tsx'
 import { bytes, exactDuration, many } from './text.ts'
 

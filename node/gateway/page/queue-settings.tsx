@@ -1,6 +1,6 @@
 /** The form that changes the settings and the rules of a queue. */
 import type { GroupSettings, QueueSummary } from '../../base/types.ts'
-import type { Rules } from '../http/health.ts'
+import type { Rules } from '../../broker/queue-catalog.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Check, changesOf, NumberField, numberIn, SettingsForm, textIn } from './forms.tsx'

@@ -1,6 +1,6 @@
 /** The console page for one queue. It shows the queue's depth, rules, bindings, messages and consumers. */
 import type { QueueSummary, Receipt } from '../../base/types.ts'
-import type { Rules } from '../http/health.ts'
+import type { Rules } from '../../broker/queue-catalog.ts'
 import { place } from './address.ts'
 import { post } from './api.ts'
 import { IncomingBindings } from './bindings.tsx'

@@ -1,6 +1,6 @@
 /** Shows records in a table. The user can expand a row to see the whole record. */
 import { useState } from 'preact/hooks'
-import type { QueueRecordJson } from '../http/queue.ts'
+import type { QueueRecordJson } from '../http/record-json.ts'
 import type { ShownValue } from '../http/scan.ts'
 import type { ShownRecord } from '../http/search.ts'
 import { linkTo } from './address.ts'

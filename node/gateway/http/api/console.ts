@@ -1,0 +1,68 @@
+/** Defines the routes for the web console. */
+import { z } from 'zod'
+import type { Finding } from '../../../base/diagnosis/diagnosis.ts'
+import type { LogGroupStatus, LogStatus, PeerEvent, Shortfall } from '../../../base/types.ts'
+import type { Rules } from '../../../broker/queue-catalog.ts'
+import { answer, type Definitions } from './definition.ts'
+
+export interface HealthJson {
+  findings: Finding[]
+  /** The topics, log partitions and other objects that have been under-replicated for several seconds. */
+  shortfalls: Shortfall[]
+}
+
+/**
+ * A consumer group on a log. If the group's status did not arrive in time, only the fields `log` and `name` are set.
+ */
+export type LogGroupJson = Pick<LogGroupStatus, 'log' | 'name'> & Partial<LogGroupStatus>
+
+export interface LogsJson {
+  logs: LogStatus[]
+  groups: LogGroupJson[]
+}
+
+export interface HistoryJson {
+  everyMs: number
+  /** When the last sample was taken. */
+  time: number
+  /** The samples of each metric, oldest first. A missing sample is null. */
+  values: Record<string, (number | null)[]>
+}
+
+export const consoleApi = {
+  'POST /v1/link': {
+    summary: 'Creates a link that signs one browser in to the web console, and that works only once.',
+    answers: answer<{ path: string }>('{ path }, to be appended to the address of the API'),
+  },
+  'POST /v1/session': {
+    summary: 'Exchanges `word`, the one-time code of a sign-in link, for a token.',
+    isPublic: true,
+    body: z.strictObject({ word: z.string() }),
+    answers: answer<{ token: string }>('{ token }'),
+  },
+  'GET /v1/history': {
+    summary:
+      'Returns the last hour of `peer`, `total`, `topic/NAME`, `queue/NAME`, `group/TOPIC/NAME`, `log/NAME` or `log/NAME/GROUP`. Topics, queues and groups are sampled if this peer stores them. Logs are sampled when `/v1/logs/status` is requested.',
+    query: z.strictObject({ of: z.string() }),
+    answers: answer<HistoryJson>(
+      '{ everyMs, time, values }: the samples of each value, oldest first. The last sample was taken at `time`, and a missing sample is null. `published`, `appended`, `sent` and `received` are per second',
+    ),
+  },
+  'GET /v1/events/recent': {
+    summary: 'Returns the latest events of the peer, oldest first.',
+    answers: answer<readonly PeerEvent[]>('PeerEvent[]'),
+  },
+  'GET /v1/health': {
+    summary: 'Runs the checks of `grapevine doctor`. Takes three seconds longer while replicas are missing.',
+    answers: answer<HealthJson>('{ findings, shortfalls }'),
+  },
+  'GET /v1/logs/status': {
+    summary: 'Returns the status of every log and of every group on a log.',
+    answers: answer<LogsJson>('{ logs, groups }. A group has only `log` and `name` if its status is unavailable'),
+  },
+  'GET /v1/queue/rules': {
+    summary: 'Returns the rules of a queue, including those from AMQP arguments and policies. Does not open the queue.',
+    query: z.strictObject({ queue: z.string() }),
+    answers: answer<Rules>('the rules that the queue has, by name'),
+  },
+} satisfies Definitions

@@ -1,0 +1,72 @@
+/** Defines the routes for exchanges. */
+import { z } from 'zod'
+import type {
+  BindOptions,
+  ExchangeOptions,
+  ExchangeSettings,
+  ExchangeSummary,
+  Routed,
+  RouteOptions,
+} from '../../../base/types.ts'
+import type { Imported } from '../../rabbitmq/import.ts'
+import { publishedValue } from '../value.ts'
+import { answer, type Definitions, given } from './definition.ts'
+
+const exchangeRef = z.strictObject({ exchange: z.string() })
+const declareBody = exchangeRef.extend({ options: given<ExchangeOptions>().default({}) })
+const bindBody = exchangeRef.extend({
+  to: z.enum(['queue', 'exchange']),
+  name: z.string(),
+  options: given<BindOptions>().default({}),
+})
+const publishBody = publishedValue(
+  exchangeRef.extend({
+    value: z.string(),
+    encoding: z.enum(['text', 'base64']).default('text'),
+    options: given<RouteOptions>().default({}),
+  }),
+)
+
+export const exchangeApi = {
+  'GET /v1/exchanges': {
+    summary: 'Lists all exchanges with their bindings.',
+    answers: answer<ExchangeSummary[]>('ExchangeSummary[]'),
+  },
+  'POST /v1/exchange/declare': {
+    summary:
+      'Creates an exchange. Fails if the exchange exists with other settings, or if it does not exist and `type` is missing.',
+    body: declareBody,
+  },
+  'POST /v1/exchange/configure': {
+    summary: 'Changes the alternate exchange of an exchange. `null` removes the alternate exchange.',
+    body: exchangeRef.extend({ settings: z.strictObject({ alternate: z.string().nullish() }) }),
+    answers: answer<ExchangeSettings>('ExchangeSettings'),
+  },
+  'POST /v1/exchange/publish': {
+    summary: 'Publishes a message to all queues whose bindings match. The value is text or base64.',
+    body: publishBody,
+    answers: answer<Routed>('Routed'),
+  },
+  'POST /v1/exchange/bind': {
+    summary: 'Binds the queue or exchange `name` to an exchange.',
+    body: bindBody,
+  },
+  'POST /v1/exchange/unbind': {
+    summary: 'Removes the binding with these options, if there is one.',
+    body: bindBody,
+  },
+  'POST /v1/exchange/delete': {
+    summary: 'Deletes an exchange and its bindings on all peers.',
+    body: exchangeRef,
+  },
+  'POST /v1/exchanges/import': {
+    summary: 'Imports definitions that were exported from RabbitMQ.',
+    body: z.unknown(),
+    answers: answer<Imported>('Imported'),
+  },
+  'POST /v1/exchanges/export': {
+    summary: 'Exports the exchanges, queues, bindings, policies and users of all namespaces in the format of RabbitMQ.',
+    body: z.unknown(),
+    answers: answer<object>('definitions'),
+  },
+} satisfies Definitions

@@ -1,0 +1,134 @@
+/** Defines the routes for queues. A client settles a message by its receipt, on any connection. */
+import { z } from 'zod'
+import { limits } from '../../../base/limits.ts'
+import type {
+  QueueOptions,
+  QueueRules,
+  QueueRulesChange,
+  QueueStats,
+  QueueSummary,
+  Receipt,
+} from '../../../base/types.ts'
+import { browseMax } from '../broker.ts'
+import type { Failure } from '../frame.ts'
+import type { QueueRecordJson } from '../record-json.ts'
+import { publishedValue } from '../value.ts'
+import { answer, type Definitions, given } from './definition.ts'
+
+const options = given<Omit<QueueOptions, 'codec'>>()
+const queueRef = z.strictObject({ queue: z.string(), options })
+const receiveBody = queueRef.extend({
+  max: z.number(),
+  waitMs: z.number().max(limits.apiPollMs),
+  runs: z.boolean().optional(),
+  where: z.string().optional(),
+})
+/** The query parameter `batches` requests a binary response instead of JSON. Older peers ignore the parameter. */
+const receiveQuery = z.object({ batches: z.string().optional() })
+const ackBody = queueRef.extend({ receipts: z.array(z.string()).max(limits.groupConcurrencyMax) })
+const settleBody = queueRef.extend({
+  receipt: z.string(),
+  act: z.enum(['ack', 'nack', 'reject', 'extend', 'release']),
+  ms: z.number().optional(),
+})
+const redriveBody = queueRef.extend({ max: z.number().optional(), to: z.string().optional() })
+const purgeBody = queueRef.extend({ keepInFlight: z.boolean().optional() })
+const browseBody = queueRef.extend({
+  max: z.number().default(browseMax),
+  offset: z.int().min(0).default(0),
+  where: z.string().optional(),
+})
+
+const sendBody = publishedValue(
+  queueRef.extend({
+    value: z.string(),
+    encoding: z.enum(['text', 'base64']).default('text'),
+    headers: z.record(z.string(), z.string()).optional(),
+    delayMs: z.number().optional(),
+    priority: z.number().optional(),
+    tenant: z.string().optional(),
+    groupId: z.string().optional(),
+    dedupId: z.string().optional(),
+    dedupScope: z.enum(['group', 'queue']).optional(),
+    expiresMs: z.number().optional(),
+    expiresDead: z.union([z.boolean(), z.number()]).optional(),
+  }),
+)
+const moveBody = queueRef.extend({
+  to: z.string(),
+  max: z.int().min(1).max(limits.groupConcurrencyMax).default(limits.groupConcurrencyMax),
+})
+
+export interface BrowsedJson {
+  records: QueueRecordJson[]
+  /** The offset at which the next page begins. Undefined on the last page. */
+  next?: number
+}
+
+export const queueApi = {
+  'GET /v1/queues': {
+    summary: 'Lists all known queues without opening them.',
+    answers: answer<QueueSummary[]>('QueueSummary[]'),
+  },
+  'POST /v1/queue/receive': {
+    summary: 'Receives up to `max` messages. If the queue is empty, waits for up to `waitMs`.',
+    query: receiveQuery,
+    body: receiveBody,
+    answers: answer<{ records: QueueRecordJson[] } | Uint8Array>(
+      '{ records }, each with its value as base64 and its receipt. With `batches` in the query, a non-empty result is a binary frame',
+    ),
+  },
+  'POST /v1/queue/ack': {
+    summary: 'Acknowledges the messages with these receipts.',
+    body: ackBody,
+    answers: answer<{ failed: { receipt: string; failure: Failure }[] }>(
+      '{ failed }, each with its receipt and the failure',
+    ),
+  },
+  'POST /v1/queue/settle': {
+    summary: 'Calls `ack`, `nack`, `reject`, `extend` or `release` for the message with this receipt.',
+    body: settleBody,
+  },
+  'POST /v1/queue/browse': {
+    summary: 'Returns messages of a queue without consuming them.',
+    body: browseBody,
+    answers: answer<BrowsedJson>(
+      '{ records, next }, each with its value as base64. `next` is the offset of the next page, if there may be one',
+    ),
+  },
+  'POST /v1/queue/redrive': {
+    summary: 'Moves the dead letters of a queue back to that queue, or to the queue `to`.',
+    body: redriveBody,
+    answers: answer<{ count: number }>('{ count }'),
+  },
+  'POST /v1/queue/purge': {
+    summary: 'Removes all messages from a queue. With `keepInFlight`, messages that are in flight remain.',
+    body: purgeBody,
+    answers: answer<{ count: number }>('{ count }'),
+  },
+  'POST /v1/queue/configure': {
+    summary: 'Changes the rules that are named in `change`, and returns all rules of the queue.',
+    body: queueRef.extend({ change: given<QueueRulesChange>().default({}) }),
+    answers: answer<QueueRules>('QueueRules'),
+  },
+  'POST /v1/queue/room': {
+    summary: 'Reports whether a queue with a length limit and `reject-publish` accepts another message.',
+    body: queueRef,
+    answers: answer<{ hasRoom: boolean }>('{ hasRoom }'),
+  },
+  'POST /v1/queue/stats': {
+    summary: 'Counts the ready, in-flight and delayed messages and the dead letters of a queue.',
+    body: queueRef,
+    answers: answer<QueueStats>('QueueStats'),
+  },
+  'POST /v1/queue/send': {
+    summary: 'Sends one message to a queue.',
+    body: sendBody,
+    answers: answer<Receipt>('Receipt'),
+  },
+  'POST /v1/queue/move': {
+    summary: 'Moves up to `max` ready messages to another queue. Repeat the request until the count is 0.',
+    body: moveBody,
+    answers: answer<{ count: number }>('{ count }'),
+  },
+} satisfies Definitions

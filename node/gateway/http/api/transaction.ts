@@ -1,0 +1,88 @@
+/** Defines the routes for transactions, commits and schedules. */
+import { z } from 'zod'
+import { limits } from '../../../base/limits.ts'
+import { messageShape } from '../../../base/message/addressed.ts'
+import type { ScheduleSummary, TransactionSummary } from '../../../base/types.ts'
+import type { LogShape, ProducerCalls } from '../broker.ts'
+import { answer, type Definitions } from './definition.ts'
+
+type StepResult<S extends keyof ProducerCalls> = Awaited<ReturnType<ProducerCalls[S]>>
+
+/** The client holds a producer's state, so it may repeat each step of a transaction. */
+const producerRef = z.strictObject({
+  // The prefix of a namespace, and escaping, make an id longer.
+  id: z
+    .string()
+    .min(1)
+    .max(10 * limits.kafkaNameCharsMax),
+  producer: z.int().min(-1),
+  epoch: z.int().min(-1),
+})
+const partition = z.string().regex(/^[0-9a-f]{16}\.(0|[1-9]\d{0,3})$/)
+
+const message = messageShape
+  .omit({ codec: true })
+  .extend({ value: z.base64(), headers: z.record(z.string(), z.string()).optional() })
+const schedule = z.strictObject({
+  delayMs: z.number().optional(),
+  repeat: z.number().optional(),
+  periodMs: z.number().optional(),
+  cron: z.string().optional(),
+})
+
+export const transactionApi = {
+  'GET /v1/transactions': {
+    summary: 'Lists the transactions that have not ended, including those of Kafka clients.',
+    answers: answer<TransactionSummary[]>('TransactionSummary[]'),
+  },
+  'POST /v1/transactions/abort': {
+    summary: 'Aborts the open transaction that has this transactional id.',
+    body: z.strictObject({ id: z.string() }),
+  },
+  'POST /v1/producer/log': {
+    summary: 'Returns the id and the partitioning of a log, which a producer needs to append in a transaction.',
+    body: z.strictObject({ log: z.string() }),
+    answers: answer<LogShape>('{ id, partitions, keyHash, compact, keyless }'),
+  },
+  'POST /v1/producer/start': {
+    summary: 'Returns the epoch for a new transaction. A `producer` and `epoch` of -1 fence the earlier producers.',
+    body: producerRef.extend({ timeoutMs: z.int().min(1).max(limits.kafkaTransactionMsMax) }),
+    answers: answer<StepResult<'start'>>('{ producer, epoch }'),
+  },
+  'POST /v1/producer/append': {
+    summary: "Appends a batch in Kafka's format, as base64, to the partition `LOG_ID.NUMBER` in a transaction.",
+    body: producerRef.extend({ partition, block: z.base64() }),
+    answers: answer<StepResult<'append'>>('{ offset }'),
+  },
+  'POST /v1/producer/verify': {
+    summary: 'Checks that a transaction is still open.',
+    body: producerRef,
+    answers: answer<StepResult<'verify'>>('{ transaction }'),
+  },
+  'POST /v1/producer/end': {
+    summary: 'Commits or aborts a transaction.',
+    body: producerRef.extend({ outcome: z.enum(['commit', 'abort']), partitions: z.array(partition) }),
+    answers: answer<StepResult<'end'>>('{ producer, epoch }'),
+  },
+  'POST /v1/commit': {
+    summary: 'Sends messages and acknowledges received messages, either all or none. Values are in base64.',
+    body: z.strictObject({
+      send: z.array(message).default([]),
+      ack: z.array(z.strictObject({ topic: z.string(), receipt: z.string() })).default([]),
+    }),
+  },
+  'GET /v1/schedules': {
+    summary: 'Lists the schedules that have not ended.',
+    answers: answer<ScheduleSummary[]>('ScheduleSummary[]'),
+  },
+  'POST /v1/schedule/add': {
+    summary: 'Stores a message that is sent later, once or repeatedly. The value is in base64.',
+    body: z.strictObject({ message, schedule }),
+    answers: answer<{ id: string }>('{ id }'),
+  },
+  'POST /v1/schedule/cancel': {
+    summary: 'Cancels a schedule. `isCancelled` is false if there is no such schedule.',
+    body: z.strictObject({ id: z.string() }),
+    answers: answer<{ isCancelled: boolean }>('{ isCancelled }'),
+  },
+} satisfies Definitions

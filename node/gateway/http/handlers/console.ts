@@ -1,0 +1,59 @@
+/** Handles the routes for the web console. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { findingsOf, gatherFacts, logStatusesOf } from '../../../base/diagnosis/diagnosis.ts'
+import { GrapevineError } from '../../../base/errors.ts'
+import type { Peer } from '../../../base/types.ts'
+import { parseTopic } from '../../../base/wire/topic.ts'
+import type { Rules } from '../../../broker/queue-catalog.ts'
+import { brokerOf } from '../../contract.ts'
+import type { consoleApi, LogGroupJson } from '../api/console.ts'
+import type { History } from '../history.ts'
+import type { Handlers } from '../route.ts'
+import { linkOf, type Sessions } from '../session.ts'
+
+/**
+ * How long to wait for the status of a group on a log. A log without a quorum cannot report that status, and must not
+ * delay the response about the other logs.
+ */
+const groupStatusMs = 2_000
+
+export function consoleHandlers(peer: Peer, sessions: Sessions, history: History): Handlers<typeof consoleApi> {
+  return {
+    'POST /v1/link': () => ({ path: linkOf(sessions) }),
+    'POST /v1/session': ({ body: { word } }) => {
+      const token = sessions.redeem(word)
+      if (token !== undefined) return { token }
+      const sentence = 'the link was used already, or belongs to another peer: `grapevine open` creates a new link'
+      throw new GrapevineError('ApiFailed', sentence, { status: 401 })
+    },
+    'GET /v1/history': ({ query }) => history.of(query.of),
+    'GET /v1/events/recent': () => history.events,
+    'GET /v1/health': async () => {
+      const facts = await gatherFacts(peer, { now: Date.now, sleep })
+      return { findings: findingsOf(facts), shortfalls: facts.shortfalls ?? [] }
+    },
+    'GET /v1/logs/status': async () => {
+      const logs = await logStatusesOf(peer)
+      const groups = await Promise.all(logs.flatMap((log) => log.groups.map((name) => groupOf(peer, log.name, name))))
+      history.addLogs({ logs, groups })
+      return { logs, groups }
+    },
+    'GET /v1/queue/rules': async ({ query }) => rulesOf(peer, query.queue),
+  }
+}
+
+async function groupOf(peer: Peer, log: string, name: string): Promise<LogGroupJson> {
+  const status = peer.log(log).group(name).status()
+  const late = sleep(groupStatusMs, undefined, { ref: false })
+  return (await Promise.race([status, late]).catch(() => undefined)) ?? { log, name }
+}
+
+/**
+ * Returns the rules of a queue. If `peer` is only a client of a peer in another process, the rules are not accessible,
+ * and the result is an empty object.
+ */
+function rulesOf(peer: Peer, queue: string): Rules {
+  const name = parseTopic(queue)
+  return ('broker' in peer ? brokerOf(peer, 'api').catalog.rulesOf(name) : undefined) ?? {}
+}

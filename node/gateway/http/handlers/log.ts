@@ -1,0 +1,52 @@
+/** Handles the routes for logs and their groups. */
+import type { LogTarget } from '../../../base/types.ts'
+import type { logApi } from '../api/log.ts'
+import type { ApiBroker } from '../broker.ts'
+import { searchLog } from '../log-search.ts'
+import { deadLettersJsonOf } from '../record-json.ts'
+import type { Body, Handlers } from '../route.ts'
+import { base64Of, valueBytes } from '../value.ts'
+
+export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
+  const groupOf = ({ log, group, deadLetter }: Body<'POST /v1/log/group/dead'>) =>
+    broker.log(log).group(group, { ...(deadLetter !== undefined && { deadLetter }) })
+  return {
+    'GET /v1/logs': () => broker.peer.logs(),
+    'POST /v1/log/create': ({ body: { log, options, codec } }) => broker.log(log, options).create(codec),
+    'POST /v1/log/append': ({ body: { log, value, encoding, ...options } }) =>
+      broker.log(log).append(valueBytes(value, encoding), options),
+    'POST /v1/log/append-many': ({ body: { log, records, ...options } }) =>
+      broker.log(log).appendMany(
+        records.map((record) => ({ ...record, value: valueBytes(record.value, 'base64') })),
+        options,
+      ),
+    'POST /v1/log/recover': ({ body: { log, ...options } }) => broker.log(log).recover(options),
+    'POST /v1/log/latest': async ({ body: { log, key, ...options } }) => {
+      const record = await broker.log(log).latest(key, options)
+      return record === undefined ? {} : { record: { ...record, value: base64Of(record.value) } }
+    },
+    'POST /v1/log/settings': ({ body }) => broker.log(body.log).settings(),
+    'POST /v1/log/configure': ({ body }) => broker.log(body.log).configure(body.settings, body.codec),
+    'GET /v1/log': ({ query }) => broker.log(query.log).status(),
+    'GET /v1/log/group': ({ query: { log, group } }) => broker.log(log).group(group).status(),
+    'POST /v1/log/group/seek': ({ body: { log, group, to, partition } }) =>
+      broker
+        .log(log)
+        .group(group)
+        .seek(to, { ...(partition !== undefined && { partition }) }),
+    'POST /v1/log/group/delete': ({ body: { log, group } }) => broker.log(log).group(group).delete(),
+    'POST /v1/log/group/dead': async ({ body: { max, ...group } }) =>
+      deadLettersJsonOf(await groupOf(group).deadLetters({ ...(max !== undefined && { max }) })),
+    'POST /v1/log/group/redrive': async ({ body: { max, ...group } }) => ({
+      count: await groupOf(group).redrive({ ...(max !== undefined && { max }) }),
+    }),
+    'POST /v1/log/grow': ({ body }) => broker.log(body.log).grow(body.partitions),
+    'POST /v1/log/terminate': ({ body }) => broker.log(body.log).terminate(),
+    'POST /v1/log/trim': ({ body: { log, ...place } }) => broker.log(log).trim(place),
+    'POST /v1/log/bind': ({ body: { log, from, ...target } }) =>
+      broker.log(log).bind({ ...(target as LogTarget), from: typeof from === 'number' ? new Date(from) : from }),
+    'POST /v1/log/unbind': ({ body: { log, ...target } }) => broker.log(log).unbind(target as LogTarget),
+    'POST /v1/log/delete': ({ body }) => broker.log(body.log).delete(),
+    'GET /v1/log/records': ({ query }) => searchLog(broker.log(query.log), query),
+  }
+}

@@ -1,0 +1,134 @@
+/** Handles the routes for queues. */
+import type { FastifyReply } from 'fastify'
+import { limits } from '../../../base/limits.ts'
+import type { Served } from '../../served.ts'
+import type { queueApi } from '../api/queue.ts'
+import { type ApiBroker, type BrokerRecord, returnUnused } from '../broker.ts'
+import { badRequest, type Failure, failureOf, frameType, packReceived } from '../frame.ts'
+import { countFitting, jsonOf, type QueueRecordJson } from '../record-json.ts'
+import type { Body, Handlers } from '../route.ts'
+import { valueBytes } from '../value.ts'
+
+/** When messages are moved to another queue, this many are received and resent at a time. */
+const partRecords = 100
+
+export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeof queueApi> {
+  const queueOf = ({ queue, options }: Body<'POST /v1/queue/stats'>) => broker.queue(queue, options)
+  return {
+    'GET /v1/queues': () => broker.peer.queues(),
+    'POST /v1/queue/receive': async ({ query, body, request, reply }) => {
+      const { max, waitMs, runs, where } = body
+      const connection = served.connectionOf(request.raw)
+      const hangUp = hangUpSignal(reply)
+      connection.wait(1)
+      const asked = { max, waitMs, runs, where, signal: hangUp }
+      const received = queueOf(body).receive(asked, connection.holder)
+      const records = await received.finally(() => connection.wait(-1))
+      const returnAll = () => {
+        for (const record of records) returnUnused(record)
+      }
+      if (hangUp.aborted) returnAll()
+      else if (records.length > 0) hangUp.addEventListener('abort', returnAll)
+      const fitting = fitAnswer(records)
+      if (query.batches === undefined || fitting.length === 0) return { records: fitting.map(receivedJsonOf) }
+      reply.type(frameType)
+      return packReceived(fitting, body.queue)
+    },
+    'POST /v1/queue/ack': async ({ body }) => {
+      const queue = queueOf(body)
+      const failed: { receipt: string; failure: Failure }[] = []
+      const ack = async (receipt: string) => {
+        try {
+          await queue.byReceipt(receipt).ack()
+        } catch (error) {
+          failed.push({ receipt, failure: failureOf(error) })
+        }
+      }
+      await Promise.all(body.receipts.map(ack))
+      return { failed }
+    },
+    'POST /v1/queue/settle': async ({ body }) => {
+      const { receipt, act, ms } = body
+      const record = queueOf(body).byReceipt(receipt)
+      if (act === 'nack') await record.nack({ delayMs: ms })
+      else if (act === 'extend') await record.extend(ms ?? Number.NaN)
+      else await record[act]()
+    },
+    'POST /v1/queue/browse': async ({ body }) => {
+      const { max, offset, where } = body
+      const found = await queueOf(body).browsePart({ max, offset, where, bytesMax: limits.apiAnswerBytes })
+      const shown = found.slice(0, countFitting(found))
+      const last = shown.at(-1)
+      const mayBeMore = shown.length < found.length || shown.length >= max
+      return { records: shown.map(jsonOf), ...(last && mayBeMore && { next: last.offset + 1 }) }
+    },
+    'POST /v1/queue/redrive': async ({ body }) => ({
+      count: await queueOf(body).redrive({ max: body.max, to: body.to }),
+    }),
+    'POST /v1/queue/purge': async ({ body }) => ({
+      count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }),
+    }),
+    'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
+    'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
+    'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
+    'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
+      broker.queue(queue, options).send(valueBytes(value, encoding), how),
+    'POST /v1/queue/move': async ({ body }) => ({ count: await move(broker, body) }),
+  }
+}
+
+/** Returns a signal that aborts if the client disconnects before the response is written. */
+function hangUpSignal({ raw }: FastifyReply): AbortSignal {
+  const hangUp = new AbortController()
+  // Listen for `close` on the response, not on the socket. The socket is reused for further requests, so listeners
+  // would accumulate on it. The response also emits `close` after a success, which is not a disconnect.
+  raw.once('close', () => {
+    if (!raw.writableFinished) hangUp.abort(new Error('the client has disconnected'))
+  })
+  return hangUp.signal
+}
+
+/** Selects as many messages as fit into one response. The remaining messages go back into the queue. */
+function fitAnswer(records: readonly BrokerRecord[]): BrokerRecord[] {
+  const count = countFitting(records)
+  for (const record of records.slice(count)) returnUnused(record)
+  return records.slice(0, count)
+}
+
+function receivedJsonOf(record: BrokerRecord): QueueRecordJson {
+  const { receipt, attempt, fencingToken, firstReceivedAt } = record
+  return { ...jsonOf(record), receipt, attempt, fencingToken, firstReceivedAt }
+}
+
+/**
+ * Moves messages to the queue `to`, and returns how many were moved. Each message is sent to the destination before it
+ * is acknowledged in the source queue. A crash between the two steps leaves the message in both queues.
+ */
+async function move(broker: ApiBroker, { queue, options, to, max }: Body<'POST /v1/queue/move'>): Promise<number> {
+  if (to === queue) throw badRequest('a queue cannot be moved to itself')
+  const from = broker.queue(queue, options)
+  const settings = (await broker.peer.queues()).find(({ name }) => name === to)?.settings
+  const isFifo = settings?.type === 'key-shared'
+  const target = broker.queue(to, { fifo: isFifo, quorum: settings?.quorum ?? false })
+  const resend = async (record: BrokerRecord) => {
+    // A FIFO queue requires a message group for every message.
+    const groupId = isFifo ? (record.key ?? record.id) : undefined
+    try {
+      await target.send(record.value, { headers: record.headers, ...(groupId !== undefined && { groupId }) })
+    } catch (error) {
+      returnUnused(record)
+      throw error
+    }
+    await record.ack()
+  }
+  let count = 0
+  while (count < max) {
+    const records = await from.receive({ max: Math.min(partRecords, max - count) })
+    if (records.length === 0) break
+    const moved = await Promise.allSettled(records.map(resend))
+    count += moved.filter(({ status }) => status === 'fulfilled').length
+    const failed = moved.find((each) => each.status === 'rejected')
+    if (failed !== undefined) throw failed.reason
+  }
+  return count
+}

@@ -1,0 +1,25 @@
+/** Handles the routes for subjects. */
+
+import type { subjectApi } from '../api/subject.ts'
+import type { ApiBroker } from '../broker.ts'
+import type { Handlers } from '../route.ts'
+import { jsonOf, subjectsOf } from '../subject.ts'
+import { valueBytes } from '../value.ts'
+
+export function subjectHandlers(broker: ApiBroker): Handlers<typeof subjectApi> {
+  return {
+    'POST /v1/subject/publish': ({ body: { namespace, subject, value, encoding, ...options } }) =>
+      subjectsOf(broker, namespace).publish(subject, valueBytes(value, encoding), options),
+    'POST /v1/subject/retained': async ({ body: { namespace, filter, max } }) =>
+      (await subjectsOf(broker, namespace).retained(filter, { max })).map(jsonOf),
+    'GET /v1/subject/subscribers': ({ query }) => subjectsOf(broker, query.namespace).subscribers(),
+    'POST /v1/subject/delete-subscriber': async ({ body }) => ({
+      deleted: await subjectsOf(broker, body.namespace).deleteSubscriber(body.name),
+    }),
+    'GET /v1/subject/bindings': ({ query }) => subjectsOf(broker, query.namespace).bindings(),
+    'POST /v1/subject/bind': ({ body: { namespace, queue, filter, where } }) =>
+      subjectsOf(broker, namespace).bind(queue, filter, { where }),
+    'POST /v1/subject/unbind': ({ body: { namespace, queue, filter, where } }) =>
+      subjectsOf(broker, namespace).unbind(queue, filter, { where }),
+  }
+}
