@@ -12,6 +12,7 @@ export async function openApi(peer: Peer, folder: string | null, listen?: string
   const options = { peer, ...(token && { token }) }
   if (listen !== undefined) return startGateway({ ...options, listen })
   const last = await known(lastApiIn)
+  // If the last address is unusable, a free port is taken. Any other failure recurs below.
   const again = last && (await startGateway({ ...options, listen: last }).catch(() => undefined))
   return again || startGateway(options)
 }

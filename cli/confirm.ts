@@ -37,6 +37,7 @@ export async function mayLose({ reasons, yes, stop }: Loss, { verb, object, decl
   // While readline reads, Ctrl-C closes the interface and raises no signal.
   const closed = new Promise<string>((resolve) => lines.once('close', () => resolve('')))
   const question = lines.question(`${escaped(sentence)}. ${asked} [y/N] `, { signal: stop })
+  // A question that is interrupted counts as declined.
   const answer = await Promise.race([question.catch(() => ''), closed])
   lines.close()
   if (/^y(es)?$/i.test(answer.trim())) return true

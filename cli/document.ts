@@ -156,6 +156,7 @@ export function isJson(text: string): boolean {
     JSON.parse(text)
     return true
   } catch {
+    // `JSON.parse` throws only for invalid JSON.
     return false
   }
 }

@@ -109,5 +109,7 @@ function gather(stream: Readable): () => Promise<Buffer> {
 function kill(pid: number): void {
   try {
     process.kill(-pid, 'SIGKILL')
-  } catch {}
+  } catch {
+    // The process group has already ended, or has changed its user and is out of reach.
+  }
 }

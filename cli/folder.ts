@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
 import { type ConnectOptions, GrapevineError } from '../node/index.ts'
-import { shellWord, tell } from './output.ts'
+import { shellWord, tell, tellIfUnexpected } from './output.ts'
 
 const currentFile = 'peer.json'
 /** A clean shutdown renames `peer.json` to this. Older versions ignore files that begin with a dot. */
@@ -91,12 +91,13 @@ export async function announce(
   return async () => {
     // On a read-only disk the files stay. Commands then notice that the process has ended.
     await rename(join(folder, currentFile), join(folder, endedFile)).catch(() => undefined)
+    // A file that stays is replaced at the next start.
     await rm(join(folder, 'mesh'), { force: true }).catch(() => undefined)
   }
 }
 
 async function announceLater(folder: string, announcement: Announcement, stop: AbortSignal): Promise<void> {
-  do await sleep(200, undefined, { signal: stop }).catch(() => undefined)
+  do await sleep(200, undefined, { signal: stop }).catch(tellIfUnexpected)
   while (!stop.aborted && !(await hasRoomFor(folder, announcement)))
 }
 
@@ -139,6 +140,7 @@ async function readJson(path: string): Promise<unknown> {
   try {
     return JSON.parse(text ?? '')
   } catch {
+    // A missing or partly written file means that no peer has announced itself.
     return undefined
   }
 }

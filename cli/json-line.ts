@@ -27,6 +27,7 @@ export function jsonValue(value: Uint8Array): string {
     // Valid JSON has line breaks only between tokens, so replacing them does not change the value.
     return text.replace(/[\r\n]+/g, ' ')
   } catch {
+    // The text is not JSON.
     return JSON.stringify(text)
   }
 }

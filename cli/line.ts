@@ -80,6 +80,7 @@ export async function* until<T>(source: AsyncIterable<T>, signal: AbortSignal): 
   } finally {
     signal.removeEventListener('abort', onAbort)
     // Not awaited, because a pending read ends only when its stream ends.
-    void iterator.return?.()?.catch(() => {})
+    // The input is no longer needed, so a failure to close it changes nothing.
+    iterator.return?.()?.catch(() => {})
   }
 }

@@ -18,7 +18,10 @@ if (major < 22 || (major === 22 && minor < 18)) {
     setFlagsFromString('--minimum-invocations-after-ic-update=50')
     setFlagsFromString('--invocation-count-for-turbofan=30000')
   }
-  void start()
+  start().catch((error: unknown) => {
+    console.error(error)
+    process.exit(1)
+  })
 }
 
 async function start(): Promise<void> {

@@ -119,3 +119,8 @@ export function agoText(time: number, now = Date.now()): string {
     seconds < 120 ? ['s', 1] : seconds < 7_200 ? ['min', 60] : seconds < 172_800 ? ['h', 3_600] : ['d', 86_400]
   return `${Math.floor(seconds / Number(size))} ${unit}`
 }
+
+/** A handler for `catch` on a step that the command can do without. Prints only errors that point to a bug. */
+export function tellIfUnexpected(error: unknown): void {
+  if (!['GrapevineError', 'AbortError'].includes(Object(error).name)) tell(String(error))
+}

@@ -50,6 +50,7 @@ function namesIn(command: string, hasFailed: boolean): string[] {
 async function missingOf(names: string[]): Promise<string | undefined> {
   if (names.length === 0) return undefined
   const script = names.map((name) => `command -v -- ${name} || echo "?"${name}`).join('\n')
+  // If the check cannot run, the command itself reports its problem later.
   const { stdout } = await run('/bin/sh', ['-c', script]).catch(() => ({ stdout: '' }))
   for (const found of stdout.trimEnd().split('\n')) {
     const name = found.replace(/^\?/, '')
@@ -64,13 +65,16 @@ async function problemOf(path: string): Promise<string | undefined> {
   const can = (mode: number, what = path) =>
     access(what, mode).then(
       () => true,
+      // Every error means that the access is not possible.
       () => false,
     )
+  // A path that cannot be examined cannot be run either.
   const found = await stat(path).catch(() => undefined)
   if (found === undefined) return `there is no ${path}`
   if (found.isDirectory()) return `${path} is a directory`
   if (!(await can(constants.X_OK))) return `${path} is not executable: run \`chmod +x\` on it`
   const begin = createReadStream(path, { end: 255, encoding: 'latin1' })
+  // A program may be executable without being readable.
   const [first = ''] = (await text(begin).catch(() => '')).split('\n', 1)
   const [, interpreter, program] = /^#! *(\S+) *(\S*)/.exec(first) ?? []
   if (interpreter === undefined) return undefined

@@ -38,6 +38,7 @@ export async function started<T>(starting: Promise<T>, stop: AbortSignal, patien
     .then(() => sleep(patienceMs, undefined, { signal: over.signal }))
     .then(
       () => process.exit(130),
+      // The sleep was cancelled, because the start has ended.
       () => undefined,
     )
   try {

@@ -75,6 +75,7 @@ async function share(sender: BenchProcess, workers: BenchProcess[], { size, ms, 
   const before = await doneBy(workers)
   await Promise.all(workers.map((peer) => peer.ask('work', name)))
   const sending = sender.ask('send', { name, size, recordsMax })
+  // The promise is awaited below.
   sending.catch(() => undefined)
   const look = async () => {
     await sleep(lookMs)

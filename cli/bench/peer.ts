@@ -143,12 +143,13 @@ export type Answer = { id: number } & ({ result: unknown } | { failure: string }
 /** Executes the requests of the parent process until that process ends. */
 export async function serveBench(): Promise<void> {
   const peer = new BenchPeer()
-  process.on('message', async ({ id, act, given }: Call) => {
-    const answer = await (peer[act] as (given: unknown) => Promise<unknown>).call(peer, given).then(
-      (result): Answer => ({ id, result }),
-      (error: unknown): Answer => ({ id, failure: error instanceof Error ? error.message : String(error) }),
+  process.on('message', ({ id, act, given }: Call) => {
+    const send = (answer: Answer) => process.connected && process.send?.(answer)
+    const acting = (peer[act] as (given: unknown) => Promise<unknown>).call(peer, given)
+    acting.then(
+      (result) => send({ id, result }),
+      (error: unknown) => send({ id, failure: error instanceof Error ? error.message : String(error) }),
     )
-    if (process.connected) process.send?.(answer)
   })
   await once(process, 'disconnect')
 }

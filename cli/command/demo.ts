@@ -66,6 +66,7 @@ async function demo({ peers, seconds, killEvery, open: opens, json }: DemoOption
     const timer = seconds === undefined ? undefined : setTimeout(() => end.abort(), seconds * 1_000)
     undo.push(() => clearTimeout(timer))
     const telling = setInterval(() => {
+      // Only writing can fail, and the summary then fails with the same error.
       told(shown.counts, Date.now() - began, json).catch(() => end.abort())
     }, tellEveryMs)
     undo.push(() => clearInterval(telling))
@@ -84,7 +85,7 @@ function introduce(first: PeerProcess, opens: boolean): void {
     'The peers exchange flight records. A record is confirmed when it is on two disks, and delivered when two readers have received it.',
   )
   note(`The web console of the first peer, which is never killed: ${paint('cyan', page)}`)
-  if (opens && process.stderr.isTTY) void openInBrowser(page)
+  if (opens && process.stderr.isTTY) openInBrowser(page).catch((error: unknown) => note(String(error)))
 }
 
 async function told(counts: DemoCounts, ms: number, json = false): Promise<void> {

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import type { PublishManyResult } from '../../node/index.ts'
 import { count, header, period } from '../argument.ts'
 import { confirmationsFor, findsOthers, openPeer, type PlaceOptions } from '../open.ts'
-import { note, tell, tellCount, writeJson } from '../output.ts'
+import { note, tell, tellCount, tellIfUnexpected, writeJson } from '../output.ts'
 import { warnOfOtherKind } from '../publish-warning.ts'
 import { addPlaceOptions } from '../shared-options.ts'
 import { addSourceOptions, type SourceOptions, sourceOf, valuesDescription } from '../source.ts'
@@ -54,7 +54,7 @@ async function pub(topic: string, values: string[], options: PubOptions): Promis
     const confirm = await confirmationsFor(opened, options.confirm, stop)
     if (confirm === undefined) await findsOthers(opened, stop)
     // A failed check must not fail the publishing. For example, a running peer of an earlier version cannot answer it.
-    warning = warnOfOtherKind(opened.peer, topic, options.namespace).catch(() => undefined)
+    warning = warnOfOtherKind(opened.peer, topic, options.namespace).catch(tellIfUnexpected)
     state.result = await stream.publishMany(records(), {
       confirm,
       timeoutMs: options.timeout,

@@ -67,6 +67,7 @@ async function request(topic: string, value: string | undefined, options: Reques
 
 async function whole(input: Readable): Promise<Buffer> {
   const given = await buffer(input)
+  // Bytes that cannot be converted are sent unchanged, as the next line tells the user.
   const value = await buffer(asUtf8([given])).catch(() => given)
   if (!isUtf8(value)) tell('stdin is not UTF-8, so its bytes are sent unchanged: if it is text, convert it to UTF-8')
   return value

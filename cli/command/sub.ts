@@ -6,7 +6,7 @@ import { whereOption } from '../consume/options.ts'
 import { Decoder, rawOption } from '../decode.ts'
 import { jsonLine } from '../json-line.ts'
 import { confirmationsFor, findsOthers, type Opened, openPeer, type PlaceOptions } from '../open.ts'
-import { isBrokenPipe, newline, note, stdoutClosed, tell, write } from '../output.ts'
+import { isBrokenPipe, newline, note, stdoutClosed, tell, tellIfUnexpected, write } from '../output.ts'
 import { addPlaceOptions } from '../shared-options.ts'
 import { stopSignal } from '../stop.ts'
 import { findTail, lastOf } from '../sub/tail.ts'
@@ -94,7 +94,7 @@ async function sub(given: string[], options: SubOptions): Promise<void> {
     })
     idleTimer.begin()
     const read = async (topic: string) => {
-      void tellAlone(opened, topic, signal).catch(() => undefined)
+      tellAlone(opened, topic, signal).catch(tellIfUnexpected)
       const batches = await subscribe(opened, topic, options, signal)
       for await (const batch of batches) {
         await idleTimer.while(() => printer.print(batch))
@@ -136,6 +136,7 @@ async function subscribe(
   const subscription: Subscription<Uint8Array> = topic.subscribe({ ...start, where: options.where, signal })
   subscription.ready.then(
     () => note(`subscribed to ${name}`),
+    // Reading the batches throws the same error.
     () => {},
   )
   if (key === undefined && last === undefined) return subscription.batches()
@@ -150,7 +151,7 @@ async function* only(
   batches: AsyncIterable<Message<Uint8Array>[]>,
 ): AsyncGenerator<Message<Uint8Array>[]> {
   for await (const batch of batches) {
-    for (const message of batch) if (!isWanted(message)) message.ack().catch(() => undefined)
+    for (const message of batch) if (!isWanted(message)) message.ack().catch(tellIfUnexpected)
     yield batch.filter(isWanted)
   }
 }
@@ -189,11 +190,12 @@ class Printer {
     this.printed += messages.length
     await write(this.#shown(messages, await this.#decoder.valuesOf(messages, ({ topic }) => topic)))
     if (this.#options.name === undefined) return
-    const ack = Promise.all(messages.map((message) => message.ack())).catch((error) => {
-      this.#failure ??= error
-    })
+    const ack: Promise<unknown> = Promise.all(messages.map((message) => message.ack()))
+      .catch((error) => {
+        this.#failure ??= error
+      })
+      .finally(() => this.#acks.delete(ack))
     this.#acks.add(ack)
-    void ack.then(() => this.#acks.delete(ack))
   }
 
   #shown(messages: Message<Uint8Array>[], values: Uint8Array[]): string | Uint8Array {

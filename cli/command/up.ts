@@ -17,7 +17,7 @@ import { openApi } from '../api.ts'
 import { age, atLeastOne, count, duration, each, folder, size, user } from '../argument.ts'
 import { announce, defaultFolder, lastIn } from '../folder.ts'
 import { type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../open.ts'
-import { isBrokenPipe, note, paint, shellWord, tell, writeJson } from '../output.ts'
+import { isBrokenPipe, note, paint, shellWord, tell, tellIfUnexpected, writeJson } from '../output.ts'
 import { isReadable, type KafkaServing, type Serving, type ServingOptions, serveAll, serving } from '../serve.ts'
 import { networkOptions } from '../shared-options.ts'
 import { aborted, started, stopSignal } from '../stop.ts'
@@ -210,8 +210,10 @@ async function up(options: UpOptions): Promise<void> {
     if (options.json) await writeJson({ event: 'ready', pid: process.pid, ...ready })
     else greet(ready, gateway.token, asked === defaultFolder())
     const removed = Promise.withResolvers<void>()
-    void follow(events, options.json === true, removed.resolve)
-    void tellUnreached(peer, stop).catch(() => undefined)
+    follow(events, options.json === true, removed.resolve).catch((error: unknown) => {
+      if (!isBrokenPipe(error)) tell(`stopped printing events: ${error instanceof Error ? error.message : error}`)
+    })
+    tellUnreached(peer, stop).catch(tellIfUnexpected)
     limitYoungGeneration()
     await Promise.race([aborted(stop), removed.promise])
     await peer.drain()
@@ -276,15 +278,11 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
 }
 
 async function follow(events: AsyncIterable<PeerEvent>, json: boolean, onRemoved: () => void): Promise<void> {
-  try {
-    for await (const event of events) {
-      const { type, ...rest } = event
-      if (type === 'removed') onRemoved()
-      if (json) await writeJson({ event: type, ...rest })
-      else (everyday.has(type) ? note : tell)(sentenceOf(event))
-    }
-  } catch (error) {
-    if (!isBrokenPipe(error)) tell(`stopped printing events: ${error instanceof Error ? error.message : error}`)
+  for await (const event of events) {
+    const { type, ...rest } = event
+    if (type === 'removed') onRemoved()
+    if (json) await writeJson({ event: type, ...rest })
+    else (everyday.has(type) ? note : tell)(sentenceOf(event))
   }
 }
 

@@ -17,6 +17,7 @@ export async function complete(program: Command, given: readonly string[]): Prom
   const start = all.slice(0, all.length - value.length)
   const typed = words.at(-1) === '=' ? '' : (words.at(-1) ?? '')
   const wanted = wantedAt(program, words)
+  // An error message would garble the line that the user is typing.
   const names = wanted.names === undefined ? [] : await namesIn(program, wanted, words).catch(() => [])
   const found = [...wanted.candidates, ...names].filter((each) => each.value.startsWith(typed))
   const lines = wanted.paths === undefined ? found.map((each) => start + lineOf(each)) : [`:${wanted.paths}`]

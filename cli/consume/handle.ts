@@ -1,7 +1,7 @@
 import { type GroupRecord, isError, type LogGroupRecord } from '../../node/index.ts'
 import { exec } from '../exec.ts'
 import { jsonLine, logJsonLine } from '../json-line.ts'
-import { brokenPipe, newline, paint, tell, write, writeJson } from '../output.ts'
+import { brokenPipe, newline, paint, tell, tellIfUnexpected, write, writeJson } from '../output.ts'
 
 export type ReceivedRecord = GroupRecord<Uint8Array> | LogGroupRecord<Uint8Array>
 /** `refused`: the command failed. `lost`: the lease expired before the outcome was reported. `--json` prints these. */
@@ -26,7 +26,7 @@ export async function handle(record: ReceivedRecord, options: HandleOptions): Pr
     const line = () => ('partition' in record ? logJsonLine(record, more) : jsonLine(record, more))
     await write(options.json ? line() : Buffer.concat([value, newline]))
   } catch (error) {
-    await record.nack().catch(() => undefined)
+    await record.nack().catch(tellIfUnexpected)
     throw error
   }
   return settle(record, record.ack(), 'acknowledged')
@@ -47,18 +47,18 @@ async function execute(
     GRAPEVINE_ATTEMPT: String(attempt),
     GRAPEVINE_FENCING_TOKEN: String(fencingToken),
   }
-  const extending = setInterval(() => void record.extend(leaseMs).catch(() => undefined), leaseMs / 3)
+  const extending = setInterval(() => void record.extend(leaseMs).catch(tellIfUnexpected), leaseMs / 3)
   const { exitCode, isUnread, ms } = await exec(command, { value, env, stdout: json ? 'stderr' : 'stdout' })
     .catch(async (error) => {
       // The command could not start. It would fail for every record, so the consumer stops.
-      await record.nack().catch(() => undefined)
+      await record.nack().catch(tellIfUnexpected)
       throw error
     })
     .finally(() => clearInterval(extending))
   const reason = `exit ${exitCode}`
   if (isUnread) {
     // The reader of stdout has exited. Every further record would fail too and end up as a dead letter.
-    await record.nack().catch(() => undefined)
+    await record.nack().catch(tellIfUnexpected)
     // The broken pipe may also be one inside the command, so the exit code reports a failure.
     process.exitCode = exitCode
     tell(`stopping, because the output of the command is no longer read (${reason})`)

@@ -4,6 +4,7 @@
  */
 import type { Message } from '../../node/index.ts'
 import type { Neighbourhood, PeerProcess } from '../../sim/index.ts'
+import { tellIfUnexpected } from '../output.ts'
 import { flights } from './flights.ts'
 
 export interface DemoCounts {
@@ -66,8 +67,8 @@ export class Demo {
   /** Publishes, reads and kills peers until stopped. Resolves when every publish is confirmed or has failed. */
   async play(first: PeerProcess): Promise<void> {
     // Flights missing at the end count as lost, whatever the reason.
-    this.#readSteadily(first).catch(() => undefined)
-    void this.#readDurably()
+    this.#readSteadily(first).catch(tellIfUnexpected)
+    this.#readDurably().catch(tellIfUnexpected)
     await Promise.all([this.#publish(), this.#killInTurn(first.name)])
   }
 
@@ -86,9 +87,8 @@ export class Demo {
       const peer = this.#anyone()
       for (let i = 0; i < burst; i++) {
         const { value: flight } = await source.next()
-        const one = this.#send(peer, { number: this.#next++, flight })
+        const one: Promise<void> = this.#send(peer, { number: this.#next++, flight }).finally(() => sending.delete(one))
         sending.add(one)
-        void one.finally(() => sending.delete(one))
       }
       await sleep(burstEveryMs)
     }
@@ -114,14 +114,16 @@ export class Demo {
       try {
         const topic = this.#anyone().client.topic<Flight>(topicName)
         for await (const record of topic.subscribe({ name: readerName, from: 'earliest' })) this.#take(record)
-      } catch {}
+      } catch {
+        // The peer was killed, so the reader moves on. Flights that it never gets count as lost.
+      }
       await sleep(100)
     }
   }
 
   #take(record: Message<Flight>): void {
     this.#durable.add(record.value.number)
-    record.ack().catch(() => undefined)
+    record.ack().catch(tellIfUnexpected)
   }
 
   async #killInTurn(spared: string): Promise<void> {
@@ -133,11 +135,11 @@ export class Demo {
       this.#running.delete(victim.name)
       await victim.kill()
       this.#kills++
-      const restart = sleep(downMs)
+      const restart: Promise<unknown> = sleep(downMs)
         .then(() => this.start(victim.name))
-        .catch(() => undefined)
+        .catch(tellIfUnexpected)
+        .finally(() => this.#restarts.delete(restart))
       this.#restarts.add(restart)
-      void restart.finally(() => this.#restarts.delete(restart))
     }
   }
 

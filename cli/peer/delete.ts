@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Member, Peer } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
-import { countOf, note, peerText, writeJson } from '../output.ts'
+import { countOf, note, peerText, tellIfUnexpected, writeJson } from '../output.ts'
 import { aborted } from '../stop.ts'
 
 const progressMs = 1_000
@@ -14,7 +14,7 @@ export async function remove(
 ): Promise<void> {
   await withPeer(options, async ({ peer }, stop) => {
     const over = new AbortController()
-    showProgress(peer, over.signal).catch(() => undefined)
+    showProgress(peer, over.signal).catch(tellIfUnexpected)
     const removing = peer.removePeer(name, { force: options.force, timeoutMs: options.timeout })
     const member = await Promise.race([removing, aborted(stop)]).finally(() => over.abort())
     if (member === undefined) {

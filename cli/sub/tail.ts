@@ -44,7 +44,9 @@ export async function* lastOf(
     let next = iterator.next()
     let isOld = end !== 0
     for (let latest = Number.POSITIVE_INFINITY; isOld && Date.now() < latest; next = iterator.next()) {
-      const result = await (held.size === 0 ? next : within(next, quietMs))
+      const quiet = Promise.withResolvers<undefined>()
+      const timer = held.size === 0 ? undefined : setTimeout(quiet.resolve, quietMs, undefined)
+      const result = await Promise.race([next, quiet.promise]).finally(() => clearTimeout(timer))
       if (result === undefined || result.done) break
       latest = Math.min(latest, Date.now() + fetchMs)
       for (const message of result.value) {
@@ -65,17 +67,5 @@ export async function* lastOf(
     for (let result = await next; !result.done; result = await iterator.next()) yield result.value
   } finally {
     await iterator.return?.()
-  }
-}
-
-async function within<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<undefined>((resolve) => {
-    timer = setTimeout(resolve, ms, undefined)
-  })
-  try {
-    return await Promise.race([promise, late])
-  } finally {
-    clearTimeout(timer)
   }
 }

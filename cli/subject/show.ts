@@ -2,7 +2,7 @@
 import type { SubjectValue } from '../../node/index.ts'
 import { jsonValue } from '../json-line.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
-import { escaped, newline, note, table, write, writeJson } from '../output.ts'
+import { escaped, newline, note, table, tellIfUnexpected, write, writeJson } from '../output.ts'
 import { stopSignal } from '../stop.ts'
 import { argumentOf } from '../text.ts'
 
@@ -30,7 +30,7 @@ export async function subscribe(
       await print(message, options, { isRetained: message.isRetained })
       const acked = message.ack()
       // An acknowledgement that fails only causes a redelivery, so the next message need not wait for it.
-      if (++printed < count) acked.catch(() => undefined)
+      if (++printed < count) acked.catch(tellIfUnexpected)
       else return acked
     }
   }

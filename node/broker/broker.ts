@@ -25,7 +25,7 @@ import type { Rules } from '../messaging/queue/rules.ts'
 import type { Publication } from '../messaging/subject/parts.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoints } from './endpoints.ts'
-import { BrokerError } from './errors.ts'
+import { BrokerError, brokerErrors } from './errors.ts'
 import { LocalSubjects } from './local-subjects.ts'
 import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
@@ -204,7 +204,9 @@ export class Broker {
    */
   adopt<S>(protocol: string, shape: z.ZodType<S>, rulesOf: (namespace: string, settings: S) => Rules): void {
     const reader = (queue: TopicName, text: string) => rulesOf(namespaceOf(queue), shape.parse(JSON.parse(text)))
-    // A failure can be ignored, because the rules are derived again the next time that each queue is used.
-    this.#parts.queues.rules.catalog.adopt(protocol, shape, reader).catch(() => undefined)
+    // After a failure, the rules are derived again the next time that each queue is used.
+    this.#parts.queues.rules.catalog
+      .adopt(protocol, shape, reader)
+      .catch(this.clock.tasks.reporting('derive the rules of queues', brokerErrors))
   }
 }

@@ -1,11 +1,13 @@
 /** Passes the records of a durable queue to a gateway's `Sink`, as fast as the sink accepts them. */
 
+import { Wakeup } from '../base/async.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
 import type { Consumer as RecordConsumer, Seat } from '../messaging/group/delivery/consumer.ts'
 import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
 import { type Consumer, Credit, type Sink } from './consumer.ts'
+import { brokerErrors } from './errors.ts'
 
 export interface DurableConsumerParts {
   queue: PublicQueue<Uint8Array>
@@ -32,7 +34,7 @@ export class DurableConsumer implements Consumer {
   readonly #credit: Credit
   readonly #seat: Seat
   #left: Promise<void> | undefined
-  #wake: (() => void) | undefined
+  readonly #change = new Wakeup()
   #isClosed = false
 
   constructor({ queue, seat, credit, where, sink, clock, budget, isDraining }: DurableConsumerParts) {
@@ -48,11 +50,11 @@ export class DurableConsumer implements Consumer {
     if (credit === 0) this.#records.limit(0)
     this.#credit = new Credit(credit, clock, () => {
       this.#records.limit(concurrencyOf(this.#credit.value))
-      this.#wake?.()
+      this.#change.wake()
     })
     // The pump fails if the queue is deleted on any peer, or if this peer closes. `#onEnded` then notifies the sink.
     this.#pump()
-      .catch(() => undefined)
+      .catch(clock.tasks.reporting('deliver to a client', brokerErrors))
       .finally(() => this.#onEnded(isDraining()))
   }
 
@@ -61,7 +63,7 @@ export class DurableConsumer implements Consumer {
   }
 
   resume(): void {
-    this.#wake?.()
+    this.#change.wake()
   }
 
   offered(isOver: () => boolean): Promise<void> {
@@ -71,14 +73,14 @@ export class DurableConsumer implements Consumer {
   close(): Promise<void> {
     this.#isClosed = true
     this.#credit.close()
-    this.#wake?.()
+    this.#change.wake()
     this.#records.endForNow()
     return this.#leave()
   }
 
   #leave(): Promise<void> {
     this.#left ??= this.#seat.leave()
-    this.#wake?.()
+    this.#change.wake()
     return this.#left
   }
 
@@ -105,17 +107,8 @@ export class DurableConsumer implements Consumer {
   async #awaitRoom(bytes: number): Promise<void> {
     const records = this.#records
     const endHold = bytes < limits.groupLargeRecordBytes ? undefined : records.budget.hold(bytes)
-    while (!this.#sink.hasRoom() && this.#left === undefined && !records.isOverLimit) await this.#change()
+    while (!this.#sink.hasRoom() && this.#left === undefined && !records.isOverLimit) await this.#change.next()
     endHold?.()
-  }
-
-  #change(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#wake = () => {
-        this.#wake = undefined
-        resolve()
-      }
-    })
   }
 
   #onEnded(isDraining: boolean): void {

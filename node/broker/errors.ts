@@ -1,6 +1,7 @@
 /**
  * The reasons why the broker refuses an operation. Each gateway translates the reason into an error of its protocol.
  */
+import { type Expected, sendErrors } from '../base/tasks.ts'
 
 export type Refusal =
   | 'forbidden'
@@ -32,6 +33,9 @@ export class BrokerError extends Error {
     this.subject = subject
   }
 }
+
+/** The operating failures of work that is done for a client. See `base/tasks.ts`. */
+export const brokerErrors: Expected = [...sendErrors, 'RequestTimeout', (error) => error instanceof BrokerError]
 
 function messageOf(refusal: Refusal, { kind, name, namespace }: Subject): string {
   if (kind === 'storage')

@@ -8,6 +8,7 @@ import { codecOf } from '../messaging/topic/codec.ts'
 import type { Outcomes, PublicTopic } from '../messaging/topic/topic.ts'
 import { type Destination, Destinations, overheadOf, type Target, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
+import { brokerErrors } from './errors.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
 export type { Envelope }
@@ -131,6 +132,10 @@ export class Producer {
     return this.#storing === 0 ? undefined : new Promise((resolve) => this.#waiting.push(resolve))
   }
 
+  get #reporting(): (error: unknown) => undefined {
+    return this.#parts.clock.tasks.reporting('send a message', brokerErrors)
+  }
+
   get #confirming(): PublishOptions {
     return this.outcomes.isConfirmed ? {} : { confirm: 0 }
   }
@@ -161,9 +166,9 @@ export class Producer {
     for (const target of destination.targets) {
       const letter = { value: body, headers: destination.headers }
       const admission = target.mustAdmit
-        ? await intake.admit(target.name, letter, envelope.expiresMs).catch(() => 'refused')
+        ? await intake.admit(target.name, letter, envelope.expiresMs).catch(this.#reporting)
         : 'admitted'
-      if (admission === 'refused') outcomes.onFailed(tag)
+      if (admission === 'refused' || admission === undefined) outcomes.onFailed(tag)
       else if (admission === 'dropped') outcomes.onStored(tag)
       else this.#collect(target, body, tag)
       bytes += body.length
@@ -204,7 +209,10 @@ export class Producer {
     this.#hold(bytes)
     sent.then(
       () => settle(true),
-      () => settle(false),
+      (error) => {
+        this.#reporting(error)
+        settle(false)
+      },
     )
   }
 

@@ -1,8 +1,10 @@
 /** Finds and declares durable and temporary queues for one client. Calls reject with `BrokerError`. */
 import assert from 'node:assert/strict'
 import { z } from 'zod'
+import { sleep } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
+import { awaitedElsewhere } from '../base/tasks.ts'
 import type { TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import { parseValue } from '../cluster/registry/kind.ts'
@@ -156,7 +158,7 @@ export class QueueCatalog {
     const { declaring } = this.#shared
     const named = nameOf(stored) === name ? declaration : { ...declaration, rules: { ...declaration.rules, name } }
     const declare = () => this.#declare(name, stored, named)
-    const declared = declaring.get(stored)?.then(declare, declare) ?? declare()
+    const declared = declaring.get(stored)?.catch(awaitedElsewhere).then(declare) ?? declare()
     declaring.set(stored, declared)
     try {
       return await declared
@@ -239,7 +241,7 @@ export class QueueCatalog {
       if (found !== undefined) return { queue: found, isNew: false }
       const queue = await this.#create(name, stored, declaration)
       if (queue !== undefined) return { queue, isNew: true }
-      await new Promise<void>((resolve) => void clock.after(lookMs, resolve))
+      await sleep(clock, lookMs)
     }
     throw this.#guard.refusal('locked', 'queue', name)
   }

@@ -18,7 +18,7 @@ import { attributesOf } from '../messaging/queue/headers.ts'
 import { checkQueueOptions } from '../messaging/queue/settings.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { recordsOf } from '../messaging/topic/message.ts'
-import { BrokerError } from './errors.ts'
+import { BrokerError, brokerErrors } from './errors.ts'
 import { type BrokerParts, Guard } from './parts.ts'
 import { anybody } from './permissions.ts'
 import { nextOccurrence, prefixOf, type Scheduled, scheduledIn } from './scheduled.ts'
@@ -124,7 +124,7 @@ export class Scheduler {
     for await (const record of new Consumer<Uint8Array>(this.member(), codecOf('bytes'), options))
       this.#send(record)
         .catch((error) => (isPermanent(error) ? record.ack() : record.nack({ delayMs: limits.scheduleRetryMs })))
-        .catch(() => undefined)
+        .catch(this.#options.parts.clock.tasks.reporting('settle a schedule', brokerErrors))
   }
 
   async #send(record: DeliveredRecord<Uint8Array>): Promise<void> {

@@ -11,6 +11,7 @@ import type { Will } from '../messaging/subject/session-table.ts'
 import type { Space } from '../messaging/subject/space.ts'
 import type { SubjectSink } from '../messaging/subject/subscriber.ts'
 import { SubjectSubscription } from '../messaging/subject/subscription.ts'
+import { brokerErrors } from './errors.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
 export type { Qos, Session, SessionReading, SubjectAddress, SubjectFilter, SubjectMessage, SubjectSink, Will }
@@ -56,8 +57,10 @@ export class ScopeSubjects {
   /** Makes this peer store the namespace's sessions and messages, so that it has them before a client moves here. */
   prepare(): void {
     const space = this.#space
-    // A failure is ignored, because the first client tries again.
-    Promise.all([space.sessions(), space.readers('open')]).catch(() => undefined)
+    // After a failure, the first client tries again.
+    Promise.all([space.sessions(), space.readers('open')]).catch(
+      this.#parts.clock.tasks.reporting('open the subjects', brokerErrors),
+    )
   }
 
   requireReadable(filter: string): void {

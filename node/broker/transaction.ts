@@ -6,6 +6,7 @@ import { tooLong } from '../messaging/queue/intake.ts'
 import type { Settleable } from './consumer.ts'
 import { type Destination, Destinations, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
+import { brokerErrors } from './errors.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
 export interface TransactionSend {
@@ -41,7 +42,8 @@ export async function commit(
   const others = routed.flatMap(({ destination: { sendToOthers, headers, envelope }, body }) => {
     return sendToOthers?.(new Uint8Array(body), { headers, expiresMs: envelope.expiresMs }) ?? []
   })
-  await Promise.allSettled(others.filter((sent) => sent !== 'stored'))
+  const reporting = parts.clock.tasks.reporting('send to a temporary queue', brokerErrors)
+  await Promise.all(others.filter((sent) => sent !== 'stored').map((sent) => sent.catch(reporting)))
 }
 
 type Routed = TransactionSend & { destination: Destination }

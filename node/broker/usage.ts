@@ -100,7 +100,7 @@ export class Usage {
       .then((sizes) => {
         measurement.elsewhere = Math.max(0, ...sizes)
       })
-      .catch(() => undefined)
+      .catch(clock.tasks.reporting('measure the storage on other peers'))
     measurement.timer = clock.after(limits.quotaMeasureMs, () => {
       measurement.timer = undefined
       const max = tenancy.allowances(namespace, 'maxStorageBytes').find((each) => each.kind === kind)?.max

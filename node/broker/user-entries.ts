@@ -48,6 +48,7 @@ export function namesIn(path: string): string[] {
     const names = path.split('/').map(decodeURIComponent)
     return entryNameOf('', ...names) === path ? names : []
   } catch {
+    // Only malformed escapes throw.
     return []
   }
 }

@@ -2,6 +2,8 @@
  * Sends the acknowledgements of a named subscription. If the connection is lost before the peer confirms one, it is
  * sent again when the peer redelivers that record. See docs/architecture/protocols.md, "Local API and client".
  */
+
+import { awaitedElsewhere } from '../base/tasks.ts'
 import type { FeedId } from '../base/types.ts'
 import { connectionLost } from './socket.ts'
 import type { Stream } from './stream.ts'
@@ -114,7 +116,7 @@ export class RemoteAcks {
     }
     this.#open.delete(key)
     const sent = this.#add(record)
-    sent.catch(() => undefined)
+    sent.catch(awaitedElsewhere)
     batch.again.push(sent)
     if (--batch.open === 0) settle(batch)
   }

@@ -7,6 +7,7 @@ import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
+import { expecting } from '../base/tasks.ts'
 import type {
   CodecName,
   CommitWork,
@@ -53,6 +54,7 @@ import { parseRecordId } from '../base/wire/record-id.ts'
 import { parseTopic } from '../base/wire/topic.ts'
 import { lazySchemas } from '../broker/schemas.ts'
 import type { Archiver } from '../cluster/backup/backup.ts'
+import { apiErrors } from '../gateway/http/failures.ts'
 import { base64Of } from '../gateway/http/value.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { checkTransactionalId, PublicProducer } from '../messaging/log/transaction/producer.ts'
@@ -61,6 +63,7 @@ import { checkQueueOptions } from '../messaging/queue/settings.ts'
 import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { patternIn } from '../messaging/topic/pattern.ts'
+import { systemClock } from '../network/host/system.ts'
 import { remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
 import { remoteEvents } from './events.ts'
@@ -75,6 +78,7 @@ import { remoteSchemas } from './schemas.ts'
 import { RemoteSender } from './sender.ts'
 import { type Ask, askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
+import { runTask } from './tasks.ts'
 import { publishing, RemoteTopic } from './topic.ts'
 
 export interface ConnectOptions extends LinkOptions {
@@ -96,7 +100,7 @@ export async function connectPeer({ api, token, ...options }: ConnectOptions): P
   const link = new Link(endpoint, {
     ...options,
     onConnection: (state, reason) => {
-      if (state === 'connected') void peer.refreshId()
+      if (state === 'connected') runTask('identify the peer', peer.refreshId())
       onConnection?.(state, reason)
     },
   })
@@ -134,8 +138,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
 
   /** Fetches the peer's id again, because an in-memory peer has a new id after a restart. */
   async refreshId(): Promise<void> {
-    const { id } = await identifyPeer(this.link.endpoint).catch(() => this)
-    this.id = id
+    this.id = (await identifyPeer(this.link.endpoint)).id
   }
 
   topic<T = unknown>(name: string, options: TopicOptions<CodecName> = {}): Topic<T> {
@@ -304,14 +307,14 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
     const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
     const isLate = Symbol('late')
     const over = new AbortController()
-    const limit = sleep(timeoutMs, isLate, { signal: over.signal }).catch(() => undefined)
+    const limit = sleep(timeoutMs, isLate, { signal: over.signal }).catch(expecting('AbortError'))
     try {
       if ((await Promise.race([this.#drain(Math.min(timeoutMs, limits.lastRecordMs)), limit])) !== isLate) return
       // The time limit has passed, so stop waiting. The peer still replicates the unconfirmed records that it has
       // received.
       if (this.#state === 'open') this.#state = 'draining'
       for (const end of this.#work.values()) end?.()
-      for (const open of this.#open) void Promise.resolve(open.close()).catch(() => undefined)
+      runTask('close the streams', this.#closeAll())
     } finally {
       over.abort()
     }
@@ -334,15 +337,20 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
       clearTimeout(timer)
     }
     await Promise.allSettled(this.#work.keys())
-    await Promise.allSettled([...this.#open].map((open) => open.close()))
+    await this.#closeAll()
   }
 
   async close(): Promise<void> {
     this.#state = 'closed'
     for (const end of this.#work.values()) end?.()
-    await Promise.allSettled([...this.#open].map((open) => open.close()))
+    await this.#closeAll()
     this.#open.clear()
     await Promise.allSettled(this.#work.keys())
+  }
+
+  async #closeAll(): Promise<void> {
+    const reporting = systemClock.tasks.reporting('close a stream', apiErrors)
+    await Promise.all([...this.#open].map((open) => Promise.resolve(open.close()).catch(reporting)))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -360,6 +368,7 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   track<T>(work: Promise<T>, end?: () => void): Promise<T> {
     const ended = () => this.#work.delete(work)
     this.#work.set(work, end)
+    // The caller gets the error.
     work.then(ended, ended)
     if (this.#state === 'closed') end?.()
     return work

@@ -6,7 +6,9 @@
 import { z } from 'zod'
 import { type GrapevineError, isError } from '../base/errors.ts'
 import { checkWhere } from '../base/message/where.ts'
+import { type Pulled, PullIterator } from '../base/pull-iterator.ts'
 import type { ConsumeOptions, TopicName } from '../base/types.ts'
+import { apiErrors } from '../gateway/http/failures.ts'
 import {
   consumerDeliveryHead,
   errorOf,
@@ -18,12 +20,14 @@ import {
   wireOptions,
 } from '../gateway/http/frame.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
+import { systemClock } from '../network/host/system.ts'
 import type { Link } from './link.ts'
 import { type Fields, fieldsOf } from './message.ts'
 import { type MakeLeaseLost, RemoteRecord, type Settlement } from './record.ts'
 import { type DeliveredRef, Settlements } from './settlements.ts'
 import { connectionLost } from './socket.ts'
 import { type Opening, Stream } from './stream.ts'
+import { runTask } from './tasks.ts'
 
 const peerMessage = z.discriminatedUnion('type', [
   z.object({ type: z.literal('batches') }),
@@ -36,8 +40,6 @@ const peerMessage = z.discriminatedUnion('type', [
   z.object({ type: z.literal('end') }),
   z.object({ type: z.literal('error'), code: z.string(), message: z.string(), data: z.unknown() }),
 ])
-
-type Result<T> = IteratorResult<RemoteRecord<T>, undefined>
 
 interface Delivered extends DeliveredRef {
   fields: Fields
@@ -61,14 +63,12 @@ export interface ConsumerParts extends GroupRef {
   codec: Codec
 }
 
-export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncIterator<RemoteRecord<T>> {
+export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
   readonly ended: Promise<void>
   readonly #parts: ConsumerParts
   readonly #concurrency: number
   readonly #where: string | undefined
-  readonly #signal: AbortSignal | undefined
   readonly #ended = Promise.withResolvers<void>()
-  readonly #waiters: PromiseWithResolvers<Result<T>>[] = []
   readonly #settlements = new Settlements((message) => this.#stream?.send(message))
   readonly #inbox = new Map<number, Delivered>()
   readonly #begun = new Date()
@@ -77,20 +77,16 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
   #announced: Delivered | undefined
   /** True if the peer assumes that the application hangs. The peer then sends no records until we send `ask`. */
   #isSuspended = false
-  #ending = false
   #isClosed = false
-  #error: unknown
 
   constructor(parts: ConsumerParts, { concurrency = 1, signal, where }: ConsumeOptions) {
+    super()
     this.#where = checkWhere(where)?.text
     this.#parts = parts
     this.#concurrency = concurrency
-    this.#signal = signal
     this.ended = this.#ended.promise
-    signal?.addEventListener('abort', this.#onAbort)
-    if (signal?.aborted) this.#ending = true
-    if (this.#ending) this.#ended.resolve()
-    else
+    this.endOn(signal)
+    if (!this.isOver)
       this.#stream = new Stream(parts.link, {
         opening: () => this.#opening(),
         onText: (text) => this.#onText(text),
@@ -100,33 +96,21 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
       })
   }
 
-  [Symbol.asyncIterator](): this {
-    return this
-  }
-
-  next(): Promise<Result<T>> {
-    const waiter = Promise.withResolvers<Result<T>>()
-    this.#waiters.push(waiter)
+  override next(): Promise<Pulled<RemoteRecord<T>>> {
     if (this.#isSuspended) this.#stream?.send({ type: 'ask' })
     this.#isSuspended = false
-    this.#serve()
-    return waiter.promise
-  }
-
-  async return(): Promise<Result<T>> {
-    this.#end()
-    return { done: true, value: undefined }
+    return super.next()
   }
 
   /** Stops receiving records. Resolves when every record that the application holds is settled or has timed out. */
   async drain(): Promise<void> {
-    this.#end()
+    this.end()
     await this.ended
   }
 
   /** Stops immediately. The peer redelivers the unacknowledged records. */
   close(): void {
-    this.#end()
+    this.end()
     this.#fail(connectionLost())
   }
 
@@ -170,7 +154,7 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
         for (const number of message.numbers) this.#inbox.delete(number)
         return
       case 'left':
-        this.#isSuspended = this.#waiters.length === 0
+        this.#isSuspended = this.waiting === 0
         if (!this.#isSuspended) this.#stream?.send({ type: 'ask' })
         return
       case 'end':
@@ -186,7 +170,7 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
 
   #onFrame(bytes: Buffer): void {
     // Ignore records that arrive while we are ending. The peer requeues them when it receives our `end` message.
-    if (this.#ending) return
+    if (this.isOver) return
     const { head, body } = openFrame(bytes, consumerDeliveryHead)
     const { first, attempt, fencingToken, fencingTokens, isSuspect = false } = head
     const all = fieldsOf(head, body, this.#parts.topic, this.#parts.codec)
@@ -194,7 +178,7 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
       const delivered = { attempt, fencingToken: fencingTokens?.[at] ?? fencingToken, isAlone: all.length === 1 }
       this.#inbox.set(first + at, { number: first + at, fields, isSuspect, ...delivered })
     }
-    this.#serve()
+    this.serve()
   }
 
   #recordOf(delivered: Delivered): RemoteRecord<T> | undefined {
@@ -218,15 +202,9 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
     return this.#settlements.settle(delivered, settlement, makeLeaseLost)
   }
 
-  readonly #onAbort = () => this.#end()
-
-  #end(): void {
-    if (this.#ending) return
-    this.#ending = true
-    this.#signal?.removeEventListener('abort', this.#onAbort)
+  protected onEnd(): void {
     this.#settlements.flush()
     this.#inbox.clear()
-    this.#serve()
     if (this.#stream?.isOpen) {
       this.#stream.send({ type: 'end' })
       return
@@ -235,40 +213,28 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
     this.#ended.resolve()
   }
 
-  #serve(): void {
-    while (this.#waiters.length > 0) {
-      const [next] = this.#inbox.values()
-      if (next === undefined && !this.#ending) return
-      if (next?.isSuspect) {
-        void this.#announce(next)
-        return
-      }
-      const record = next && this.#take(next)
-      if (next !== undefined && record === undefined) {
-        this.#settle(next, { type: 'nack' }, notTaken).catch(() => undefined)
-        continue
-      }
-      const waiter = this.#waiters.shift()
-      const error = this.#error
-      this.#error = undefined
-      if (record !== undefined) waiter?.resolve({ done: false, value: record })
-      else if (error !== undefined) waiter?.reject(error)
-      else waiter?.resolve({ done: true, value: undefined })
+  protected take(): RemoteRecord<T> | undefined {
+    for (const next of this.#inbox.values()) {
+      if (next.isSuspect) return void runTask('announce a record', this.#announce(next))
+      const record = this.#take(next)
+      // For logs, the API sends the partition number in the field `feed`.
+      if (record !== undefined)
+        return this.#parts.log ? Object.assign(record, { partition: Number(record.feed) }) : record
+      runTask('return a record', this.#settle(next, { type: 'nack' }, notTaken))
     }
+    return undefined
   }
 
   async #announce(next: Delivered): Promise<void> {
     if (this.#announced === next) return
     this.#announced = next
-    let isKnown = true
-    await this.#settle(next, { type: 'take' }, notTaken).catch(() => {
-      isKnown = false
-    })
+    const reporting = systemClock.tasks.reporting('announce a record', apiErrors)
+    const isKnown = await this.#settle(next, { type: 'take' }, notTaken).then(() => true, reporting)
     next.isSuspect = false
     const isWaiting = this.#inbox.get(next.number) === next
-    if (isKnown && !isWaiting) this.#settle(next, { type: 'nack' }, notTaken).catch(() => undefined)
+    if (isKnown && !isWaiting) runTask('return a record', this.#settle(next, { type: 'nack' }, notTaken))
     if (!isKnown && isWaiting) this.#inbox.delete(next.number)
-    this.#serve()
+    this.serve()
   }
 
   /** Reports the record as taken and decodes it. Returns undefined if the value cannot be decoded. */
@@ -282,7 +248,7 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
     this.#inbox.clear()
     this.#isSuspended = false
     this.#settlements.onLost(reason)
-    if (!this.#ending) return
+    if (!this.isOver) return
     this.#stream?.close()
     this.#ended.resolve()
   }
@@ -292,8 +258,7 @@ export class RemoteConsumer<T> implements AsyncIterable<RemoteRecord<T>>, AsyncI
   }
 
   #fail(error: unknown): void {
-    if (!this.#ending) this.#error = error
-    this.#end()
+    this.fail(error)
     this.#isClosed = true
     this.#settlements.fail(error)
     this.#stream?.close()

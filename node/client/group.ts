@@ -26,6 +26,7 @@ import { remoteEvents } from './events.ts'
 import { RemoteMessage } from './message.ts'
 import type { RemoteOwner } from './owner.ts'
 import { SettingsSender } from './settings-sender.ts'
+import { runTask } from './tasks.ts'
 
 export class RemoteGroup<T> implements Group<T> {
   readonly topic: TopicName
@@ -54,10 +55,11 @@ export class RemoteGroup<T> implements Group<T> {
     const parts = { ...this.#ref, link: this.#owner.link, codec: this.#codec }
     const consumer = this.#owner.adopt(new RemoteConsumer<T>(parts, options))
     this.#consumers.add(consumer)
-    void consumer.ended.then(() => {
+    const release = () => {
       this.#consumers.delete(consumer)
       this.#owner.release(consumer)
-    })
+    }
+    runTask('release a consumer', consumer.ended.then(release))
     return consumer
   }
 

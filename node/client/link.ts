@@ -19,6 +19,7 @@ import {
   endpointOf,
   openChannel,
 } from './socket.ts'
+import { runTask } from './tasks.ts'
 
 /** Whether the error means that the peer is unreachable or is shutting down, in which case it may be back soon. */
 export function isPeerGone(error: unknown): error is GrapevineError {
@@ -82,6 +83,7 @@ export class Link {
     if (isFirst) this.#notify('waiting', reason)
     const usualMs = Math.min(pauseMs.last, pauseMs.first * 2 ** tries)
     const ms = Math.min(leftMs, usualMs * (0.5 + Math.random() / 2))
+    // Only the signal fails the sleep, and its reason says more than `AbortError`.
     await sleep(ms, undefined, { signal: stop }).catch(() => stop.throwIfAborted())
     await this.#locatePeer()
   }
@@ -109,12 +111,13 @@ export class Link {
     try {
       return await answer
     } catch (error) {
-      if (isError(error, 'ApiFailed') && error.data.status === 0) void this.#locatePeer()
+      if (isError(error, 'ApiFailed') && error.data.status === 0) runTask('find the peer', this.#locatePeer())
       throw error
     }
   }
 
   async #locatePeer(): Promise<void> {
+    // If the application's search fails, the last address stays, and requests report that it does not answer.
     const found = await this.#options.find?.().catch(() => undefined)
     if (found !== undefined) this.#endpoint = endpointOf(found.api, found.token)
   }

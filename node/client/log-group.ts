@@ -11,15 +11,13 @@ import type {
   StartPosition,
   TopicName,
 } from '../base/types.ts'
-import { checkConcurrency, checkObject, checkSignal } from '../base/validate.ts'
 import { wirePosition } from '../gateway/http/frame.ts'
 import { checkLogGroupOptions, checkSeek } from '../messaging/log/group/settings.ts'
 import { browseMax } from '../messaging/queue/queue.ts'
 import { checkMax } from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
-import { RemoteConsumer } from './consumer.ts'
 import { remoteEvents } from './events.ts'
-import { lettersOf } from './group.ts'
+import { lettersOf, RemoteGroup } from './group.ts'
 import type { RemoteOwner } from './owner.ts'
 import type { RemoteRecord } from './record.ts'
 
@@ -29,7 +27,8 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
   readonly #owner: RemoteOwner
   readonly #codec: Codec
   readonly #options: LogGroupOptions
-  readonly #consumers = new Set<RemoteConsumer<T>>()
+  /** Consuming works as for a group on a topic. */
+  readonly #group: RemoteGroup<T>
 
   /** Throws `InvalidOption` if the name or the options are invalid. */
   constructor(owner: RemoteOwner, codec: Codec, log: TopicName, name: string, options: LogGroupOptions) {
@@ -39,23 +38,11 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
     this.log = log
     this.name = name
     this.#options = options
+    this.#group = new RemoteGroup(owner, codec, { topic: log, group: name, options, log: true })
   }
 
   consume(options: ConsumeOptions = {}): AsyncIterable<LogGroupRecord<T>> {
-    this.#owner.assertOpen()
-    checkObject('options', options)
-    const { concurrency, signal } = options
-    if (concurrency !== undefined) checkConcurrency(concurrency, 'unlimited')
-    checkSignal(signal)
-    const { log: topic, name: group } = this
-    const parts = { topic, group, options: this.#options, log: true, link: this.#owner.link, codec: this.#codec }
-    const consumer = this.#owner.adopt(new RemoteConsumer<T>(parts, options))
-    this.#consumers.add(consumer)
-    void consumer.ended.then(() => {
-      this.#consumers.delete(consumer)
-      this.#owner.release(consumer)
-    })
-    return withPartitions(consumer)
+    return this.#group.consume(options) as AsyncIterable<RemoteRecord<T> & { partition: number }>
   }
 
   async status(): Promise<LogGroupStatus> {
@@ -92,22 +79,10 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
   }
 
   async drain(): Promise<void> {
-    await Promise.all([...this.#consumers].map((consumer) => consumer.drain()))
+    await this.#group.drain()
   }
 
   get #ref(): { log: string; group: string } {
     return { log: this.log, group: this.name }
-  }
-}
-
-/** Adds `partition` to each record. For logs, the API sends the partition number in the record's `feed` field. */
-function withPartitions<T>(consumer: RemoteConsumer<T>): AsyncIterable<LogGroupRecord<T>> {
-  const resultOf = ({ done, value }: IteratorResult<RemoteRecord<T>, undefined>) =>
-    done ? { done, value } : { done: false as const, value: Object.assign(value, { partition: Number(value.feed) }) }
-  return {
-    [Symbol.asyncIterator]: () => ({
-      next: async () => resultOf(await consumer.next()),
-      return: async () => resultOf(await consumer.return()),
-    }),
   }
 }

@@ -44,6 +44,7 @@ import { RemoteLogGroup } from './log-group.ts'
 import { readLog, readRawLog } from './log-reader.ts'
 import type { PlaceOptions, RemoteOwner } from './owner.ts'
 import type { SendingRule } from './sender.ts'
+import { runTask } from './tasks.ts'
 import { copyOf, recordOf } from './topic.ts'
 
 export const appending: SendingRule<PlaceOptions, LogPlace> = {
@@ -239,5 +240,5 @@ function decoded<T>(records: AsyncGenerator<LogRecord<Uint8Array>>, codec: Codec
   const all = async function* () {
     for await (const { value, ...record } of records) yield { ...record, value: decodeValue(codec, value) as T }
   }
-  return endable(all(), () => void records.return(undefined))
+  return endable(all(), () => runTask('stop reading a log', records.return(undefined)))
 }

@@ -41,6 +41,7 @@ import type { RemoteOwner } from './owner.ts'
 import { ReceiptAcks } from './receipt-acks.ts'
 import { SettingsSender } from './settings-sender.ts'
 import { type Ask, connectionClosed } from './socket.ts'
+import { runTask } from './tasks.ts'
 
 export interface RemoteQueueParts<T> {
   owner: RemoteOwner
@@ -68,7 +69,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     this.#group = new RemoteGroup<T>(parts.owner, parts.codec, ref)
     this.#acks = new ReceiptAcks(
       (receipts) => this.#ask('POST /v1/queue/ack', { ...this.#ref, receipts }),
-      (work) => parts.owner.track(work),
+      (work) => runTask('acknowledge records', parts.owner.track(work)),
     )
   }
 
@@ -248,7 +249,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
       return new RemoteQueueRecord<T>(received)
     } catch (error) {
       if (!isError(error, 'CodecFailed')) throw error
-      received.settling.nack().catch(() => undefined)
+      runTask('return a record', received.settling.nack())
       return undefined
     }
   }
@@ -354,6 +355,6 @@ class RemoteQueueRecord<T> extends RemoteMessage<T> implements BrokerRecord<T> {
   }
 
   returnUnused(): void {
-    this.#settling.nack().catch(() => undefined)
+    runTask('return a record', this.#settling.nack())
   }
 }

@@ -5,6 +5,7 @@ import type { BrokerRecord } from '../gateway/http/broker.ts'
 import { leaseLost } from '../messaging/group/delivery/lease-lost.ts'
 import { checkNackOptions } from '../messaging/group/settings.ts'
 import { type Fields, RemoteMessage } from './message.ts'
+import { runTask } from './tasks.ts'
 
 export type Settlement =
   | { type: 'ack' }
@@ -61,7 +62,7 @@ export class RemoteRecord<T> extends RemoteMessage<T> implements BrokerRecord<T>
   }
 
   returnUnused(): void {
-    this.nack().catch(() => undefined)
+    runTask('return a record', this.nack())
   }
 
   async extend(ms: number): Promise<void> {

@@ -1,6 +1,7 @@
 /** Implements a responder over the local API. The responder resumes when the peer restarts. */
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
+import { awaitedElsewhere } from '../base/tasks.ts'
 import type { PeerId, RequestHandler, Responder, RespondOptions, TopicName } from '../base/types.ts'
 import { reasonOf } from '../base/wire/reason.ts'
 import { badRequest, errorOf, parseJson } from '../gateway/http/frame.ts'
@@ -8,6 +9,7 @@ import { base64Of } from '../gateway/http/value.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import type { Link } from './link.ts'
 import { Stream } from './stream.ts'
+import { runTask } from './tasks.ts'
 
 const peerMessage = z.discriminatedUnion('type', [
   z.object({
@@ -46,10 +48,10 @@ export class RemoteResponder implements Responder {
   constructor(parts: ResponderParts, { concurrency }: RespondOptions) {
     this.#parts = parts
     this.ended = this.#ended.promise
-    // Avoid an unhandled rejection. The application also gets the error from `close()`.
-    this.ended.catch(() => undefined)
+    //  The application also gets the error from `close()`.
+    this.ended.catch(awaitedElsewhere)
     this.ready = Promise.race([this.#ready.promise, this.ended])
-    this.ready.catch(() => undefined)
+    this.ready.catch(awaitedElsewhere)
     this.#stream = new Stream(parts.link, {
       opening: () => {
         setTimeout(() => this.#ready.resolve(), readyMs).unref()
@@ -91,7 +93,7 @@ export class RemoteResponder implements Responder {
     const message = parseJson(text, peerMessage)
     if (message.type === 'ready') this.#ready.resolve()
     else if (message.type === 'error') this.#stream.fail(errorOf(message, 500))
-    else void this.#answer(message)
+    else runTask('answer a request', this.#answer(message))
   }
 
   async #answer({ id, value, headers, publisher, time, attempt }: Asked): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
+import { awaitedElsewhere } from '../base/tasks.ts'
 import type { RecordInput } from '../base/wire/body.ts'
 import type { SocketPath } from '../gateway/http/api/api.ts'
 import type { Channel } from '../gateway/http/channel.ts'
@@ -11,6 +12,7 @@ import { errorOf, packOutgoing, parseJson } from '../gateway/http/frame.ts'
 import type { Taken, Untaken } from '../gateway/http/publish.ts'
 import type { RemoteOwner } from './owner.ts'
 import { connectionLost } from './socket.ts'
+import { runTask } from './tasks.ts'
 
 /**
  * Describes how sending differs between topics and logs. `O` is the type of the options, and `R` is the result type.
@@ -98,11 +100,11 @@ class Connection<O extends object, R> {
     const answer = Promise.withResolvers<R>()
     this.#pending.set(id, answer)
     clearTimeout(this.#idle)
-    if (this.#unsent.length === 0) setImmediate(() => void this.#sendAll())
+    if (this.#unsent.length === 0) setImmediate(() => runTask('send records', this.#sendAll()))
     this.#unsent.push({ id, to, record, options })
     if (this.#busy === undefined) {
       this.#busy = Promise.withResolvers()
-      void this.#owner.track(this.#busy.promise)
+      runTask('await receipts', this.#owner.track(this.#busy.promise))
     }
     return answer.promise
   }
@@ -120,7 +122,7 @@ class Connection<O extends object, R> {
       for (const batch of batchesOf(wanted, this.#takesBatches ? isLike : undefined)) {
         const [{ id, to, options }] = batch as [Unsent<O>]
         const head = { id, ...options, ...(to !== this.#usual && { [field]: to }) }
-        void channel.sendFrame(
+        channel.write(
           packOutgoing(
             head,
             batch.map(({ record }) => record),
@@ -156,7 +158,7 @@ class Connection<O extends object, R> {
     this.#idle = setTimeout(() => {
       const closing = this.#channel
       this.#channel = undefined
-      closing?.then((channel) => channel.close()).catch(() => undefined)
+      closing?.then((channel) => channel.close()).catch(awaitedElsewhere)
     }, idleMs).unref()
   }
 

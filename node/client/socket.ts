@@ -188,10 +188,9 @@ export function openChannel(endpoint: ApiEndpoint, path: SocketPath, handler: Ch
     })
     const channel = new Channel(socket, handler)
     socket.on('unexpected-response', (request, response) => {
-      void refusalOf(endpoint, response).then((refusal) => {
-        request.destroy()
-        reject(refusal)
-      })
+      refusalOf(endpoint, response)
+        .then(reject, reject)
+        .finally(() => request.destroy())
     })
     socket.on('error', (error) => reject(connectFailure(endpoint, error)))
     socket.on('open', () => resolve(channel))

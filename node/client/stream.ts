@@ -7,6 +7,7 @@ import type { SocketPath } from '../gateway/http/api/api.ts'
 import type { Channel } from '../gateway/http/channel.ts'
 import { isPeerGone, type Link } from './link.ts'
 import { connectionLost } from './socket.ts'
+import { runTask } from './tasks.ts'
 
 export interface StreamParts {
   /** Returns the path to connect to and the first message to send. Called for each connection. */
@@ -45,7 +46,7 @@ export class Stream {
   constructor(link: Link, parts: StreamParts) {
     this.#link = link
     this.#parts = parts
-    void this.#run()
+    runTask('keep a stream connected', this.#run())
   }
 
   get isOpen(): boolean {

@@ -1,5 +1,6 @@
 /** Implements subjects over the local API. */
 
+import { Serial } from '../base/async.ts'
 import type { SubjectValue } from '../base/types.ts'
 import { errorOf } from '../gateway/http/frame.ts'
 import { base64Of } from '../gateway/http/value.ts'
@@ -10,15 +11,13 @@ import { connectionClosed, connectionLost } from './socket.ts'
 import { Stream } from './stream.ts'
 
 export function remoteSubjects(owner: RemoteOwner, namespace: string): SubjectBackend {
-  /** Resolves when the latest publish has reached the peer. Concurrent HTTP requests would lose their order. */
-  let published: Promise<unknown> = Promise.resolve()
+  /**  Concurrent HTTP requests would lose their order. */
+  const publishes = new Serial()
   return {
     async publish(subject, value, options) {
       owner.assertOpen()
       const body = { namespace, subject, value: base64Of(value), encoding: 'base64' as const, ...options }
-      const publishing = published.then(() => owner.link.ask('POST /v1/subject/publish', body))
-      published = publishing.catch(() => undefined)
-      await owner.track(publishing)
+      await owner.track(publishes.run(() => owner.link.ask('POST /v1/subject/publish', body)))
     },
     open: (request, events) => new RemoteSubscription(owner, { ...request, namespace }, events),
     retained: async (filter, max) =>

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod'
 import { endable, Inbox } from '../base/inbox.ts'
+import { awaitedElsewhere } from '../base/tasks.ts'
 import type { Message, Subscription, TopicName } from '../base/types.ts'
 import { deliveryHead, errorOf, openFrame, parseJson } from '../gateway/http/frame.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
@@ -49,6 +50,7 @@ export class RemoteSubscription<T> implements Subscription<T> {
   #unacked = 0
   #stopped = false
   #closing = false
+  #closeTimer: NodeJS.Timeout | undefined
   /** The number of the connection on which the peer last reported that it had sent all existing records. */
   #filledOn = 0
 
@@ -61,11 +63,9 @@ export class RemoteSubscription<T> implements Subscription<T> {
     this.#resume = new Resume(topic, options)
     this.ready = this.#ready.promise
     this.ended = this.#ended.promise
-    // Avoid an unhandled rejection. An application that does not await `ready` gets the error from the iteration.
-    this.ready.catch(() => {})
-    const onAbort = () => this.#stop()
-    signal?.addEventListener('abort', onAbort)
-    void this.ended.then(() => signal?.removeEventListener('abort', onAbort))
+    //  An application that does not await `ready` gets the error from the iteration.
+    this.ready.catch(awaitedElsewhere)
+    signal?.addEventListener('abort', this.#stop)
     this.#stream = new Stream(link, {
       opening: () => this.#resume.opening(link),
       onText: (text) => this.#onText(text),
@@ -136,11 +136,12 @@ export class RemoteSubscription<T> implements Subscription<T> {
     return () => {
       if (acked === undefined) {
         acked = this.#acks.ack(record)
+        // The application gets the error, and may acknowledge the record again.
         acked.catch(() => {
           acked = undefined
           this.#unacked++
         })
-        if (--this.#unacked === 0 && this.#stopped) void this.close()
+        if (--this.#unacked === 0 && this.#stopped) this.#beginClose()
       }
       return acked
     }
@@ -151,6 +152,8 @@ export class RemoteSubscription<T> implements Subscription<T> {
     else this.#ready.reject(error)
     if (this.#closing) this.#inbox.end()
     else this.#inbox.fail(error)
+    this.#signal?.removeEventListener('abort', this.#stop)
+    clearTimeout(this.#closeTimer)
     this.#acks.end(error)
     this.#stream.close()
     this.#ended.resolve()
@@ -160,14 +163,14 @@ export class RemoteSubscription<T> implements Subscription<T> {
    * Stops yielding records. A named subscription stays open until the application has acknowledged the records that it
    * already received. Any other subscription closes immediately.
    */
-  #stop(): void {
+  readonly #stop = (): void => {
     this.#stopped = true
     this.#inbox.clear()
-    if (!this.#isNamed || this.#unacked === 0) void this.close()
+    if (!this.#isNamed || this.#unacked === 0) this.#beginClose()
   }
 
   batches(): AsyncGenerator<Message<T>[]> {
-    return endable(this.#batches(), () => void this.close())
+    return endable(this.#batches(), () => this.#beginClose())
   }
 
   async *#batches(): AsyncGenerator<Message<T>[]> {
@@ -185,7 +188,7 @@ export class RemoteSubscription<T> implements Subscription<T> {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<Message<T>> {
-    return endable(this.#messages(), () => void this.close())
+    return endable(this.#messages(), () => this.#beginClose())
   }
 
   async *#messages(): AsyncGenerator<Message<T>> {
@@ -202,18 +205,20 @@ export class RemoteSubscription<T> implements Subscription<T> {
   }
 
   async close(): Promise<void> {
-    if (!this.#closing) {
-      this.#closing = true
-      this.#stopped = true
-      this.#inbox.clear()
-      if (this.#stream.isOpen) {
-        this.#acks.flush()
-        this.#stream.send({ type: 'close' })
-        const timer = setTimeout(() => this.#end(connectionLost('the peer did not end the subscription')), closeMs)
-        void this.ended.then(() => clearTimeout(timer))
-      } else this.#end()
-    }
+    this.#beginClose()
     await this.ended
+  }
+
+  #beginClose(): void {
+    if (this.#closing) return
+    this.#closing = true
+    this.#stopped = true
+    this.#inbox.clear()
+    if (this.#stream.isOpen) {
+      this.#acks.flush()
+      this.#stream.send({ type: 'close' })
+      this.#closeTimer = setTimeout(() => this.#end(connectionLost('the peer did not end the subscription')), closeMs)
+    } else this.#end()
   }
 
   [Symbol.asyncDispose](): Promise<void> {

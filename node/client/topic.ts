@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
+import { awaitedElsewhere } from '../base/tasks.ts'
 import type {
   GroupOptions,
   Outgoing,
@@ -43,6 +44,7 @@ import { RemoteResponder } from './responder.ts'
 import type { SendingRule } from './sender.ts'
 import { connectionLost } from './socket.ts'
 import { RemoteSubscription } from './subscription.ts'
+import { runTask } from './tasks.ts'
 
 export const publishing: SendingRule<ConfirmOptions, Receipt> = {
   path: '/v1/publish?batches',
@@ -89,8 +91,8 @@ export class RemoteTopic<T> implements Topic<T> {
     const { onProgress } = options
     const { confirm, timeoutMs } = confirmOptionsOf(options, undefined)
     const answer = Promise.withResolvers<PublishManyResult>()
-    // The peer can fail the call while we are still reading `values`. This flag then stops the reading.
     let refused = false
+    // The peer can fail the call while we are still reading `values`. The caller gets the error below.
     answer.promise.catch(() => {
       refused = true
     })
@@ -178,8 +180,7 @@ export class RemoteTopic<T> implements Topic<T> {
     }
     const responder = new RemoteResponder(parts, options)
     const open = this.#owner.adopt({ close: () => responder.abandon(), drain: () => responder.close() })
-    const release = () => this.#owner.release(open)
-    responder.ended.then(release, release)
+    responder.ended.catch(awaitedElsewhere).finally(() => this.#owner.release(open))
     return responder
   }
 
@@ -215,7 +216,10 @@ export class RemoteTopic<T> implements Topic<T> {
     checkNames('subscribe', options)
     checkSignal(options.signal)
     const subscription = new RemoteSubscription<T>(this.#owner.link, this.name, this.#codec, options)
-    void subscription.ended.then(() => this.#owner.release(subscription))
+    runTask(
+      'release a subscription',
+      subscription.ended.then(() => this.#owner.release(subscription)),
+    )
     return this.#owner.adopt(subscription)
   }
 }

@@ -5,6 +5,7 @@
 import { open } from 'node:fs/promises'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
+import { warnOfFailure } from '../base/tasks.ts'
 
 export interface WatchedFilesOptions<T> {
   paths: readonly string[]
@@ -61,7 +62,10 @@ export class WatchedFiles<T> {
 
   watch(watching: Watching<T>): void {
     if (this.#isClosed || !this.#isRepeatable) return
-    const next = () => void this.refresh(watching).then(() => this.watch(watching))
+    const next = () =>
+      void this.refresh(watching)
+        .catch((error) => warnOfFailure('read changed files', error))
+        .finally(() => this.watch(watching))
     this.#timer = setTimeout(next, limits.filesWatchMs).unref()
   }
 

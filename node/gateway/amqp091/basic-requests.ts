@@ -1,4 +1,6 @@
 /** Handles the `basic.*` methods that consume, get and settle messages. */
+
+import { brokerErrors } from '../../broker/errors.ts'
 import type { Channel } from './channel.ts'
 import { ackPatiently, type Settle, sourceOf } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
@@ -40,7 +42,8 @@ export const basicRequests: Requests<'basic'> = {
       return
     }
     // `ready()` fails if the queue has just been deleted. We already have the message, so deliver it anyway.
-    const messageCount = await queue.ready().catch(() => 0)
+    const messageCount =
+      (await queue.ready().catch(channel.session.scope.clock.tasks.reporting('count a queue', brokerErrors))) ?? 0
     channel.deliveries.answer(record, { source: sourceOf(queue), noAck, messageCount })
   },
 

@@ -3,10 +3,11 @@
  * `requests.ts`. This file has the state and the helpers that the handlers share.
  */
 
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
+import { brokerErrors } from '../../broker/errors.ts'
 import type { SendOutcomes } from '../../broker/producer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
-import { atMost } from '../kit/at-most.ts'
 import { Confirms } from '../kit/confirms.ts'
 import { ByteReader } from './bytes.ts'
 import { type Method, readMethod } from './codec.ts'
@@ -289,7 +290,7 @@ export class Channel {
    */
   async answerClose(): Promise<void> {
     if (this.#state === 'open') this.#state = 'closing'
-    await atMost(this.session.scope.clock, limits.amqpCloseMs, this.#release())
+    await waitAtMost(this.session.scope.clock, limits.amqpCloseMs, this.#release())
     this.session.outbox.method(this.number, 'channel.close-ok')
     this.#state = 'closed'
   }
@@ -321,7 +322,9 @@ export class Channel {
     // Requeue every unacknowledged message. We wait only for these requeues, and not for the client's earlier
     // acknowledgements to reach the disk.
     this.deliveries.settle(this.deliveries.take(0, true), (record) => void returned.push(record.nack()))
-    return Promise.allSettled([...ended, ...returned, this.#replies?.then((queue) => queue.delete())])
+    const steps = [...ended, ...returned, this.#replies?.then((queue) => queue.delete())]
+    const reporting = this.session.scope.clock.tasks.reporting('close a channel', brokerErrors)
+    return Promise.all(steps.map((step) => step?.catch(reporting)))
   }
 
   #read(bytes: Buffer, start: number, end: number): Method {
@@ -379,6 +382,7 @@ export class Channel {
           if (this.#state !== 'open') this.#cancelAndRequeue().catch((error) => this.session.fail(error))
           this.#runWaiting()
         })
+        .catch((error) => this.session.fail(error))
     } catch (error) {
       this.fail(error, method.name)
     }

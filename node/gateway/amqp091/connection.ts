@@ -1,10 +1,11 @@
 /** Implements an AMQP connection. It performs the handshake, owns the channels, and handles heartbeats and closing. */
 import assert from 'node:assert/strict'
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { version } from '../../base/version.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { brokerErrors } from '../../broker/errors.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { atMost } from '../kit/at-most.ts'
 import type { Budget } from '../kit/budget.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import type { Login, Logins } from '../kit/login.ts'
@@ -114,7 +115,7 @@ export class Connection implements Session, Conversation {
     const [classId, methodId] = method === undefined ? [0, 0] : methods[method]
     this.#state = 'closing'
     this.outbox.method(0, 'connection.close', { replyCode, replyText, classId, methodId })
-    this.#release().catch(() => undefined)
+    this.#release().catch(this.#reporting)
     this.#client.linger()
   }
 
@@ -145,7 +146,7 @@ export class Connection implements Session, Conversation {
 
   onClosed(): void {
     this.#state = 'closed'
-    if (this.#leaving === undefined) this.#release().catch(() => undefined)
+    if (this.#leaving === undefined) this.#release().catch(this.#reporting)
   }
 
   /** Reads the protocol header, which may arrive in pieces. Returns the bytes that follow it. */
@@ -272,8 +273,8 @@ export class Connection implements Session, Conversation {
     const { clock } = this.#broker
     this.#state = 'closed'
     const busy = [...this.#channels.values()].flatMap((channel) => channel.idle() ?? [])
-    if (busy.length > 0) await atMost(clock, limits.amqpCloseMs, Promise.all(busy))
-    await atMost(clock, limits.amqpCloseMs, this.#release())
+    if (busy.length > 0) await waitAtMost(clock, limits.amqpCloseMs, Promise.all(busy))
+    await waitAtMost(clock, limits.amqpCloseMs, this.#release().catch(this.#reporting))
     this.outbox.method(0, 'connection.close-ok')
     this.#client.end()
   }
@@ -284,8 +285,12 @@ export class Connection implements Session, Conversation {
     this.gets.close()
     // Requeuing is slow while other peers are down, so limit the wait. The next step, which deletes the connection's
     // exclusive queues, does not depend on the requeuing.
-    await atMost(this.#broker.clock, limits.amqpCloseMs, Promise.allSettled(closed))
+    await waitAtMost(this.#broker.clock, limits.amqpCloseMs, Promise.all(closed).catch(this.#reporting))
     await this.#scope?.[Symbol.asyncDispose]()
+  }
+
+  get #reporting(): (error: unknown) => undefined {
+    return this.#broker.clock.tasks.reporting('close a connection', brokerErrors)
   }
 
   #sum(of: (channel: Channel) => number): number {

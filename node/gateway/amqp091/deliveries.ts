@@ -64,7 +64,7 @@ export class Deliveries {
   readonly #properties = new PropertiesWriter()
   readonly #scope: Scope
   readonly #budget: Budget
-  readonly unsettled = new Unsettled<Held>()
+  readonly unsettled: Unsettled<Held>
   #prefetched = 0
 
   constructor(channel: number, { outbox, scope, budget }: Pick<Session, 'outbox' | 'scope' | 'budget'>) {
@@ -72,6 +72,7 @@ export class Deliveries {
     this.#channel = channel
     this.#outbox = outbox
     this.#scope = scope
+    this.unsettled = new Unsettled(scope.clock)
   }
 
   get heldCount(): number {

@@ -1,4 +1,6 @@
 /** Finds and declares queues as RabbitMQ does. The core stores the queues and applies their rules. */
+
+import { jsonOf } from '../../base/wire/json.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Declaration, Declared } from '../../broker/queue-catalog.ts'
@@ -29,11 +31,7 @@ export function adoptQueues(broker: Broker): void {
 
 /** Returns the AMQP settings of a queue, or undefined if the queue was not declared through AMQP. */
 export function settingsOf(queue: BrokerQueue): QueueSettings | undefined {
-  try {
-    return storedSettings.parse(JSON.parse(queue.settings(protocol) ?? ''))
-  } catch {
-    return undefined
-  }
+  return jsonOf(queue.settings(protocol), storedSettings)
 }
 
 /** Finds a queue. Rejects with `AmqpError` if it does not exist. */

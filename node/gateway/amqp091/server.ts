@@ -25,12 +25,7 @@ export interface AmqpServer extends AsyncDisposable {
  * address is in use.
  */
 export async function serveAmqp(options: AmqpOptions): Promise<AmqpServer> {
-  const { listener, close } = await openAmqp(options)
-  const where = await listener.listen().catch(async (error) => {
-    await close()
-    throw error
-  })
-  return { ...where, close, [Symbol.asyncDispose]: close }
+  return (await openAmqp(options)).listener.listen()
 }
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */

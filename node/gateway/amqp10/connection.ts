@@ -181,7 +181,7 @@ export class Connection implements Conversation {
           symbolMap({ 'invalid-field': symbol('container-id') }),
         )
       : errorValueOf(error)
-    this.#container?.close('failed').catch(() => undefined)
+    this.#container?.close('failed').catch(this.#parts.client.clock.tasks.reporting('close a connection'))
     if (state === 'open' || state === 'opened') this.#writer.frame(0, 'close', { error: value })
     this.#parts.client.end()
   }

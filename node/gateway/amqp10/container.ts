@@ -1,7 +1,8 @@
 /** The part of a connection that exists once the client has logged in and sent `open`: its sessions and client id. */
+
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { JmsClient } from '../jms/types.ts'
-import { atMost } from '../kit/at-most.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Fields } from './composites.ts'
 import { AmqpError } from './errors.ts'
@@ -66,7 +67,7 @@ export class Container implements ConnectionState {
     if (ending === 'abandoned') await confirmed(this)
     const ended = Array.from(this.sessions.values(), (session) => session.end(ending))
     this.sessions.clear()
-    await atMost(this.client.clock, limits.amqpCloseMs, Promise.all([...ended, this.jms.close()]))
+    await waitAtMost(this.client.clock, limits.amqpCloseMs, Promise.all([...ended, this.jms.close()]))
   }
 
   #begin(channel: number, fields: Fields<'begin'>): void {

@@ -1,5 +1,8 @@
 /** What the links of a connection share, and what every link does: attaching, failing and detaching. */
+
+import { expecting } from '../../base/tasks.ts'
 import { type Destination, type DestinationKind, destinationOf } from '../jms/destination.ts'
+import { jmsErrors } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import { errorValueOf, type Fields } from './composites.ts'
@@ -70,7 +73,7 @@ export abstract class Link {
   fail(error: unknown): void {
     if (this.isDetached) return
     const { output, handle } = this.parts
-    this.end('failed').catch(() => undefined)
+    this.end('failed').catch(this.parts.connection.client.clock.tasks.reporting('end a link', jmsErrors))
     output.frame('detach', { handle, closed: true, error: errorValueOf(error) })
   }
 
@@ -80,7 +83,8 @@ export abstract class Link {
     this.isDetached = true
     await this.release(ending)
     // If the destination still has a consumer, it lasts until the connection closes.
-    if (this.#dynamic !== undefined) await this.parts.connection.jms.delete(this.#dynamic).catch(() => undefined)
+    if (this.#dynamic !== undefined)
+      await this.parts.connection.jms.delete(this.#dynamic).catch(expecting(...jmsErrors))
   }
 
   abstract onFlow(flow: Fields<'flow'>): void

@@ -102,7 +102,7 @@ function sized(section: number, shortCode: number, bytes: Uint8Array): Uint8Arra
   return [to.take(), bytes]
 }
 
-/** Returns undefined if the body cannot be decoded. It is then delivered as bytes. */
+/** Returns undefined if the body cannot be decoded.  */
 function collectionOf(form: BodyForm, body: Uint8Array): Buffer | undefined {
   try {
     const value = valueOfPrimitive(
@@ -110,6 +110,7 @@ function collectionOf(form: BodyForm, body: Uint8Array): Buffer | undefined {
     )
     return bytesOf(described(form === 'sequence' ? sectionCodes['amqp-sequence:list'] : valueCode, value))
   } catch {
+    // The body is then delivered as bytes.
     return undefined
   }
 }

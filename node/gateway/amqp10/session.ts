@@ -1,6 +1,8 @@
 /** One session of a connection. It owns the links, and passes each frame to the link that the frame names. */
+
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import { atMost } from '../kit/at-most.ts'
+import { jmsErrors } from '../jms/errors.ts'
 import { type Composite, errorValueOf, type Fields } from './composites.ts'
 import { Deliveries } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
@@ -12,7 +14,7 @@ import type { SessionOutput } from './session-output.ts'
 /** Waits until the client's sends and settlements are stored, so that their confirmations precede a goodbye. */
 export function confirmed({ client, jms }: ConnectionState): Promise<void> {
   const settled = jms.settled()
-  return settled === undefined ? Promise.resolve() : atMost(client.clock, limits.amqpCloseMs, settled)
+  return settled === undefined ? Promise.resolve() : waitAtMost(client.clock, limits.amqpCloseMs, settled)
 }
 
 export class Session {
@@ -50,7 +52,8 @@ export class Session {
     this.#connection.linkCount -= links.length
     this.#links.clear()
     if (ending === 'failed') this.#output.end()
-    await Promise.allSettled(links.map((link) => link.end(ending)))
+    const reporting = this.#connection.client.clock.tasks.reporting('end a link', jmsErrors)
+    await Promise.all(links.map((link) => link.end(ending).catch(reporting)))
     if (answer !== undefined) this.#output.frame(answer, {})
     this.#output.end()
   }

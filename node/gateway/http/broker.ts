@@ -47,6 +47,8 @@ import type {
 import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../messaging/queue/queue.ts'
 import type { SubscriptionSummary } from '../../messaging/topic/cursor-overview.ts'
 import type { InternalSubscribeOptions, Outcomes } from '../../messaging/topic/topic.ts'
+import { systemClock } from '../../network/host/system.ts'
+import { apiErrors } from './failures.ts'
 import type { GroupOpening } from './frame.ts'
 
 export type { LogShape, ProducerCalls, SubscriptionSummary }
@@ -141,6 +143,8 @@ export interface Kept {
 export interface ApiBroker {
   /** The peer itself, for calls that involve no record values, such as status, friends, events and metrics. */
   readonly peer: Peer
+  /** Returns a handler for `catch` on work whose failure the client need not hear of. */
+  reporting(task: string): (error: unknown) => undefined
   topic(name: string): BrokerTopic
   group(topic: string, name: string, options: GroupOptions): BrokerGroup
   queue(name: string, options: Omit<QueueOptions, 'codec'>): BrokerQueue
@@ -183,9 +187,11 @@ export interface ApiBroker {
 export function apiBrokerOf(peer: Peer): ApiBroker {
   const local = peer as Partial<LocalPeer> & Peer
   const topic = (name: string) => peer.topic<Uint8Array>(name, { codec: 'bytes' })
+  const { tasks } = local.broker?.clock ?? systemClock
   return {
     peer,
     topic,
+    reporting: (task) => tasks.reporting(task, apiErrors),
     // These casts are safe. Both an embedded peer and a client from `connectPeer` have the extra methods, although the
     // public types omit them.
     group: (on, name, options) => topic(on).group(name, options) as BrokerGroup,
@@ -223,7 +229,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
  */
 export function returnUnused(record: QueueRecord<Uint8Array> & Partial<BrokerRecord>): void {
   if (record.returnUnused !== undefined) record.returnUnused()
-  else record.nack().catch(() => undefined)
+  else record.nack().catch(systemClock.tasks.reporting('return a record', apiErrors))
 }
 
 export function groupOf(broker: ApiBroker, { topic, group, options, queue }: GroupOpening): BrokerGroup | BrokerQueue {

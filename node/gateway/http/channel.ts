@@ -1,6 +1,8 @@
 /** Wraps a WebSocket of the local API, for both server and client. Adds backpressure and a single close handler. */
 import type { RawData, WebSocket } from 'ws'
+import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
+import { failureOf } from './frame.ts'
 
 export interface ChannelHandler {
   onText(text: string): void
@@ -10,7 +12,8 @@ export interface ChannelHandler {
 
 export class Channel {
   readonly #socket: WebSocket
-  #waiting: (() => void)[] = []
+  readonly #room = new Wakeup()
+  #heldBytes = 0
   #value: Promise<void> = Promise.resolve()
 
   constructor(socket: WebSocket, handler: ChannelHandler) {
@@ -21,13 +24,14 @@ export class Channel {
         if (isBinary) handler.onFrame(data as Buffer)
         else handler.onText((data as Buffer).toString())
       } catch {
+        // The other side learns of the failure from the close code, and may connect again.
         this.close(1008, 'a message was not understood')
       }
     })
     // After an error, the `close` event follows and carries the reason.
     socket.on('error', () => {})
     socket.on('close', (code, reason) => {
-      this.#release()
+      this.#room.wake()
       handler.onClose(code, reason.toString())
     })
   }
@@ -50,32 +54,37 @@ export class Channel {
     this.#value = this.#value.then(() => this.sendFrame(JSON.stringify(message)))
   }
 
+  /** Like `write`, but resolves only when the socket's send buffer has room. */
   async sendFrame(bytes: Uint8Array | string): Promise<void> {
+    this.write(bytes)
+    if (this.open && this.#socket.bufferedAmount > limits.apiWindowBytes) await this.#room.next()
+  }
+
+  write(bytes: Uint8Array | string): void {
     if (!this.open) return
     this.#socket.send(bytes, () => {
-      if (this.#socket.bufferedAmount <= limits.apiWindowBytes / 2) this.#release()
+      if (this.#socket.bufferedAmount <= limits.apiWindowBytes / 2) this.#room.wake()
     })
-    if (this.#socket.bufferedAmount <= limits.apiWindowBytes) return
-    await new Promise<void>((resolve) => this.#waiting.push(resolve))
   }
 
-  pause(): void {
-    this.#socket.pause()
+  /** Counts received bytes that are not stored yet, and stops reading while there are too many. */
+  hold(bytes: number): void {
+    const wasFull = this.#heldBytes > limits.apiWindowBytes
+    this.#heldBytes += bytes
+    const isFull = this.#heldBytes > limits.apiWindowBytes
+    if (isFull && !wasFull) this.#socket.pause()
+    if (wasFull && !isFull) this.#socket.resume()
   }
 
-  resume(): void {
-    this.#socket.resume()
+  /** Sends the error to the other side, and closes the connection. */
+  readonly fail = (error: unknown): void => {
+    this.send({ type: 'error', ...failureOf(error) })
+    this.close()
   }
 
   close(code = 1000, reason = ''): void {
     // Resume reading first, because a paused socket would never read the other side's close frame.
     this.#socket.resume()
     this.#socket.close(code, reason)
-  }
-
-  #release(): void {
-    const waiting = this.#waiting
-    this.#waiting = []
-    for (const resolve of waiting) resolve()
   }
 }

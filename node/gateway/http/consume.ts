@@ -2,6 +2,7 @@
 
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
+import { Wakeup } from '../../base/async.ts'
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConsumeOptions } from '../../base/types.ts'
@@ -88,7 +89,7 @@ class ConsumerSession {
    */
   #returnUntaken: (record: BrokerRecord) => void
   #settlingCount = 0
-  #onSettled: (() => void) | undefined
+  readonly #settled = new Wakeup()
   #ending = false
   #renewal: NodeJS.Timeout | undefined
 
@@ -97,7 +98,7 @@ class ConsumerSession {
     this.#broker = broker
     this.#takesBatches = takesBatches
     this.#suspects = suspectsOf(broker)
-    this.#returnUntaken = takesBatches ? (record) => this.#returnSuspect(record) : returnTried
+    this.#returnUntaken = takesBatches ? (record) => this.#returnSuspect(record) : this.#returnTried
     socket.on('pong', () => {
       this.#aliveAt = Date.now()
     })
@@ -156,24 +157,20 @@ class ConsumerSession {
   #consume(group: Consumable): void {
     const records: Deliveries = group.consume(this.#asked)[Symbol.asyncIterator]()
     this.#records = records
-    void this.#deliver(records)
+    this.#deliver(records).catch(this.#fail)
   }
 
   async #deliver(records: Deliveries): Promise<void> {
-    try {
-      for (let next = await records.next(); !next.done; next = await records.next()) {
-        let record: BrokerRecord | undefined = next.value
-        while (record !== undefined && this.#records === records) {
-          const room = this.#add(record)
-          if (room !== undefined) await room
-          record = this.#records === records ? records.nextReady?.() : undefined
-        }
-        if (record !== undefined) returnUnused(record)
+    for (let next = await records.next(); !next.done; next = await records.next()) {
+      let record: BrokerRecord | undefined = next.value
+      while (record !== undefined && this.#records === records) {
+        const room = this.#add(record)
+        if (room !== undefined) await room
+        record = this.#records === records ? records.nextReady?.() : undefined
       }
-      if (this.#records === records) this.#end()
-    } catch (error) {
-      this.#fail(error)
+      if (record !== undefined) returnUnused(record)
     }
+    if (this.#records === records) this.#end()
   }
 
   /**
@@ -193,10 +190,7 @@ class ConsumerSession {
 
   async #fewerSettling(room: Promise<void> | undefined): Promise<void> {
     await room
-    while (this.#settlingCount >= limits.apiSettlingMax && !this.#ending)
-      await new Promise<void>((resolve) => {
-        this.#onSettled = resolve
-      })
+    while (this.#settlingCount >= limits.apiSettlingMax && !this.#ending) await this.#settled.next()
   }
 
   #send(records: BrokerRecord[]): Promise<void> {
@@ -227,10 +221,10 @@ class ConsumerSession {
         this.#end(returnUnused)
         return
       case 'acks':
-        void this.#ackAll(message)
+        this.#ackAll(message).catch(this.#fail)
         return
       default:
-        void this.#settle(message)
+        this.#settle(message).catch(this.#fail)
     }
   }
 
@@ -244,7 +238,8 @@ class ConsumerSession {
       held.taken = true
       // The application has the record now, so restart the visibility timeout. Skip this if the timeout has barely
       // begun.
-      if (held.until - now < 0.9 * this.#visibilityMs) this.#extend(held, this.#visibilityMs).catch(() => undefined)
+      if (held.until - now < 0.9 * this.#visibilityMs)
+        this.#extend(held, this.#visibilityMs).catch(this.#broker.reporting('extend a delivery'))
     }
   }
 
@@ -302,7 +297,7 @@ class ConsumerSession {
 
   #onAnswered(count: number): void {
     this.#settlingCount -= count
-    this.#onSettled?.()
+    this.#settled.wake()
     if (this.#ending) this.#closeWhenSettled()
   }
 
@@ -345,7 +340,10 @@ class ConsumerSession {
     if (waiting.length > 0 && now - this.#takenAt >= 2 * this.#visibilityMs) this.#suspend()
     else
       for (const [number, held] of waiting)
-        this.#extend(held, this.#visibilityMs).catch(() => this.#returnRecords([number]))
+        this.#extend(held, this.#visibilityMs).catch((error) => {
+          this.#broker.reporting('extend a delivery')(error)
+          this.#returnRecords([number])
+        })
   }
 
   /**
@@ -353,8 +351,7 @@ class ConsumerSession {
    * when the application is stuck or very slow: it has taken no record for two visibility timeouts.
    */
   #suspend(): void {
-    void this.#records?.return?.()
-    this.#records = undefined
+    this.#leave()
     const isWorking = Date.now() - this.#aliveAt < this.#visibilityMs
     this.#returnWaiting(isWorking ? returnUnused : this.#returnUntaken)
     this.#channel.send({ type: 'left' })
@@ -389,9 +386,8 @@ class ConsumerSession {
   #end(back = this.#returnUntaken): void {
     if (this.#ending) return
     this.#ending = true
-    this.#onSettled?.()
-    void this.#records?.return?.()
-    this.#records = undefined
+    this.#settled.wake()
+    this.#leave()
     this.#returnWaiting(back)
     this.#channel.send({ type: 'end' })
     this.#closeWhenSettled()
@@ -401,28 +397,28 @@ class ConsumerSession {
     if (this.#held.size === 0 && this.#settlingCount === 0) this.#channel.close()
   }
 
-  #fail(error: unknown): void {
-    this.#channel.send({ type: 'error', ...failureOf(error) })
-    this.#channel.close()
+  readonly #fail = (error: unknown): void => {
+    this.#channel.fail(error)
     this.#onClosed()
   }
 
   #onClosed(): void {
     this.#ending = true
-    this.#onSettled?.()
+    this.#settled.wake()
     clearInterval(this.#renewal)
-    void this.#records?.return?.()
-    this.#records = undefined
+    this.#leave()
     for (const record of this.#batcher.takeBack()) returnUnused(record)
-    for (const { record, taken } of this.#held.values()) (taken ? returnTried : this.#returnUntaken)(record)
+    for (const { record, taken } of this.#held.values()) (taken ? this.#returnTried : this.#returnUntaken)(record)
     this.#held.clear()
   }
-}
 
-/**
- * Requeues a record, and counts the delivery as an attempt. A failed `nack` is ignored, because it means that another
- * consumer has the record by now.
- */
-function returnTried(record: BrokerRecord): void {
-  record.nack().catch(() => undefined)
+  #leave(): void {
+    this.#records?.return?.().catch(this.#broker.reporting('end a consumer'))
+    this.#records = undefined
+  }
+
+  /** Requeues a record, and counts the delivery as an attempt. */
+  readonly #returnTried = (record: BrokerRecord): void => {
+    record.nack().catch(this.#broker.reporting('return a record'))
+  }
 }

@@ -16,6 +16,7 @@ import type {
   TopicName,
 } from '../../base/types.ts'
 import { encodeRecords, type RecordInput } from '../../base/wire/body.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import { openRecords } from '../../base/wire/record.ts'
 import type { BrokerRecord } from './broker.ts'
@@ -228,12 +229,8 @@ export function openFrame<T>(bytes: Buffer, head: z.ZodType<T>): { head: T; body
 }
 
 export function parseJson<T>(text: string, shape: z.ZodType<T>): T {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw badRequest('a message is not JSON')
-  }
+  const value = jsonOf(text)
+  if (value === undefined) throw badRequest('a message is not JSON')
   return checkShape(value, shape)
 }
 

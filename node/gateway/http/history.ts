@@ -29,7 +29,7 @@ export class History {
     // topics alone could use up that limit.
     for (const name of totalNames) this.#samples.add('total', name, Number.NaN, Date.now())
     this.#watching = broker.watch()[Symbol.asyncIterator]()
-    void this.#watch().catch(() => undefined)
+    this.#watch().catch(broker.reporting('record events'))
     this.#sampleIn(0)
   }
 
@@ -65,7 +65,7 @@ export class History {
   close(): void {
     this.#isClosed = true
     clearTimeout(this.#timer)
-    void this.#watching.return?.()
+    this.#watching.return?.().catch(this.#broker.reporting('stop recording events'))
   }
 
   async #watch(): Promise<void> {
@@ -77,12 +77,14 @@ export class History {
 
   #sampleIn(ms: number): void {
     if (this.#isClosed) return
-    this.#timer = setTimeout(async () => {
+    this.#timer = setTimeout(() => {
       const began = performance.now()
-      // Ignore errors. They are expected while the peer is closing.
-      await this.#sample().catch(() => undefined)
-      const tookMs = performance.now() - began
-      this.#sampleIn(Math.max(limits.historyEveryMs - tookMs, tookMs / shareMax))
+      this.#sample()
+        .catch(this.#broker.reporting('sample the history'))
+        .finally(() => {
+          const tookMs = performance.now() - began
+          this.#sampleIn(Math.max(limits.historyEveryMs - tookMs, tookMs / shareMax))
+        })
     }, ms).unref()
   }
 

@@ -25,7 +25,6 @@ class AppendSession {
   readonly #logs = new Map<string, BrokerLog>()
   #answers: (Taken<LogPlace> | Untaken)[] = []
   #usual: string | undefined
-  #heldBytes = 0
 
   constructor(socket: WebSocket, broker: ApiBroker) {
     this.#broker = broker
@@ -44,17 +43,15 @@ class AppendSession {
     const { log: name = this.#usual, count, id, ...options } = head
     if (name === undefined) throw badRequest('records came before the opening message')
     const each = bytes.length / count
-    this.#hold(bytes.length)
+    this.#channel.hold(bytes.length)
     for (const [at, { value, ...record }] of openOutgoing(body, count).entries())
-      void this.#append(name, id + at, value, { ...record, ...options }).finally(() => this.#hold(-each))
+      this.#append(name, id + at, value, { ...record, ...options })
+        .catch((error) => this.#answer({ id: id + at, count: 1, failure: failureOf(error) }))
+        .finally(() => this.#channel.hold(-each))
   }
 
   async #append(name: string, id: number, ...record: Parameters<BrokerLog['append']>): Promise<void> {
-    try {
-      this.#onPlace(id, await this.#logOf(name).append(...record))
-    } catch (error) {
-      this.#answer({ id, count: 1, failure: failureOf(error) })
-    }
+    this.#onPlace(id, await this.#logOf(name).append(...record))
   }
 
   #logOf(name: string): BrokerLog {
@@ -85,12 +82,5 @@ class AppendSession {
         this.#answers = []
       })
     this.#answers.push(answer)
-  }
-
-  #hold(bytes: number): void {
-    const before = this.#heldBytes
-    this.#heldBytes += bytes
-    if (before <= limits.apiWindowBytes && this.#heldBytes > limits.apiWindowBytes) this.#channel.pause()
-    if (before > limits.apiWindowBytes && this.#heldBytes <= limits.apiWindowBytes) this.#channel.resume()
   }
 }

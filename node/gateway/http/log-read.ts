@@ -1,12 +1,13 @@
 /** Serves `/v1/log/read`, which streams the records of a log as fast as the client processes them. */
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
+import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { LogPlace, RawLogRecord } from '../../base/types.ts'
 import { rawSizeOf } from '../../base/wire/raw-record.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
-import { badRequest, failureOf, parseJson } from './frame.ts'
+import { badRequest, parseJson } from './frame.ts'
 import { packLogRecords, packRawRecords, readerMessage, readOpening } from './log-frame.ts'
 import { startOf } from './subscribe.ts'
 
@@ -30,7 +31,7 @@ class ReadSession {
   #sending: NodeJS.Immediate | undefined
   #isOpen = false
   #unreadBytes = 0
-  #onTaken = () => {}
+  readonly #taken = new Wakeup()
 
   constructor(socket: WebSocket, broker: ApiBroker) {
     this.#broker = broker
@@ -41,14 +42,14 @@ class ReadSession {
       },
       onClose: () => {
         this.#gone.abort()
-        this.#onTaken()
+        this.#taken.wake()
       },
     })
   }
 
   #onText(text: string): void {
     this.#unreadBytes = Math.max(0, this.#unreadBytes - parseJson(text, readerMessage).bytes)
-    this.#onTaken()
+    this.#taken.wake()
   }
 
   #open(text: string): void {
@@ -56,13 +57,8 @@ class ReadSession {
     void this.#deliver(parseJson(text, readOpening)).then(
       // The stream of records has ended without a failure. Close the socket normally, so that the client reconnects.
       () => this.#channel.close(),
-      (error) => this.#fail(error),
+      this.#channel.fail,
     )
-  }
-
-  #fail(error: unknown): void {
-    this.#channel.send({ type: 'error', ...failureOf(error) })
-    this.#channel.close()
   }
 
   async #deliver({ log: name, from, partition, next, raw }: z.infer<typeof readOpening>): Promise<void> {
@@ -81,10 +77,7 @@ class ReadSession {
   async #stream<R extends LogPlace>(records: AsyncIterable<R>, packing: Packing<R>): Promise<void> {
     for await (const record of records) {
       this.#add(record, packing)
-      while (this.#unreadBytes > limits.apiWindowBytes && !this.#gone.signal.aborted)
-        await new Promise<void>((resolve) => {
-          this.#onTaken = resolve
-        })
+      while (this.#unreadBytes > limits.apiWindowBytes && !this.#gone.signal.aborted) await this.#taken.next()
     }
   }
 
@@ -99,7 +92,7 @@ class ReadSession {
       try {
         this.#send(packing)
       } catch (error) {
-        this.#fail(error)
+        this.#channel.fail(error)
       }
     })
   }
@@ -113,6 +106,6 @@ class ReadSession {
     this.#run = []
     this.#runBytes = 0
     this.#unreadBytes += frame.length
-    void this.#channel.sendFrame(frame)
+    this.#channel.write(frame)
   }
 }

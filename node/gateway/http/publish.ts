@@ -2,7 +2,6 @@
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
 import { Inbox } from '../../base/inbox.ts'
-import { limits } from '../../base/limits.ts'
 import type { Outgoing, Receipt } from '../../base/types.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import { Channel } from './channel.ts'
@@ -61,7 +60,6 @@ class PublishSession {
   #answers: (Taken<Receipt> | Untaken)[] = []
   #topic: BrokerTopic | undefined
   #isBulk = false
-  #heldBytes = 0
   #lastAdmitted: Promise<void> = Promise.resolve()
 
   constructor(socket: WebSocket, broker: ApiBroker, takesBatches: boolean) {
@@ -84,8 +82,7 @@ class PublishSession {
   }
 
   #fail(error: unknown): void {
-    this.#channel.send({ type: 'error', ...failureOf(error) })
-    this.#channel.close()
+    this.#channel.fail(error)
     // Clear the topic, so that no further records from this connection are published. The client assumes that they
     // failed.
     this.#topic = undefined
@@ -101,7 +98,7 @@ class PublishSession {
     const opening = parseJson(text, publishOpening)
     this.#topic = this.#broker.topic(opening.topic)
     this.#isBulk = opening.many !== undefined
-    if (opening.many) void this.#publishMany(this.#topic, opening.many)
+    if (opening.many) this.#publishMany(this.#topic, opening.many).catch((error) => this.#fail(error))
   }
 
   #onFrame(bytes: Buffer): void {
@@ -110,7 +107,7 @@ class PublishSession {
     if (this.#isBulk && head.topic !== undefined) throw badRequest('all parts of one publishMany go to one topic')
     const topic = head.topic === undefined ? this.#topic : this.#broker.topic(head.topic)
     const records = this.#broker.withRules(topic.name, openOutgoing(body, head.count))
-    this.#hold(bytes.length)
+    this.#channel.hold(bytes.length)
     const each = bytes.length / records.length
     const checkRoom = this.#broker.roomCheckOf(topic.name)
     if (this.#isBulk) this.#parts.push({ records, bytes: bytes.length })
@@ -139,11 +136,11 @@ class PublishSession {
       {
         onDone: (first, count, receipt) => {
           this.#answerTogether({ id: id + first, count, receipt })
-          this.#hold(-bytes * count)
+          this.#channel.hold(-bytes * count)
         },
         onFailed: (first, count, error) => {
           this.#answerTogether({ id: id + first, count, failure: failureOf(error) })
-          this.#hold(-bytes * count)
+          this.#channel.hold(-bytes * count)
         },
       },
     )
@@ -162,7 +159,7 @@ class PublishSession {
     } catch (error) {
       this.#answer({ id, failure: failureOf(error) })
     } finally {
-      this.#hold(-bytes)
+      this.#channel.hold(-bytes)
     }
   }
 
@@ -183,30 +180,19 @@ class PublishSession {
   }
 
   async #publishMany(topic: BrokerTopic, { confirm, timeoutMs }: NonNullable<Opening['many']>) {
-    try {
-      const result = await topic.publishMany(this.#records(), {
-        confirm,
-        timeoutMs,
-        onProgress: (progress) => this.#channel.send({ type: 'progress', result: progress }),
-      })
-      this.#channel.send({ type: 'done', result })
-      this.#channel.close()
-    } catch (error) {
-      this.#fail(error)
-    }
+    const result = await topic.publishMany(this.#records(), {
+      confirm,
+      timeoutMs,
+      onProgress: (progress) => this.#channel.send({ type: 'progress', result: progress }),
+    })
+    this.#channel.send({ type: 'done', result })
+    this.#channel.close()
   }
 
   async *#records(): AsyncGenerator<Outgoing<Uint8Array>> {
     for (let part = await this.#parts.take(); part; part = await this.#parts.take()) {
       yield* part.records
-      this.#hold(-part.bytes)
+      this.#channel.hold(-part.bytes)
     }
-  }
-
-  #hold(bytes: number): void {
-    const before = this.#heldBytes
-    this.#heldBytes += bytes
-    if (before <= limits.apiWindowBytes && this.#heldBytes > limits.apiWindowBytes) this.#channel.pause()
-    if (before > limits.apiWindowBytes && this.#heldBytes <= limits.apiWindowBytes) this.#channel.resume()
   }
 }

@@ -49,10 +49,9 @@ export class RecordBatcher {
   #flush(): void {
     const records = this.takeBack()
     if (records.length === 0) return
-    const room = this.#send(records)
-    this.#room = room
-    void room.then(() => {
+    const room = this.#send(records).then(() => {
       if (this.#room === room) this.#room = undefined
     })
+    this.#room = room
   }
 }

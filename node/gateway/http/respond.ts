@@ -2,11 +2,12 @@
 import type { WebSocket } from 'ws'
 import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { RequestInfo, Responder } from '../../base/types.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
-import { badRequest, failureOf, parseJson } from './frame.ts'
+import { badRequest, parseJson } from './frame.ts'
 import { base64Of } from './value.ts'
 
 const respondOpening = z.strictObject({ topic: z.string(), concurrency: z.number().optional() })
@@ -26,13 +27,13 @@ export function serveRespond(socket: WebSocket, broker: ApiBroker, query: object
   const waiting = new Map<number, PromiseWithResolvers<Uint8Array>>()
   let responder: Responder | undefined
   let ids = 0
-  const channel = new Channel(socket, {
+  const channel: Channel = new Channel(socket, {
     onText: (text) => {
       try {
         if (responder === undefined) begin(text)
         else onAnswer(parseJson(text, responderMessage))
       } catch (error) {
-        fail(error)
+        channel.fail(error)
       }
     },
     onFrame: () => {
@@ -41,24 +42,15 @@ export function serveRespond(socket: WebSocket, broker: ApiBroker, query: object
     onClose: () => {
       const gone = new GrapevineError('PeerClosed', 'the responder is gone', {})
       for (const { reject } of waiting.values()) reject(gone)
-      responder?.close().catch(() => undefined)
+      responder?.close().catch(awaitedElsewhere)
     },
   })
-
-  function fail(error: unknown): void {
-    channel.send({ type: 'error', ...failureOf(error) })
-    channel.close()
-  }
 
   function begin(text: string): void {
     const { topic, concurrency } = parseJson(text, respondOpening)
     responder = broker.topic(topic).respond(ask, { concurrency })
-    responder.ended.then(() => channel.close(), fail)
-    if ('ready' in query)
-      responder.ready.then(
-        () => channel.send({ type: 'ready' }),
-        () => undefined,
-      )
+    responder.ended.then(() => channel.close(), channel.fail)
+    if ('ready' in query) responder.ready.then(() => channel.send({ type: 'ready' }), awaitedElsewhere)
   }
 
   async function ask(value: Uint8Array, { headers, publisher, time, attempt }: RequestInfo): Promise<Uint8Array> {
@@ -75,10 +67,7 @@ export function serveRespond(socket: WebSocket, broker: ApiBroker, query: object
 
   function onAnswer(said: z.infer<typeof responderMessage>): void {
     if ('type' in said) {
-      void responder?.close().then(
-        () => channel.close(),
-        () => channel.close(),
-      )
+      responder?.close().then(() => channel.close(), channel.fail)
       return
     }
     const waits = waiting.get(said.id)

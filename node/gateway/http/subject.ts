@@ -1,11 +1,12 @@
 /** Serves the WebSocket `/v1/subject/subscribe`. */
 import type { WebSocket } from 'ws'
 import { z } from 'zod'
+import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { SubjectSubscription, SubjectValue } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
-import { badRequest, failureOf, parseJson } from './frame.ts'
+import { badRequest, parseJson } from './frame.ts'
 import { base64Of } from './value.ts'
 
 const opening = z.strictObject({
@@ -33,22 +34,17 @@ export function serveSubjects(socket: WebSocket, broker: ApiBroker): void {
   const untaken = new Map<number, number>()
   let untakenBytes = 0
   let subscription: SubjectSubscription<Uint8Array> | undefined
-  let wake = (): void => undefined
-  const channel = new Channel(socket, {
-    onText: (text) => void (subscription === undefined ? deliver(text) : onRequest(text)).catch(fail),
+  const taken = new Wakeup()
+  const channel: Channel = new Channel(socket, {
+    onText: (text) => void (subscription === undefined ? deliver(text) : onRequest(text)).catch(channel.fail),
     onFrame: () => {
       throw badRequest('a subscriber sends only text messages')
     },
     onClose: () => {
-      wake()
-      subscription?.close().catch(() => undefined)
+      taken.wake()
+      subscription?.close().catch(broker.reporting('close a subscription'))
     },
   })
-
-  function fail(error: unknown): void {
-    channel.send({ type: 'error', ...failureOf(error) })
-    channel.close()
-  }
 
   async function deliver(text: string): Promise<void> {
     const { namespace, filter, ...options } = parseJson(text, opening)
@@ -64,9 +60,7 @@ export function serveSubjects(socket: WebSocket, broker: ApiBroker): void {
         JSON.stringify({ type: 'message', n, ...jsonOf(message), isRetained: message.isRetained }),
       )
       while (channel.open && (untaken.size >= limits.deliveredMax || untakenBytes >= limits.apiWindowBytes))
-        await new Promise<void>((resolve) => {
-          wake = resolve
-        })
+        await taken.next()
     }
   }
 
@@ -82,7 +76,7 @@ export function serveSubjects(socket: WebSocket, broker: ApiBroker): void {
       channel.send({ type: 'acked', n })
     } else {
       for (const [each, bytes] of untaken) if (each <= n && untaken.delete(each)) untakenBytes -= bytes
-      wake()
+      taken.wake()
     }
   }
 }

@@ -1,8 +1,10 @@
 /** Serves `/v1/subscribe`. See docs/architecture/protocols.md, "Local API and client". */
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
+import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Message, StartPosition, Subscription } from '../../base/types.ts'
+import { Pending } from '../kit/pending.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf, packDelivery, parseJson, subscribeOpening, subscriberMessage } from './frame.ts'
@@ -28,13 +30,13 @@ class SubscriptionSession {
   readonly #isResumed: boolean
   /** The `ack` function of each unacknowledged record, by delivery number. The records themselves are not kept. */
   readonly #unacked = new Map<number, () => Promise<void>>()
-  readonly #pendingAcks = new Set<Promise<void>>()
+  readonly #pendingAcks = new Pending((error) => this.#fail(error))
   #subscription: Subscription<Uint8Array> | undefined
   #topic = ''
   #isNamed = false
   #sent = 0
   #unreadBytes = 0
-  #onRead: (() => void) | undefined
+  readonly #read = new Wakeup()
   #ending = false
 
   constructor(socket: WebSocket, broker: ApiBroker, isResumed: boolean) {
@@ -72,31 +74,25 @@ class SubscriptionSession {
       () => this.#channel.send({ type: 'ready' }),
       (error) => this.#fail(error),
     )
-    void this.#deliver(this.#subscription)
+    this.#deliver(this.#subscription).catch((error) => this.#fail(error))
   }
 
   async #deliver(subscription: Subscription<Uint8Array>): Promise<void> {
-    try {
-      for await (const messages of subscription.batches()) {
-        if (messages.length === 0) this.#channel.send({ type: 'filled' })
-        for (const part of framesOf(messages)) await this.#send(part)
-        if (this.#ending) break
-      }
-      await subscription.close()
-      // The client is still waiting for the answers to its last acknowledgements.
-      await Promise.all(this.#pendingAcks)
-      this.#channel.send({ type: 'end' })
-      this.#channel.close()
-    } catch (error) {
-      this.#fail(error)
+    for await (const messages of subscription.batches()) {
+      if (messages.length === 0) this.#channel.send({ type: 'filled' })
+      for (const part of framesOf(messages)) await this.#send(part)
+      if (this.#ending) break
     }
+    await subscription.close()
+    // The client is still waiting for the answers to its last acknowledgements.
+    await this.#pendingAcks.done()
+    this.#channel.send({ type: 'end' })
+    this.#channel.close()
   }
 
   async #send(messages: Message<Uint8Array>[]): Promise<void> {
     while (!this.#ending && (this.#unreadBytes > limits.apiWindowBytes || this.#unacked.size > limits.unackedMax)) {
-      await new Promise<void>((resolve) => {
-        this.#onRead = resolve
-      })
+      await this.#read.next()
     }
     if (this.#ending) return
     const frame = packDelivery(messages, this.#sent, this.#topic)
@@ -110,14 +106,11 @@ class SubscriptionSession {
     switch (message.type) {
       case 'taken':
         this.#unreadBytes = Math.max(0, this.#unreadBytes - message.bytes)
-        this.#onRead?.()
+        this.#read.wake()
         return
-      case 'ack': {
-        const pendingAcks = this.#acknowledge(message.id, message.ranges)
-        this.#pendingAcks.add(pendingAcks)
-        void pendingAcks.then(() => this.#pendingAcks.delete(pendingAcks))
+      case 'ack':
+        this.#pendingAcks.add(this.#acknowledge(message.id, message.ranges))
         return
-      }
       case 'close':
         this.#end()
         return
@@ -135,7 +128,7 @@ class SubscriptionSession {
         if (ack) acks.push(ack)
       }
     }
-    this.#onRead?.()
+    this.#read.wake()
     try {
       await Promise.all(acks.map((ack) => ack()))
       this.#channel.send({ type: 'acked', id })
@@ -145,14 +138,13 @@ class SubscriptionSession {
   }
 
   #fail(error: unknown): void {
-    this.#channel.send({ type: 'error', ...failureOf(error) })
-    this.#channel.close()
+    this.#channel.fail(error)
     this.#end()
   }
 
   #end(): void {
     this.#ending = true
-    this.#onRead?.()
+    this.#read.wake()
     this.#subscription?.close().catch((error) => this.#channel.send({ type: 'error', ...failureOf(error) }))
   }
 }

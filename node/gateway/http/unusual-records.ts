@@ -48,7 +48,8 @@ function isSmallEnough(record: RecordInput): boolean {
   try {
     recordSize(record)
     return true
-  } catch {
+  } catch (error) {
+    if (!isError(error)) throw error
     return false
   }
 }

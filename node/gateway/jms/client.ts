@@ -7,17 +7,18 @@
  */
 
 import { limits } from '../../base/limits.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Login } from '../kit/login.ts'
+import { Pending } from '../kit/pending.ts'
 import { type Destination, partsOf, textOf } from './destination.ts'
 import { Destinations } from './destinations.ts'
-import { JmsError, jmsErrorOf } from './errors.ts'
+import { JmsError, jmsErrorOf, jmsErrors } from './errors.ts'
 import { Holdings } from './holdings.ts'
 import { NamedSubscriptions } from './named.ts'
 import { withOwnRights } from './names.ts'
-import { Pending } from './pending.ts'
 import { Redeliveries } from './redeliveries.ts'
 import { Sender } from './sender.ts'
 import { Subscriptions } from './subscriptions.ts'
@@ -67,9 +68,9 @@ class Client implements JmsClient {
   readonly #subscriptions: Subscriptions
   readonly #transactions = new Set<Transaction>()
   /** The requests in progress. They must finish before the scope is disposed of. */
-  readonly #requests = new Pending()
+  readonly #requests = new Pending(awaitedElsewhere)
   /** The sends and settlements in progress. */
-  readonly #pending = new Pending()
+  readonly #pending: Pending
   #closing: Promise<void> | undefined
 
   constructor({ broker, connection, login, namespace }: JmsClientOptions) {
@@ -78,6 +79,7 @@ class Client implements JmsClient {
     const destinations = new Destinations(scope, user)
     const named = new NamedSubscriptions(scope, destinations)
     const { budget, clock } = connection
+    this.#pending = new Pending(clock.tasks.reporting('settle a message', jmsErrors))
     const holdings = new Holdings({
       clock,
       budget,
@@ -181,12 +183,12 @@ class Client implements JmsClient {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close().catch(() => undefined)
+    this.#closing ??= this.#close().catch(this.#scope.clock.tasks.reporting('close a connection', jmsErrors))
     return this.#closing
   }
 
   async #close(): Promise<void> {
-    const left = this.#subscriptions.close().catch(() => undefined)
+    const left = this.#subscriptions.close().catch(this.#scope.clock.tasks.reporting('close subscriptions', jmsErrors))
     const ending = Array.from(this.#transactions, (transaction) => transaction.close())
     // A commit that fails leaves its messages with the client, so they can be released only afterwards.
     if (this.#transactions.size > 0) await Promise.all(ending)

@@ -1,7 +1,9 @@
 /** Finds, creates and deletes the queues behind one client's destinations. Calls reject with errors of the core. */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { defaultExchangeName } from '../../broker/destinations.ts'
+import { brokerErrors } from '../../broker/errors.ts'
 import type { Right, User } from '../../broker/permissions.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Declaration, Rules } from '../../broker/queue-catalog.ts'
@@ -29,15 +31,6 @@ const temporarySettings = z.object({ temporary: z.string(), user: z.string() })
 
 export function declarationOf(settings: object, more: Rules = {}): Declaration {
   return { kind: 'durable', rules: { ...rules, ...more }, protocol, settings, hasFixedDeadLetter: true }
-}
-
-/** Returns undefined if the settings are missing, or belong to another kind of queue. */
-export function settingsIn<T>(shape: z.ZodType<T>, text: string | undefined): T | undefined {
-  try {
-    return shape.safeParse(JSON.parse(text ?? '')).data
-  } catch {
-    return undefined
-  }
 }
 
 export class Destinations {
@@ -82,7 +75,10 @@ export class Destinations {
       return this.open(destination)
     }
     // An operator may have deleted the dead-letter queue. A failure to create it must not keep clients from this queue.
-    if (found !== undefined && !isTemporary(destination)) await this.provideDeadLetters()?.catch(() => undefined)
+    if (found !== undefined && !isTemporary(destination))
+      await this.provideDeadLetters()?.catch(
+        this.#scope.clock.tasks.reporting('create the dead-letter queue', brokerErrors),
+      )
     const queue = found ?? (await this.declare(name, declarationOf({})))
     const topic = virtualTopicOf(name)
     if (topic === undefined) return queue
@@ -122,7 +118,7 @@ export class Destinations {
     if (this.#own.size >= limits.jmsTemporariesMax)
       throw new JmsError('limit', `a connection can have at most ${limits.jmsTemporariesMax} temporary destinations`)
     const user = this.#user.name
-    const owner = settingsIn(temporarySettings, queues.temporarySettings(name))?.user ?? user
+    const owner = jsonOf(queues.temporarySettings(name), temporarySettings)?.user ?? user
     if (owner !== user) throw new JmsError('forbidden', `${name} belongs to another user`)
     const declaration = { ...declarationOf({ temporary: name, user }), kind: 'exclusive' } as const
     const queue = await (chosen === undefined
@@ -135,7 +131,7 @@ export class Destinations {
   /** Reports the temporary destinations with chosen names on all peers, until the returned function is called. */
   watchTemporary(listener: (destination: Destination, exists: boolean) => void): () => void {
     return this.#scope.queues.watchTemporary((text, exists) => {
-      const settings = settingsIn(temporarySettings, text)
+      const settings = jsonOf(text, temporarySettings)
       if (settings !== undefined) listener(destinationOf(settings.temporary), exists)
     })
   }

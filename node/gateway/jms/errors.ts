@@ -1,8 +1,9 @@
 /** The reasons why a JMS operation fails. Each gateway translates the reason into an error of its protocol. */
 
 import { isError } from '../../base/errors.ts'
+import type { Expected } from '../../base/tasks.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
-import { BrokerError, type Refusal } from '../../broker/errors.ts'
+import { BrokerError, brokerErrors, type Refusal } from '../../broker/errors.ts'
 
 export type JmsReason =
   | 'forbidden'
@@ -29,6 +30,8 @@ export class JmsError extends Error {
     this.reason = reason
   }
 }
+
+export const jmsErrors: Expected = [...brokerErrors, (error) => error instanceof JmsError]
 
 const refusals: Readonly<Record<Refusal, readonly [JmsReason, string]>> = {
   forbidden: ['forbidden', 'is not permitted for this user'],

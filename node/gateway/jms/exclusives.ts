@@ -6,8 +6,9 @@
  * with its connection or its peer. While a queue has tickets, only the consumer with the best ticket reads the queue.
  */
 import { z } from 'zod'
+import { jsonOf } from '../../base/wire/json.ts'
 import type { Scope } from '../../broker/scope.ts'
-import { protocol, settingsIn } from './destinations.ts'
+import { protocol } from './destinations.ts'
 import { ownQueueName } from './names.ts'
 
 const shape = z.object({ exclusiveOn: z.string(), id: z.string(), priority: z.number(), since: z.number() })
@@ -62,7 +63,7 @@ export class Exclusives {
   }
 
   #onQueue(text: string, exists: boolean): void {
-    const ticket = text.includes('exclusiveOn') ? settingsIn(shape, text) : undefined
+    const ticket = text.includes('exclusiveOn') ? jsonOf(text, shape) : undefined
     if (ticket === undefined) return
     const queue = ticket.exclusiveOn
     const tickets = (this.#tickets.get(queue) ?? []).filter(({ id }) => id !== ticket.id)

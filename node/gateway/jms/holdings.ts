@@ -2,9 +2,9 @@
 import type { Settleable } from '../../broker/consumer.ts'
 import type { Clock } from '../contract.ts'
 import type { Budget } from '../kit/budget.ts'
+import type { Pending } from '../kit/pending.ts'
 import { type Renewal, type Tagged, Unsettled } from '../kit/unsettled.ts'
 import type { Received } from './message.ts'
-import type { Pending } from './pending.ts'
 import type { Redeliveries } from './redeliveries.ts'
 import type { Held } from './types.ts'
 
@@ -70,7 +70,10 @@ export class HeldMessage implements Held, Tagged {
       if (providing === undefined) return record.reject()
       return providing.then(
         () => record.reject(),
-        () => record.nack(),
+        async (error) => {
+          await record.nack()
+          throw error
+        },
       )
     })
   }
@@ -88,10 +91,11 @@ export class HeldMessage implements Held, Tagged {
 
 export class Holdings {
   readonly parts: HoldingsParts
-  readonly unsettled = new Unsettled<HeldMessage>()
+  readonly unsettled: Unsettled<HeldMessage>
 
   constructor(parts: HoldingsParts) {
     this.parts = parts
+    this.unsettled = new Unsettled(parts.clock)
   }
 
   hold(record: Offered, onSettled: () => void): Held {

@@ -4,11 +4,12 @@
  */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { SubjectFilter } from '../../broker/subjects.ts'
 import { type Destination, destinationOf, partsOf } from './destination.ts'
-import { type Destinations, declarationOf, protocol, settingsIn } from './destinations.ts'
+import { type Destinations, declarationOf, protocol } from './destinations.ts'
 import { JmsError } from './errors.ts'
 import { ownQueueName } from './names.ts'
 import type { JmsClient, NamedSubscription } from './types.ts'
@@ -79,7 +80,7 @@ export class NamedSubscriptions {
 }
 
 function settingsOf(queue: BrokerQueue): NamedSettings | undefined {
-  return settingsIn(shape, queue.settings(protocol))
+  return jsonOf(queue.settings(protocol), shape)
 }
 
 function isSame(a: NamedSettings | undefined, b: NamedSettings): boolean {

@@ -1,15 +1,18 @@
 /** Reads one queue for a subscription. The source stands by while another consumer has the queue exclusively. */
 
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Headers } from '../../base/types.ts'
 import { type Consumer, passOn, type Sink } from '../../broker/consumer.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Timer } from '../contract.ts'
 import type { Destination } from './destination.ts'
+import { jmsErrors } from './errors.ts'
 import type { Exclusives, Ticket } from './exclusives.ts'
-import { pause, type Source, type Subscription } from './subscription.ts'
+import type { Source, Subscription } from './subscription.ts'
 
 export interface QueueSourceParts {
   subscription: Subscription
@@ -50,7 +53,7 @@ export class QueueSource implements Source {
       if (isExclusive) this.#ticket = await exclusives.enter(queue.name, priority)
       await this.#update()
     })
-    this.#updating = opening.catch(() => undefined)
+    this.#updating = opening.catch(awaitedElsewhere)
     return opening
   }
 
@@ -64,14 +67,14 @@ export class QueueSource implements Source {
   async drained(): Promise<void> {
     const { subscription, queue, selector } = this.#parts
     const { clock } = subscription
-    await pause(clock, 0)
+    await sleep(clock, 0)
     await this.#consumer?.offered?.(() => !subscription.hasRoom())
     // The count includes the messages that a selector leaves out, so such a consumer could wait in vain every time.
     const end = clock.now() + (selector === undefined ? limits.jmsDrainMs : limits.jmsLookMs)
     while (this.#consumer !== undefined && subscription.hasRoom() && clock.now() < end) {
-      const ready = await queue.ready().catch(() => 0)
+      const ready = (await queue.ready().catch(this.#reporting('count a queue'))) ?? 0
       // Wait after the last count as well, because a message that has left the queue may still be on its way here.
-      await pause(clock, countMs)
+      await sleep(clock, countMs)
       if (ready === 0) return
     }
   }
@@ -84,7 +87,7 @@ export class QueueSource implements Source {
     if (this.#ticket === undefined) return
     // The next exclusive consumer must find the returned messages at the head of the queue.
     await this.#parts.settled()
-    await this.#ticket.withdraw().catch(() => undefined)
+    await this.#ticket.withdraw().catch(this.#reporting('give up an exclusive queue'))
   }
 
   get #isWanted(): boolean {
@@ -97,6 +100,7 @@ export class QueueSource implements Source {
   }
 
   #onFailed(error: unknown): void {
+    this.#reporting('consume from a queue')(error)
     if (this.#isClosed) return
     if (error instanceof BrokerError) this.#parts.onGone()
     else this.#retryLater()
@@ -115,7 +119,10 @@ export class QueueSource implements Source {
       onDelivery: (record) => {
         const destination = destinationOf(record.headers)
         if (destination !== undefined) subscription.deliver(record, destination)
-        else Promise.resolve(this.#parts.isShared ? passOn(record) : record.ackPatiently()).catch(() => undefined)
+        else
+          Promise.resolve(this.#parts.isShared ? passOn(record) : record.ackPatiently()).catch(
+            this.#reporting('skip a forbidden message'),
+          )
       },
       onCancelled: () => {
         if (consumer === this.#consumer) this.#consumer = undefined
@@ -135,7 +142,11 @@ export class QueueSource implements Source {
   async #detach(): Promise<void> {
     const consumer = this.#consumer
     this.#consumer = undefined
-    await consumer?.close().catch(() => undefined)
+    await consumer?.close().catch(this.#reporting('close a consumer'))
+  }
+
+  #reporting(task: string): (error: unknown) => undefined {
+    return this.#parts.subscription.clock.tasks.reporting(task, jmsErrors)
   }
 
   #retryLater(): void {

@@ -4,10 +4,10 @@ import { limits } from '../../base/limits.ts'
 import type { Envelope } from '../../broker/envelope.ts'
 import type { Producer } from '../../broker/producer.ts'
 import type { Scope } from '../../broker/scope.ts'
+import { Steps } from '../kit/steps.ts'
 import { type Destination, isTopic, partsOf } from './destination.ts'
 import { type Destinations, missing } from './destinations.ts'
 import { JmsError, jmsErrorOf } from './errors.ts'
-import { Line } from './line.ts'
 import { contentOf, scheduleOf } from './message.ts'
 import { queueNameOf, subjectOf } from './names.ts'
 import type { JmsMessage, SendOptions } from './types.ts'
@@ -38,7 +38,7 @@ interface Call {
 export class Sender {
   readonly #parts: SenderParts
   readonly #producer: Producer
-  readonly #line = new Line()
+  readonly #steps: Steps
   /** The messages that are being stored, by tag. `queues` counts the outcomes that are still to come. */
   readonly #storing = new Map<number, { call: Call; queues: number }>()
   #routing: Call | undefined
@@ -47,6 +47,7 @@ export class Sender {
 
   constructor(parts: SenderParts) {
     this.#parts = parts
+    this.#steps = new Steps(parts, parts.scope.clock.tasks.reporting('send a message'))
     this.#producer = parts.scope.producer({
       hold: parts.hold,
       outcomes: {
@@ -93,13 +94,7 @@ export class Sender {
     return new Promise((resolve, reject) => {
       const sends = this.sendsOf(to, message, options)
       const call = { left: 1, resolve, reject }
-      const { hold } = this.#parts
-      const bytes = this.#line.isBusy ? bytesOf(sends) : 0
-      if (bytes > 0) hold(bytes)
-      this.#line.run(() => {
-        if (bytes > 0) hold(-bytes)
-        return this.#send(sends, call)
-      })
+      this.#steps.run(bytesOf(sends), () => this.#send(sends, call))
     })
   }
 

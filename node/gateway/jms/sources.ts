@@ -1,5 +1,6 @@
 /** The sources of a subscription, other than a single queue: topics, browsers, and the queues that match a wildcard. */
 
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { expirationIn } from '../../base/message/jms.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
@@ -8,8 +9,9 @@ import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { SubjectFilter } from '../../broker/subjects.ts'
 import { type Destination, destinationOf } from './destination.ts'
+import { jmsErrors } from './errors.ts'
 import { topicOf } from './names.ts'
-import { pause, type Source, type Subscription } from './subscription.ts'
+import type { Source, Subscription } from './subscription.ts'
 
 /** A subject cannot tell how many messages are waiting, so `drained` gives them this long to arrive. */
 const arrivalMs = 20
@@ -23,7 +25,7 @@ export async function topicSource(scope: Scope, subscription: Subscription, filt
   })
   return {
     resume: () => subscriber.resume(),
-    drained: () => pause(scope.clock, arrivalMs),
+    drained: () => sleep(scope.clock, arrivalMs),
     close: async () => subscriber.close(),
   }
 }
@@ -52,7 +54,10 @@ export function browserSource(subscription: Subscription, queues: BrokerQueue[],
   browseAll()
     .then(
       () => subscription.end('browsed'),
-      () => subscription.end('gone'),
+      (error) => {
+        subscription.clock.tasks.report('browse a queue', error, jmsErrors)
+        subscription.end('gone')
+      },
     )
     .finally(setIdle)
   const resume = () => {
@@ -61,7 +66,7 @@ export function browserSource(subscription: Subscription, queues: BrokerQueue[],
     wake = undefined
   }
   const drained = async () => {
-    await pause(subscription.clock, 0)
+    await sleep(subscription.clock, 0)
     const earlier = onWaiting
     if (!isBusy) return
     await new Promise<void>((resolve) => {
@@ -85,7 +90,7 @@ export function wildcardSource({ clock, queues }: Scope, look: () => Promise<voi
     isLooking = true
     look()
       .then(() => (seen = changes))
-      .catch(() => undefined)
+      .catch(clock.tasks.reporting('look for matching queues', jmsErrors))
       .finally(() => (isLooking = false))
   })
   return { resume() {}, drained: async () => {}, close: async () => timer.cancel() }

@@ -52,7 +52,7 @@ export class Subscription implements JmsSubscription {
   }
 
   add(source: Source): void {
-    if (this.isClosed) source.close().catch(() => undefined)
+    if (this.isClosed) source.close().catch(this.clock.tasks.reporting('close a subscription'))
     else this.#sources.add(source)
   }
 
@@ -142,8 +142,4 @@ export class Subscription implements JmsSubscription {
     this.#isAwaited = false
     for (const source of this.#sources) source.resume()
   }
-}
-
-export function pause(clock: Clock, ms: number): Promise<void> {
-  return new Promise((resolve) => void clock.after(ms, resolve))
 }

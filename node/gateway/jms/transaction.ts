@@ -1,4 +1,6 @@
 /** Collects the sends and acknowledgements of a local transaction, and hands them to the core as one commit. */
+
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
 import { type Destination, isTemporary, textOf } from './destination.ts'
@@ -72,7 +74,7 @@ export class Transaction implements JmsTransaction {
   /** Rolls the transaction back, or waits for a commit that has begun. Never rejects. */
   async close(): Promise<void> {
     this.rollback()
-    await this.#committing?.catch(() => undefined)
+    await this.#committing?.catch(awaitedElsewhere)
   }
 
   async #commit(): Promise<void> {

@@ -3,10 +3,14 @@
  * the leaders in this description are only hints that save a hop. See docs/kafka.md, "Brokers".
  */
 import { crc32 } from 'node:zlib'
+import { waitAtMost } from '../../base/async.ts'
+import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import type { Expected } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { Endpoint } from '../../broker/endpoints.ts'
-import type { BrokerLog, NewLog } from '../../broker/logs.ts'
+import { brokerErrors } from '../../broker/errors.ts'
+import { type BrokerLog, CoordinatorRefused, type NewLog } from '../../broker/logs.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import { type ListenAddress, parseHostPort } from '../http/guard.ts'
@@ -35,6 +39,9 @@ function nodeOf({ peer, address }: Endpoint): Node {
   return { nodeId: nodeIdOf(peer), ...parseHostPort(address, 'advertise') }
 }
 
+/** Clients ask again after any refusal by the core. */
+const refusals: Expected = [...brokerErrors, isError, (error) => error instanceof CoordinatorRefused]
+
 export class Cluster {
   readonly options: ClusterOptions
   readonly nodeId: number
@@ -59,7 +66,10 @@ export class Cluster {
 
   async withdraw(): Promise<void> {
     this.#departures?.close()
-    if (this.#advertised !== undefined) await this.options.broker.endpoints.withdraw(protocol).catch(() => undefined)
+    if (this.#advertised !== undefined)
+      await this.options.broker.endpoints
+        .withdraw(protocol)
+        .catch(this.options.broker.clock.tasks.reporting('withdraw an address', brokerErrors))
   }
 
   /** Lists the running brokers, with this peer first. A peer without an advertised address lists only itself. */
@@ -79,7 +89,9 @@ export class Cluster {
 
   /** Resolves with null while the cluster has no majority to agree on its id. */
   async id(scope: Scope): Promise<string | null> {
-    const id = await this.#briefly(scope.coordinator.clusterId().catch(() => undefined))
+    const id = await this.#briefly(
+      scope.coordinator.clusterId().catch(scope.clock.tasks.reporting('agree on the cluster id', refusals)),
+    )
     return id === undefined ? null : Buffer.from(id).toString('base64url')
   }
 
@@ -91,7 +103,7 @@ export class Cluster {
       const log: NewLog = { partitions: this.options.defaultPartitions, replicas: 3, settings: settingsOf(new Map()) }
       creating = scope.logs
         .create(name, log)
-        .catch(() => undefined)
+        .catch(scope.clock.tasks.reporting('create a topic', refusals))
         .finally(() => this.#creating.delete(key))
       this.#creating.set(key, creating)
     }
@@ -99,9 +111,7 @@ export class Cluster {
     return scope.logs.find(name, 'see') ?? fail('LEADER_NOT_AVAILABLE')
   }
 
-  async #briefly<R>(result: Promise<R>): Promise<R | undefined> {
-    const late = Promise.withResolvers<undefined>()
-    const timer = this.options.broker.clock.after(limits.kafkaMetadataMs, () => late.resolve(undefined))
-    return Promise.race([result, late.promise]).finally(() => timer.cancel())
+  #briefly<R>(result: Promise<R>): Promise<R | undefined> {
+    return waitAtMost(this.options.broker.clock, limits.kafkaMetadataMs, result)
   }
 }

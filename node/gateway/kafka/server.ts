@@ -10,7 +10,7 @@ import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { isLoopback, parseHostPort } from '../http/guard.ts'
+import { parseHostPort } from '../http/guard.ts'
 import { Listener } from '../kit/listener.ts'
 import { Cluster, protocol } from './cluster.ts'
 import { Connection } from './connection.ts'
@@ -73,14 +73,7 @@ export async function openKafka(options: KafkaOptions): Promise<{ listener: List
       `the default number of partitions must be a whole number from 1 to ${limits.logPartitionsMax}`,
     )
   const broker = brokerOf(peer, protocol)
-  const access = await Access.open('Kafka', { listen, users, tls }, broker)
-  if (access.certificate === undefined && !isLoopback(access.where.host)) {
-    access.close()
-    throw invalid(
-      'tls',
-      `Kafka cannot listen on ${listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`,
-    )
-  }
+  const access = await Access.openWithTls('Kafka', { listen, users, tls }, broker)
   const cluster = new Cluster({ broker, defaultPartitions, autoCreate })
   const { logins } = access
   const listener = new Listener({

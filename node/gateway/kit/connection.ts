@@ -11,6 +11,7 @@ import type { Connection as ServedConnection } from '../served.ts'
 import { Budget, type PeerBudget } from './budget.ts'
 import type { Login } from './login.ts'
 import { Outbox } from './outbox.ts'
+import type { Pending } from './pending.ts'
 import type { ByteStream, StreamEnds } from './stream.ts'
 import { Throttle } from './throttle.ts'
 
@@ -49,6 +50,7 @@ export interface ConnectionParts {
   memory: PeerBudget
   served: ServedConnection
   disk: { readonly isFull: boolean }
+  leaving: Pending
   broker: Pick<Broker, 'report' | 'connections' | 'usage' | 'checkConnectionQuota'>
   onClosed(): void
 }
@@ -62,6 +64,8 @@ export class ClientConnection implements OpenConnection {
   readonly #since: number
   readonly budget: Budget
   readonly outbox: Outbox
+  /** Work that outlasts the connection, such as sending a will. A closing listener waits briefly for it. */
+  readonly leaving: Pending
   readonly conversation: Conversation
   readonly namespaces = new Set<string>()
   /** The checks of the connection quota that `enter` has begun and that have not failed. */
@@ -84,6 +88,7 @@ export class ClientConnection implements OpenConnection {
     const { remoteHost, remotePort, localHost, localPort } = stream.ends
     this.name = `${remoteHost}:${remotePort} -> ${localHost}:${localPort}`
     this.served = parts.served
+    this.leaving = parts.leaving
     this.#since = this.#lastActivityAt = clock.now()
     this.budget = new Budget(memory, {
       onChange: () => this.#updatePaused(),

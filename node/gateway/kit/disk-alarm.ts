@@ -21,12 +21,12 @@ export class DiskAlarm {
   constructor(options: DiskAlarmOptions) {
     this.#options = options
     this.#events = options.events[Symbol.asyncIterator]()
-    void this.#watch().catch(() => undefined)
+    this.#watch().catch(options.clock.tasks.reporting('watch the disk'))
   }
 
   close(): void {
     this.#timer?.cancel()
-    this.#events.return?.().catch(() => undefined)
+    this.#events.return?.().catch(this.#options.clock.tasks.reporting('stop watching the disk'))
   }
 
   async #watch(): Promise<void> {

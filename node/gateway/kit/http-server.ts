@@ -5,7 +5,7 @@ import type { Access } from '../access.ts'
 import type { Broker } from '../contract.ts'
 import type { Served } from '../served.ts'
 import { httpTimeouts } from './http-timeouts.ts'
-import { trackSockets } from './listener.ts'
+import { type OpenServer, trackSockets } from './listener.ts'
 
 export interface HttpApi {
   readonly broker: Broker
@@ -20,14 +20,8 @@ export interface HttpApi {
   close(): Promise<void> | void
 }
 
-export interface HttpServer extends AsyncDisposable {
-  readonly address: string
-  readonly endpoint: string
-  close(): Promise<void>
-}
-
 /** Rejects with `ListenFailed`. */
-export async function serveHttpApi(api: HttpApi): Promise<HttpServer> {
+export async function serveHttpApi(api: HttpApi): Promise<OpenServer> {
   const { broker, access, served, onRequest } = api
   const { certificate } = access
   const options = { ...httpTimeouts, ...api.options }

@@ -4,13 +4,16 @@
  */
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createSecureServer } from 'node:tls'
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
+import { brokerErrors } from '../../broker/errors.ts'
 import type { Access } from '../access.ts'
 import type { Broker, Timer } from '../contract.ts'
 import { Served } from '../served.ts'
 import { PeerBudget } from './budget.ts'
 import { ClientConnection, type Conversation, closingReason } from './connection.ts'
 import { DiskAlarm } from './disk-alarm.ts'
+import { Pending } from './pending.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
 
 export interface ListenerOptions {
@@ -25,9 +28,17 @@ export interface ListenerOptions {
   access: Access
   /** The statistics of the protocol, if its server also has other connections. */
   served?: Served
+  /** How long `close` waits for `ClientConnection.leaving`. Default: `limits.clientCloseMs`. */
+  leaveMs?: number
   converse(connection: ClientConnection): Conversation
   /** Puts a layer between each socket and its conversation. See `websocket.ts`. */
   wrap?(stream: ByteStream): ByteStream
+}
+
+export interface OpenServer extends AsyncDisposable {
+  readonly address: string
+  readonly endpoint: string
+  close(): Promise<void>
 }
 
 export class Listener {
@@ -37,6 +48,7 @@ export class Listener {
   readonly #served: Served
   readonly #disk: DiskAlarm
   readonly #renewal: Timer
+  readonly #leaving: Pending
   readonly #unwatch: () => void
   #isDismissed = false
   #port: { server: Server; destroySockets(): void } | undefined
@@ -48,6 +60,7 @@ export class Listener {
     const { clock } = broker
     this.#options = options
     this.#memory = PeerBudget.of(broker)
+    this.#leaving = new Pending(clock.tasks.reporting('clean up after a client', brokerErrors))
     this.#served = options.served ?? new Served(broker, protocol)
     this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
     this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.renew(clock.now())))
@@ -55,17 +68,21 @@ export class Listener {
     this.#unwatch = broker.onClose(() => this.#dismiss())
   }
 
-  /** Opens the port. Throws `ListenFailed`. */
-  async listen(): Promise<{ address: string; endpoint: string }> {
+  /** Opens the port. Closes the listener and throws `ListenFailed` if that fails. */
+  async listen(): Promise<OpenServer> {
     const { protocol, access, broker } = this.#options
     const server = serverFor(access, (socket) => this.accept(new SocketStream(socket)))
     this.#port = { server, destroySockets: trackSockets(server) }
-    const address = await access.listen(server)
+    const close = () => this.close()
+    const address = await access.listen(server).catch(async (error) => {
+      await close()
+      throw error
+    })
     access.watch(server, broker)
     const { scheme = `${protocol}${access.certificate === undefined ? '' : 's'}` } = this.#options
     const endpoint = `${scheme}://${address}`
     this.#served.open(endpoint)
-    return { address, endpoint }
+    return { address, endpoint, close, [Symbol.asyncDispose]: close }
   }
 
   /** Serves one client connection. A simulator calls this directly instead of `listen`. */
@@ -78,7 +95,16 @@ export class Listener {
       if (this.#connections.size === 0) this.#onEmpty?.()
     }
     const served = this.#served.connect(stream.ends.remoteHost)
-    const parts = { stream, clock, memory: this.#memory, served, disk: this.#disk, broker, onClosed }
+    const parts = {
+      stream,
+      clock,
+      memory: this.#memory,
+      served,
+      disk: this.#disk,
+      leaving: this.#leaving,
+      broker,
+      onClosed,
+    }
     const connection = new ClientConnection(parts, converse)
     this.#connections.add(connection)
     if (this.#isDismissed) connection.destroy()
@@ -106,6 +132,8 @@ export class Listener {
     late.cancel()
     this.#port?.destroySockets()
     await closed
+    const leaving = this.#leaving.done()
+    if (leaving !== undefined) await waitAtMost(clock, this.#options.leaveMs ?? limits.clientCloseMs, leaving)
   }
 
   #dismiss(): void {

@@ -6,6 +6,7 @@ import { createHmac, createPublicKey, createSecretKey, type KeyObject, timingSaf
 import { readFile } from 'node:fs/promises'
 import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 
 /** RFC 7518 requires a secret that is at least as long as the hash. */
 const secretBytesMin = 32
@@ -37,6 +38,7 @@ function publicKeyIn(key: Buffer): KeyObject | undefined {
   try {
     return createPublicKey(key.includes('-----BEGIN') ? key : { key, format: 'der', type: 'spki' })
   } catch {
+    // The bytes are not a public key, so the caller takes them for a secret or refuses them.
     return undefined
   }
 }
@@ -69,9 +71,5 @@ function isSigned(hash: string, data: Buffer, signature: Buffer, key: KeyObject)
 }
 
 function decode<T>(shape: z.ZodType<T>, part: string): T | undefined {
-  try {
-    return shape.parse(JSON.parse(Buffer.from(part, 'base64url').toString()))
-  } catch {
-    return undefined
-  }
+  return jsonOf(Buffer.from(part, 'base64url'), shape)
 }

@@ -1,5 +1,8 @@
 /** Tracks the messages that a client has received but not yet acknowledged or rejected. Delivery tags identify them. */
 
+import { brokerErrors } from '../../broker/errors.ts'
+import type { Clock } from '../contract.ts'
+
 export interface Tagged {
   /** The delivery tag, which increases with each delivery. */
   readonly tag: number
@@ -32,6 +35,11 @@ export class Unsettled<T extends Tagged> {
    */
   #lastSettled: Promise<void> | undefined
   readonly #waiting: (() => void)[] = []
+  readonly #onError: (error: unknown) => void
+
+  constructor(clock: Clock) {
+    this.#onError = clock.tasks.reporting('settle a message', brokerErrors)
+  }
 
   get size(): number {
     return this.#items.size + this.#aside.size
@@ -99,13 +107,13 @@ export class Unsettled<T extends Tagged> {
 
   /**
    * Registers a pending operation, such as an acknowledgement, so that the method `settled()` waits for it. A failure
-   * of the operation is ignored. It only means that the message has already been redelivered to another consumer.
+   * of the operation only means that the message is redelivered.
    */
   track(settled: Promise<void> | void): void {
     if (!(settled instanceof Promise) || settled === this.#lastSettled) return
     this.#lastSettled = settled
     this.#settling++
-    settled.then(this.#onSettled, this.#onSettled)
+    settled.catch(this.#onError).finally(this.#onSettled)
   }
 
   /** Resolves when all tracked settlements have completed. Returns undefined if none is pending. */

@@ -24,8 +24,6 @@ import { PacketWriter } from './writer.ts'
 export interface ServerParts {
   broker: Broker
   logins: Logins
-  /** The sessions that are being released. The server waits for them when it closes, so that their wills are sent. */
-  releasing: Set<Promise<void>>
 }
 
 /** A packet that waits for its turn, or the error that follows the last valid packet. */
@@ -224,10 +222,8 @@ export class Connection implements Conversation {
 
   #end(): void {
     if (this.#isEnding) return
-    const { releasing } = this.#parts
-    const released = this.#release().finally(() => releasing.delete(released))
-    releasing.add(released)
-    this.#released = released
+    this.#released = this.#release()
+    this.#client.leaving.add(this.#released)
     this.#mqtt?.stop()
   }
 

@@ -7,6 +7,7 @@ import { limits } from '../../base/limits.ts'
 import type { Content } from '../../base/message/overflow.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Settleable } from '../../broker/consumer.ts'
+import { brokerErrors } from '../../broker/errors.ts'
 import { isExpired, type Qos, qosOf, type SubjectFilter, type SubjectMessage } from '../../broker/subjects.ts'
 import { type Link, optionsIn, type StoredState } from './state.ts'
 import { type Parts, type PublishFields, sizeOf } from './writer.ts'
@@ -24,7 +25,6 @@ export interface ClientLimits {
 }
 
 const packetIdMax = 0xffff
-const ignore = (): void => undefined
 
 export class Deliveries {
   /** While true, no new message is sent. A subscription must be acknowledged before its first message. */
@@ -116,7 +116,7 @@ export class Deliveries {
     const fields = fieldsOf(content, [filter], false)
     const shared = { settlement, renewedAt: this.#link.client.clock.now() }
     if (!this.#send(name, content, { ...fields, message: undefined, shared }) || fields.qos === 0)
-      settlement.ackPatiently()?.catch(ignore)
+      settlement.ackPatiently()?.catch(this.#reporting)
   }
 
   /** Handles `PUBACK`, `PUBREC` or `PUBCOMP`. An unknown id is ignored, as it is in mosquitto. */
@@ -139,7 +139,7 @@ export class Deliveries {
       const ms = shared?.settlement.visibilityMs
       if (shared === undefined || ms === undefined || now - shared.renewedAt < ms / 3) continue
       shared.renewedAt = now
-      shared.settlement.extend(ms)?.catch(ignore)
+      shared.settlement.extend(ms)?.catch(this.#reporting)
     }
   }
 
@@ -147,9 +147,13 @@ export class Deliveries {
   close(): void {
     this.#isClosed = true
     for (const sent of this.#inFlight.values()) {
-      sent.shared?.settlement.nack()?.catch(ignore)
+      sent.shared?.settlement.nack()?.catch(this.#reporting)
       sent.shared = undefined
     }
+  }
+
+  get #reporting(): (error: unknown) => undefined {
+    return this.#link.client.clock.tasks.reporting('settle a message', brokerErrors)
   }
 
   #canSend(): boolean {
@@ -207,7 +211,7 @@ export class Deliveries {
   #settle(id: number, sent: InFlight): void {
     if (sent.message !== undefined) this.#link.reading.held.delete(sent.message)
     if (sent.message !== undefined && this.#awaited?.get(sent.message) === id) this.#awaited.delete(sent.message)
-    const acking = sent.shared?.settlement.ackPatiently()?.catch(ignore)
+    const acking = sent.shared?.settlement.ackPatiently()?.catch(this.#reporting)
     if (acking !== undefined) this.#acknowledged = this.#acknowledged?.then(() => acking) ?? acking
     sent.message = sent.shared = undefined
   }

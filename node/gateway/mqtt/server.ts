@@ -11,7 +11,6 @@ import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { atMost } from '../kit/at-most.ts'
 import { Listener } from '../kit/listener.ts'
 import { OptionalWebSocket } from '../kit/websocket.ts'
 import { Connection } from './connection.ts'
@@ -36,12 +35,7 @@ export interface MqttServer extends AsyncDisposable {
  * address is in use.
  */
 export async function serveMqtt(options: MqttOptions): Promise<MqttServer> {
-  const { listener, close } = await openMqtt(options)
-  const where = await listener.listen().catch(async (error) => {
-    await close()
-    throw error
-  })
-  return { ...where, close, [Symbol.asyncDispose]: close }
+  return (await openMqtt(options)).listener.listen()
 }
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
@@ -50,18 +44,15 @@ export async function openMqtt(options: MqttOptions): Promise<{ listener: Listen
   const broker = brokerOf(peer, 'mqtt')
   const access = await Access.openWithTls('MQTT', { listen, users, tls }, broker)
   broker.enter(anybody, defaultNamespace).subjects.prepare()
-  const parts = { broker, logins: access.logins, releasing: new Set<Promise<void>>() }
+  const parts = { broker, logins: access.logins }
   const subprotocols = ['mqtt', 'mqttv3.1']
   const listener = new Listener({
     protocol: 'mqtt',
+    leaveMs: limits.subjectAskMs,
     broker,
     access,
     wrap: (stream) => new OptionalWebSocket(stream, { subprotocols, access }),
     converse: (client) => new Connection(client, parts),
   })
-  const close = async () => {
-    await listener.close()
-    await atMost(broker.clock, limits.subjectAskMs, Promise.all(parts.releasing))
-  }
-  return { listener, close }
+  return { listener, close: () => listener.close() }
 }

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import { type Consumer, passOn, type Sink } from '../../broker/consumer.ts'
+import { brokerErrors } from '../../broker/errors.ts'
 import type { Qos } from '../../broker/subjects.ts'
 import type { Deliveries } from './deliveries.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
@@ -83,7 +84,8 @@ export class Shares {
 
   close(): void {
     this.#isClosed = true
-    for (const { consumer } of this.#shares.values()) consumer?.close().catch(() => undefined)
+    for (const { consumer } of this.#shares.values())
+      consumer?.close().catch(this.#link.scope.clock.tasks.reporting('close a consumer', brokerErrors))
   }
 
   #start(topic: string, share: Share): Promise<void> {
@@ -111,7 +113,7 @@ export class Shares {
         const { qos, tag } = share
         if (scope.subjects.mayRead(subject))
           this.#deliveries.onShared(subject, delivery, delivery.settlement, { filter, qos, tag })
-        else passOn(delivery)?.catch(() => undefined)
+        else passOn(delivery)?.catch(scope.clock.tasks.reporting('skip a forbidden message', brokerErrors))
       },
       // The queue can be deleted by an operator, or by a peer that had not yet heard of this subscription.
       onCancelled: () => {

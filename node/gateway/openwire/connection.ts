@@ -6,10 +6,10 @@ import { anybody } from '../../broker/permissions.ts'
 import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { JmsError } from '../jms/errors.ts'
-import { Line } from '../jms/line.ts'
 import type { JmsClient } from '../jms/types.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import type { Login, Logins } from '../kit/login.ts'
+import { Steps } from '../kit/steps.ts'
 import { decode, encode } from './codec.ts'
 import { ProtocolError, throwableOf } from './errors.ts'
 import { FrameReader } from './frames.ts'
@@ -33,7 +33,7 @@ const tagsPerMs = 1_024
 export class Connection implements Conversation {
   readonly #parts: ConnectionParts
   readonly #frames: FrameReader
-  readonly #line = new Line()
+  readonly #steps: Steps
   #agreement: Agreement | undefined
   #session: { client: JmsClient; requests: Requests } | undefined
   #namespace = defaultNamespace
@@ -44,6 +44,7 @@ export class Connection implements Conversation {
   constructor(parts: ConnectionParts) {
     const { connection } = parts
     this.#parts = parts
+    this.#steps = new Steps(parts.connection.budget, (error) => this.#fail(error))
     this.#tag = Math.floor(connection.clock.now()) * tagsPerMs
     this.#frames = new FrameReader(connection.budget, (frame) => this.#onFrame(frame))
     this.#send(ownFormat)
@@ -95,14 +96,8 @@ export class Connection implements Conversation {
   }
 
   #onCommand(command: Command, size: number): void {
-    const { connection } = this.#parts
     if (command.kind === 'ConnectionInfo') this.#frames.sizeMax = limits.openWireFrameBytesMax
-    const bytes = this.#line.isBusy ? size + limits.clientEntryBytes : 0
-    if (bytes > 0) connection.budget.hold(bytes)
-    this.#line.run(() => {
-      if (bytes > 0) connection.budget.hold(-bytes)
-      return this.#isClosed ? undefined : this.#run(command)
-    })
+    this.#steps.run(size, () => (this.#isClosed ? undefined : this.#run(command)))
   }
 
   #onGreeting(command: Structure): void {
@@ -214,8 +209,8 @@ export class Connection implements Conversation {
   }
 
   #release(): void {
-    this.#line.run(() => {
-      this.#session?.requests.close().catch(() => undefined)
+    this.#steps.run(0, () => {
+      this.#session?.requests.close().catch(this.#parts.broker.clock.tasks.reporting('close a connection'))
       this.#session = undefined
     })
   }

@@ -6,7 +6,7 @@
  */
 import type { Timer } from '../contract.ts'
 import type { Destination } from '../jms/destination.ts'
-import { JmsError } from '../jms/errors.ts'
+import { JmsError, jmsErrors } from '../jms/errors.ts'
 import type { Held, JmsDelivery, JmsSink, JmsSubscription } from '../jms/types.ts'
 import { throwableOf } from './errors.ts'
 import { destinationIn, keyOf, messageFor, messageIdOf } from './message.ts'
@@ -113,7 +113,11 @@ export class Consumer implements JmsSink {
       this.#endPull()
       this.#sendNothing()
     }
-    if (timeoutMs <= pullTimeouts.none) this.#subscription?.drained().then(giveUp, giveUp)
+    if (timeoutMs <= pullTimeouts.none)
+      this.#subscription
+        ?.drained()
+        .catch(this.#parts.wire.clock.tasks.reporting('answer a pull', jmsErrors))
+        .finally(giveUp)
     else pull.timer = this.#parts.wire.clock.after(Math.min(timeoutMs, timerMsMax), giveUp)
   }
 

@@ -182,11 +182,11 @@ function propertiesOf({ properties, native }: JmsMessage): Buffer | undefined {
   return encodeMap(primitives)
 }
 
-/** Returns undefined for a damaged header, which an application can write through another protocol. */
 function exactIn(text: string | undefined): Map<string, Primitive> | undefined {
   try {
     return text ? decodeMap(Buffer.from(text, 'base64')) : undefined
   } catch {
+    // An application can write a damaged header through another protocol. The plain properties then apply.
     return undefined
   }
 }

@@ -1,7 +1,7 @@
 /** Executes the commands of a client that has logged in. */
 import { limits } from '../../base/limits.ts'
 import { isTemporary, textOf } from '../jms/destination.ts'
-import { JmsError, jmsErrorOf } from '../jms/errors.ts'
+import { JmsError, jmsErrorOf, jmsErrors } from '../jms/errors.ts'
 import { Advisories, isAdvisory, operations } from './advisories.ts'
 import { Consumer, type Dispatched, lastSeenUnknown } from './consumer.ts'
 import { GoneError, required } from './errors.ts'
@@ -95,7 +95,8 @@ export class Requests {
   /** Never rejects. */
   close(lastSeen: number = lastSeenUnknown): Promise<void> {
     this.#advisories?.close()
-    for (const consumer of this.#consumers.values()) consumer.close(lastSeen)?.catch(() => undefined)
+    for (const consumer of this.#consumers.values())
+      consumer.close(lastSeen)?.catch(this.#wire.clock.tasks.reporting('close a consumer', jmsErrors))
     this.#consumers.clear()
     return this.#wire.client.close()
   }

@@ -24,12 +24,7 @@ export interface OpenWireServer extends AsyncDisposable {
  * address is in use.
  */
 export async function serveOpenWire(options: OpenWireOptions): Promise<OpenWireServer> {
-  const { listener, close } = await openOpenWire(options)
-  const where = await listener.listen().catch(async (error) => {
-    await close()
-    throw error
-  })
-  return { ...where, close, [Symbol.asyncDispose]: close }
+  return (await openOpenWire(options)).listener.listen()
 }
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */

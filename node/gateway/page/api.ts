@@ -60,12 +60,13 @@ export function post<T>(path: string, body: object = {}): Promise<T> {
 async function ask<T>(path: string, options: RequestInit & { headers?: Record<string, string> }): Promise<T> {
   const token = localStorage.getItem(tokenKey)
   let response: Response
+  let answer: unknown
   try {
     response = await fetch(path, { ...options, headers: { ...options.headers, authorization: `Bearer ${token}` } })
+    answer = await response.json()
   } catch {
     throw new ApiError(0, { code: 'ApiFailed', message: 'the peer does not respond', data: {} })
   }
-  const answer: unknown = await response.json().catch(() => ({}))
   if (!response.ok) throw new ApiError(response.status, answer as Failure)
   return answer as T
 }

@@ -74,6 +74,7 @@ function isJson(text: string): boolean {
     JSON.parse(text)
     return true
   } catch {
+    // `JSON.parse` throws only for invalid JSON.
     return false
   }
 }

@@ -21,6 +21,7 @@ export function useDecoded<R extends Stored>(source: string, records: R[]): R[] 
     post<(string | null)[]>('/v1/schema/decode', { ...splitName(source), records: encoded }).then(
       (found) =>
         setTexts((known) => new Map([...known, ...wanted.map((each, at) => [keyOf(each), found[at]] as const)])),
+      // The values are then shown undecoded.
       () => undefined,
     )
   }, [wanted.map(keyOf).join()])

@@ -82,6 +82,7 @@ function useRecord(id: string, topic: string | undefined, offset: number | undef
     const from = Math.max(0, offset - 200)
     get<ShownRecords>(`/v1/records?${new URLSearchParams({ topic, offset: String(from), max: '500' })}`).then(
       ({ records }) => setRecord(records.find((each) => each.id === id)),
+      // The trace is still shown, without the value.
       () => undefined,
     )
   }, [id, topic, offset])

@@ -116,6 +116,7 @@ function pretty({ value, encoding, isDecoded }: ListedRecord): string {
   try {
     return JSON.stringify(JSON.parse(value), null, 2)
   } catch {
+    // The value is not JSON, so it is shown as it is.
     return value
   }
 }
@@ -143,6 +144,7 @@ export function shownOf({ value, ...rest }: QueueRecordJson): ShownRecord {
   try {
     return { ...about, value: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(raw), encoding: 'text' }
   } catch {
+    // The bytes are not UTF-8.
     return { ...about, value, encoding: 'base64' }
   }
 }

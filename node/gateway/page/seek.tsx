@@ -63,6 +63,7 @@ function Redelivered({ topic, since }: { topic: string | undefined; since: numbe
     const query = new URLSearchParams({ topic, max: '1', ...(since && { time: String(since) }) })
     get<ShownRecords>(`/v1/records?${query}`).then(
       (first) => !isOver && setFound(first),
+      // The dialog works without its estimate.
       () => undefined,
     )
     return () => {

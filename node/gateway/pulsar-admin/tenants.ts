@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { TenantSummary } from '../../base/types.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
+import { PulsarError } from '../pulsar/errors.ts'
 import { coreNamespaceOf, pulsarNamespaceOf } from '../pulsar/names.ts'
 import {
   administeredNamespace,
@@ -100,7 +101,8 @@ function settingsIn({ body }: Call): { administrators: string[] } {
 function isPulsarName(name: string): boolean {
   try {
     return coreNamespaceOf(name) !== ''
-  } catch {
+  } catch (error) {
+    if (!(error instanceof PulsarError)) throw error
     return false
   }
 }

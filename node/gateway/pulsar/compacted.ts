@@ -8,7 +8,7 @@ import { entryIn, recordsOfBlock } from '../../base/wire/block.ts'
 import { buffer, sha256 } from '../../base/wire/bytes.ts'
 import { isOpaque, metadataOf } from '../../base/wire/pulsar-entry.ts'
 import { type Loan, type OffsetRange, OffsetSet } from '../../broker/log-groups.ts'
-import { PulsarError } from './errors.ts'
+import { PulsarError, pulsarErrors } from './errors.ts'
 import type { Topic } from './topics.ts'
 
 export interface CompactedView {
@@ -20,7 +20,7 @@ export interface CompactedView {
 }
 
 /** Reads the topic up to `end`. `group` is an unused name for the temporary group that does the reading. */
-export async function compactedViewOf({ partition }: Topic, end: number, group: string): Promise<CompactedView> {
+export async function compactedViewOf({ partition, scope }: Topic, end: number, group: string): Promise<CompactedView> {
   const newest = new Map<string, OffsetRange>()
   const { promise: finished, resolve, reject } = Promise.withResolvers<void>()
   const onLent = (loans: readonly Loan[], { next }: { next: number }) => {
@@ -42,7 +42,9 @@ export async function compactedViewOf({ partition }: Topic, end: number, group: 
   const options = { group, start: 'earliest', isTemporary: true, terms } as const
   const borrower = partition.groups.borrower(options, { hasRoom: () => true, onLent, onEnded: reject })
   const reading = borrower.open().then(() => borrower.grant(end))
-  await Promise.all([reading, finished]).finally(() => void borrower.leave().catch(() => undefined))
+  await Promise.all([reading, finished]).finally(
+    () => void borrower.leave().catch(scope.clock.tasks.reporting('leave a group', pulsarErrors)),
+  )
   const ranges = [...newest.values()].sort((a, b) => a[0] - b[0])
   const kept = new OffsetSet([...ranges, [end, Number.MAX_SAFE_INTEGER]])
   return { end, kept, last: ranges.length === 0 ? undefined : (ranges.at(-1) as OffsetRange)[1] - 1 }

@@ -24,8 +24,6 @@ export interface ConnectionParts {
   readonly broker: Broker
   readonly logins: Logins
   readonly transactions: Transactions
-  /** Receives the work that remains after the connection has closed. */
-  onClosing(closing: Promise<void>): void
 }
 
 const protocolVersion = 21
@@ -177,6 +175,6 @@ export class Connection implements Conversation {
   #end(): void {
     if (this.#isOver) return
     this.#isOver = true
-    if (this.#open !== undefined) this.#parts.onClosing(this.#open.handles.closeAll())
+    if (this.#open !== undefined) this.#parts.client.leaving.add(this.#open.handles.closeAll())
   }
 }

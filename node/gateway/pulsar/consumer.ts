@@ -1,6 +1,7 @@
 /** One consumer or reader of a client on one partition. A reader's subscription is a temporary group. */
 
 import { limits } from '../../base/limits.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Long } from '../../base/wire/pulsar-fields.ts'
 import {
   type Borrower,
@@ -20,7 +21,7 @@ import { ackSetOf, lastIdIn, ledgerOf } from './ids.ts'
 import { policiesOf } from './policies.ts'
 import { unrequested } from './producer.ts'
 import { checkConsumerSchema } from './schemas.ts'
-import { failureOf, type Session, schemaIn } from './session.ts'
+import { failureOf, reporting, type Session, schemaIn } from './session.ts'
 import { startOf, subscriptionTypes, termsOf } from './subscription.ts'
 import type { Topic } from './topics.ts'
 
@@ -54,14 +55,14 @@ export class Consumer implements LoanSink {
     this.#request = request
     this.#epoch = request.epoch
     this.#onClosed = onClosed
-    this.#steps = new Steps(session.client.budget, () => this.onEnded())
+    this.#steps = new Steps(session.client.budget, this.#onFailed)
   }
 
   /** Sends the response. If this rejects, the caller sends the error and closes the consumer. */
   open(): Promise<void> {
     const opening = this.#subscribe()
     // The C++ client acknowledges the messages of its previous connection without waiting for the response.
-    this.#steps.run(0, () => opening.catch(() => undefined))
+    this.#steps.run(0, () => opening.catch(awaitedElsewhere))
     return opening
   }
 
@@ -80,17 +81,22 @@ export class Consumer implements LoanSink {
       this.#session.send('activeChange', { consumerId, isActive })
     this.#isActive = isActive
     this.#isConverting = true
-    this.#deliver(open, loans, this.#epoch).catch(() => this.onEnded())
+    this.#deliver(open, loans, this.#epoch).catch(this.#onFailed)
     if (this.#hasReachedEnd || next < (policiesOf(open.topic).terminatedAt ?? Number.POSITIVE_INFINITY)) return
     this.#hasReachedEnd = true
     this.#session.send('reachedEnd', { consumerId })
+  }
+
+  readonly #onFailed = (error: unknown): void => {
+    reporting(this.#session, 'serve a consumer')(error)
+    this.onEnded()
   }
 
   /** The client then subscribes again. */
   onEnded(): void {
     if (!this.#isClosed)
       this.#session.send('closeConsumer', { consumerId: this.#request.consumerId, requestId: unrequested })
-    this.close().catch(() => undefined)
+    this.close().catch(reporting(this.#session, 'close a consumer'))
   }
 
   onFlow(permits: number): void {
@@ -131,7 +137,7 @@ export class Consumer implements LoanSink {
       const ranges =
         ids === undefined ? borrower.held : await extents.take(ids.map((id) => ({ ...id, ackSet: undefined })))
       // If this fails, the borrower joins again, which also returns the records.
-      borrower.giveBack({ ranges, delayMs: 0, isFailure: true }).catch(() => undefined)
+      borrower.giveBack({ ranges, delayMs: 0, isFailure: true }).catch(reporting(this.#session, 'return messages'))
     }
     this.#steps.run(32 * (ids?.length ?? 0), () => this.#whenOpen(redeliver))
   }
@@ -154,7 +160,7 @@ export class Consumer implements LoanSink {
       await borrower.deleteGroup(isForced).finally(() => {
         this.#isClosed = false
       })
-      this.close().catch(() => undefined)
+      this.close().catch(reporting(this.#session, 'close a consumer'))
     })
   }
 
@@ -198,7 +204,7 @@ export class Consumer implements LoanSink {
     await this.#inTurn(async ({ borrower }) => {
       this.#open = undefined
       await borrower.leave()
-    }).catch(() => undefined)
+    }).catch(reporting(this.#session, 'close a consumer'))
   }
 
   async #subscribe(): Promise<void> {
@@ -239,7 +245,7 @@ export class Consumer implements LoanSink {
     for (const [from, to] of skipped) borrower.grant(to - from)
     // Clients do not acknowledge the messages of a non-persistent topic.
     const finished = topic.name.isPersistent ? skipped : loans.flatMap(openIn)
-    if (finished.length > 0) borrower.ack(finished).catch(() => undefined)
+    if (finished.length > 0) borrower.ack(finished).catch(reporting(this.#session, 'acknowledge skipped messages'))
     this.#isConverting = false
     borrower.resume()
   }

@@ -1,7 +1,8 @@
 /** Pulsar's error codes, and the translation of the core's errors into them. */
 
 import { isError } from '../../base/errors.ts'
-import { BrokerError } from '../../broker/errors.ts'
+import type { Expected } from '../../base/tasks.ts'
+import { BrokerError, brokerErrors } from '../../broker/errors.ts'
 import { type SharingRefusal, SharingRefused } from '../../broker/log-groups.ts'
 import { BlockRefused, CoordinatorRefused } from '../../broker/logs.ts'
 
@@ -53,6 +54,8 @@ export function fail(code: ErrorCode, message: string): never {
 export function pulsarErrorOf(error: unknown): PulsarError {
   return error instanceof PulsarError ? error : new PulsarError(codeOf(error), String(Object(error).message))
 }
+
+export const pulsarErrors: Expected = [...brokerErrors, (error) => pulsarErrorOf(error).code !== 'UnknownError']
 
 const ofSharing: Record<SharingRefusal, ErrorCode> = {
   busy: 'ConsumerBusy',

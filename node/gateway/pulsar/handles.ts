@@ -6,7 +6,7 @@ import { fail, PulsarError } from './errors.ts'
 import type { Command, Frame } from './frames.ts'
 import { Producer, unrequested } from './producer.ts'
 import { libraryOf } from './refusals.ts'
-import { failureOf, type Session } from './session.ts'
+import { failureOf, reporting, type Session } from './session.ts'
 import { Watchers } from './watchers.ts'
 
 /** Each public method except `onRoom` and `closeAll` handles the command of the same name. */
@@ -125,7 +125,7 @@ export class Handles {
       if (closing !== undefined) await closing
       await handle.open()
     } catch (error) {
-      handle.close().catch(() => undefined)
+      handle.close().catch(reporting(this.#session, 'close a producer or consumer'))
       throw error
     }
   }

@@ -17,7 +17,7 @@ import { policiesOf, requireWritable } from './policies.ts'
 import { type Outcome, Receipts, type Sent } from './receipts.ts'
 import { type Library, libraryOf, refusalOf } from './refusals.ts'
 import { checkValues, schemaForProducer } from './schemas.ts'
-import { failureOf, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
+import { failureOf, reporting, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
 import type { Topic } from './topics.ts'
 
 interface Received extends Entry {
@@ -230,7 +230,7 @@ export class Producer {
     const failure = failureOf(new PulsarError('ServiceNotReady', 'the producer has lost its place'))
     if (isWaiting) this.#session.send('error', { requestId, ...failure })
     else this.#session.send('closeProducer', { producerId, requestId: unrequested })
-    this.close().catch(() => undefined)
+    this.close().catch(reporting(this.#session, 'close a producer'))
   }
 }
 

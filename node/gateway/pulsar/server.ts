@@ -3,7 +3,6 @@ import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { Listener } from '../kit/listener.ts'
 import { Connection } from './connection.ts'
-import { Departures } from './departures.ts'
 import { Transactions } from './transactions.ts'
 
 export interface PulsarOptions extends Partial<AccessOptions> {
@@ -25,31 +24,16 @@ export interface PulsarServer extends AsyncDisposable {
  * `InvalidOption` if either is missing, or if a file is invalid. Throws `ListenFailed` if the address is in use.
  */
 export async function servePulsar(options: PulsarOptions): Promise<PulsarServer> {
-  const { listener, close } = await openPulsar(options)
-  const where = await listener.listen().catch(async (error) => {
-    await close()
-    throw error
-  })
-  return { ...where, close, [Symbol.asyncDispose]: close }
-}
-
-/** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
-async function openPulsar(options: PulsarOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:6650', users, tls, tokenKey } = options
   const broker = brokerOf(peer, 'pulsar')
   const access = await Access.openWithTls('Pulsar', { listen, users, tls, tokenKey }, broker)
-  const [transactions, departures] = [new Transactions(broker), new Departures()]
-  const onClosing = departures.add
+  const transactions = new Transactions(broker)
   const listener = new Listener({
     protocol: 'pulsar',
     scheme: access.certificate === undefined ? 'pulsar' : 'pulsar+ssl',
     broker,
     access,
-    converse: (client) => new Connection({ client, broker, logins: access.logins, transactions, onClosing }),
+    converse: (client) => new Connection({ client, broker, logins: access.logins, transactions }),
   })
-  const close = async () => {
-    await listener.close()
-    await departures.wait(broker.clock)
-  }
-  return { listener, close }
+  return listener.listen()
 }

@@ -3,7 +3,7 @@ import type { Message } from '../../base/wire/pulsar-fields.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { schemaFields } from './commands.ts'
-import { type ErrorCode, errorCodes, pulsarErrorOf } from './errors.ts'
+import { type ErrorCode, errorCodes, pulsarErrorOf, pulsarErrors } from './errors.ts'
 import type { Command, CommandName, Entry } from './frames.ts'
 import type { PulsarSchema } from './schemas.ts'
 import type { Topics } from './topics.ts'
@@ -18,6 +18,11 @@ export interface Session {
   /** The client's library and address, for the stats of its topics. */
   readonly about: Readonly<Record<string, string>>
   send<N extends CommandName>(name: N, command: Command<N>, entry?: Entry): void
+}
+
+/** Returns a handler for `catch` on work whose failure the client need not hear of. */
+export function reporting({ client }: Pick<Session, 'client'>, task: string): (error: unknown) => undefined {
+  return client.clock.tasks.reporting(task, pulsarErrors)
 }
 
 /** The fields with which most responses report an error. */

@@ -62,6 +62,7 @@ export class Transactions {
       const request = { producer, epoch, partitions: [partition.key], adds: true }
       adding = this.#coordinator.forTransaction(id, 'addPartitions', request).then(({ transaction }) => transaction)
       partitions.set(partition.key, adding)
+      // The caller gets the error below, and the next call tries again.
       adding.catch(() => partitions.delete(partition.key))
     }
     return { producer, epoch, transaction: await adding }

@@ -1,6 +1,7 @@
 /** Describes vhosts, exchanges, queues and bindings in the format of RabbitMQ's management API. */
 import { createHash } from 'node:crypto'
 import type { ExchangeBinding, Peer, QueueSummary } from '../../base/types.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BindingDescription, ExchangeDescription } from '../../broker/exchanges.ts'
@@ -184,11 +185,8 @@ function describeBinding(vhost: string, { source, to, name, route, headers, type
 
 /** Parses `text` as JSON. Text that is not valid JSON, such as `NaN`, is returned unchanged. */
 function jsonOr(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return text
-  }
+  const value = jsonOf(text)
+  return value === undefined ? text : value
 }
 
 interface Link {

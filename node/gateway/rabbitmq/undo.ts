@@ -29,6 +29,7 @@ export class Undo {
   /** Runs the rollback steps in reverse order. Resolves with the number of steps that failed. */
   async run(): Promise<number> {
     let failed = 0
+    // The caller reports the error that caused the rollback, and how many steps could not be undone.
     for (const step of this.#steps.splice(0).reverse()) await step().catch(() => failed++)
     return failed
   }

@@ -2,6 +2,9 @@
  * Implements `ReceiveRequestAttemptId`. A client that lost the response to a receive request can repeat the request
  * with the same id. The client then gets the same messages.
  */
+
+import { isError } from '../../base/errors.ts'
+import { expecting } from '../../base/tasks.ts'
 import type { Call } from './call.ts'
 import type { SqsQueue } from './queues.ts'
 
@@ -29,7 +32,7 @@ export async function repeated(
   const known = queues.attempts.get(key)
   const now = queues.clock.now()
   if (known === undefined || known.until <= now) return undefined
-  if (!(await extendAll(queue, known.receipts, visibilityMs).catch(() => false))) {
+  if (!(await extendAll(queue, known.receipts, visibilityMs).catch(expecting(isError)))) {
     queues.attempts.delete(key)
     return undefined
   }

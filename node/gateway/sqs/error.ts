@@ -74,6 +74,10 @@ export function unknownAction(action: string): SqsError {
   return new SqsError('UnknownOperationException', `The action ${action.slice(0, 100)} is not valid for this endpoint.`)
 }
 
+export function isNoQueue(error: unknown): boolean {
+  return sqsErrorOf(error).kind === 'QueueDoesNotExist'
+}
+
 export function noQueue(): SqsError {
   return new SqsError('QueueDoesNotExist', 'The specified queue does not exist.')
 }

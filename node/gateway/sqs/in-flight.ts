@@ -1,4 +1,6 @@
 /** Enforces the limit on messages in flight, which are messages that have been received but not deleted. */
+
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Call } from './call.ts'
 import { SqsError } from './error.ts'
@@ -28,6 +30,6 @@ export async function roomIn(
         `${name} has ${limits.sqsInFlightMax} messages in flight. Delete messages after processing them.`,
       )
     if (leftMs === 0 || signal.aborted) return { room: 0, leftMs: 0 }
-    await new Promise<void>((resolve) => clock.after(Math.min(leftMs, pollMs), resolve))
+    await sleep(clock, Math.min(leftMs, pollMs))
   }
 }

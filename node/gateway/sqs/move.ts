@@ -1,6 +1,8 @@
 /** Implements the SQS actions `StartMessageMoveTask`, `ListMessageMoveTasks` and `CancelMessageMoveTask`. */
+
+import { expecting } from '../../base/tasks.ts'
 import type { Call } from './call.ts'
-import { SqsError } from './error.ts'
+import { isNoQueue, SqsError } from './error.ts'
 import { integerIn, neededText, textIn } from './input.ts'
 import { arnOf, queueInArn } from './name.ts'
 import type { SqsQueue } from './queues.ts'
@@ -52,7 +54,7 @@ export async function cancelMessageMoveTask(call: Call): Promise<object> {
 async function queueAt(call: Call, parameter: 'SourceArn' | 'DestinationArn'): Promise<SqsQueue> {
   const name = queueInArn(call.user, call.input[parameter])
   requireRight(call, name, parameter === 'DestinationArn' ? 'write' : undefined)
-  const queue = await call.queues.get(name).catch(() => undefined)
+  const queue = await call.queues.get(name).catch(expecting(isNoQueue))
   if (queue !== undefined) return queue
   throw noResource(parameter)
 }

@@ -1,4 +1,6 @@
 /** AddPermission and RemovePermission. They edit the queue's `Policy` attribute, which is stored but not enforced. */
+
+import { jsonOf } from '../../base/wire/json.ts'
 import { type Call, queueOf } from './call.ts'
 import { invalid, missing } from './error.ts'
 import { neededText, textsIn } from './input.ts'
@@ -47,10 +49,6 @@ function neededTexts({ input }: Call, name: string): string[] {
 
 /** Parses a policy. Returns undefined if there is none, or if it has no `Statement` list. */
 function policyOf(text: string | undefined): Policy | undefined {
-  try {
-    const policy = JSON.parse(text ?? '')
-    return Array.isArray(policy?.Statement) ? policy : undefined
-  } catch {
-    return undefined
-  }
+  const policy = jsonOf<Policy | null>(text)
+  return Array.isArray(policy?.Statement) ? policy : undefined
 }

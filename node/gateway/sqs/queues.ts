@@ -6,6 +6,7 @@
 
 import { z } from 'zod'
 import { isError } from '../../base/errors.ts'
+import { expecting } from '../../base/tasks.ts'
 import type { Peer, QueueOptions, TopicName } from '../../base/types.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
 import { isOwn, isTopicName } from '../../base/wire/topic.ts'
@@ -14,7 +15,7 @@ import { type Broker, type Clock, type PolledQueue, polledQueueOf, type QueueReg
 import type { Attempt } from './attempt.ts'
 import { type Attributes, checkAttributes, usualOf } from './attributes.ts'
 import type { SentIds } from './duplicate.ts'
-import { invalid, noQueue, SqsError } from './error.ts'
+import { invalid, isNoQueue, noQueue, SqsError } from './error.ts'
 import { MoveEntries } from './move-entries.ts'
 import { isFifoName } from './name.ts'
 import { allows, checkAllowPolicy, type RedrivePolicy, redrivePolicyOf } from './policy.ts'
@@ -135,7 +136,7 @@ export class Queues {
 
   async create(name: string, asked: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
     checkAttributes(name, asked)
-    const known = await this.get(name).catch(() => undefined)
+    const known = await this.get(name).catch(expecting(isNoQueue))
     if (known !== undefined) {
       if (this.#difference(name, asked) === undefined) return
       // Another peer may be creating the queue at this moment, and its attributes may still be on their way.
@@ -282,7 +283,7 @@ export class Queues {
     const text = attributes.RedrivePolicy
     const policy = redrivePolicyOf(name, text)
     if (policy === undefined) return
-    const target = await this.get(policy.deadLetter).catch(() => undefined)
+    const target = await this.get(policy.deadLetter).catch(expecting(isNoQueue))
     if (target === undefined) throw invalid('RedrivePolicy', text, 'Dead letter target does not exist.')
     if (target.isFifo !== isFifoName(name))
       throw invalid('RedrivePolicy', text, 'Dead-letter queue must be same type of queue as the source.')

@@ -80,7 +80,11 @@ export async function openSqs({ peer, listen = '127.0.0.1:9324', users, tls }: S
     bodies: new BodyReader(),
     served,
   }
-  const { server, close: closeServer } = serverFor(access, (request, response) => void serve(core, request, response))
+  const { server, close: closeServer } = serverFor(
+    access,
+    (request, response) =>
+      void serve(core, request, response).catch(broker.clock.tasks.reporting('answer an SQS request')),
+  )
   const openPort = async () => {
     const address = await access.listen(server)
     access.watch(server, broker)
@@ -121,7 +125,9 @@ async function serve(core: Core, request: IncomingMessage, response: ServerRespo
     body = protocol.writeError(failure, requestId)
     // SDKs read the Query protocol's error code from this header.
     headers = { 'x-amzn-query-error': `${failure.code};${failure.isOfSender ? 'Sender' : 'Receiver'}` }
-    if (!request.complete) await discard(request).catch(() => undefined)
+    if (!request.complete)
+      // The client has gone or sends too much. Either way, the connection closes below.
+      await discard(request).catch(() => undefined)
     // Close the connection, because the unread rest of the body would be parsed as the next request.
     if (!request.complete) headers = { ...headers, connection: 'close' }
   }

@@ -1,4 +1,6 @@
 /** Validates combinations of queue attributes, and normalises attributes before storing them, as SQS does. */
+
+import { jsonOf } from '../../base/wire/json.ts'
 import { type Attributes, isNumber, usualOf } from './attributes.ts'
 import { SqsError } from './error.ts'
 import { isObject } from './input.ts'
@@ -44,7 +46,7 @@ export function firstDifference(queue: string, stored: Attributes, asked: Attrib
 
 function storedFormOf(name: string, value: string): string {
   if (isNumber(name)) return String(Number(value))
-  const policy = name.endsWith('Policy') ? parsed(value) : undefined
+  const policy = name.endsWith('Policy') ? jsonOf(value) : undefined
   if (!isObject(policy)) return value
   if (name !== 'RedrivePolicy') return JSON.stringify(policy)
   const { deadLetterTargetArn, maxReceiveCount } = policy
@@ -55,13 +57,5 @@ function storedFormOf(name: string, value: string): string {
 function comparable(value = ''): string {
   const sorted = (_: string, each: unknown) =>
     isObject(each) ? Object.fromEntries(Object.entries(each).sort(([a], [b]) => (a < b ? -1 : 1))) : each
-  return JSON.stringify(parsed(value) ?? value, sorted)
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  return JSON.stringify(jsonOf(value) ?? value, sorted)
 }

@@ -4,6 +4,7 @@
  * server takes the task over.
  */
 import { randomUUID } from 'node:crypto'
+import { brokerErrors } from '../../broker/errors.ts'
 import type { Timer } from '../contract.ts'
 import { SqsError, sqsErrorOf } from './error.ts'
 import type { Queues, SqsQueue } from './queues.ts'
@@ -97,8 +98,12 @@ export class MoveTasks {
       this.#running.delete(name)
       throw error
     }
-    void this.#run(task)
+    this.#run(task).catch(this.#reporting)
     return task
+  }
+
+  get #reporting(): (error: unknown) => undefined {
+    return this.#queues.clock.tasks.reporting('save a move task', brokerErrors)
   }
 
   #save(task: MoveTask): Promise<void> {
@@ -116,7 +121,7 @@ export class MoveTasks {
       task.status = 'FAILED'
       task.failure = sqsErrorOf(error).code
     }
-    if (this.#isOurs(task)) await this.#save(task).catch(() => undefined)
+    if (this.#isOurs(task)) await this.#save(task).catch(this.#reporting)
     this.#running.delete(source)
   }
 
@@ -166,7 +171,7 @@ export class MoveTasks {
     const now = this.#queues.clock.now()
     for (const task of this.#running.values()) {
       task.beats++
-      if (this.#isOurs(task)) void this.#save(task).catch(() => undefined)
+      if (this.#isOurs(task)) this.#save(task).catch(this.#reporting)
     }
     const sources = new Set(this.#queues.moves.sources())
     for (const source of this.#lastHeartbeats.keys()) if (!sources.has(source)) this.#lastHeartbeats.delete(source)
@@ -179,7 +184,7 @@ export class MoveTasks {
       const text = `${last.id} ${last.runner} ${last.beats}`
       const previous = this.#lastHeartbeats.get(source)
       if (previous?.text !== text) this.#lastHeartbeats.set(source, { text, at: now })
-      else if (now - previous.at >= heartbeatTimeoutMs) void this.#takeOver(last)
+      else if (now - previous.at >= heartbeatTimeoutMs) this.#takeOver(last).catch(this.#reporting)
     }
   }
 
@@ -188,7 +193,7 @@ export class MoveTasks {
     const ours = { ...task, runner: this.#me, beats: task.beats + 1 }
     // Two servers may take over at the same time, and the later registry write then wins. So wait until the connected
     // peers have our write, and run the task only if it is still ours.
-    await this.#save(ours).catch(() => undefined)
+    await this.#save(ours).catch(this.#reporting)
     if (this.#isOurs(ours) && !this.#running.has(task.source)) await this.#run(ours)
   }
 }

@@ -1,4 +1,6 @@
 /** Implements a STOMP connection: the login, heartbeats, the order of frames, and closing. */
+
+import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { version as release } from '../../base/version.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
@@ -6,7 +8,6 @@ import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { jmsErrorOf } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
-import { atMost } from '../kit/at-most.ts'
 import type { ClientConnection, Conversation, ConversationStatus, Heartbeat } from '../kit/connection.ts'
 import { namespaceOfHost } from '../kit/host.ts'
 import type { Logins } from '../kit/login.ts'
@@ -79,7 +80,7 @@ export class Connection implements Conversation, Output {
   onForced(reason: string): void {
     this.isOpen = this.#isExecuting = false
     this.#replies.writeError(reason)
-    this.#jms?.close().catch(() => undefined)
+    this.#jms?.close().catch(this.#parts.client.clock.tasks.reporting('close a connection'))
   }
 
   /** Scripts often close the socket right after their last frame, so the frames that have arrived still run. */
@@ -132,7 +133,7 @@ export class Connection implements Conversation, Output {
     await broker.checkConnectionQuota(this.#namespace)
     if (clientId !== undefined) await jms.claim(clientId)
     this.version = version
-    this.#session = new Session({ client, jms, output: this, replies: this.#replies })
+    this.#session = new Session({ clock: this.#parts.client.clock, client, jms, output: this, replies: this.#replies })
     const requestId = headers.get('request-id') ?? headers.get('receipt')
     const answer = { version, server: `Grapevine/${release}`, session: clientId ?? client.name.replaceAll(' ', '') }
     const more = { 'heart-beat': `${toClientMs},${fromClientMs}`, 'response-id': requestId, 'receipt-id': requestId }
@@ -159,7 +160,7 @@ export class Connection implements Conversation, Output {
     const jms = this.#jms as JmsClient
     this.isOpen = this.#isExecuting = false
     await jms.settled()
-    await atMost(client.clock, limits.amqpCloseMs, jms.close())
+    await waitAtMost(client.clock, limits.amqpCloseMs, jms.close())
     this.#replies.answer(frame, undefined, () => client.end())
   }
 
@@ -172,7 +173,7 @@ export class Connection implements Conversation, Output {
       const more = this.#session === undefined ? { version: '1.0,1.1,1.2' } : undefined
       this.#replies.writeError(jmsErrorOf(error).message, frame?.headers.get('receipt'), more)
       client.end()
-      this.#jms?.close().catch(() => undefined)
+      this.#jms?.close().catch(client.clock.tasks.reporting('close a connection'))
     })
   }
 }

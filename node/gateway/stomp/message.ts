@@ -98,7 +98,7 @@ function textOf(property: Property): string {
   return typed?.type === 'float' || typed?.type === 'double' ? javaTextOf(typed) : property.text
 }
 
-/** Returns the body of a map or stream message as JSON. A body that cannot be decoded is delivered as it is. */
+/** Returns the body of a map or stream message as JSON.  */
 function jsonOf({ kind, body }: JmsMessage): Buffer | undefined {
   if ((kind !== 'map' && kind !== 'stream') || body === undefined) return undefined
   try {
@@ -106,6 +106,7 @@ function jsonOf({ kind, body }: JmsMessage): Buffer | undefined {
       kind === 'map' ? { type: 'map', value: decodeMap(body) } : { type: 'list', value: decodeStream(body) }
     return Buffer.from(jsonTextOf(value))
   } catch {
+    // A body that cannot be decoded is delivered as it is.
     return undefined
   }
 }

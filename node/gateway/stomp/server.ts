@@ -27,12 +27,7 @@ const subprotocols = ['v12.stomp', 'v11.stomp', 'v10.stomp', 'stomp']
  * address is in use.
  */
 export async function serveStomp(options: StompOptions): Promise<StompServer> {
-  const { listener, close } = await openStomp(options)
-  const where = await listener.listen().catch(async (error) => {
-    await close()
-    throw error
-  })
-  return { ...where, close, [Symbol.asyncDispose]: close }
+  return (await openStomp(options)).listener.listen()
 }
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */

@@ -1,5 +1,6 @@
 /** Executes the frames of a client that has logged in. A refused frame gets an ERROR, and the connection stays open. */
 import { limits } from '../../base/limits.ts'
+import type { Clock } from '../contract.ts'
 import { JmsError } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
 import type { ClientConnection } from '../kit/connection.ts'
@@ -13,6 +14,7 @@ import { Transaction } from './transaction.ts'
 export interface SessionParts {
   readonly client: ClientConnection
   readonly jms: JmsClient
+  readonly clock: Clock
   readonly output: Output
   readonly replies: Replies
 }
@@ -71,11 +73,11 @@ export class Session {
   }
 
   async #subscribe(frame: Frame): Promise<void> {
-    const { jms, output, replies } = this.#parts
+    const { jms, clock, output, replies } = this.#parts
     const text = required(frame, 'destination')
     const key = idIn(frame, output.version === '1.0' && !frame.headers.has('id') ? 'destination' : 'id')
     if (this.#subscriptions.has(key)) throw new JmsError('illegal-state', `the subscription ${key} already exists`)
-    const parts = { output, names: this.#names, number: ++this.#subscribed, pending: this.#pending }
+    const parts = { clock, output, names: this.#names, number: ++this.#subscribed, pending: this.#pending }
     const subscription = new Subscription(parts, frame)
     await this.#names.prepare(text)
     await subscription.open(jms, this.#names.destinationOf(text), frame)

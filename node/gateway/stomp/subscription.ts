@@ -1,5 +1,6 @@
 /** One SUBSCRIBE: sends its messages as MESSAGE frames, and keeps them until the client acknowledges them. */
 import { limits } from '../../base/limits.ts'
+import type { Clock } from '../contract.ts'
 import { type Destination, isTopic } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
 import type { Held, JmsClient, JmsDelivery, JmsSink, JmsSubscription } from '../jms/types.ts'
@@ -22,6 +23,7 @@ export interface Pending extends Tagged {
 }
 
 export interface SubscriptionParts {
+  readonly clock: Clock
   readonly output: Output
   readonly names: Names
   /** Distinguishes the subscription from all others that the connection has had. */
@@ -42,7 +44,7 @@ export class Subscription implements JmsSink {
   readonly durableName: string | undefined
   readonly #parts: SubscriptionParts
   readonly #mode: string
-  readonly #unsettled = new Unsettled<Pending>()
+  readonly #unsettled: Unsettled<Pending>
   #source: JmsSubscription | undefined
   #prefetch = 0
   #inTransactions = 0
@@ -50,6 +52,7 @@ export class Subscription implements JmsSink {
 
   constructor(parts: SubscriptionParts, { headers }: Frame) {
     this.#parts = parts
+    this.#unsettled = new Unsettled(parts.clock)
     this.id = headers.get('id')
     this.number = parts.number
     this.destinationText = headers.get('destination') ?? ''

@@ -2,8 +2,11 @@
  * Keeps a namespace's catalog in an ordered log with one partition. A change is appended only if the log still ends
  * where the change was decided, so all peers give the same numbers to the same schemas.
  */
+
+import { Serial } from '../../base/async.ts'
 import { closedError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
@@ -41,7 +44,7 @@ export class Journal {
   #reading: Reading | undefined
   #refreshing: Promise<unknown> = Promise.resolve()
   #nextRefresh: Promise<boolean> | undefined
-  #changing: Promise<unknown> = Promise.resolve()
+  readonly #changes = new Serial()
 
   constructor(name: TopicName, parts: JournalParts) {
     this.#name = name
@@ -68,7 +71,7 @@ export class Journal {
     }
     if (this.#nextRefresh === undefined) {
       this.#nextRefresh = this.#refreshing.then(run)
-      this.#refreshing = this.#nextRefresh.catch(() => undefined)
+      this.#refreshing = this.#nextRefresh.catch(awaitedElsewhere)
     }
     return this.#nextRefresh
   }
@@ -83,9 +86,7 @@ export class Journal {
 
   /** Appends the change that `decide` returns. Calls `decide` again if another peer has appended a change first. */
   change<R>(decide: (catalog: Catalog) => Decision<R> | Promise<Decision<R>>): Promise<R> {
-    const changed = this.#changing.then(() => this.#change(decide))
-    this.#changing = changed.catch(() => undefined)
-    return changed
+    return this.#changes.run(() => this.#change(decide))
   }
 
   async #change<R>(decide: (catalog: Catalog) => Decision<R> | Promise<Decision<R>>): Promise<R> {
@@ -144,7 +145,7 @@ export class Journal {
     const stop = logs.onChange(partition.topic, () => {
       if (logs.partition(partition.topic) !== partition || partition.rewinds.length !== reading.rewinds) this.#forget()
       // After a failure, the next refresh reads the records.
-      else this.#read(reading).catch(() => undefined)
+      else this.#read(reading).catch(logs.clock.tasks.reporting('read the schema log', operatingErrors))
     })
     const reading = { partition, rewinds: partition.rewinds.length, catalog: new Catalog(), stop, next: 0, bytes: 0 }
     this.#reading = reading

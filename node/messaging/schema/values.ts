@@ -113,6 +113,7 @@ function isReadable(compiled: Compiled, bytes: Buffer, budget: Budget): boolean 
     compiled.read(bytes, budget)
     return true
   } catch {
+    // The caller then judges the value as JSON, and reports that verdict.
     return false
   }
 }
@@ -122,6 +123,7 @@ function parsed(bytes: Buffer): unknown {
   try {
     return /^\s*(\{\s*["}]|[["\d-]|true|false|null|$)/.test(bytes.toString('latin1', 0, 64)) ? jsonIn(bytes) : undefined
   } catch {
+    // The caller then judges the value as binary, and reports that verdict.
     return undefined
   }
 }

@@ -39,8 +39,9 @@ export class MessageCleanup {
     const log = this.#space.parts.placement.openedLog(topicOf('messages', this.#space.id))
     if (this.#isBusy || log === undefined) return
     this.#isBusy = true
-    await this.#sweep(log).catch(() => undefined)
-    this.#isBusy = false
+    await this.#sweep(log).finally(() => {
+      this.#isBusy = false
+    })
   }
 
   async #sweep(log: TopicLog): Promise<void> {

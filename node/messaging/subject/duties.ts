@@ -2,8 +2,8 @@
  * Ends the sessions whose peer has died, publishes wills that are due, and deletes expired sessions. Every peer that
  * stores the sessions does this, whether or not it serves clients. The peers take turns, so normally only one acts.
  */
-import assert from 'node:assert/strict'
 import type { Timer } from '../../base/ports.ts'
+import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { expiryOf, type Row, willTimeOf } from './session-table.ts'
 import type { Sessions } from './sessions.ts'
@@ -52,7 +52,7 @@ export class SessionDuties {
       const turn = row.author === parts.me && row.session?.owner === undefined ? 0 : 1 + rank
       if (this.#ticks - since >= turn * turnTicks && due.push(row) === rowsAtOnce) break
     }
-    if (due.length > 0) this.#work(due).catch(assert.ifError)
+    if (due.length > 0) this.#work(due).catch(parts.clock.tasks.reporting('look after sessions'))
   }
 
   #rank(): number {
@@ -84,7 +84,8 @@ export class SessionDuties {
     await table.barrier.pass()
     // A row that fails, as on a full disk, is tried again at the next tick.
     const current = table.follower.isBlocked ? [] : rows.filter((row) => table.get(row.key) === row)
-    await Promise.allSettled(current.map((row) => this.#workOn(row)))
+    const reporting = this.#sessions.parts.clock.tasks.reporting('end a session', sendErrors)
+    await Promise.all(current.map((row) => this.#workOn(row).catch(reporting)))
     await table.follower.caughtUp()
     this.#isWorking = false
   }

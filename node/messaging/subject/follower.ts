@@ -1,5 +1,4 @@
 /** Reads a log in order, and passes its records on in slices that are small enough for one turn of the event loop. */
-import assert from 'node:assert/strict'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -76,7 +75,7 @@ export class LogFollower {
     this.#isChanged = true
     if (this.#isReading || this.#isClosed) return
     this.#isReading = true
-    this.#read().catch(assert.ifError)
+    this.#read().catch(this.#clock.tasks.reporting('follow the subjects'))
   }
 
   async #read(): Promise<void> {
@@ -114,6 +113,7 @@ export async function readSlice(
   log: TopicLog,
   offset: number,
 ): Promise<{ slice: Slice | undefined; next: number } | 'end' | 'failed'> {
+  // Callers treat any failure like damage: they try again, and a client that waits gets `ReadTimeout`.
   const found = await log.at(Math.max(offset, log.startOffset)).catch(() => 'failed' as const)
   if (found === undefined) return 'end'
   if (found === 'failed' || 'damaged' in found) return 'failed'

@@ -1,5 +1,7 @@
 /** The subscription that applications iterate. It buffers a limited number of messages from its backend. */
 import { limits } from '../../base/limits.ts'
+import { type Pulled, PullIterator } from '../../base/pull-iterator.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { SubjectMessage, SubjectSubscription, SubjectValue } from '../../base/types.ts'
 import type { Codec } from '../topic/codec.ts'
 
@@ -39,86 +41,65 @@ export function decodedOf<T>(
   }
 }
 
-export class PublicSubscription<T> implements SubjectSubscription<T> {
+export class PublicSubscription<T> extends PullIterator<SubjectMessage<T>> implements SubjectSubscription<T> {
   readonly #ready = Promise.withResolvers<void>()
   readonly ready = this.#ready.promise
   readonly #open: OpenSubscription
   readonly #codec: Codec
-  readonly #signal: AbortSignal | undefined
   #buffer: RawMessage[] = []
   #bytes = 0
-  #wake: PromiseWithResolvers<void> | undefined
-  #failure: { error: unknown } | undefined
   #closing: Promise<void> | undefined
 
   constructor(open: (events: SubscriptionEvents) => OpenSubscription, codec: Codec, signal: AbortSignal | undefined) {
+    super()
     this.#codec = codec
-    this.#signal = signal
-    this.ready.catch(() => undefined)
+    this.ready.catch(awaitedElsewhere)
     this.#open = open({
       hasRoom: () => this.#buffer.length < limits.deliveredMax && this.#bytes < limits.apiWindowBytes,
       onReady: this.#ready.resolve,
       onMessage: (message) => {
         this.#buffer.push(message)
         this.#bytes += message.value.length
-        this.#notify()
+        this.serve()
       },
       onReset: () => {
         this.#buffer = []
         this.#bytes = 0
       },
       onFailed: (error) => {
-        if (this.#closing === undefined) this.#failure = { error }
         this.#ready.reject(error)
-        this.#onAbort()
+        this.fail(error)
       },
     })
-    signal?.addEventListener('abort', this.#onAbort)
-    if (signal?.aborted) this.#onAbort()
+    this.endOn(signal)
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<SubjectMessage<T>> {
-    return {
-      next: () => this.#next(),
-      return: async () => {
-        await this.close()
-        return { done: true, value: undefined }
-      },
-    }
+  override async return(): Promise<Pulled<SubjectMessage<T>>> {
+    await this.close()
+    return super.return()
   }
 
-  close(): Promise<void> {
-    this.#closing ??= this.#open.close().finally(this.#ready.resolve)
-    this.#signal?.removeEventListener('abort', this.#onAbort)
-    this.#buffer = []
-    this.#notify()
-    return this.#closing
+  async close(): Promise<void> {
+    this.end()
+    await this.#closing
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  readonly #onAbort = (): void => void this.close().catch(() => undefined)
-
-  async #next(): Promise<IteratorResult<SubjectMessage<T>>> {
-    while (this.#closing === undefined) {
-      const raw = this.#buffer.shift()
-      if (raw !== undefined) {
-        this.#bytes -= raw.value.length
-        if (this.#buffer.length === 0) this.#open.resume()
-        const value = Object.assign(decodedOf<T>(raw, this.#codec), { isRetained: raw.isRetained, ack: raw.ack })
-        return { done: false, value }
-      }
-      this.#wake ??= Promise.withResolvers()
-      await this.#wake.promise
-    }
-    if (this.#failure !== undefined) throw this.#failure.error
-    return { done: true, value: undefined }
+  protected take(): SubjectMessage<T> | undefined {
+    const raw = this.#buffer.shift()
+    if (raw === undefined) return undefined
+    this.#bytes -= raw.value.length
+    // The backend may deliver at once, and its next message must not overtake this one.
+    if (this.#buffer.length === 0) queueMicrotask(() => this.isOver || this.#open.resume())
+    return Object.assign(decodedOf<T>(raw, this.#codec), { isRetained: raw.isRetained, ack: raw.ack })
   }
 
-  #notify(): void {
-    this.#wake?.resolve()
-    this.#wake = undefined
+  protected onEnd(): void {
+    this.#buffer = []
+    this.#closing = this.#open.close().finally(this.#ready.resolve)
+    this.#closing.catch(awaitedElsewhere)
   }
 }

@@ -4,7 +4,8 @@
  * and remembers only an offset. When it has room again, another reader reads the log for it until it has caught up. No
  * reader ever waits for a subscriber. See docs/architecture/subjects.md.
  */
-import assert from 'node:assert/strict'
+
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -64,7 +65,7 @@ export class Readers {
   readonly log: TopicLog
   readonly follower: LogFollower
   readonly retries = new Retries()
-  readonly #clock: Clock
+  readonly clock: Clock
   readonly #live = new Reader()
   readonly #all = new Set<Subscriber>()
   /** The subscribers that have room again, and wait for a reader. */
@@ -77,7 +78,7 @@ export class Readers {
   /** `onLive` sees every new record before the subscribers do. */
   constructor(log: TopicLog, clock: Clock, onLive: (slice: Slice) => void) {
     this.log = log
-    this.#clock = clock
+    this.clock = clock
     this.#passed = { ...endOf(log) }
     this.follower = new LogFollower(log, clock, log.endOffset, (slice) => {
       const { head, records, to } = slice
@@ -158,7 +159,7 @@ export class Readers {
         for (const other of this.#waiting)
           if (other.offset < this.follower.offset && isNear(other)) this.#move(other, reader)
         this.#catchingUp++
-        this.#catchUp(reader).catch(assert.ifError)
+        this.#catchUp(reader).catch(this.clock.tasks.reporting('catch up with the subjects'))
       }
     }
   }
@@ -170,7 +171,7 @@ export class Readers {
   }
 
   async #catchUp(reader: Reader): Promise<void> {
-    const pace = new Pace(this.#clock)
+    const pace = new Pace(this.clock)
     for (let [offset, steps] = [0, 0]; reader.members.size > 0; steps++) {
       let oldest = Number.POSITIVE_INFINITY
       for (const member of reader.members) {
@@ -191,9 +192,9 @@ export class Readers {
       const liveOffset = this.follower.offset
       const step = await readSlice(this.log, oldest)
       if (step === 'end') offset = liveOffset
-      else if (step === 'failed') await new Promise<void>((resolve) => void this.#clock.after(retryMs, resolve))
+      else if (step === 'failed') await sleep(this.clock, retryMs)
       else {
-        if (step.slice !== undefined) reader.deliver(step.slice, this.#clock.now())
+        if (step.slice !== undefined) reader.deliver(step.slice, this.clock.now())
         offset = step.next
         await pace.after(step.slice)
       }

@@ -5,6 +5,7 @@
 import { closedError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
+import { awaitedElsewhere, sendErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { SessionReading } from './session-reading.ts'
 import { compare, type Row, type StoredSession, type Will } from './session-table.ts'
@@ -82,7 +83,7 @@ export class Session {
       this.#next = undefined
       if (this.#ending !== undefined) throw closedError()
       const written = this.#write(this.#stored())
-      this.#writing = written.catch(() => undefined)
+      this.#writing = written.catch(awaitedElsewhere)
       return written
     })
     return this.#next
@@ -93,12 +94,12 @@ export class Session {
     return this.expiresMs === 0 ? undefined : this.save()
   }
 
-  /** Saves the session within `limits.sessionSaveMs`. A failure is ignored, because it only causes redeliveries. */
+  /** Saves the session within `limits.sessionSaveMs`. A failure only causes redeliveries. */
   saveSoon(): void {
     if (this.expiresMs === 0 || this.#ending !== undefined) return
     this.#timer ??= this.#sessions.parts.clock.after(
       limits.sessionSaveMs,
-      () => void this.save().catch(() => undefined),
+      () => void this.save().catch(this.#reporting),
     )
   }
 
@@ -139,13 +140,13 @@ export class Session {
   onRow(row: Row): void {
     if (this.#ending !== undefined || compare(row, { claim: this.claim, count: this.#count }) <= 0) return
     if (row.claim !== this.claim) {
-      this.#end(() => Promise.resolve()).catch(() => undefined)
+      this.#end(() => Promise.resolve()).catch(this.#reporting)
       this.#onLost()
       return
     }
     // Another peer took this peer for dead, as happens in a network partition.
     this.#count = row.count
-    this.save().catch(() => undefined)
+    this.save().catch(this.#reporting)
   }
 
   /** If the last write fails, the session still names this peer as its owner, and `duties.ts` finishes the work. */
@@ -155,9 +156,13 @@ export class Session {
     this.#timer?.cancel()
     this.reading?.subscription.close()
     this.#ending = finish(stored)
-      .catch(() => undefined)
+      .catch(this.#reporting)
       .then(() => this.#sessions.onEnded(this))
     return this.#ending
+  }
+
+  get #reporting(): (error: unknown) => undefined {
+    return this.#sessions.parts.clock.tasks.reporting('save a session', sendErrors)
   }
 
   #write(stored: StoredSession): Promise<void> {

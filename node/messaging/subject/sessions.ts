@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { awaitedElsewhere, sendErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Subject } from '../../cluster/members/calls.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -44,7 +45,7 @@ export class Sessions {
   async claim(namespace: string, key: string, options: SessionOptions): Promise<Session | undefined> {
     if (this.#isDraining) throw closedError()
     const claim = () => this.#claimAlone(namespace, key, options)
-    const claimed = this.#claiming.get(key)?.then(claim, claim) ?? claim()
+    const claimed = this.#claiming.get(key)?.catch(awaitedElsewhere).then(claim) ?? claim()
     this.#claiming.set(key, claimed)
     try {
       return await claimed
@@ -99,7 +100,8 @@ export class Sessions {
   /** Refuses further claims, and resolves when the sessions of this peer are saved. */
   async drain(): Promise<void> {
     this.#isDraining = true
-    await Promise.allSettled([...this.owned.values()].map((session) => session.drain()))
+    const reporting = this.parts.clock.tasks.reporting('save a session', sendErrors)
+    await Promise.all([...this.owned.values()].map((session) => session.drain()?.catch(reporting)))
   }
 
   close(): void {
@@ -173,7 +175,7 @@ export class Sessions {
       if (!isResumed) await this.deleteUnused(previous?.queues)
     } catch (error) {
       session.will = undefined
-      session.release().catch(() => undefined)
+      session.release().catch(this.parts.clock.tasks.reporting('release a session'))
       throw error
     }
     return session

@@ -2,6 +2,7 @@
 import { closedError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { ReadBarrier } from './barrier.ts'
@@ -55,7 +56,10 @@ export class Space {
     this.messagesTopic = topicOf('messages', id)
     this.retainedTopic = topicOf('retained', id)
     const cleanup = new MessageCleanup(this)
-    this.#timer = parts.clock.every(limits.subjectSweepMs, () => void cleanup.sweep().catch(() => undefined))
+    this.#timer = parts.clock.every(
+      limits.subjectSweepMs,
+      () => void cleanup.sweep().catch(parts.clock.tasks.reporting('remove old messages of subjects', operatingErrors)),
+    )
   }
 
   /** The offset of the oldest message that a subscriber on this peer has yet to read. */
@@ -89,7 +93,8 @@ export class Space {
   /** Prepares the publishing of a retained value. Returns false if this peer knows that there is no room for it. */
   admitRetained(name: string): boolean {
     // If the table cannot be opened, the value is stored anyway, and the next value tries again.
-    if (this.#retained.value === undefined) this.#retained.get().catch(() => undefined)
+    if (this.#retained.value === undefined)
+      this.#retained.get().catch(this.parts.clock.tasks.reporting('open the retained values', operatingErrors))
     return this.#retained.value?.values.hasRoomFor(name) ?? true
   }
 

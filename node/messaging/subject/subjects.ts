@@ -7,9 +7,12 @@
  * - `sessions.ts` gives each client id one owner, and `session.ts` saves a durable subscriber's progress.
  * - `duties.ts` publishes the wills of dead peers, and `cleanup.ts` removes the messages that nobody needs.
  */
+
+import { waitAtMost } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { Headers, TopicName } from '../../base/types.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -143,20 +146,18 @@ export class Subjects {
     const owned = [...this.#byId.values()].flatMap((space) => [...(space.openSessions?.owned.values() ?? [])])
     const released = Promise.all(owned.map((session) => session.release()))
     for (const act of this.#closeListeners) act()
-    if (owned.length > 0) {
-      const late = Promise.withResolvers<void>()
-      const timer = this.#parts.clock.after(limits.subjectAskMs, late.resolve)
-      await Promise.race([released, late.promise])
-      timer.cancel()
-    }
+    if (owned.length > 0) await waitAtMost(this.#parts.clock, limits.subjectAskMs, released)
     this.#isClosed = true
     for (const space of this.#byId.values()) space.close()
   }
 
   #openSessions(space: Space): void {
     if (this.#isClosed) return
-    const retry = () => this.#isClosed || this.#parts.clock.after(limits.subjectAskMs, () => this.#openSessions(space))
-    space.sessions().catch(retry)
+    const { clock } = this.#parts
+    space.sessions().catch((error) => {
+      clock.tasks.report('open the sessions', error, operatingErrors)
+      if (!this.#isClosed) clock.after(limits.subjectAskMs, () => this.#openSessions(space))
+    })
   }
 
   #spaceWithId(id: string): Space {

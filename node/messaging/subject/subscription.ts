@@ -1,5 +1,6 @@
 /** A subscriber as a gateway uses it. It delivers the retained values of a new filter before any further message. */
-import assert from 'node:assert/strict'
+
+import { operatingErrors } from '../../base/tasks.ts'
 import type { SubjectFilter } from './address.ts'
 import type { SubjectMessage } from './message.ts'
 import type { Readers } from './readers.ts'
@@ -62,7 +63,8 @@ export class SubjectSubscription {
   /** Starts or continues the deliveries. Call it after `set`, and whenever the sink has room again. */
   resume(): void {
     if (this.#runs === undefined) this.#parts.readers.resume(this.subscriber)
-    else if (!this.#isSendingRetained) this.#sendRetained(this.#runs).catch(assert.ifError)
+    else if (!this.#isSendingRetained)
+      this.#sendRetained(this.#runs).catch(this.#parts.readers.clock.tasks.reporting('deliver retained values'))
   }
 
   close(): void {
@@ -83,7 +85,9 @@ export class SubjectSubscription {
       if (done) runs.delete(key)
       else if (mayRead(name)) {
         // A value that cannot be read from the disk is skipped, and the store reports the damage.
-        const message = await run.values.get(name).catch(() => undefined)
+        const message = await run.values
+          .get(name)
+          .catch(this.#parts.readers.clock.tasks.reporting('read a retained value', operatingErrors))
         if (message !== undefined && (run.filter.selector?.matches(message) ?? true)) run.next = message
       }
     }

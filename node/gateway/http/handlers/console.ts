@@ -2,7 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { findingsOf, gatherFacts, logStatusesOf } from '../../../base/diagnosis/diagnosis.ts'
-import { GrapevineError } from '../../../base/errors.ts'
+import { GrapevineError, isError } from '../../../base/errors.ts'
+import { expecting } from '../../../base/tasks.ts'
 import type { Peer } from '../../../base/types.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Rules } from '../../../broker/queue-catalog.ts'
@@ -46,7 +47,7 @@ export function consoleHandlers(peer: Peer, sessions: Sessions, history: History
 async function groupOf(peer: Peer, log: string, name: string): Promise<LogGroupJson> {
   const status = peer.log(log).group(name).status()
   const late = sleep(groupStatusMs, undefined, { ref: false })
-  return (await Promise.race([status, late]).catch(() => undefined)) ?? { log, name }
+  return (await Promise.race([status, late]).catch(expecting(isError))) ?? { log, name }
 }
 
 /**

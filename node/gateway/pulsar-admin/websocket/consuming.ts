@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
 import type { MessageId } from '../../pulsar/ids.ts'
 import { withPartition } from '../../pulsar/names.ts'
+import { reporting } from '../../pulsar/session.ts'
 import { refuse } from '../call.ts'
 import { type ConsumerOptions, consumerOptionsOf } from './consumer-options.ts'
 import { type Endpoint, type Line, partitionNamesOf } from './endpoint.ts'
@@ -77,7 +78,7 @@ export class Consuming implements Endpoint {
     if (this.#ready.has(-1)) return
     // A new partition is read from its beginning, because producers may have found it first.
     partitionNamesOf(this.#line, this.#line.topic, false)
-      .catch(() => [])
+      .catch((error) => reporting(this.#line.session, 'look for new partitions')(error) ?? [])
       .then((names) => this.#subscribeNew(names, 1))
       .catch(this.#line.fail)
   }
@@ -186,7 +187,10 @@ export class Consuming implements Endpoint {
       ?.send({ key, isKeyBase64, orderingKey, eventTime, isNull, properties }, value)
       .then(
         () => this.#acknowledge(messageId),
-        () => this.#unacked.refuse(messageId, deadLetterRetryMs),
+        (error) => {
+          reporting(this.#line.session, 'send a dead letter')(error)
+          this.#unacked.refuse(messageId, deadLetterRetryMs)
+        },
       )
       .then(() => this.#pump())
       .catch(this.#line.fail)

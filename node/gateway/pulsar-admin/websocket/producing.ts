@@ -1,5 +1,6 @@
 /** The producer behind a WebSocket. It answers each message with the message's id or with an error. */
 import { z } from 'zod'
+import { jsonOf } from '../../../base/wire/json.ts'
 import { murmur3 } from '../../../broker/logs.ts'
 import { refuse } from '../call.ts'
 import { type Endpoint, type Line, parametersIn, wholeNumber } from './endpoint.ts'
@@ -51,7 +52,7 @@ export class Producing implements Endpoint {
   onRoom(): void {}
 
   onText(text: string): void {
-    const given = message.safeParse(jsonIn(text)).data
+    const given = message.safeParse(jsonOf(text)).data
     const respond = (outcome: object) =>
       this.#line.reply({ ...outcome, context: given?.context ?? undefined, errorCode: 0, schemaVersion: 0 })
     const onError = (code: number, errorMsg: string) => respond({ result: `send-error:${code}`, errorMsg })
@@ -88,14 +89,6 @@ function metadataOf(given: z.infer<typeof message>, now: number): Outgoing {
 
 function isBase64(value: unknown): value is string {
   return typeof value === 'string' && !/[^A-Za-z0-9+/]/.test(value.replace(/={1,2}$/, ''))
-}
-
-function jsonIn(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 /** Java's `String.hashCode`, which Pulsar's Java client uses by default. */

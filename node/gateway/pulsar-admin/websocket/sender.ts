@@ -4,6 +4,7 @@ import { type EntryMetadata, encodeEntry } from '../../../base/wire/pulsar-entry
 import { Steps } from '../../kit/steps.ts'
 import { fail } from '../../pulsar/errors.ts'
 import { Producer } from '../../pulsar/producer.ts'
+import { reporting } from '../../pulsar/session.ts'
 import { type Line, partitionNamesOf, sessionFor } from './endpoint.ts'
 import type { WebId } from './ids.ts'
 
@@ -51,10 +52,11 @@ export class Sender {
 
   /** Takes up new partitions. */
   async renew(): Promise<void> {
-    const known = this.#partitions
-    if (known[0] === this.#options.topic) return
-    const found = await partitionNamesOf(this.#line, this.#options.topic, false).catch(() => known)
-    if (found.length > this.#partitions.length) this.#partitions = found
+    if (this.#partitions[0] === this.#options.topic) return
+    const found = await partitionNamesOf(this.#line, this.#options.topic, false).catch(
+      reporting(this.#line.session, 'look for new partitions'),
+    )
+    if (found !== undefined && found.length > this.#partitions.length) this.#partitions = found
   }
 
   /** Resolves when the message is stored. Messages are stored in the order of the calls. */

@@ -9,26 +9,21 @@ import type { Access } from '../../access.ts'
 import type { Broker } from '../../contract.ts'
 import { Listener } from '../../kit/listener.ts'
 import { SocketStream, type StreamEnds } from '../../kit/stream.ts'
-import { Departures } from '../../pulsar/departures.ts'
 import { Transactions } from '../../pulsar/transactions.ts'
 import type { Served } from '../../served.ts'
 import { WebSocketConversation } from './socket.ts'
 
 export class WebSockets {
-  readonly #broker: Broker
   readonly #listener: Listener
   readonly #requests = new WeakMap<StreamEnds, IncomingMessage>()
-  readonly #departures = new Departures()
 
   constructor({ broker, access, served }: { broker: Broker; access: Access; served: Served }) {
     const transactions = new Transactions(broker)
-    const onClosing = this.#departures.add
-    this.#broker = broker
     this.#listener = new Listener({
       ...{ protocol: 'pulsar-admin', broker, access, served },
       converse: (client) => {
         const request = this.#requests.get(client.ends) as IncomingMessage
-        return new WebSocketConversation({ client, request, broker, access, transactions, onClosing })
+        return new WebSocketConversation({ client, request, broker, access, transactions })
       },
     })
   }
@@ -45,6 +40,5 @@ export class WebSockets {
 
   async close(): Promise<void> {
     await this.#listener.close()
-    await this.#departures.wait(this.#broker.clock)
   }
 }

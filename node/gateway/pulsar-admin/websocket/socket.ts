@@ -25,8 +25,6 @@ export interface SocketParts {
   readonly broker: Broker
   readonly access: Access
   readonly transactions: Transactions
-  /** Receives the work that remains after the connection has closed. */
-  onClosing(closing: Promise<void>): void
 }
 
 const closeCodes = { goingAway: 1001, badData: 1007, tooLarge: 1009, failed: 1011 } as const
@@ -194,6 +192,6 @@ export class WebSocketConversation implements Conversation {
   #end(): void {
     if (this.#state === 'over') return
     this.#state = 'over'
-    if (this.#endpoint !== undefined) this.#parts.onClosing(this.#endpoint.close())
+    if (this.#endpoint !== undefined) this.#parts.client.leaving.add(this.#endpoint.close())
   }
 }

@@ -1,13 +1,21 @@
 /** The operations of a client that have not finished. */
 export class Pending {
   readonly #operations = new Set<Promise<unknown>>()
+  readonly #onError: (error: unknown) => void
 
-  /** Ignores the result and any failure. The same promise may be added many times. */
+  constructor(onError: (error: unknown) => void) {
+    this.#onError = onError
+  }
+
+  /** The same promise may be added many times. */
   add(operation: unknown): void {
     if (!(operation instanceof Promise) || this.#operations.has(operation)) return
     const remove = () => this.#operations.delete(operation)
     this.#operations.add(operation)
-    operation.then(remove, remove)
+    operation.then(remove, (error) => {
+      remove()
+      this.#onError(error)
+    })
   }
 
   /** Waits only for the operations so far. Waiting until none is left would never end on a busy connection. */
