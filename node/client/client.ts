@@ -4,14 +4,11 @@
  */
 
 import type { Readable } from 'node:stream'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
-import { expecting } from '../base/tasks.ts'
 import type {
   CodecName,
   CommitWork,
-  DrainOptions,
   Exchange,
   ExchangeOptions,
   ExchangeSummary,
@@ -49,12 +46,11 @@ import type {
   TransactionSummary,
   Users,
 } from '../base/types.ts'
-import { checkNames, checkObject, confirmOptionsOf, invalidArgument } from '../base/validate.ts'
+import { checkNames, checkObject, invalidArgument } from '../base/validate.ts'
 import { parseRecordId } from '../base/wire/record-id.ts'
 import { parseTopic } from '../base/wire/topic.ts'
 import { lazySchemas } from '../broker/schemas.ts'
 import type { Archiver } from '../cluster/backup/backup.ts'
-import { apiErrors } from '../gateway/http/failures.ts'
 import { base64Of } from '../gateway/http/value.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { checkTransactionalId, PublicProducer } from '../messaging/log/transaction/producer.ts'
@@ -63,7 +59,6 @@ import { checkQueueOptions } from '../messaging/queue/settings.ts'
 import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { patternIn } from '../messaging/topic/pattern.ts'
-import { systemClock } from '../network/host/system.ts'
 import { remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
 import { remoteEvents } from './events.ts'
@@ -71,12 +66,13 @@ import { remoteExchange } from './exchange.ts'
 import { Link } from './link.ts'
 import { checkLinkOptions, type LinkOptions } from './link-options.ts'
 import { appending, RemoteLog } from './log.ts'
-import type { OpenResource, RemoteOwner } from './owner.ts'
+import type { RemoteOwner } from './owner.ts'
 import { remoteProducerParts } from './producer.ts'
 import { RemoteQueue } from './queue.ts'
 import { remoteSchemas } from './schemas.ts'
 import { RemoteSender } from './sender.ts'
-import { type Ask, askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
+import { Session } from './session.ts'
+import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
 import { runTask } from './tasks.ts'
 import { publishing, RemoteTopic } from './topic.ts'
@@ -116,9 +112,8 @@ export async function pageLink({ api, token }: ConnectOptions): Promise<string> 
   return `${endpoint.url}${path}`
 }
 
-class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
+class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, Archiver {
   id: PeerId
-  readonly link: Link
   readonly publisher: RemoteOwner['publisher'] = new RemoteSender(this, publishing)
   readonly appender: RemoteOwner['appender'] = new RemoteSender(this, appending)
   readonly users: Users = remoteUsers(this)
@@ -127,12 +122,9 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
   readonly tenants: Tenants = remoteTenants(this)
   readonly secret: Peer['secret'] = remoteSecret(this)
   readonly producerParts = remoteProducerParts(this)
-  readonly #work = new Map<Promise<unknown>, (() => void) | undefined>()
-  readonly #open = new Set<OpenResource>()
-  #state: 'open' | 'draining' | 'closed' = 'open'
 
   constructor(link: Link, id: PeerId) {
-    this.link = link
+    super(link)
     this.id = id
   }
 
@@ -287,102 +279,8 @@ class RemotePeer implements Peer, RemoteOwner, RemoteImporter, Archiver {
     return this.link.askText('GET /metrics')
   }
 
-  readonly ask: Ask = async (route, ...asked) => {
-    this.assertConnected()
-    return this.link.ask(route, ...asked)
-  }
-
-  readonly askOpen: Ask = async (route, ...asked) => {
-    this.assertOpen()
-    return this.track(this.link.ask(route, ...asked))
-  }
-
   events(): AsyncIterable<PeerEvent> {
     return remoteEvents(this, '/v1/events')
-  }
-
-  /** Waits for this client's in-flight records, replies and publishes. The peer itself keeps running. */
-  async drain(options: DrainOptions = {}): Promise<void> {
-    checkNames('drain', options)
-    const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
-    const isLate = Symbol('late')
-    const over = new AbortController()
-    const limit = sleep(timeoutMs, isLate, { signal: over.signal }).catch(expecting('AbortError'))
-    try {
-      if ((await Promise.race([this.#drain(Math.min(timeoutMs, limits.lastRecordMs)), limit])) !== isLate) return
-      // The time limit has passed, so stop waiting. The peer still replicates the unconfirmed records that it has
-      // received.
-      if (this.#state === 'open') this.#state = 'draining'
-      for (const end of this.#work.values()) end?.()
-      runTask('close the streams', this.#closeAll())
-    } finally {
-      over.abort()
-    }
-  }
-
-  async #drain(lastRecordMs: number): Promise<void> {
-    const late = Promise.withResolvers<void>()
-    const timer = setTimeout(late.resolve, lastRecordMs)
-    const end = async (open: OpenResource) => {
-      if (open.drain === undefined) return
-      await Promise.race([open.drain(), late.promise])
-      await open.close()
-    }
-    try {
-      await Promise.all([...this.#open].map(end))
-      if (this.#state === 'open') this.#state = 'draining'
-      // Drain again, because handlers may have opened more consumers or requests during the first round.
-      await Promise.all([...this.#open].map(end))
-    } finally {
-      clearTimeout(timer)
-    }
-    await Promise.allSettled(this.#work.keys())
-    await this.#closeAll()
-  }
-
-  async close(): Promise<void> {
-    this.#state = 'closed'
-    for (const end of this.#work.values()) end?.()
-    await this.#closeAll()
-    this.#open.clear()
-    await Promise.allSettled(this.#work.keys())
-  }
-
-  async #closeAll(): Promise<void> {
-    const reporting = systemClock.tasks.reporting('close a stream', apiErrors)
-    await Promise.all([...this.#open].map((open) => Promise.resolve(open.close()).catch(reporting)))
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
-  }
-
-  assertOpen(): void {
-    if (this.#state !== 'open') throw connectionClosed()
-  }
-
-  assertConnected(): void {
-    if (this.#state === 'closed') throw connectionClosed()
-  }
-
-  track<T>(work: Promise<T>, end?: () => void): Promise<T> {
-    const ended = () => this.#work.delete(work)
-    this.#work.set(work, end)
-    // The caller gets the error.
-    work.then(ended, ended)
-    if (this.#state === 'closed') end?.()
-    return work
-  }
-
-  adopt<S extends OpenResource>(open: S): S {
-    // A connection can finish opening after `close()` was called. Close it immediately in that case.
-    if (this.#state === 'closed') open.close()
-    else this.#open.add(open)
-    return open
-  }
-
-  release(closed: OpenResource): void {
-    this.#open.delete(closed)
   }
 }
 

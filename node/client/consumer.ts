@@ -8,17 +8,9 @@ import { type GrapevineError, isError } from '../base/errors.ts'
 import { checkWhere } from '../base/message/where.ts'
 import { type Pulled, PullIterator } from '../base/pull-iterator.ts'
 import type { ConsumeOptions, TopicName } from '../base/types.ts'
-import { apiErrors } from '../gateway/http/failures.ts'
-import {
-  consumerDeliveryHead,
-  errorOf,
-  type GroupOpening,
-  largeBytes,
-  openFrame,
-  parseJson,
-  unlimited,
-  wireOptions,
-} from '../gateway/http/frame.ts'
+import { consumerDeliveryHead } from '../gateway/http/delivery-frame.ts'
+import { apiErrors, errorOf } from '../gateway/http/failures.ts'
+import { type GroupOpening, largeBytes, openFrame, parseJson, unlimited, wireOptions } from '../gateway/http/frame.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import { systemClock } from '../network/host/system.ts'
 import type { Link } from './link.ts'

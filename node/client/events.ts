@@ -6,7 +6,7 @@
 import { endable, Inbox } from '../base/inbox.ts'
 import { limits } from '../base/limits.ts'
 import type { SocketPath } from '../gateway/http/api/api.ts'
-import { errorOf } from '../gateway/http/frame.ts'
+import { errorOf } from '../gateway/http/failures.ts'
 import type { RemoteOwner } from './owner.ts'
 import { Stream } from './stream.ts'
 

@@ -2,7 +2,7 @@
 import { inspect } from 'node:util'
 import type { FeedId, Headers, Message, PeerId, PlainMessage, TopicName } from '../base/types.ts'
 import { openRecords } from '../base/wire/record.ts'
-import type { DeliveryHead } from '../gateway/http/frame.ts'
+import type { DeliveryHead } from '../gateway/http/delivery-frame.ts'
 import { restoreUnusual } from '../gateway/http/unusual-records.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import { jsonOf, shownOf } from '../messaging/topic/plain.ts'

@@ -20,13 +20,14 @@ import type {
   Topic,
   TopicName,
 } from '../base/types.ts'
-import { checkExtension, checkNames } from '../base/validate.ts'
+import { checkNames } from '../base/validate.ts'
 import { buffer } from '../base/wire/bytes.ts'
 import type { Input } from '../gateway/http/api/api.ts'
 import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
-import { openFrame, receivedHead, usualReceipt } from '../gateway/http/frame.ts'
+import { receivedHead, usualReceipt } from '../gateway/http/delivery-frame.ts'
+import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
-import { checkNackOptions, queueGroup } from '../messaging/group/settings.ts'
+import { queueGroup } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/queue/browse.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
@@ -38,6 +39,7 @@ import { RemoteGroup } from './group.ts'
 import { isPeerGone, type Link } from './link.ts'
 import { type Fields, fieldsOf, RemoteMessage } from './message.ts'
 import type { RemoteOwner } from './owner.ts'
+import { ReceiptSettling, type Received, RemoteQueueRecord, type Settle } from './queue-record.ts'
 import { ReceiptAcks } from './receipt-acks.ts'
 import { SettingsSender } from './settings-sender.ts'
 import { type Ask, connectionClosed } from './socket.ts'
@@ -274,87 +276,5 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   #track<R>(ask: (link: Link) => Promise<R>): Promise<R> {
     const { owner } = this.#parts
     return owner.track(this.#settings.track(ask(owner.link)))
-  }
-}
-
-type Settle = (receipt: string, act: 'ack' | 'nack' | 'reject' | 'extend' | 'release', ms?: number) => Promise<void>
-
-/** Settles a record by its receipt. It is a class instead of a set of closures, because every record needs one. */
-class ReceiptSettling implements Settling {
-  readonly #receipt: string
-  readonly #settle: Settle
-  readonly ack: () => Promise<void>
-
-  constructor(receipt: string, settle: Settle, ack: () => Promise<void>) {
-    this.#receipt = receipt
-    this.#settle = settle
-    this.ack = ack
-  }
-
-  async nack(options: { delayMs?: number } = {}): Promise<void> {
-    checkNackOptions(options)
-    await this.#settle(this.#receipt, 'nack', options.delayMs)
-  }
-
-  reject(): Promise<void> {
-    return this.#settle(this.#receipt, 'reject')
-  }
-
-  async extend(ms: number): Promise<void> {
-    checkExtension(ms)
-    await this.#settle(this.#receipt, 'extend', ms)
-  }
-
-  release(): Promise<void> {
-    return this.#settle(this.#receipt, 'release')
-  }
-}
-
-interface Received {
-  fields: Fields
-  receipt: string
-  attempt: number
-  fencingToken: number
-  firstReceivedAt: number | undefined
-  settling: Settling
-}
-
-class RemoteQueueRecord<T> extends RemoteMessage<T> implements BrokerRecord<T> {
-  readonly attempt: number
-  readonly fencingToken: number
-  readonly firstReceivedAt: number | undefined
-  readonly receipt: string
-  readonly visibilityMs = undefined
-  readonly #settling: Settling
-
-  constructor({ fields, receipt, attempt, fencingToken, firstReceivedAt, settling }: Received) {
-    super(fields, settling.ack)
-    // Decode now, so that an undecodable record throws here and is nacked before it reaches the application.
-    void this.value
-    this.attempt = attempt
-    this.fencingToken = fencingToken
-    this.receipt = receipt
-    this.firstReceivedAt = firstReceivedAt
-    this.#settling = settling
-  }
-
-  nack(options?: { delayMs?: number }): Promise<void> {
-    return this.#settling.nack(options)
-  }
-
-  reject(): Promise<void> {
-    return this.#settling.reject()
-  }
-
-  extend(ms: number): Promise<void> {
-    return this.#settling.extend(ms)
-  }
-
-  release(): Promise<void> {
-    return this.#settling.release()
-  }
-
-  returnUnused(): void {
-    runTask('return a record', this.#settling.nack())
   }
 }

@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { limits } from '../base/limits.ts'
 import type { Answer } from '../gateway/http/api/api.ts'
-import { errorOf } from '../gateway/http/frame.ts'
+import { errorOf } from '../gateway/http/failures.ts'
 
 type AcksAnswer = Answer<'POST /v1/queue/ack'>
 

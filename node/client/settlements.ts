@@ -4,7 +4,7 @@
  */
 import type { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
-import { errorOf } from '../gateway/http/frame.ts'
+import { errorOf } from '../gateway/http/failures.ts'
 import { rangesOf } from './acks.ts'
 import type { MakeLeaseLost, Settlement } from './record.ts'
 

@@ -13,7 +13,8 @@ import { version } from '../base/version.ts'
 import { reasonOf } from '../base/wire/reason.ts'
 import type { Answer, Input, Route, RouteOf, SocketPath } from '../gateway/http/api/api.ts'
 import { Channel, type ChannelHandler } from '../gateway/http/channel.ts'
-import { frameType, parseFailure } from '../gateway/http/frame.ts'
+import { parseFailure } from '../gateway/http/failures.ts'
+import { frameType } from '../gateway/http/frame.ts'
 
 export interface ApiEndpoint {
   url: string

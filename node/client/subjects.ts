@@ -2,7 +2,7 @@
 
 import { Serial } from '../base/async.ts'
 import type { SubjectValue } from '../base/types.ts'
-import { errorOf } from '../gateway/http/frame.ts'
+import { errorOf } from '../gateway/http/failures.ts'
 import { base64Of } from '../gateway/http/value.ts'
 import type { SubjectBackend, SubscribeRequest } from '../messaging/subject/public-subjects.ts'
 import type { OpenSubscription, SubscriptionEvents } from '../messaging/subject/public-subscription.ts'

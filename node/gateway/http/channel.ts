@@ -2,7 +2,7 @@
 import type { RawData, WebSocket } from 'ws'
 import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import { failureOf } from './frame.ts'
+import { failureOf } from './failures.ts'
 
 export interface ChannelHandler {
   onText(text: string): void

@@ -16,17 +16,9 @@ import {
   returnUnused,
 } from './broker.ts'
 import { Channel } from './channel.ts'
-import {
-  badRequest,
-  type ConsumerMessage,
-  consumeOpening,
-  consumerMessage,
-  failureOf,
-  fencingTokensOf,
-  largeBytes,
-  packDelivery,
-  parseJson,
-} from './frame.ts'
+import { fencingTokensOf, packDelivery } from './delivery-frame.ts'
+import { badRequest, failureOf } from './failures.ts'
+import { type ConsumerMessage, consumeOpening, consumerMessage, largeBytes, parseJson } from './frame.ts'
 import { RecordBatcher } from './record-batcher.ts'
 import { type Suspects, suspectsOf } from './suspects.ts'
 

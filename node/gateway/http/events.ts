@@ -2,7 +2,8 @@
 import type { WebSocket } from 'ws'
 import type { GroupEvent, PeerEvent } from '../../base/types.ts'
 import { type ApiBroker, groupOf } from './broker.ts'
-import { failureOf, groupOpening, parseJson } from './frame.ts'
+import { failureOf } from './failures.ts'
+import { groupOpening, parseJson } from './frame.ts'
 
 export function serveEvents(socket: WebSocket, { peer }: ApiBroker): void {
   pump(socket, peer.events())

@@ -3,24 +3,13 @@
  * and consists of a header length (u32, big-endian), a JSON header, and a record batch.
  */
 import { z } from 'zod'
-import { type ErrorCode, type ErrorData, GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type {
-  FeedId,
-  GroupOptions,
-  Outgoing,
-  PeerId,
-  PlainMessage,
-  QueueOptions,
-  StartPosition,
-  TopicName,
-} from '../../base/types.ts'
+import type { FeedId, GroupOptions, Outgoing, QueueOptions, StartPosition, TopicName } from '../../base/types.ts'
 import { encodeRecords, type RecordInput } from '../../base/wire/body.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import { openRecords } from '../../base/wire/record.ts'
-import type { BrokerRecord } from './broker.ts'
-import { encodeAnyRecords, unusualRecords } from './unusual-records.ts'
+import { badRequest } from './failures.ts'
 
 const confirm = z.union([z.literal('auto'), z.int().min(0)]).optional()
 const timeoutMs = z
@@ -28,7 +17,7 @@ const timeoutMs = z
   .positive()
   .max(2 ** 31 - 1)
   .optional()
-const whole = z.int().min(0)
+export const whole = z.int().min(0)
 
 /** The first message on `/v1/publish`. If `many` is set, the whole connection serves a single call of `publishMany`. */
 export const publishOpening = z.strictObject({
@@ -46,8 +35,8 @@ export const publishHead = z.strictObject({
   confirm,
   timeoutMs,
 })
-const topicName = z.string().transform((text) => text as TopicName)
-const feedId = z.string().transform((text) => text as FeedId)
+export const topicName = z.string().transform((text) => text as TopicName)
+export const feedId = z.string().transform((text) => text as FeedId)
 export const subscribeOpening = z.strictObject({
   topic: z.string(),
   name: z.string().optional(),
@@ -141,65 +130,7 @@ export const consumerMessage = z.discriminatedUnion('type', [
 ])
 export type ConsumerMessage = z.infer<typeof consumerMessage>
 
-const run = z.object({
-  publisher: z.string().transform((text) => text as PeerId),
-  feed: feedId,
-  seq: whole,
-  index: whole,
-  offset: whole,
-  count: z.int().min(1),
-})
-type Run = z.infer<typeof run>
-/**
- * The header of a binary message that delivers records.
- * - `first` is the delivery number of the message's first record. Delivery numbers are consecutive on each WebSocket.
- * - `time` is the earliest timestamp of the message's records.
- * - `topic` is present only if the client subscribed to a pattern.
- */
-export const deliveryHead = z.object({
-  first: whole,
-  time: z.number(),
-  runs: z.array(run),
-  topic: topicName.optional(),
-  unusual: unusualRecords,
-})
-export type DeliveryHead = z.infer<typeof deliveryHead>
-/**
- * The header of a delivery to a consumer. If the records have different fencing tokens, `fencingTokens` lists the token
- * of each record.
- *
- * `isSuspect` is true for a record that may have crashed an earlier client. The client must not pass such a record to
- * the application straight away. It first sends a `take` message and waits for the peer's answer. The peer then knows
- * about the delivery attempt even if this client crashes too.
- */
-export const consumerDeliveryHead = deliveryHead.extend({
-  attempt: whole,
-  fencingToken: whole,
-  fencingTokens: z.array(whole).optional(),
-  isSuspect: z.boolean().optional(),
-})
-
-/**
- * The header of the response to `/v1/queue/receive`. Each array below has one element for each record. Two common cases
- * have a shorter form:
- * - If no record is a redelivery, `attempts` is omitted and `firstReceivedAt` is a single number.
- * - If the client can compute every receipt with the function `usualReceipt`, `receipts` is omitted.
- */
-export const receivedHead = deliveryHead.extend({
-  attempts: z.array(whole).optional(),
-  fencingToken: whole,
-  fencingTokens: z.array(whole).optional(),
-  firstReceivedAt: z.union([z.number(), z.array(z.number().nullable())]).optional(),
-  receipts: z.array(z.string()).optional(),
-})
 export const frameType = 'application/octet-stream'
-
-export interface Failure {
-  code: string
-  message: string
-  data: unknown
-}
-const failureShape = z.object({ code: z.string(), message: z.string(), data: z.unknown() })
 
 export function wirePosition(position: StartPosition): unknown {
   return position instanceof Date ? { time: position.getTime() } : position
@@ -240,10 +171,6 @@ export function checkShape<T>(value: unknown, shape: z.ZodType<T>): T {
   throw badRequest(`a message has the wrong shape: ${z.prettifyError(parsed.error)}`)
 }
 
-export function badRequest(message: string): GrapevineError<'ApiFailed'> {
-  return new GrapevineError('ApiFailed', message, { status: 400 })
-}
-
 export function packOutgoing(head: Omit<z.infer<typeof publishHead>, 'count'>, records: RecordInput[]): Uint8Array {
   return packFrame({ ...head, count: records.length }, encodeRecords(records, 0))
 }
@@ -260,96 +187,4 @@ export function openOutgoing(body: Uint8Array, count: number): Outgoing<Uint8Arr
   } catch (error) {
     throw badRequest(`the records cannot be read: ${reasonOf(error)}`)
   }
-}
-
-type Delivered = PlainMessage<Uint8Array>
-
-/**
- * Encodes records that all belong to one topic. `opened` is the topic name or pattern to which the client subscribed.
- * The records are numbered consecutively for the client, starting at `first`.
- */
-export function packDelivery(
-  messages: readonly Delivered[],
-  first: number,
-  opened: string,
-  more: object = {},
-): Uint8Array {
-  const time = messages.reduce((least, message) => Math.min(least, message.time), Number.POSITIVE_INFINITY)
-  const topic = messages[0]?.topic
-  const { body, unusual } = encodeAnyRecords(messages, time)
-  return packFrame({ first, time, runs: runsOf(messages), ...(topic !== opened && { topic }), unusual, ...more }, body)
-}
-
-/** Encodes messages that were received from one queue. */
-export function packReceived(records: readonly BrokerRecord[], queue: string): Uint8Array {
-  const [{ fencingToken, firstReceivedAt }] = records as [BrokerRecord]
-  const isUsual = records.every(
-    (record) => record.receipt === usualReceipt(record, record.attempt, record.fencingToken),
-  )
-  const isNew = records.every(({ attempt }) => attempt === 1)
-  const history = {
-    attempts: records.map(({ attempt }) => attempt),
-    firstReceivedAt: records.map(({ firstReceivedAt = null }) => firstReceivedAt),
-  }
-  return packDelivery(records, 0, queue, {
-    ...(isNew ? { firstReceivedAt } : history),
-    fencingToken,
-    fencingTokens: fencingTokensOf(records),
-    ...(!isUsual && { receipts: records.map(({ receipt }) => receipt) }),
-  })
-}
-
-/** Returns the fencing token of each record, or undefined if all of the tokens are equal. */
-export function fencingTokensOf(records: readonly BrokerRecord[]): number[] | undefined {
-  const first = records[0]?.fencingToken
-  return records.some(({ fencingToken }) => fencingToken !== first)
-    ? records.map(({ fencingToken }) => fencingToken)
-    : undefined
-}
-
-export function usualReceipt(
-  { feed, index }: Pick<Delivered, 'feed' | 'index'>,
-  attempt: number,
-  fencingToken: number,
-) {
-  return `${feed}/${index}/${attempt}/${fencingToken}`
-}
-
-export function fieldsOf({ key, headers, time, publisher, feed, seq, index, offset }: Delivered) {
-  return { key, headers, time, publisher, feed, seq, index, offset }
-}
-
-function runsOf(messages: readonly Delivered[]): Run[] {
-  const runs: Run[] = []
-  for (const { publisher, feed, seq, index, offset } of messages) {
-    const last = runs.at(-1)
-    if (
-      last?.feed === feed &&
-      last.seq === seq &&
-      last.index + last.count === index &&
-      last.offset + last.count === offset
-    ) {
-      last.count++
-    } else {
-      runs.push({ publisher, feed, seq, index, offset, count: 1 })
-    }
-  }
-  return runs
-}
-
-export function failureOf(error: unknown, status = 500): Failure {
-  if (isError(error)) return { code: error.code, message: error.message, data: error.data }
-  return { code: 'ApiFailed', message: reasonOf(error), data: { status } }
-}
-
-/** Returns the error that the peer reported, or `ApiFailed` if the response has an unknown format. */
-export function errorOf(failure: unknown, status: number): GrapevineError {
-  return (
-    parseFailure(failure) ?? new GrapevineError('ApiFailed', `the local API answered with status ${status}`, { status })
-  )
-}
-
-export function parseFailure(failure: unknown): GrapevineError | undefined {
-  const { data: told } = failureShape.safeParse(failure)
-  return told && new GrapevineError(told.code as ErrorCode, told.message, told.data as ErrorData[ErrorCode])
 }

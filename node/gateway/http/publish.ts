@@ -5,17 +5,8 @@ import { Inbox } from '../../base/inbox.ts'
 import type { Outgoing, Receipt } from '../../base/types.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import { Channel } from './channel.ts'
-import {
-  badRequest,
-  type Failure,
-  failureOf,
-  openFrame,
-  openOutgoing,
-  parseJson,
-  publisherMessage,
-  publishHead,
-  publishOpening,
-} from './frame.ts'
+import { badRequest, type Failure, failureOf } from './failures.ts'
+import { openFrame, openOutgoing, parseJson, publisherMessage, publishHead, publishOpening } from './frame.ts'
 
 type Opening = z.infer<typeof publishOpening>
 interface BulkPart {

@@ -1,7 +1,7 @@
 /** The JSON form of a queue's messages and of dead letters. Values are base64. */
 import { limits } from '../../base/limits.ts'
 import type { Message, PlainMessage } from '../../base/types.ts'
-import { fieldsOf } from './frame.ts'
+import { fieldsOf } from './delivery-frame.ts'
 import { base64Of } from './value.ts'
 
 export type QueueRecordJson = Omit<PlainMessage<string>, 'topic' | 'id'> & {

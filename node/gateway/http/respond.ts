@@ -7,7 +7,8 @@ import type { RequestInfo, Responder } from '../../base/types.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
-import { badRequest, parseJson } from './frame.ts'
+import { badRequest } from './failures.ts'
+import { parseJson } from './frame.ts'
 import { base64Of } from './value.ts'
 
 const respondOpening = z.strictObject({ topic: z.string(), concurrency: z.number().optional() })

@@ -8,7 +8,7 @@ import type { Message, PlainMessage, StartPosition, TopicStatus } from '../../ba
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { ScanQuery } from './api/topic.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
-import { fieldsOf } from './frame.ts'
+import { fieldsOf } from './delivery-frame.ts'
 import { type Found, type Range, type ShownValue, scan, shownValueOf, withRange } from './scan.ts'
 
 export interface ShownRecord extends Omit<PlainMessage<string>, 'topic'>, ShownValue {}

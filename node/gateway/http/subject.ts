@@ -6,7 +6,8 @@ import { limits } from '../../base/limits.ts'
 import type { SubjectSubscription, SubjectValue } from '../../base/types.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
-import { badRequest, parseJson } from './frame.ts'
+import { badRequest } from './failures.ts'
+import { parseJson } from './frame.ts'
 import { base64Of } from './value.ts'
 
 const opening = z.strictObject({

@@ -7,7 +7,9 @@ import type { Message, StartPosition, Subscription } from '../../base/types.ts'
 import { Pending } from '../kit/pending.ts'
 import type { ApiBroker } from './broker.ts'
 import { Channel } from './channel.ts'
-import { badRequest, failureOf, packDelivery, parseJson, subscribeOpening, subscriberMessage } from './frame.ts'
+import { packDelivery } from './delivery-frame.ts'
+import { badRequest, failureOf } from './failures.ts'
+import { parseJson, subscribeOpening, subscriberMessage } from './frame.ts'
 
 type Opening = z.infer<typeof subscribeOpening>
 

@@ -2,7 +2,7 @@
  * Calls the HTTP API of the peer with a session token. The console gets the token in exchange for the one-time code in
  * a sign-in link. All tabs of a browser share the token, which is valid until the peer stops.
  */
-import type { Failure } from '../http/frame.ts'
+import type { Failure } from '../http/failures.ts'
 
 const tokenKey = 'grapevine token'
 

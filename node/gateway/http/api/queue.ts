@@ -10,7 +10,7 @@ import type {
   Receipt,
 } from '../../../base/types.ts'
 import { browseMax } from '../broker.ts'
-import type { Failure } from '../frame.ts'
+import type { Failure } from '../failures.ts'
 import type { QueueRecordJson } from '../record-json.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'

@@ -5,7 +5,7 @@ import { blockHeaderOf, checkBlock } from '../../../base/wire/block.ts'
 import { reasonOf } from '../../../base/wire/reason.ts'
 import type { transactionApi } from '../api/transaction.ts'
 import type { ApiBroker } from '../broker.ts'
-import { badRequest } from '../frame.ts'
+import { badRequest } from '../failures.ts'
 import type { Body, Handlers } from '../route.ts'
 
 export function transactionHandlers(broker: ApiBroker): Handlers<typeof transactionApi> {
