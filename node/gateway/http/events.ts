@@ -30,7 +30,9 @@ function fail(socket: WebSocket, error: unknown): void {
 
 function pump(socket: WebSocket, from: AsyncIterable<PeerEvent | GroupEvent>): void {
   const events = from[Symbol.asyncIterator]()
-  const end = () => void events.return?.().catch((error) => fail(socket, error))
+  const end = () => {
+    events.return?.().catch((error) => fail(socket, error))
+  }
   socket.on('close', end)
   socket.on('error', end)
   socket.on('message', () => socket.close(1008, 'nothing is expected here'))

@@ -30,7 +30,10 @@ export class Undo {
   async run(): Promise<number> {
     let failed = 0
     // The caller reports the error that caused the rollback, and how many steps could not be undone.
-    for (const step of this.#steps.splice(0).reverse()) await step().catch(() => failed++)
+    for (const step of this.#steps.splice(0).reverse()) {
+      // The caller reports the error that caused the rollback, and how many steps could not be undone.
+      await step().catch(() => failed++)
+    }
     return failed
   }
 }
