@@ -1,7 +1,7 @@
 /** The read-only routes behind the overview, the queue rules and the log browser of the web console. */
 import * as assert from 'uvu/assert'
 import type { Peer } from '../../node/base/types.ts'
-import type { HealthJson, LogsJson } from '../../node/gateway/http/api/console.ts'
+import type { HealthJson, LogsJson } from '../../node/gateway/http/api/page.ts'
 import type { ShownLogRecord } from '../../node/gateway/http/log-search.ts'
 import type { Found } from '../../node/gateway/http/scan.ts'
 import { startGateway } from '../../node/gateway/http/server.ts'

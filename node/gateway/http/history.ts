@@ -4,7 +4,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerEvent } from '../../base/types.ts'
-import type { HistoryJson, LogsJson } from './api/console.ts'
+import type { HistoryJson, LogsJson } from './api/page.ts'
 import type { ApiBroker } from './broker.ts'
 import { Samples } from './samples.ts'
 

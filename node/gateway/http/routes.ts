@@ -7,10 +7,10 @@ import type { ApiBroker } from './broker.ts'
 import { serveConsume } from './consume.ts'
 import { serveEvents, serveGroupEvents } from './events.ts'
 import { accessHandlers } from './handlers/access.ts'
-import { consoleHandlers } from './handlers/console.ts'
 import { exchangeHandlers } from './handlers/exchange.ts'
 import { logHandlers } from './handlers/log.ts'
 import { monitorHandlers } from './handlers/monitor.ts'
+import { pageHandlers } from './handlers/page.ts'
 import { peerHandlers } from './handlers/peer.ts'
 import { queueHandlers } from './handlers/queue.ts'
 import { schemaHandlers } from './handlers/schema.ts'
@@ -31,7 +31,7 @@ export function handlersOf(broker: ApiBroker, sessions: Sessions, history: Histo
   const { peer } = broker
   return {
     ...peerHandlers(peer),
-    ...consoleHandlers(peer, sessions, history),
+    ...pageHandlers(peer, sessions, history),
     ...monitorHandlers(peer),
     ...accessHandlers(peer),
     ...schemaHandlers(peer),

@@ -3,7 +3,7 @@
  * mouse pointer.
  */
 import { useState } from 'preact/hooks'
-import type { HistoryJson } from '../http/api/console.ts'
+import type { HistoryJson } from '../http/api/page.ts'
 import { usePolled, useStatus } from './state.ts'
 import { count, when } from './text.ts'
 

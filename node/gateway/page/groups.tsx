@@ -1,6 +1,6 @@
 /** The console page that lists the consumer groups of all topics and logs. */
 import type { GroupSummary } from '../../base/types.ts'
-import type { LogGroupJson } from '../http/api/console.ts'
+import type { LogGroupJson } from '../http/api/page.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, newNameIn, textIn } from './forms.tsx'

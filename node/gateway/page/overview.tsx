@@ -1,7 +1,7 @@
 /** The start page of the web console shows whether the cluster is healthy. */
 import type { ComponentChildren } from 'preact'
 import type { Member, Shortfall } from '../../base/types.ts'
-import type { HealthJson } from '../http/api/console.ts'
+import type { HealthJson } from '../http/api/page.ts'
 import { linkTo } from './address.ts'
 import { type Backlog, BacklogTable, useBacklogs } from './backlog.tsx'
 import { Chart, useHistory } from './chart.tsx'

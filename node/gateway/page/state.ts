@@ -2,7 +2,7 @@
 import { type Signal, signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import type { ExchangeSummary, GroupSummary, PeerStatus, QueueSummary } from '../../base/types.ts'
-import type { LogsJson } from '../http/api/console.ts'
+import type { LogsJson } from '../http/api/page.ts'
 import { ApiError, get } from './api.ts'
 
 /** The error of the last poll, if that poll failed. */

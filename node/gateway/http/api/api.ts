@@ -1,11 +1,11 @@
 /** All routes of the local API. The client imports only types from this folder. */
 import type { z } from 'zod'
 import { accessApi } from './access.ts'
-import { consoleApi } from './console.ts'
 import type { Answers } from './definition.ts'
 import { exchangeApi } from './exchange.ts'
 import { logApi } from './log.ts'
 import { monitorApi } from './monitor.ts'
+import { pageApi } from './page.ts'
 import { peerApi } from './peer.ts'
 import { queueApi } from './queue.ts'
 import { schemaApi } from './schema.ts'
@@ -15,7 +15,7 @@ import { transactionApi } from './transaction.ts'
 
 export const api = {
   ...peerApi,
-  ...consoleApi,
+  ...pageApi,
   ...monitorApi,
   ...accessApi,
   ...schemaApi,

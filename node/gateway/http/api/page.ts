@@ -29,7 +29,7 @@ export interface HistoryJson {
   values: Record<string, (number | null)[]>
 }
 
-export const consoleApi = {
+export const pageApi = {
   'POST /v1/link': {
     summary: 'Creates a link that signs one browser in to the web console, and that works only once.',
     answers: answer<{ path: string }>('{ path }, to be appended to the address of the API'),

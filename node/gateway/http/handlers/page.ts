@@ -8,7 +8,7 @@ import type { Peer } from '../../../base/types.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Rules } from '../../../broker/queue-catalog.ts'
 import { brokerOf } from '../../contract.ts'
-import type { consoleApi, LogGroupJson } from '../api/console.ts'
+import type { LogGroupJson, pageApi } from '../api/page.ts'
 import type { History } from '../history.ts'
 import type { Handlers } from '../route.ts'
 import { linkOf, type Sessions } from '../session.ts'
@@ -19,7 +19,7 @@ import { linkOf, type Sessions } from '../session.ts'
  */
 const groupStatusMs = 2_000
 
-export function consoleHandlers(peer: Peer, sessions: Sessions, history: History): Handlers<typeof consoleApi> {
+export function pageHandlers(peer: Peer, sessions: Sessions, history: History): Handlers<typeof pageApi> {
   return {
     'POST /v1/link': () => ({ path: linkOf(sessions) }),
     'POST /v1/session': ({ body: { word } }) => {
