@@ -32,7 +32,7 @@ export class FakePeer implements Peer {
   /** No test of the local API on this peer asks for users. */
   declare readonly users: Peer['users']
   declare readonly namespaces: Peer['namespaces']
-  readonly kept = new Map<string, Kept[]>()
+  readonly stored = new Map<string, Kept[]>()
   readonly acked: string[] = []
   /** What subscribers were handed, where it is still in memory. */
   readonly handed: WeakRef<object>[] = []
@@ -51,8 +51,8 @@ export class FakePeer implements Peer {
   #events: PeerEvent[] = []
 
   records(topic: string): Kept[] {
-    const found = this.kept.get(topic) ?? []
-    this.kept.set(topic, found)
+    const found = this.stored.get(topic) ?? []
+    this.stored.set(topic, found)
     return found
   }
 
@@ -89,7 +89,7 @@ export class FakePeer implements Peer {
 
   async status() {
     const bytes = { sent: 1, received: 2, stored: 3 }
-    const counts = { peersKnown: 1, friends: 0, topics: this.kept.size }
+    const counts = { peersKnown: 1, friends: 0, topics: this.stored.size }
     const state = 'open' as const
     const settings = {
       keep: 3,
