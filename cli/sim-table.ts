@@ -1,10 +1,10 @@
-import type { RunFailure, RunResult, Stats } from '../sim/index.ts'
+import type { Coverage, RunFailure, RunResult, Stats } from '../sim/index.ts'
 import { byteText, table } from './output.ts'
 
 export type Outcome = RunResult | RunFailure
 
 /** Leaves out the timeline, which only the HTML report uses. */
-export function jsonOf(results: Outcome[]): unknown {
+export function jsonOf(results: Outcome[], coverage: Coverage[]): unknown {
   const plain = results.map((outcome) => {
     if ('failure' in outcome) return { ...outcome, violations: [], trace: null }
     const { timeline, ...rest } = outcome
@@ -12,7 +12,7 @@ export function jsonOf(results: Outcome[]): unknown {
   })
   return plain.length === 1
     ? plain[0]
-    : { runs: plain.length, failed: plain.filter(({ ok }) => !ok).length, results: plain }
+    : { runs: plain.length, failed: plain.filter(({ ok }) => !ok).length, coverage, results: plain }
 }
 
 const ms = (value: number) => `${Math.round(value)} ms`
@@ -52,12 +52,31 @@ export function tableOf(results: Outcome[]): string {
   return table(head, [...results.map((outcome) => lineOf(outcome, shown)), totalOf(results, done, shown)])
 }
 
-function figuresOf({ stats, virtualMs, realMs, trace, ok }: RunResult): string[][] {
+/** Lists each check, and below it each reason for which cases were excused. */
+export function coverageTableOf(coverage: readonly Coverage[]): string {
+  const rows = coverage.flatMap(({ promise, check, judged, excused }) => {
+    const total = sum(Object.values(excused)) ?? 0
+    return [
+      [promise, check, String(judged), String(total), `${Math.floor((100 * judged) / (judged + total))}%`],
+      ...Object.entries(excused).map(([reason, count]) => ['', `  ${reason}`, '', String(count), '']),
+    ]
+  })
+  return table(['GUARANTEE', 'CHECK', 'JUDGED', 'EXCUSED', 'JUDGED SHARE'], rows)
+}
+
+function verdictOf({ ok, knownFaults }: RunResult): string {
+  if (!ok) return 'VIOLATED'
+  return knownFaults.length > 0 ? 'KNOWN FAULT' : 'ok'
+}
+
+function figuresOf(result: RunResult): string[][] {
+  const { stats, virtualMs, realMs, trace } = result
   const { deliveryMs, hops } = stats
   return [
-    ['result', ok ? 'ok' : 'VIOLATED'],
+    ['result', verdictOf(result)],
     ['peers', String(stats.peers)],
     ['faults', String(stats.faults)],
+    ['damage done / withheld', `${stats.damage.done} / ${stats.damage.withheld}`],
     ['published', String(stats.published)],
     ['confirmed', String(stats.confirmed)],
     ['delivered', String(stats.delivered)],
@@ -109,17 +128,12 @@ const timesOf = ({ p50, p99, max }: Stats['deliveryMs']) => `${ms(p50)} / ${ms(p
 
 function lineOf(outcome: Outcome, shown: readonly Column[]): string[] {
   if ('failure' in outcome) return [String(outcome.seed), 'FAILED']
-  const { seed, ok, stats, realMs } = outcome
+  const { seed, stats, realMs } = outcome
   const counts = shown.map(({ of }) => of(stats) ?? '')
   const real = `${(realMs / 1000).toFixed(1)} s`
-  return [
-    seed,
-    ok ? 'ok' : 'VIOLATED',
-    ...counts,
-    stats.copiesPerPayload.toFixed(2),
-    ms(stats.deliveryMs.p99),
-    real,
-  ].map(String)
+  return [seed, verdictOf(outcome), ...counts, stats.copiesPerPayload.toFixed(2), ms(stats.deliveryMs.p99), real].map(
+    String,
+  )
 }
 
 function totalOf(results: readonly Outcome[], done: readonly RunResult[], shown: readonly Column[]): string[] {

@@ -1,6 +1,6 @@
 /**
  * The entry point through which the simulator uses the gateways. It exports servers that run without a TCP port, and
- * the codecs for the simulator's own clients.
+ * the codecs for the simulator's own clients and for its inspection of disks.
  */
 
 export { blockHeaderOf, encodeBlock, recordsOfBlock } from './base/wire/block.ts'
@@ -22,3 +22,7 @@ export { FrameReader as KafkaFrameReader, Reader as KafkaReader } from './gatewa
 export type { ByteStream, StreamEvents } from './gateway/kit/stream.ts'
 export { openMqtt } from './gateway/mqtt/server.ts'
 export { openSqs } from './gateway/sqs/server.ts'
+export { commitOf } from './messaging/commit/format.ts'
+export { decodeNotes } from './messaging/log/state/batch-notes.ts'
+export { openBatch } from './messaging/topic/message.ts'
+export * as frames from './storage/store/frame.ts'

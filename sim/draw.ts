@@ -1,10 +1,12 @@
 /** Generates the random plan of a run from a seed. The ranges are guesses about which conditions expose bugs. */
+
 import { drawFaults, drawLapses } from './fault/draw.ts'
 import type { FaultEvent } from './fault/kinds.ts'
 import { focusOn } from './focus.ts'
 import type { PeerPlan, Plan, Strain, Wish, WorkloadKind } from './plan.ts'
 import { withRouters } from './routers.ts'
 import { drawWorkload } from './workload/draw.ts'
+import { addStrictQueue } from './workload/gateway/draw.ts'
 import { Rng } from './world/random.ts'
 import { withZones } from './zones.ts'
 
@@ -25,6 +27,11 @@ const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
 /** The time limit for recovery after the faults: twice the longest back-off, stall or repair wait in limits.ts. */
 const livenessMs = 120_000
 
+/** Faults begin after this time, or after a third of a short run, so that they hit a cluster that has formed. */
+const warmUpMs = 10_000
+/** The share of runs without a warm-up, which test faults during the start. */
+const coldShare = 0.15
+
 /** Lets a short run remove the messages of subjects. */
 const subjectStrain: { strain: Strain } = { strain: { bounds: { segmentBytesMin: 4 * KiB, subjectSweepMs: 2_000 } } }
 
@@ -35,6 +42,10 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const range = wish.workload?.map((kind) => peerRanges[kind]).find((each) => each !== undefined)
   const starting = range && new Rng(`${seed}/starting`).int(...range)
   const peers = drawPeers(random, wish.peers ?? starting ?? drawnPeers)
+  const isFirstDraw = wish.draw === 1
+  const { damage = isFirstDraw ? 'any' : 'survivable' } = wish
+  // The atlas cannot keep a peer without a disk from losing its data.
+  if (damage === 'survivable') for (const peer of peers) delete peer.ephemeral
   const safetyMs = (wish.seconds ?? secondsUsual) * 1000
   const quality = {
     delayMs: random.int(1, 40),
@@ -44,8 +55,12 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const kinds = wish.workload ?? drawKinds(random)
   const names = peers.map(({ name }) => name)
   const workload = drawWorkload(seed, kinds, peers, safetyMs)
-  const span = { names, safetyMs }
+  const warmsUp = !isFirstDraw && !new Rng(`${seed}/warm-up`).chance(coldShare)
+  const span = { names, safetyMs, ...(warmsUp && { warmUpMs: Math.min(warmUpMs, safetyMs / 3) }) }
+  const cuts =
+    isFirstDraw || !workload.gateways ? [] : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
   const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
+  if (wish.faults !== 'none' && (wish.faults?.includes('partition') ?? true)) drawn.push(...cuts)
   const faults = drawn.filter(({ kind }) => !wish.without?.includes(kind))
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
   const isAllowed = ({ kind }: FaultEvent) =>
@@ -65,6 +80,7 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
           ? subjectStrain
           : drawSegments(new Rng(`${seed}/segments`))
   const plan: Plan = { seed, peers, quality, ...strain, workload, timeline, safetyMs, livenessMs, blackout }
+  if (damage === 'survivable') plan.damage = damage
   return wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)
 }
 

@@ -1,4 +1,8 @@
 /** Starts and stops the processes of simulated peers, and records each start and stop in the history. */
+
+import { background } from './background.ts'
+import type { StoredBatch } from './disks/history.ts'
+import { DiskWatcher } from './disks/watcher.ts'
 import { type History, noDisk } from './history.ts'
 import type { Plan } from './plan.ts'
 import type { CrashKind, SimPeer } from './world/peer.ts'
@@ -10,6 +14,7 @@ export class Fleet {
   readonly world: World
   readonly history: History
   readonly #peers = new Map<string, SimPeer>()
+  readonly #watchers = new Map<string, DiskWatcher>()
   readonly #onUp: ((peer: SimPeer) => void)[] = []
   /** The number of the latest attempt to start each peer. The results of older attempts are ignored. */
   readonly #attempts = new Map<string, number>()
@@ -19,6 +24,7 @@ export class Fleet {
     this.history = history
     const { amnesic = [], names, kafka } = workload
     const expectPeers = names?.expectsPeers || kafka ? peers.filter(({ role }) => role !== 'guest').length : 1
+    const batches = new Map<string, StoredBatch>()
     for (const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } of peers) {
       if (router) world.network.behindRouters.add(name)
       const peer = world.addPeer({
@@ -36,9 +42,15 @@ export class Fleet {
       peer.onEntry = (entry) => {
         history.deletions.learn(name, entry)
         history.logNames.learn(name, entry)
-        history.gateways.learn(entry)
+        history.gateways.learn(name, entry)
       }
-      peer.onBatch = ({ head }) => history.deletions.onBatch(head)
+      peer.onBatch = ({ head }) => {
+        history.deletions.onBatch(head)
+        history.groups.onBatch(head.fields.topic, name, history.names.get(head.author))
+      }
+      const watcher = new DiskWatcher(name, history, batches)
+      peer.onDisk = (disk) => watcher.watch(disk)
+      this.#watchers.set(name, watcher)
       this.#peers.set(name, peer)
     }
   }
@@ -51,6 +63,10 @@ export class Fleet {
     const peer = this.#peers.get(name)
     if (peer === undefined) throw new Error(`the plan has no peer ${name}`)
     return peer
+  }
+
+  watcherOf(name: string): DiskWatcher {
+    return this.#watchers.get(name) as DiskWatcher
   }
 
   onUp(act: (peer: SimPeer) => void): void {
@@ -67,15 +83,18 @@ export class Fleet {
         if (this.#attempts.get(name) !== attempt) return
         this.history.note(name, 'started')
         this.history.names.set(peer.peer.id, name)
+        this.watcherOf(name).onStarted(peer.peer.id)
         for (const act of this.#onUp) peer.within(() => act(peer))
       },
       (error: unknown) => {
         if (this.#attempts.get(name) !== attempt) return
         this.history.note(name, 'start-failed', error instanceof Error ? error.message : String(error))
         peer.crash('killed')
-        void this.world.sleep(restartMs).then(() => {
-          if (this.#attempts.get(name) === attempt) this.up(name)
-        })
+        background(
+          this.world.sleep(restartMs).then(() => {
+            if (this.#attempts.get(name) === attempt) this.up(name)
+          }),
+        )
       },
     )
   }
@@ -84,7 +103,7 @@ export class Fleet {
   crash(name: string): void {
     this.world.time.apart(() => {
       this.down(name, 'killed')
-      void this.world.sleep(restartMs).then(() => this.up(name))
+      background(this.world.sleep(restartMs).then(() => this.up(name)))
     })
   }
 
@@ -95,6 +114,9 @@ export class Fleet {
     peer.crash(how)
     this.history.note(name, how)
     this.history.processEnded(name)
-    if (peer.options.ephemeral) this.history.note(name, 'lost', noDisk)
+    const watcher = this.watcherOf(name)
+    // The unsynced writes that survive a power cut are copies from now on.
+    if (how === 'power' || peer.options.ephemeral) watcher.survey()
+    if (peer.options.ephemeral) this.history.note(name, 'lost', noDisk, { topics: watcher.onReplaced() })
   }
 }

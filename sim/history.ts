@@ -5,6 +5,8 @@
  */
 
 import type { FeedId, PeerEvent, PeerId } from '../node/index.ts'
+import { DiskHistory } from './disks/history.ts'
+import type { StoredPartition } from './disks/partitions.ts'
 import type { FaultEvent } from './fault/kinds.ts'
 import { DeletionHistory } from './workload/deletion/history.ts'
 import { GatewayHistory } from './workload/gateway/history.ts'
@@ -39,6 +41,8 @@ export interface Publication {
   key: string | undefined
   bytes: number
   attributes?: Attributes
+  /** The number of other peers that the application asked for. */
+  confirm?: number | 'auto'
   at: number
   /** Undefined while `publish` is pending. Stays undefined if the publisher's process dies first. */
   outcome: Outcome | undefined
@@ -99,6 +103,13 @@ export interface PeerNote {
   /** The damaged file, and the position of its first corrupt byte. */
   file?: string
   position?: number
+  /** The topics whose files were hit. Unknown in runs with real processes. */
+  topics?: string[]
+}
+
+/** Whether the note tells of damage that may have hit a topic whose name begins with `topic`. */
+export function hits({ what, topics }: PeerNote, topic: string): boolean {
+  return what === 'lost' && (topics?.some((name) => name.startsWith(topic)) ?? true)
 }
 
 /** The texts of `lost` notes after which the peer restarts with a new id. */
@@ -135,6 +146,9 @@ export class History {
   readonly work = new WorkHistory()
   readonly kafka: KafkaHistory
   readonly mqtt = new MqttHistory()
+  readonly disks = new DiskHistory()
+  /** The partitions of all logs, by their internal topics. */
+  readonly partitions = new Map<string, StoredPartition>()
   readonly names = new Map<PeerId, string>()
   confirmed = 0
   delivered = 0
@@ -196,7 +210,12 @@ export class History {
     return ack
   }
 
-  note(peer: string, what: PeerNote['what'], text = '', harmed: Pick<PeerNote, 'file' | 'position'> = {}): void {
+  note(
+    peer: string,
+    what: PeerNote['what'],
+    text = '',
+    harmed: Pick<PeerNote, 'file' | 'position' | 'topics'> = {},
+  ): void {
     this.peerNotes.push({ peer, at: this.#now(), what, text, ...harmed })
   }
 

@@ -1,6 +1,7 @@
 import './supported.ts'
 
 export { type BatchOptions, type RunFailure, runMany } from './batch.ts'
+export { type Coverage, sumCoverage } from './check/coverage.ts'
 export type { PromiseName, Violation } from './check/judge.ts'
 export { drawPlan } from './draw.ts'
 export {

@@ -228,8 +228,8 @@ export interface GatewaysPlan {
 
 export interface GatewayQueuePlan {
   name: string
-  /** `durable` and `temporary` queues are declared over AMQP. An `sqs` queue has a redrive policy. */
-  kind: 'durable' | 'temporary' | 'sqs'
+  /** `sqs` and `fifo` queues are created over SQS, and the others over AMQP. An `sqs` queue has a redrive policy. */
+  kind: 'durable' | 'temporary' | 'quorum' | 'sqs' | 'fifo'
   ttlMs?: number
   maxLength?: number
   isRefusing?: boolean
@@ -282,6 +282,8 @@ export interface Plan {
   strain?: Strain
   workload: WorkloadPlan
   timeline: FaultEvent[]
+  /** With `survivable`, the fault atlas limits the damage, and no loss is excused. Default: `any`. */
+  damage?: 'survivable' | 'any'
   /** The length of the safety phase, in which faults are injected and applications publish. */
   safetyMs: number
   /** The maximum length of the liveness phase, which has no faults. Every guarantee must hold by its end. */
@@ -297,6 +299,10 @@ export type Focus = (typeof focuses)[number]
 
 /** The parts of a plan that the caller chooses. The remaining parts are generated from the seed. */
 export interface Wish {
+  /** The version of the generator. With 1, a seed gives the plan that it gave before version 0.3.0. Default: 2. */
+  draw?: 1 | 2
+  /** Default: `survivable`, or `any` with `draw: 1`. */
+  damage?: Plan['damage']
   peers?: number
   seconds?: number
   faults?: readonly FaultKind[] | 'none'

@@ -15,6 +15,7 @@ export async function revision(): Promise<string> {
     const changed = (await git('status', '--porcelain', '--untracked-files=no')) !== ''
     return changed ? `${commit} and changes` : commit
   } catch {
+    // Without git or a repository, the version identifies the code.
     return version
   }
 }

@@ -8,10 +8,13 @@
  * The same plan produces the same trace on every machine. A process can execute only one run at a time.
  */
 
+import { background } from './background.ts'
 import { hasRemovedRecords } from './check/convergence.ts'
+import type { Coverage } from './check/coverage.ts'
 import { type Evidence, emptyEvidence, type PeerView, type Violation } from './check/judge.ts'
 import { Judges } from './check/judges.ts'
 import { Copies } from './copies.ts'
+import { Atlas } from './fault/atlas.ts'
 import { Faults } from './fault/faults.ts'
 import { beginFault, type FaultEvent } from './fault/kinds.ts'
 import { SimulatedPeers } from './fault/simulated.ts'
@@ -30,6 +33,10 @@ export interface RunResult {
   seed: number
   ok: boolean
   violations: Violation[]
+  /** The violations by the known faults of quorum and FIFO queues. They do not affect `ok`. */
+  knownFaults: Violation[]
+  /** How many cases each check has judged, and how many it has excused. */
+  coverage: Coverage[]
   /** A hash of all events. Two runs have the same trace if they were identical, event for event. */
   trace: string
   virtualMs: number
@@ -102,7 +109,7 @@ class Run {
     this.#history = new History(() => this.world.time.elapsed())
     this.#fleet = new Fleet(this.world, this.#history, plan)
     this.#workload = new Workload(this.#fleet, plan)
-    const simulated = new SimulatedPeers(this.#fleet, new Rng(`${seed}/faults`))
+    const simulated = new SimulatedPeers(this.#fleet, new Rng(`${seed}/faults`), new Atlas(this.#fleet, plan))
     this.#faults = new Faults(this.#fleet, (event) => beginFault(simulated, event))
     this.#evidence = emptyEvidence(plan, this.#history)
     this.#judges = new Judges(this.#evidence)
@@ -117,7 +124,7 @@ class Run {
       this.#fleet.up(name)
       await world.sleep(1)
     }
-    void this.#sample()
+    background(this.#sample())
     this.#faults.play(this.#plan.timeline)
     const behave = corrupt(world.network, this.#plan)
     await world.sleep(safetyMs - world.time.elapsed())
@@ -146,6 +153,8 @@ class Run {
       seed: this.#plan.seed,
       ok: this.#judges.violations.length === 0,
       violations: this.#judges.violations,
+      knownFaults: this.#judges.knownFaults,
+      coverage: this.#judges.coverage(),
       trace: this.world.trace.digest(),
       virtualMs: this.world.time.elapsed(),
       realMs,

@@ -29,6 +29,8 @@ export interface Stats {
    */
   memoryBytes: number
   faults: number
+  /** How often stored data was damaged, and how often the fault atlas withheld damage. */
+  damage: { done: number; withheld: number }
   groups?: GroupStats
   queues?: GroupStats
   requests?: RequestStats
@@ -60,9 +62,7 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
     published: history.publications.length + messages.length + records.length + mqtt.messages.length,
     confirmed:
       history.publications.filter(isStored).length +
-      messages.filter(({ isConfirmed }) => isConfirmed).length +
-      mqtt.messages.filter(({ confirmedAt }) => confirmedAt !== undefined).length +
-      records.filter(({ isAcknowledged }) => isAcknowledged).length,
+      [...messages, ...mqtt.messages, ...records].filter(({ confirmedAt }) => confirmedAt !== undefined).length,
     delivered:
       delivered +
       messages.filter(({ isDone, deaths }) => isDone || deaths.length > 0).length +
@@ -77,6 +77,7 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
     hops: distributionOf(copies.histogram.flatMap((count, hops) => new Array<number>(count).fill(hops))),
     memoryBytes,
     faults: history.faults.length,
+    damage: { done: history.peerNotes.filter(({ what }) => what === 'lost').length, withheld: history.disks.withheld },
     ...sharedIn(plan.workload, history),
   }
 }

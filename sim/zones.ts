@@ -21,7 +21,10 @@ export function withZones(plan: Plan): Plan {
     return { ...outage, peers: peers.filter((peer) => peer.zone === zone).map(({ name }) => name) }
   }
   const timeline = plan.timeline.map((event) => (event.kind === 'zone' ? widen(event) : event))
-  return { ...plan, peers, timeline: others.length > 0 ? timeline : longOutage(timeline[0] as Outage, plan, random) }
+  if (others.length > 0) return { ...plan, peers, timeline }
+  // The cluster must survive the loss of a zone wherever it has put the copies, so the atlas must not help.
+  const { damage: _, ...rest } = plan
+  return { ...rest, peers, timeline: longOutage(timeline[0] as Outage, plan, random) }
 }
 
 /**

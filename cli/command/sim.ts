@@ -6,7 +6,7 @@ import { GrapevineError } from '../../node/index.ts'
 import type { FaultKind, Plan, RunResult, Scenario, Violation, Wish, WorkloadKind } from '../../sim/index.ts'
 import { atLeastOne, count } from '../argument.ts'
 import { note, paint, showsProgress, tell, write, writeJson } from '../output.ts'
-import { jsonOf, type Outcome, tableOf } from '../sim-table.ts'
+import { coverageTableOf, jsonOf, type Outcome, tableOf } from '../sim-table.ts'
 import { stopSignal } from '../stop.ts'
 
 interface SimOptions {
@@ -17,6 +17,9 @@ interface SimOptions {
   jobs?: number
   faults?: string
   workload?: string
+  damage?: Plan['damage']
+  draw?: '1' | '2'
+  strict?: boolean
   scenario?: string
   real?: boolean
   report?: string
@@ -53,9 +56,24 @@ export function addSim(program: Command): void {
     .option('--workload <list>', 'the kinds of workload, separated by commas (default: chosen by the seed)')
     .addOption(
       new Option(
+        '--damage <extent>',
+        '`survivable` damages a disk only where the data must survive, and `any` can destroy all copies (default: survivable, or any with --draw 1)',
+      )
+        .choices(['survivable', 'any'])
+        .conflicts('real'),
+    )
+    .addOption(
+      new Option(
+        '--draw <version>',
+        'how a seed becomes a run. 1 gives the faults and workloads from before version 0.3.0 (default: 2)',
+      ).choices(['1', '2']),
+    )
+    .option('--strict', 'also fail on the known faults of quorum and FIFO queues')
+    .addOption(
+      new Option(
         '--scenario <file>',
         'run the scenario in this YAML file. The directory sim/scenario in the repository has examples',
-      ).conflicts(['peers', 'seconds', 'faults', 'workload']),
+      ).conflicts(['peers', 'seconds', 'faults', 'workload', 'damage', 'draw']),
     )
     .option(
       '--real',
@@ -75,17 +93,20 @@ async function sim(options: SimOptions): Promise<void> {
   progress.stop()
   results.sort((a, b) => a.seed - b.seed)
   for (const outcome of results) if (!('failure' in outcome)) expect(outcome, scenario)
+  if (options.strict) results.forEach(failOnKnownFaults)
   const failed = results.filter(({ ok }) => !ok)
-  const { revision } = await import('../../sim/index.ts')
+  const { revision, sumCoverage } = await import('../../sim/index.ts')
   const commit = failed.length > 0 || options.report !== undefined ? await revision() : ''
-  if (options.json) await writeJson(jsonOf(results))
-  else await write(tableOf(results))
+  const coverage = sumCoverage(results.flatMap((outcome) => ('failure' in outcome ? [] : outcome.coverage)))
+  if (options.json) await writeJson(jsonOf(results, coverage))
+  else await write(`${tableOf(results)}\n${coverageTableOf(coverage)}`)
+  results.forEach(tellKnownFaults)
   if (options.report !== undefined) await report(options.report, results, { commit, options, scenario })
   for (const outcome of failed) tellFailure(outcome, commit, options)
   if (failed.length === 0) return
   process.exitCode = 1
   const [first] = failed
-  if (options.shrink && first) await shrinkFirst(plans.find(({ seed }) => seed === first.seed) as Plan)
+  if (options.shrink && first) await shrinkFirst(plans.find(({ seed }) => seed === first.seed) as Plan, options)
 }
 
 async function scenarioIn(file: string): Promise<Scenario> {
@@ -137,6 +158,18 @@ function expect(result: RunResult, scenario: Scenario | undefined): void {
   result.ok &&= unmet.length === 0
 }
 
+function failOnKnownFaults(outcome: Outcome): void {
+  if ('failure' in outcome) return
+  outcome.violations.push(...outcome.knownFaults.splice(0))
+  outcome.ok = outcome.violations.length === 0
+}
+
+function tellKnownFaults(outcome: Outcome): void {
+  if ('failure' in outcome || outcome.knownFaults.length === 0) return
+  tell(`seed ${outcome.seed} shows known faults, which fail the run with --strict:`)
+  for (const violation of outcome.knownFaults) tell(`  ${sentenceOf(violation)}`)
+}
+
 interface Reported {
   commit: string
   options: SimOptions
@@ -154,7 +187,7 @@ async function report(file: string, results: Outcome[], { commit, options, scena
   note(`report on seed ${shown.seed}: ${file}`)
 }
 
-async function wishOf({ peers, seconds, faults, workload, real }: SimOptions): Promise<Wish> {
+async function wishOf({ peers, seconds, faults, workload, real, damage, draw }: SimOptions): Promise<Wish> {
   const { faultKinds, realKinds, workloadKinds } = await import('../../sim/index.ts')
   const kinds: readonly FaultKind[] = real ? realKinds : faultKinds
   // The command line calls this fault `cut` in runs with real processes.
@@ -173,6 +206,8 @@ async function wishOf({ peers, seconds, faults, workload, real }: SimOptions): P
     peers: peers ?? usual.peers,
     seconds,
     faults: wanted,
+    damage: real ? 'any' : damage,
+    draw: draw === '1' ? 1 : 2,
     workload: workload === undefined ? usual.workload : listOf('workload', workload, possible),
   }
 }
@@ -242,22 +277,27 @@ function tellFailure(outcome: Outcome, commit: string, options: SimOptions): voi
   tell(`  again: ${paint('cyan', againOf(outcome.seed, options))}`)
 }
 
-function againOf(seed: number, { peers, seconds, faults, workload, scenario, real }: SimOptions): string {
-  const given = Object.entries({ scenario, peers, seconds, faults, workload }).flatMap(([name, value]) =>
+function againOf(seed: number, options: SimOptions): string {
+  const { peers, seconds, faults, workload, scenario, real, damage, draw, strict } = options
+  const given = Object.entries({ scenario, peers, seconds, faults, workload, damage, draw }).flatMap(([name, value]) =>
     value === undefined ? [] : [` --${name} ${value}`],
   )
-  return `grapevine sim --seed ${seed}${real ? ' --real' : ''}${given.join('')}`
+  return `grapevine sim --seed ${seed}${real ? ' --real' : ''}${given.join('')}${strict ? ' --strict' : ''}`
 }
 
 function sentenceOf({ promise, at, text }: Violation): string {
   return `${paint('bold', promise)} at ${(at / 1000).toFixed(3)} s: ${text}`
 }
 
-async function shrinkFirst(failed: Plan): Promise<void> {
+async function shrinkFirst(failed: Plan, { strict }: SimOptions): Promise<void> {
   const { runMany, shrink } = await import('../../sim/index.ts')
   note('searching for a smaller run that also fails …')
   const { plan, tried } = await shrink(failed, {
-    run: async (candidate) => (await runMany([{ plan: candidate }]))[0] as Outcome,
+    run: async (candidate) => {
+      const outcome = (await runMany([{ plan: candidate }]))[0] as Outcome
+      if (strict) failOnKnownFaults(outcome)
+      return outcome
+    },
     onSmaller: ({ peers, timeline, safetyMs }, runs) =>
       note(`  after ${runs} runs: ${peers.length} peers, ${timeline.length} faults, ${safetyMs / 1000} s`),
   })

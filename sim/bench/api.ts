@@ -2,13 +2,16 @@
  * Compares the throughput of queues and groups over the local API with the same work inside the peer's process.
  * Usage: `node sim/bench/api.ts [RECORDS=100000] [CHECKOUT]`. Prints records per second, as the best of three runs.
  */
+
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type { GroupRecord, Peer } from '../../node/index.ts'
+import { background } from '../background.ts'
 
 type Grapevine = typeof import('../../node/index.ts')
 
@@ -48,7 +51,11 @@ const works = {
     const records: AsyncIterable<GroupRecord<Uint8Array>> = topic
       .group('work', { from: 'earliest' })
       .consume({ concurrency: atOnce })
-    for await (const record of records) if (acks.push(record.ack()) === count) break
+    for await (const record of records) {
+      const ack = record.ack()
+      ack.catch(awaitedElsewhere)
+      if (acks.push(ack) === count) break
+    }
     await Promise.all(acks)
     return performance.now() - began
   },
@@ -59,7 +66,9 @@ type Ask = { work: Work; run: string; count: number }
 async function servePeer(folder: string, { createPeer, startGateway }: Grapevine): Promise<void> {
   const peer = await createPeer({ data: folder, discover: false })
   const { address, token } = await startGateway({ peer })
-  process.on('message', async ({ work, run, count }: Ask) => process.send?.(await works[work](peer, run, count)))
+  process.on('message', ({ work, run, count }: Ask) =>
+    background(works[work](peer, run, count).then((ms) => process.send?.(ms))),
+  )
   process.send?.({ api: address, token })
   await once(process, 'disconnect')
   process.exit()

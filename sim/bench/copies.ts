@@ -1,8 +1,10 @@
 /**
  * Measures the bytes sent over the network per byte delivered. Random payloads do not compress, so the minimum is 1.
  */
+
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type { Peer, Subscription } from '../../node/index.ts'
 import { Fleet } from './fleet.ts'
 
@@ -49,6 +51,7 @@ export async function measureCopies(options: CopiesOptions): Promise<CopiesResul
   const before = options.joining ? 0 : await sentBy(fleet.peers)
   const begun = performance.now()
   const delivered = Promise.all(warm.map((taker) => taker.take(options.records)))
+  delivered.catch(awaitedElsewhere)
   await publish(options.records)
   const deliveredBytes = (await delivered).reduce((sum, bytes) => sum + bytes, 0)
   const seconds = (performance.now() - begun) / 1000

@@ -56,7 +56,10 @@ export class Fleet implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     process.off('exit', this.#end)
-    for (const peer of this.peers) await peer.close().catch(() => undefined)
+    for (const peer of this.peers) {
+      // The process is killed next, whether or not its client has closed.
+      await peer.close().catch(() => undefined)
+    }
     this.#end()
   }
 }

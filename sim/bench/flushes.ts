@@ -17,6 +17,7 @@ export function flushesOf(folder: string): number | undefined {
     const text = fields[flushField]
     return text === undefined ? undefined : Number(text)
   } catch {
+    // The count is optional, and many systems do not report it.
     return undefined
   }
 }

@@ -54,6 +54,7 @@ function commandOf(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8')
   } catch {
+    // A process that has ended, or that cannot be inspected, is not our broker.
     return ''
   }
 }

@@ -53,6 +53,7 @@ function commit(): string | undefined {
     const args = ['describe', '--always', '--dirty']
     return execFileSync('git', args, { cwd: import.meta.dirname, encoding: 'utf8', stdio: 'pipe' }).trim()
   } catch {
+    // Without git or a repository, the results are saved without a commit.
     return undefined
   }
 }

@@ -6,6 +6,7 @@ export function dropFromCache(files: readonly string[]): void {
     try {
       execFileSync('dd', [`if=${file}`, 'iflag=nocache', 'count=0'], { stdio: 'ignore' })
     } catch {
+      // Only GNU dd can drop the cache. Elsewhere, the files stay cached.
       return
     }
   }

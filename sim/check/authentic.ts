@@ -1,7 +1,9 @@
 /**
  * Checks G6 and G8: records arrive exactly as they were published, despite any damage, and a forked feed is stopped.
  */
+
 import type { FeedId, PeerEvent, PeerId } from '../../node/index.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, isHonest, type Judge, nameOf, present, some, type Violation } from './judge.ts'
 
 export class Authentic implements Judge {
@@ -9,6 +11,10 @@ export class Authentic implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    return this.#evidence.history.readings.map(({ deliveries }) => tally('G6', 'deliveries are authentic', deliveries))
   }
 
   verdict(): Violation[] {

@@ -1,5 +1,7 @@
 /** Checks G5: buffers are bounded, as far as this can be observed from outside a peer. */
+
 import { limits } from '../../node/index.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 
 /** A peer with more timers than this is assumed to leak timers. The number is a guess. */
@@ -10,6 +12,10 @@ export class Bounded implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    return [tally('G5', 'peers stay within their limits', [...this.#evidence.views.values()])]
   }
 
   verdict(): Violation[] {

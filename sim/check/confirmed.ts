@@ -1,7 +1,21 @@
 /** Checks G1: a confirmed record survives the loss of disks, and `publish` resolves or rejects in time. */
+
 import { limits } from '../../node/index.ts'
 import type { Publication } from '../history.ts'
-import { type Evidence, isExempt, isHonest, isStored, type Judge, pausedMs, some, type Violation } from './judge.ts'
+import { type Coverage, tally } from './coverage.ts'
+import { isDeleted } from './deletions.ts'
+import { type Confirmation, confirmationOf, copiesCoverage, earlyConfirmations } from './durability.ts'
+import {
+  type Evidence,
+  isExempt,
+  isHonest,
+  isStored,
+  type Judge,
+  pausedMs,
+  some,
+  type Violation,
+  whyLost,
+} from './judge.ts'
 
 /** The time allowed for writing a record, possibly to a slow disk, before the confirmation timeout starts (a guess). */
 const writeMs = 10_000
@@ -13,12 +27,22 @@ export class ConfirmedLoss implements Judge {
     this.#evidence = evidence
   }
 
+  coverage(): Coverage[] {
+    const evidence = this.#evidence
+    const kept = this.#stored().filter((publication) => !isDeleted(evidence.history, publication))
+    return [
+      copiesCoverage(evidence, 'records', this.#confirmations()),
+      tally('G1', 'confirmed records survive', kept, (publication) => whyLost(evidence, publication)),
+    ]
+  }
+
   verdict(): Violation[] {
-    return some(
+    const unended = some(
       this.#unended(),
       ({ id, topic, peer, at }) =>
         `publishing record ${id} of ${topic} at ${peer} has not ended since ${Math.round(at)} ms`,
-    ).map((text) => ({ promise: 'G1', at: 0, text, ids: [] }))
+    ).map((text): Violation => ({ promise: 'G1', at: 0, text, ids: [] }))
+    return [...earlyConfirmations(this.#evidence, this.#confirmations()), ...unended]
   }
 
   pending(): string[] {
@@ -48,9 +72,15 @@ export class ConfirmedLoss implements Judge {
     const found = new Set<number>()
     for (const reading of history.readings)
       if (reading.fresh && reading.endedAt === undefined) for (const id of reading.got.keys()) found.add(id)
-    return history.publications.filter(
-      (publication) =>
-        isStored(publication) && isHonest(this.#evidence.plan, publication.peer) && !found.has(publication.id),
-    )
+    return this.#stored().filter(({ id }) => !found.has(id))
+  }
+
+  #stored(): Publication[] {
+    const { plan, history } = this.#evidence
+    return history.publications.filter((publication) => isStored(publication) && isHonest(plan, publication.peer))
+  }
+
+  #confirmations(): Confirmation[] {
+    return this.#stored().flatMap((publication) => confirmationOf(publication) ?? [])
   }
 }

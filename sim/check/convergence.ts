@@ -2,8 +2,10 @@
  * Checks G4: after the faults, every peer is running and connected to other peers, and all peers that store a topic
  * hold the same records.
  */
+
 import type { TopicStatus } from '../../node/index.ts'
 import { queueOf } from '../workload/work/history.ts'
+import { type Coverage, tally } from './coverage.ts'
 import {
   type Evidence,
   forkable,
@@ -21,6 +23,19 @@ export class Convergence implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    const carried = [...this.#honest().values()].flatMap(({ topics }) => topics.filter(({ held }) => held === 'carry'))
+    const { publications } = this.#evidence.history
+    const topicsOf = (ids: Set<number>) => new Set([...ids].map((id) => publications[id]?.topic))
+    const [forked, broken] = [topicsOf(forkable(this.#evidence)), topicsOf(unverifiable(this.#evidence))]
+    return [
+      tally('G4', 'replicas hold the same records', carried, ({ name }) => {
+        if (forked.has(name)) return 'one feed may be forked'
+        return broken.has(name) ? 'one feed may have a gap' : undefined
+      }),
+    ]
   }
 
   verdict(): Violation[] {
@@ -87,6 +102,7 @@ export class Convergence implements Judge {
    * copies may all be lost.
    */
   #differsByGap(topic: string): boolean {
+    if (this.#evidence.plan.damage === 'survivable') return false
     const { work, peerNotes } = this.#evidence.history
     const carriers = [...this.#honest().values()].flatMap(({ peer, topics }) =>
       topics.filter(({ name, held }) => name === topic && held === 'carry').map((status) => ({ peer, status })),

@@ -5,6 +5,7 @@
 
 import type { Reading } from '../history.ts'
 import { type DeletionCall, entryOf, type Learned } from '../workload/deletion/history.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, isHonest, type Judge, nameOf, type PeerView, pausedMs, some, type Violation } from './judge.ts'
 
 /** A reader must be notified of a deletion within this time after its peer learns of the deletion (a guess). */
@@ -15,6 +16,15 @@ export class Deleted implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    const written = this.#evidence.history.deletions.calls.filter(isDone).flatMap((call) => this.#entryOf(call) ?? [])
+    return [
+      tally('deletion', 'deletions survive', written, (entry) =>
+        this.#mayBeLost(entry) ? 'every copy was destroyed' : undefined,
+      ),
+    ]
   }
 
   verdict(): Violation[] {
@@ -56,6 +66,7 @@ export class Deleted implements Judge {
   }
 
   #mayBeLost({ entry }: Learned): boolean {
+    if (this.#evidence.plan.damage === 'survivable') return false
     const { deletions, peerNotes } = this.#evidence.history
     const holders = deletions.learned.filter(({ entry: { name, time } }) => name === entry.name && time === entry.time)
     return holders.every(({ peer, at }) =>

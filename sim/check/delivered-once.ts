@@ -1,5 +1,7 @@
 /** Checks G2: each subscription receives every confirmed record, and only unacknowledged records are redelivered. */
+
 import type { Reading } from '../history.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { wasDeleted } from './deletions.ts'
 import {
   type Evidence,
@@ -24,11 +26,37 @@ const tellMs = 3_000
 /** The time that peers need to find each other after a start or a network partition (a guess). */
 const settleMs = 15_000
 
+/** A reader may skip damaged records after `repairWaitMs`. The readers that verify the topic at the end may not. */
+function maySkip({ fresh, peer, openedAt }: Reading, givenUpAt: Map<string, number[]>): boolean {
+  return !fresh && (givenUpAt.get(peer) ?? []).some((at) => at > openedAt)
+}
+
 export class DeliveredOnce implements Judge {
   readonly #evidence: Evidence
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    const { plan, history } = this.#evidence
+    const gone = givenUp(this.#evidence)
+    const open = history.readings.filter(({ endedAt, peer }) => endedAt === undefined && isHonest(plan, peer))
+    const resumed = history.acks.flatMap(({ reading, savedAt: at }) => {
+      const by = history.readings[reading] as Reading
+      if (at === undefined) return []
+      return history.readings
+        .filter((next) => this.#sameName(by, next) && next.openedAt > at)
+        .map((next) => this.#isKnown({ peer: by.peer, at }, next))
+    })
+    return [
+      tally('G2', 'subscriptions get every record', open, (reading) =>
+        maySkip(reading, gone) ? 'a repair was given up' : undefined,
+      ),
+      tally('G2', 'acknowledgements reach the next reader, while connected', resumed, (isKnown) =>
+        isKnown ? undefined : 'too recent, or near a fault or deletion',
+      ),
+    ]
   }
 
   verdict(): Violation[] {
@@ -47,9 +75,7 @@ export class DeliveredOnce implements Judge {
     return history.readings
       .filter((reading) => reading.endedAt === undefined && isHonest(this.#evidence.plan, reading.peer))
       .flatMap((reading) => {
-        // A reader may skip damaged records after `repairWaitMs`. Only the readers that verify the topic after the
-        // faults must receive every record.
-        if (!reading.fresh && gone.get(reading.peer)?.some((at) => at > reading.openedAt)) return []
+        if (maySkip(reading, gone)) return []
         const missing = [...this.#wanted(reading, everything.get(reading.topic) ?? new Set())].filter(
           (id) => !reading.got.has(id),
         )

@@ -4,8 +4,11 @@
  * judges groups". For a quorum group, only exemptions 1 to 4 and 7 apply.
  */
 
+import { never } from '../disks/history.ts'
 import { flagsOf } from '../fault/kinds.ts'
+import { hits } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
+import { controlTopicOf, groupOf } from '../workload/group/history.ts'
 import { deletionsOf } from './deletions.ts'
 import { type Evidence, isHonest, isPause, relayStopsOf } from './judge.ts'
 
@@ -23,6 +26,9 @@ interface Window {
 const settleMs = 15_000
 /** How long an acknowledgement waits to be replicated to a first connected peer. */
 const tellMs = 1_000
+/** The time that a member needs to read a control message that its peer has stored. */
+const readMs = 100
+const unmet = 'the members had not met'
 
 export class Exemptions {
   readonly #evidence: Evidence
@@ -40,28 +46,18 @@ export class Exemptions {
     const end = (endedAt: number | undefined) => endedAt ?? Number.POSITIVE_INFINITY
     this.#disturbed = faults
       .filter(({ event }) => ['links', 'disk'].includes(flagsOf(event).disturbs))
-      .map(({ event, at, endedAt }) => ({ from: at, to: end(endedAt) + settleMs, why: event.kind }))
+      .map(({ event, at, endedAt }) => ({ from: at, to: end(endedAt) + settleMs, why: `fault: ${event.kind}` }))
     for (const { what, peer, at } of peerNotes)
-      if (what === 'power') this.#disturbed.push({ from: at, to: at + settleMs, why: `${peer} lost power`, peer })
-    for (const { from, to, peer } of relayStopsOf(evidence))
-      this.#disturbed.push({ from, to: to + settleMs, why: `the relay ${peer} stopped` })
-    const skews = faults.flatMap(({ event, at, endedAt }): Window[] => {
-      if (!('skewMs' in event)) return []
-      return [
-        { from: at, to: end(endedAt) + Math.abs(event.skewMs) + group.leaseMs, why: `the clock of ${event.peer}` },
-      ]
-    })
-    const losses = peerNotes
-      .filter(({ what }) => what === 'lost')
-      .map(({ at, peer, text }): Window => ({ from: at, to: at, why: `${peer} lost data: ${text}` }))
-    this.#always = [{ from: 0, to: settleMs + group.leaseMs, why: 'peers find each other' }, ...skews, ...losses]
-    this.#always.push(...this.#begunApart())
+      if (what === 'power') this.#disturbed.push({ from: at, to: at + settleMs, why: 'fault: power', peer })
+    for (const { from, to } of relayStopsOf(evidence))
+      this.#disturbed.push({ from, to: to + settleMs, why: 'a relay stopped' })
+    this.#always = [...this.#beforeMeeting(), ...this.#clockJumps(), ...this.#losses()]
     const part = { topic: group.topic, group: group.name }
     for (const { from, to } of deletionsOf(evidence.history, part))
       this.#always.push({ from, to: to + settleMs + group.leaseMs, why: 'the group was deleted' })
     const { peers } = evidence.plan
-    if (peers.some(({ name }) => !isHonest(evidence.plan, name)))
-      this.#always.push({ from: 0, to: Number.POSITIVE_INFINITY, why: 'somebody is not honest' })
+    if (peers.some(({ name }) => !isHonest(evidence.plan, name) && this.#holdsState(name)))
+      this.#always.push({ from: 0, to: never, why: 'a dishonest peer held the state' })
     this.#stops = [
       ...peerNotes.filter(({ what }) => what === 'killed' || what === 'power').map(({ peer, at }) => ({ peer, at })),
       ...faults.flatMap(({ event, at }) => (isPause(event) ? [{ peer: event.peer, at }] : [])),
@@ -99,6 +95,75 @@ export class Exemptions {
     return !stopped && !faulty && this.between(from, to, except) === undefined
   }
 
+  #isMember(peer: string): boolean {
+    const { plan, history } = this.#evidence
+    const hasWritten = plan.peers.some(({ name }) => history.groups.heardAt(this.#group, name, peer) < never)
+    return hasWritten || this.#group.consumers.some((consumer) => consumer.peer === peer)
+  }
+
+  /** Without a quorum, the second copy of a control message can be on any peer that stores the control topic. */
+  #holdsState(peer: string): boolean {
+    const { plan, history } = this.#evidence
+    if (this.#isMember(peer) || !history.disks.isWatched) return true
+    return !this.#group.quorum && plan.peers.some(({ name }) => history.groups.heardAt(this.#group, peer, name) < never)
+  }
+
+  /** Exemption 2. A clock that is merely wrong does no harm, but a jump distorts the leases that are running. */
+  #clockJumps(): Window[] {
+    return this.#evidence.history.faults.flatMap(({ event, at, endedAt = never }) => {
+      if (!('skewMs' in event) || !this.#isMember(event.peer)) return []
+      return [at, endedAt].map((from) => ({ from, to: from + this.#group.leaseMs, why: "a member's clock jumped" }))
+    })
+  }
+
+  /** Exemption 3. */
+  #losses(): Window[] {
+    const group = this.#group
+    return this.#evidence.history.peerNotes
+      .filter((note) => (hits(note, controlTopicOf(group)) || hits(note, group.topic)) && this.#holdsState(note.peer))
+      .map(({ at }) => ({ from: at, to: at, why: 'a holder of the state lost data' }))
+  }
+
+  /** Exemption 1. Members may start apart only in a new cluster or near a fault, and only until they have met. */
+  #beforeMeeting(): Window[] {
+    const { history, plan } = this.#evidence
+    const { leaseMs } = this.#group
+    const possible = [{ from: 0, to: settleMs + leaseMs, why: unmet }, ...this.#begunApart()]
+    if (!history.disks.isWatched) return possible
+    const members = plan.peers.filter(({ role, ephemeral }) => role !== 'guest' && !ephemeral)
+    const formedAt = Math.max(
+      ...members.map(({ name }) => history.logNames.met.get(name)?.[members.length - 1] ?? never),
+    )
+    // Responders report no slots, so their start is bounded by the time when all peers knew of each other.
+    const hasEvents = history.groups.sessions.some(({ group }) => group === groupOf(this.#group))
+    return (hasEvents ? this.#separateStarts() : [{ from: 0, to: formedAt }])
+      .flatMap(({ from, to }) =>
+        possible.map((limit) => ({
+          from: Math.max(from, limit.from),
+          to: Math.min(to + leaseMs, limit.to),
+          why: unmet,
+        })),
+      )
+      .filter(({ from, to }) => from <= to)
+  }
+
+  /** Finds the members that took a slot before they had heard of an earlier holder, and when the two members met. */
+  #separateStarts(): { from: number; to: number }[] {
+    const { groups, peerNotes } = this.#evidence.history
+    const group = this.#group
+    const holders = new Set<string>()
+    return groups.reported.flatMap(({ peer, at, event, group: of }) => {
+      if (of !== groupOf(group) || event.type !== 'slot-taken') return []
+      const lost = peerNotes.findLast(
+        (note) => note.peer === peer && note.at <= at && hits(note, controlTopicOf(group)),
+      )
+      const heardAt = (other: string) => groups.heardAt(group, peer, other, lost?.at)
+      return [...holders.add(peer)]
+        .filter((other) => other !== peer && heardAt(other) > at - readMs)
+        .map((other) => ({ from: at, to: Math.max(heardAt(other), groups.heardAt(group, other, peer, at)) }))
+    })
+  }
+
   /** Returns the periods in which a late joiner may have formed a separate group because of a fault (exemption 1). */
   #begunApart(): Window[] {
     const { peerNotes, groups } = this.#evidence.history
@@ -111,7 +176,7 @@ export class Exemptions {
       if (before !== undefined && before.openedAt > (lost?.at ?? -1)) return []
       return this.#disturbed
         .filter(({ from, to }) => from <= openedAt + settleMs && to >= openedAt)
-        .map(({ to }) => ({ from: openedAt, to, why: `${peer} began the group apart` }))
+        .map(({ to }) => ({ from: openedAt, to, why: unmet }))
     })
   }
 }

@@ -1,4 +1,5 @@
 /** Checks G3: the records of a feed arrive in the order in which they were published. */
+import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, givenUp, type Judge, nameOf, type Violation } from './judge.ts'
 
 export class FeedOrder implements Judge {
@@ -6,6 +7,15 @@ export class FeedOrder implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    const gone = givenUp(this.#evidence)
+    return this.#evidence.history.readings.map(({ peer, deliveries }) =>
+      tally('G3', 'deliveries are in feed order', deliveries, ({ at }) =>
+        gone.get(peer)?.some((when) => when <= at) ? 'a repair was given up' : undefined,
+      ),
+    )
   }
 
   verdict(): Violation[] {

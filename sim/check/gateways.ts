@@ -4,11 +4,14 @@
  * See docs/architecture/simulator.md, "How the simulator judges gateways".
  */
 
+import { markOf } from '../disks/history.ts'
 import type { GatewayQueuePlan } from '../plan.ts'
 import { deadQueue } from '../workload/gateway/draw.ts'
 import type { SentMessage, Subscription } from '../workload/gateway/history.ts'
-import { calmAfterMs } from '../workload/gateway/machine.ts'
+import { type Coverage, tally } from './coverage.ts'
+import { type Confirmation, copiesCoverage, earlyConfirmations, excuseOfLoss, lossOf } from './durability.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
+import { troubleOf } from './trouble.ts'
 
 /** The time allowed for other peers to notice that a consumer has come or gone, or that a queue was deleted. */
 const noticeMs = 1_000
@@ -22,9 +25,34 @@ export class Gateways implements Judge {
     this.#queues = new Map(evidence.plan.workload.gateways?.queues.map((queue) => [queue.name, queue]))
   }
 
+  coverage(): Coverage[] {
+    const durable = this.#durable()
+    const strict = new Set([...this.#confirmed('quorum'), ...this.#confirmed('fifo')])
+    const passing = this.#confirmed().filter((message) => !durable.includes(message))
+    return [
+      copiesCoverage(
+        this.#evidence,
+        'messages of classic queues',
+        durable.filter((each) => !strict.has(each)).map(confirmationOf),
+      ),
+      tally('G7', 'confirmed messages survive', durable, (message) => this.#whyLost(message)),
+      tally('G7', 'messages of short-lived queues arrive, while connected', passing, (message) =>
+        this.#whyDiscarded(message),
+      ),
+      ...(['quorum', 'fifo'] as const).map((kind) =>
+        tally(kind, 'messages have a majority when confirmed', this.#confirmed(kind)),
+      ),
+    ]
+  }
+
   verdict(): Violation[] {
     const wrong = [...this.#wrongDeaths(), ...this.#wrongDeletions()]
-    return some(wrong, (text) => text).map((text) => ({ promise: 'G7', at: 0, text, ids: [] }))
+    return [
+      ...earlyConfirmations(this.#evidence, this.#durable().map(confirmationOf)),
+      ...some(wrong, (text) => text).map((text): Violation => ({ promise: 'G7', at: 0, text, ids: [] })),
+      ...this.#minorityConfirmations('quorum'),
+      ...this.#minorityConfirmations('fifo'),
+    ]
   }
 
   pending(): string[] {
@@ -33,11 +61,11 @@ export class Gateways implements Judge {
     const held = new Set(live.map(({ holds }) => holds))
     const open = messages.filter(
       (message) =>
-        message.isConfirmed &&
+        message.confirmedAt !== undefined &&
         !message.isDone &&
         message.deaths.length === 0 &&
         !held.has(message.id) &&
-        !this.#mayBeLost(message),
+        (this.#whyDiscarded(message) ?? this.#whyLost(message)) === undefined,
     )
     const describe = ({ id, queue, peer, at, isRejected }: SentMessage) => {
       const waiting = live.filter((each) => each.queue === queue && each.holds === undefined).map(({ peer }) => peer)
@@ -85,38 +113,69 @@ export class Gateways implements Judge {
   /** A queue may be deleted automatically only while it has no consumer, or while faults hide its consumers. */
   #wrongDeletions(): string[] {
     const { deletions, subscriptions } = this.#evidence.history.gateways
-    return [...deletions.values()].flatMap(({ queue, at }) => {
+    return [...deletions.values()].flatMap(({ queue, peer, at }) => {
       const plan = this.#queues.get(queue)
       if (plan === undefined && (queue !== deadQueue || this.#queues.size === 0)) return []
       if (plan?.unusedMs === undefined && !plan?.autoDelete) return `${queue} was deleted, and has no rule for that`
       const user = subscriptions.find(
         (each) => each.queue === queue && each.at < at - noticeMs && (this.#endOf(each) ?? at) >= at,
       )
-      if (user === undefined || !this.#isCalm(at)) return []
+      if (user === undefined || troubleOf(this.#evidence, [user.peer, peer], at, at) !== undefined) return []
       return `${queue} was deleted at ${Math.round(at)} ms under the consumer on ${user.peer}`
     })
   }
 
-  #mayBeLost(message: SentMessage): boolean {
-    const { peerNotes, gateways } = this.#evidence.history
-    const { kind, ttlMs, maxLength } = this.#queues.get(message.queue) as GatewayQueuePlan
-    // A temporary queue is lost when its peer stops, and appears lost to peers that cannot reach that peer.
-    if (kind === 'temporary' && (!this.#isCalm(message.at) || peerNotes.some(({ at }) => at >= message.at))) return true
-    // Deleting a queue also discards the messages that were sent through a peer that did not yet know of the deletion.
-    const isDeleted = [...gateways.deletions.values()].some(
-      ({ queue, at }) => queue === message.queue && (at >= message.at - noticeMs || !this.#isCalm(message.at)),
+  #confirmed(kind?: GatewayQueuePlan['kind']): SentMessage[] {
+    return this.#evidence.history.gateways.messages.filter(
+      ({ confirmedAt, queue }) =>
+        confirmedAt !== undefined && (kind === undefined || this.#queues.get(queue)?.kind === kind),
     )
-    // As in G1, a lost disk may have held the only copy: on the sender's peer, or where the message was dead-lettered.
-    const mayHaveDied = message.isRejected || kind === 'sqs' || (ttlMs ?? maxLength) !== undefined
-    const losses = peerNotes.filter(({ what, at }) => what === 'lost' && at >= message.at)
-    return isDeleted || losses.some(({ peer }) => mayHaveDied || peer === message.peer)
   }
 
-  /** Returns whether the cluster was stable at `at`: the faults ended long enough ago, and no peer had just started. */
-  #isCalm(at: number): boolean {
+  /** Returns the confirmed messages that must be on disk. */
+  #durable(): SentMessage[] {
+    return this.#confirmed().filter(
+      (message) => this.#queues.get(message.queue)?.kind !== 'temporary' && this.#whyDiscarded(message) === undefined,
+    )
+  }
+
+  /** Such a queue promises three replicas, so two are a majority. No fault excuses a confirmation with fewer. */
+  #minorityConfirmations(promise: 'quorum' | 'fifo'): Violation[] {
     const { plan, history } = this.#evidence
-    if (history.faults.length > 0 && at < plan.safetyMs + calmAfterMs) return false
-    return !history.peerNotes.some((note) => note.at <= at && note.at > at - calmAfterMs / 4)
+    if (plan.peers.filter(({ role, ephemeral }) => role !== 'guest' && !ephemeral).length < 3) return []
+    const lone = this.#confirmed(promise)
+      .map(confirmationOf)
+      .filter(({ mark, confirmedAt }) => history.disks.syncedBy(mark, confirmedAt).length < 2)
+    return some(lone, ({ name }) => `${name} was confirmed without a majority`).map((text, i) => ({
+      promise,
+      at: lone[i]?.confirmedAt ?? 0,
+      text,
+      ids: [],
+    }))
+  }
+
+  /** Returns the reason why the message may have ended together with its queue. */
+  #whyDiscarded({ queue, peer, at, settledAt }: SentMessage): string | undefined {
+    const { gateways, names, now } = this.#evidence.history
+    const { kind, consumers } = this.#queues.get(queue) as GatewayQueuePlan
+    // Deleting a queue also discards the messages that were sent through a peer that did not yet know of the deletion.
+    const isDeleted = [...gateways.deletions.values()].some(
+      (deletion) =>
+        deletion.queue === queue &&
+        (deletion.at >= at - noticeMs || troubleOf(this.#evidence, [peer, deletion.peer], at, at) !== undefined),
+    )
+    if (isDeleted) return 'a rule deleted the queue'
+    if (kind !== 'temporary') return undefined
+    // A temporary queue is lost when its peer stops, and appears lost to peers that cannot reach that peer.
+    const hosts = [...(gateways.hosts.get(queue) ?? [])].flatMap((id) => names.get(id) ?? [])
+    const peers = [peer, ...hosts, ...consumers.map((consumer) => consumer.peer)]
+    return troubleOf(this.#evidence, peers, at, settledAt === undefined ? now : settledAt + noticeMs)
+  }
+
+  #whyLost(message: SentMessage): string | undefined {
+    return (
+      excuseOfLoss(this.#evidence, confirmationOf(message)) ?? lossOf(this.#evidence, markOf(deadQueue, message.id))
+    )
   }
 
   #endOf({ peer, at, endedAt }: Subscription): number | undefined {
@@ -127,4 +186,8 @@ export class Gateways implements Judge {
         ?.at
     )
   }
+}
+
+function confirmationOf({ id, queue, at, confirmedAt = at }: SentMessage): Confirmation {
+  return { name: `message ${id} of ${queue}`, mark: markOf(queue, id), at, confirmedAt }
 }

@@ -1,7 +1,9 @@
 /** Checks each delivery to a member of a consumer group against G7. */
+
 import { limits } from '../../node/index.ts'
 import type { GroupPlan } from '../plan.ts'
 import { type GroupDelivery, groupOf, isAcked, recordOf } from '../workload/group/history.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { deadTooEarly } from './dead-letter.ts'
 import { Exemptions } from './exemptions.ts'
 import { type Evidence, isHonest, pausesOf, some, type Violation } from './judge.ts'
@@ -44,6 +46,11 @@ export class GroupDeliveries {
       this.#isQueue ? findingsInQueue(this.#evidence, this.#group, this.#deliveries, this.#exemptions) : [],
     ]
     return findings.flatMap(violationsOf)
+  }
+
+  coverage(): Coverage {
+    const check = `deliveries are exclusive and in order, ${this.#group.quorum ? 'with a quorum' : 'while connected'}`
+    return tally('G7', check, this.#deliveries, ({ at, settled }) => this.#exemptions.between(at, settled?.at ?? at))
   }
 
   get #isQueue(): boolean {

@@ -1,10 +1,19 @@
 /** Checks G7: every record of a consumer group or queue is acknowledged or becomes a dead letter. */
-import { limits } from '../../node/index.ts'
-import { noDisk, wiped } from '../history.ts'
+
+import { hits, noDisk, wiped } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
-import { type GroupDelivery, type GroupSession, groupOf, isAcked, recordOf } from '../workload/group/history.ts'
+import {
+  controlTopicOf,
+  type GroupDelivery,
+  type GroupSession,
+  groupOf,
+  isAcked,
+  recordOf,
+} from '../workload/group/history.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { wasDeleted } from './deletions.ts'
 import { GroupDeliveries } from './group-delivery.ts'
+import { isStopped } from './group-voters.ts'
 import { type Evidence, expected, isHonest, type Judge, present, some, type Violation } from './judge.ts'
 import { dedupOf } from './queue-delivery.ts'
 import { takeovers } from './takeover.ts'
@@ -14,6 +23,18 @@ export class GroupWork implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    return this.#groups().flatMap((group) => {
+      const due = [...(expected(this.#evidence).get(group.topic) ?? [])]
+      const stopped = this.#isStopped(group) ? 'half of the voters lost their disks' : undefined
+      const excuse = group.from === 'latest' ? 'the start position is unknown' : stopped
+      return [
+        new GroupDeliveries(this.#evidence, group).coverage(),
+        tally('G7', 'records of groups are finished', due, () => excuse),
+      ]
+    })
   }
 
   verdict(): Violation[] {
@@ -73,26 +94,9 @@ export class GroupWork implements Judge {
     return failure === undefined && reported.some((note) => isOfSession(note) && note.event.type === 'slot-taken')
   }
 
-  /** Returns whether a quorum group stopped permanently, because disk losses left it without a majority of voters. */
   #isStopped(group: GroupPlan): boolean {
-    const { history } = this.#evidence
-    const gone = history.peerNotes.filter(
-      ({ peer, at, what, text }) =>
-        isAnother(what, text) &&
-        this.#sessions(group).some((session) => session.peer === peer && session.openedAt <= at),
-    )
-    const isMost = (lost: typeof gone, at: number) => {
-      // A member that joined less than one heartbeat interval earlier is not a voter yet.
-      const listedBy = at - limits.groupBeatMs
-      const listed = this.#sessions(group).filter(({ openedAt }) => openedAt <= listedBy)
-      const joined = new Set(listed.map(({ peer }) => peer))
-      // A member that has drained is no longer a voter.
-      const voters = new Set(listed.flatMap(({ peer, drainedAt = at }) => (drainedAt < at ? [] : [peer])))
-      const size = lost.every(({ peer }) => voters.has(peer)) ? voters.size : joined.size
-      const again = lost.filter(({ peer }, i) => lost.findIndex((other) => other.peer === peer) < i).length
-      return lost.length >= Math.ceil((size + again) / 2)
-    }
-    return group.quorum && gone.some(({ at }, i) => isMost(gone.slice(0, i + 1), at))
+    const losses = this.#evidence.history.peerNotes.filter(({ what, text }) => isAnother(what, text))
+    return isStopped(this.#evidence, group, losses)
   }
 
   #undone(group: GroupPlan): string[] {
@@ -203,6 +207,9 @@ export class GroupWork implements Judge {
       if (of === name && event.type === 'delivered-twice') reported.add(event.id)
     const acks = new Map<string, GroupDelivery>()
     const twice: GroupDelivery[] = []
+    // A duplicate can be reported only while the control messages of both members exist.
+    const mayHaveForgotten = ({ session, at }: GroupDelivery) =>
+      peerNotes.some((note) => note.peer === session.peer && note.at >= at && hits(note, controlTopicOf(group)))
     for (const delivery of groups.deliveries) {
       if (
         delivery.session.group !== name ||
@@ -213,12 +220,15 @@ export class GroupWork implements Judge {
       const other = acks.get(recordOf(delivery))
       if (other !== undefined && wasDeleted(this.#evidence.history, part, other.at, delivery.at)) continue
       if (other === undefined || isRedeliveryOf(other, delivery)) acks.set(recordOf(delivery), delivery)
-      else if (other.session.peer !== delivery.session.peer && !reported.has(recordOf(delivery))) twice.push(delivery)
+      else if (
+        other.session.peer !== delivery.session.peer &&
+        !reported.has(recordOf(delivery)) &&
+        ![other, delivery].some(mayHaveForgotten)
+      )
+        twice.push(delivery)
     }
-    // Skip the check after any data loss, because the only peer that could report a duplicate may have lost its disk.
-    const left = peerNotes.some(({ what }) => what === 'lost') ? [] : twice
     return some(
-      left,
+      twice,
       (delivery) =>
         `nobody tells that ${recordOf(delivery)} of ${name} was done twice, by ${delivery.session.peer} at last`,
     )

@@ -8,11 +8,14 @@ import { limits, type PeerId, type TopicStatus } from '../../node/index.ts'
 import { type FaultEvent, flagsOf } from '../fault/kinds.ts'
 import type { FaultNote, History, Publication, Reading } from '../history.ts'
 import type { Plan } from '../plan.ts'
+import type { Coverage } from './coverage.ts'
 import { isDeleted } from './deletions.ts'
+import { confirmationOf, excuseOfLoss } from './durability.ts'
 
 /**
- * The guarantee that a violation breaks. Besides G1 to G9, there are three more:
+ * The guarantee that a violation breaks. Besides G1 to G9, there are these:
  *
+ * - `quorum`, `fifo`: such a queue keeps the promises of RabbitMQ or Amazon SQS under faults. These are known faults.
  * - `deletion`: deleted data stays deleted.
  * - `crash`: no error goes uncaught.
  * - `expected`: the expectations in a scenario file are met.
@@ -27,6 +30,8 @@ export type PromiseName =
   | 'G7'
   | 'G8'
   | 'G9'
+  | 'quorum'
+  | 'fifo'
   | 'deletion'
   | 'crash'
   | 'expected'
@@ -59,6 +64,9 @@ export interface Evidence {
   peakInFlight: number
 }
 
+/** The part of the evidence that exists during the faults too. */
+export type Recorded = Pick<Evidence, 'plan' | 'history'>
+
 /** Creates the empty evidence with which a run starts. */
 export function emptyEvidence(plan: Plan, history: History): Evidence {
   const views = new Map<string, PeerView>()
@@ -70,6 +78,8 @@ export interface Judge {
   verdict(): Violation[]
   /** Describes the liveness conditions that are not met yet. They must all be met before the run ends. */
   pending(): string[]
+  /** Counts the cases that were judged and excused. It is called once, after the run. */
+  coverage?(): Coverage[]
 }
 
 const namedMax = 5
@@ -85,12 +95,20 @@ export function isStored(publication: Publication): boolean {
 
 /** Returns whether the record may be missing, because it was lost with too many disks or was deleted on purpose. */
 export function isExempt(evidence: Evidence, publication: Publication): boolean {
-  return mayBeLost(evidence, publication) || isDeleted(evidence.history, publication)
+  return whyLost(evidence, publication) !== undefined || isDeleted(evidence.history, publication)
+}
+
+/** Returns the reason why a stored record may be lost. */
+export function whyLost(evidence: Evidence, publication: Publication): string | undefined {
+  if (!evidence.history.disks.isWatched)
+    return mayBeLost(evidence, publication) ? 'too many peers lost data' : undefined
+  const confirmation = confirmationOf(publication)
+  return confirmation && excuseOfLoss(evidence, confirmation)
 }
 
 /**
- * Returns whether all copies of the record may be lost. That is the case if the publisher has lost data since the call
- * of `publish`, and so have at least as many other peers as confirmed a copy.
+ * With real processes, the holders of a record are unknown. All copies may be lost if the publisher has lost data since
+ * the call of `publish`, and so have at least as many other peers as confirmed a copy.
  */
 function mayBeLost({ plan, history }: Evidence, { at, peer, outcome }: Publication): boolean {
   const copies = outcome?.type === 'confirmed' || outcome?.type === 'stored' ? outcome.copies : 0
@@ -160,7 +178,7 @@ export function unverifiable(evidence: Evidence): Set<number> {
   const { history } = evidence
   const damaged = new Map<string, number>()
   for (const { peer, at, what } of history.peerNotes) if (what === 'lost') damaged.set(peer, at)
-  if (damaged.size === 0) return new Set()
+  if (damaged.size === 0 || evidence.plan.damage === 'survivable') return new Set()
   const elsewhere = new Set<number>()
   for (const reading of history.readings)
     if (reading.fresh && !damaged.has(reading.peer)) for (const id of reading.got.keys()) elsewhere.add(id)
@@ -168,7 +186,7 @@ export function unverifiable(evidence: Evidence): Set<number> {
     (publication) =>
       !elsewhere.has(publication.id) &&
       (damaged.get(publication.peer) ?? -1) >= publication.at &&
-      (!isStored(publication) || mayBeLost(evidence, publication)),
+      (!isStored(publication) || whyLost(evidence, publication) !== undefined),
   )
   return new Set(alone.map(({ id }) => id))
 }

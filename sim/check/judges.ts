@@ -4,9 +4,11 @@ import { Authentic } from './authentic.ts'
 import { Bounded } from './bounded.ts'
 import { ConfirmedLoss } from './confirmed.ts'
 import { Convergence } from './convergence.ts'
+import { type Coverage, sumCoverage } from './coverage.ts'
 import { Deleted } from './deleted.ts'
 import { DeliveredOnce } from './delivered-once.ts'
 import { FeedOrder } from './feed-order.ts'
+import { GatewayOrder } from './gateway-order.ts'
 import { Gateways } from './gateways.ts'
 import { GroupWork } from './group-work.ts'
 import {
@@ -38,12 +40,16 @@ export interface HealedMesh {
   readDead(peer: string, topic: string): void
 }
 
+/** The promises that today's queues are known to break. `sim/known-faults.json` has plans that show it. */
+const knownFaults: readonly PromiseName[] = ['quorum', 'fifo']
+
 const lookMs = 500
 /** The liveness phase ends after this many consecutive checks in which no judge has a pending condition. */
 const quietLooks = 3
 
 export class Judges {
   readonly violations: Violation[] = []
+  readonly knownFaults: Violation[] = []
   readonly #evidence: Evidence
   readonly #confirmedLoss: ConfirmedLoss
   readonly #deleted: Deleted
@@ -66,6 +72,7 @@ export class Judges {
       ['G7', new GroupWork(evidence)],
       ['G7', new Answered(evidence)],
       ['G7', new Gateways(evidence)],
+      ['G7', new GatewayOrder(evidence)],
       ['G7', new Work(evidence)],
       ['G7', new Sharing(evidence)],
       ['G8', new Repaired(evidence)],
@@ -90,7 +97,9 @@ export class Judges {
       await mesh.sleep(lookMs)
       await mesh.look()
       // Start the verifying readers when all replicas agree, or at the latest when half of the phase has passed.
-      const agreed = this.#pending().every(([promise]) => promise !== 'G4' && promise !== 'deletion')
+      const agreed = this.#judges.every(
+        ([promise, judge]) => (promise !== 'G4' && promise !== 'deletion') || judge.pending().length === 0,
+      )
       if (agreed || mesh.elapsed() > end - livenessMs / 2) this.#readEverything(mesh, reading, isLast)
       if (!midway && reading.size > 0 && this.#pending().length === 0) {
         midway = true
@@ -109,7 +118,14 @@ export class Judges {
   }
 
   conclude(): void {
-    for (const [, judge] of this.#judges) this.violations.push(...judge.verdict())
+    for (const violation of this.#judges.flatMap(([, judge]) => judge.verdict())) {
+      const list = knownFaults.includes(violation.promise) ? this.knownFaults : this.violations
+      list.push(violation)
+    }
+  }
+
+  coverage(): Coverage[] {
+    return sumCoverage(this.#judges.flatMap(([, judge]) => judge.coverage?.() ?? []))
   }
 
   #pending(): (readonly [PromiseName, string])[] {

@@ -2,10 +2,15 @@
  * Checks G2 for MQTT clients with persistent sessions: every confirmed message arrives, and with QoS 2 only once.
  * See docs/architecture/simulator.md, "How the simulator judges MQTT".
  */
+
+import { markOf } from '../disks/history.ts'
 import { flagsOf } from '../fault/kinds.ts'
+import { hits } from '../history.ts'
 import { calmAfterMs } from '../workload/gateway/machine.ts'
 import { calmFrom } from '../workload/kafka/client.ts'
 import type { MqttClientNotes, MqttMessage } from '../workload/mqtt/history.ts'
+import { type Coverage, tally } from './coverage.ts'
+import { type Confirmation, copiesCoverage, earlyConfirmations, excuseOfLoss } from './durability.ts'
 import { type Evidence, type Judge, relayStopsOf, some, type Violation } from './judge.ts'
 
 /** The time that peers need to find each other after their first start. */
@@ -18,10 +23,25 @@ export class Mqtt implements Judge {
     this.#evidence = evidence
   }
 
+  coverage(): Coverage[] {
+    const confirmations = this.#confirmations()
+    const returns = this.#evidence.history.mqtt.clients.flatMap(({ connections }) => connections.slice(1))
+    return [
+      copiesCoverage(this.#evidence, 'MQTT messages', confirmations),
+      tally('G2', 'confirmed MQTT messages survive', confirmations, (each) => excuseOfLoss(this.#evidence, each)),
+      tally('G2', 'MQTT sessions resume exactly, while connected', returns, ({ askedAt, at }) =>
+        this.#wasSplit(askedAt, at) ? 'the newest copy may be out of reach' : undefined,
+      ),
+    ]
+  }
+
   verdict(): Violation[] {
     const { wrong, clients } = this.#evidence.history.mqtt
     const all = [...wrong, ...clients.flatMap((client) => [...this.#forgotten(client), ...this.#repeated(client)])]
-    return some(all, (text) => text).map((text) => ({ promise: 'G2', at: 0, text, ids: [] }))
+    return [
+      ...earlyConfirmations(this.#evidence, this.#confirmations()),
+      ...some(all, (text) => text).map((text): Violation => ({ promise: 'G2', at: 0, text, ids: [] })),
+    ]
   }
 
   pending(): string[] {
@@ -30,7 +50,9 @@ export class Mqtt implements Judge {
     const missing = clients.flatMap(({ name, subscribedAt = Number.POSITIVE_INFINITY, received }) =>
       messages
         .filter((message) => message.confirmedAt !== undefined && message.at > subscribedAt)
-        .filter((message) => !received.has(message.id) && !this.#mayBeLost(message))
+        .filter(
+          (message) => !received.has(message.id) && excuseOfLoss(this.#evidence, confirmationOf(message)) === undefined,
+        )
         .map(
           ({ id, publisher, at }) =>
             `${name} lacks message ${id}, which ${publisher.name} sent at ${Math.round(at)} ms`,
@@ -60,10 +82,10 @@ export class Mqtt implements Judge {
     })
   }
 
-  /** As in G1, a message is safe unless all disks with a copy are lost. In a split, one disk can have the only copy. */
-  #mayBeLost({ at, confirmedAt = at }: MqttMessage): boolean {
-    const losses = this.#evidence.history.peerNotes.filter((note) => note.what === 'lost' && note.at >= at)
-    return new Set(losses.map(({ peer }) => peer)).size > (this.#wasSplit(at, confirmedAt) ? 0 : 1)
+  #confirmations(): Confirmation[] {
+    return this.#evidence.history.mqtt.messages
+      .filter(({ confirmedAt }) => confirmedAt !== undefined)
+      .map(confirmationOf)
   }
 
   /**
@@ -82,7 +104,11 @@ export class Mqtt implements Judge {
       const own = notes.filter((note) => note.peer === peer).slice(1)
       return own.some(({ at }) => at >= since) || (own.length > 0 && own.at(-1)?.what !== 'started')
     }
-    const lost = new Set(notes.filter(({ what }) => what === 'lost').map(({ peer }) => peer))
+    const lost = new Set(notes.filter((note) => hits(note, '$sessions.')).map(({ peer }) => peer))
     return lost.size > 1 || this.#evidence.plan.peers.filter(({ name }) => wasDown(name)).length > 1
   }
+}
+
+function confirmationOf({ id, at, confirmedAt = at }: MqttMessage): Confirmation {
+  return { name: `MQTT message ${id}`, mark: markOf('$subjects', id), at, confirmedAt }
 }

@@ -2,9 +2,12 @@
  * Checks G9: a name refers to one log at a time, only one of several conditional appends to a key succeeds, and reads
  * include all confirmed appends.
  */
+
 import { noDisk, wiped } from '../history.ts'
-import type { NamedAppend, NamedLog } from '../workload/name/history.ts'
+import type { NamedLog } from '../workload/name/history.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
+import { type Commit, commitCoverage, lostAt, minorityCommits } from './majority.ts'
 
 export class Named implements Judge {
   readonly #evidence: Evidence
@@ -13,11 +16,29 @@ export class Named implements Judge {
     this.#evidence = evidence
   }
 
+  coverage(): Coverage[] {
+    const { plan, history } = this.#evidence
+    const logs = plan.workload.names === undefined ? [] : [...history.logNames.logs.values()]
+    return [
+      ...commitCoverage(this.#evidence, this.#commits(), ({ log }) =>
+        this.#isRecovered(log) ? 'a recovery was forced' : undefined,
+      ),
+      tally('G9', 'names have one log, while connected', logs, (log) =>
+        this.#wasApart(log) ? 'the peers may have started apart' : undefined,
+      ),
+    ]
+  }
+
   verdict(): Violation[] {
     if (this.#evidence.plan.workload.names === undefined) return []
-    const stale = this.#evidence.history.logNames.staleReads.filter(({ append }) => !this.#mayBeLost(append))
+    const stale = this.#evidence.history.logNames.staleReads.filter(
+      ({ append, at }) => !this.#mayBeLost(append.log, at),
+    )
     const wrong = [...this.#rivals(), ...this.#winners(), ...this.#lost(), ...stale.map(({ text }) => text)]
-    return some(wrong, (text) => text).map((text) => ({ promise: 'G9', at: 0, text, ids: [] }))
+    return [
+      ...minorityCommits(this.#evidence, this.#commits()),
+      ...some(wrong, (text) => text).map((text): Violation => ({ promise: 'G9', at: 0, text, ids: [] })),
+    ]
   }
 
   /** Each service must complete a round after the faults, and again after any later restart of its peer. */
@@ -59,7 +80,7 @@ export class Named implements Judge {
 
   #winners(): string[] {
     const claims = this.#evidence.history.logNames.appends.filter(
-      (append) => append.isClaim && !this.#mayBeLost(append),
+      (append) => append.isClaim && !this.#mayBeLost(append.log, append.confirmedAt),
     )
     return [...Map.groupBy(claims, ({ log }) => log)]
       .filter(([, winners]) => winners.length > 1)
@@ -68,21 +89,30 @@ export class Named implements Judge {
 
   #lost(): string[] {
     const { appends, audits } = this.#evidence.history.logNames
-    return audits.flatMap(({ peer, log, at, values }) =>
+    return audits.flatMap(({ peer, log, at, endedAt, values }) =>
       appends
         .filter((append) => append.log === log && append.confirmedAt < at && values[append.offset] !== append.value)
-        .filter((append) => !this.#mayBeLost(append))
+        .filter(() => !this.#mayBeLost(log, endedAt))
         .map(({ value, offset }) => `${peer} did not read ${value} at offset ${offset} of ${log}`),
     )
   }
 
-  /**
-   * Returns whether the append may be lost: the number of peers that lost data since the append is at least half the
-   * number of voters, or an operator forced a recovery of the log.
-   */
-  #mayBeLost({ log, at, voters }: NamedAppend): boolean {
-    const { peerNotes, logNames } = this.#evidence.history
-    const losers = new Set(peerNotes.filter((note) => note.what === 'lost' && note.at >= at).map(({ peer }) => peer))
-    return (losers.size > 0 && 2 * losers.size >= voters) || logNames.logs.get(log)?.isRecovered === true
+  #commits(): Commit[] {
+    return this.#evidence.history.logNames.appends.map(({ log, value, confirmedAt }) => ({
+      log,
+      partition: 0,
+      id: value,
+      confirmedAt,
+    }))
+  }
+
+  /** Whether G9 had ended for the log by the time `at`. */
+  #mayBeLost(log: string, at: number): boolean {
+    return lostAt(this.#evidence, log) <= at || this.#isRecovered(log)
+  }
+
+  #isRecovered(log: string): boolean {
+    const { plan, history } = this.#evidence
+    return plan.damage !== 'survivable' && history.logNames.logs.get(log)?.isRecovered === true
   }
 }

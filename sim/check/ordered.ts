@@ -1,9 +1,11 @@
 /** Checks G9: a log has the same order and the same offsets on every peer, and committed records are not lost. */
-import type { History } from '../history.ts'
+import { never } from '../disks/history.ts'
 import type { LogPlan } from '../plan.ts'
 import { type LogAppend, removes } from '../workload/log/history.ts'
+import type { Coverage } from './coverage.ts'
 import { type Evidence, isHonest, type Judge, some, type Violation } from './judge.ts'
 import { LogRemoval } from './log-removal.ts'
+import { type Commit, commitCoverage, lostAt, minorityCommits } from './majority.ts'
 
 /**
  * After the faults, this many consecutive appends of each writer must complete without an error other than a conflict.
@@ -17,24 +19,52 @@ export class Ordered implements Judge {
     this.#evidence = evidence
   }
 
+  coverage(): Coverage[] {
+    return commitCoverage(this.#evidence, this.#commits())
+  }
+
   verdict(): Violation[] {
     const { logs } = this.#evidence.history
     const wrong = this.#plans().flatMap((plan) => [
-      ...logs.wrong,
+      ...logs.wrong
+        .filter(({ log, partition, at }) => log === plan.name && at < lostAt(this.#evidence, log, partition))
+        .map(({ text }) => text),
       ...this.#misplaced(plan),
       ...this.#unexpected(plan),
       ...this.#missing(plan),
     ])
-    return some(wrong, (text) => text).map((text) => ({ promise: 'G9', at: 0, text, ids: [] }))
+    return [
+      ...minorityCommits(this.#evidence, this.#commits()),
+      ...some(wrong, (text) => text).map((text): Violation => ({ promise: 'G9', at: 0, text, ids: [] })),
+    ]
   }
 
   pending(): string[] {
     return this.#plans().flatMap((plan) => [...this.#unanswered(plan), ...this.#unread(plan), ...this.#unhandled(plan)])
   }
 
-  /** Returns the logs to check. */
   #plans(): LogPlan[] {
-    return (this.#evidence.plan.workload.logs ?? []).filter(({ name }) => !isLogLost(this.#evidence.history, name))
+    return this.#evidence.plan.workload.logs ?? []
+  }
+
+  #commits(): Commit[] {
+    return this.#evidence.history.logs.appends.flatMap(({ id, log, outcome, confirmedAt = 0 }) =>
+      outcome?.type === 'committed' ? { id, log, partition: outcome.partition, confirmedAt } : [],
+    )
+  }
+
+  #isLost({ name }: LogPlan, partition?: number): boolean {
+    return lostAt(this.#evidence, name, partition) < never
+  }
+
+  /** Returns the ids in each partition. A lost partition ends at the first offset that was unknown at the loss. */
+  #truthOf({ name }: LogPlan): number[][] {
+    const { truth, seenAt } = this.#evidence.history.logs
+    return Array.from(truth.get(name) ?? [], (ids = [], partition) => {
+      const until = lostAt(this.#evidence, name, partition)
+      const end = ids.findIndex((_, offset) => (seenAt.get(`${name} ${partition} ${offset}`) ?? never) > until)
+      return end < 0 ? ids : ids.slice(0, end)
+    })
   }
 
   #appends({ name }: LogPlan): LogAppend[] {
@@ -44,8 +74,8 @@ export class Ordered implements Judge {
   #misplaced(plan: LogPlan): string[] {
     const found = new Map<number, string>()
     const wrong: string[] = []
-    for (const [partition, ids] of (this.#evidence.history.logs.truth.get(plan.name) ?? []).entries())
-      for (const [offset, id] of (ids ?? []).entries()) {
+    for (const [partition, ids] of this.#truthOf(plan).entries())
+      for (const [offset, id] of ids.entries()) {
         const place = `${partition}:${offset}`
         if (id === undefined) {
           // An offset that was never seen is no violation if its record may have been removed before any read.
@@ -63,9 +93,9 @@ export class Ordered implements Judge {
     const { logs } = this.#evidence.history
     const removal = this.#removalOf(plan)
     const wrong: string[] = []
-    for (const ids of logs.truth.get(plan.name) ?? []) {
+    for (const ids of this.#truthOf(plan)) {
       const last = new Map<string | undefined, number>()
-      for (const [offset, id] of (ids ?? []).entries()) {
+      for (const [offset, id] of ids.entries()) {
         const append = logs.appends[id]
         if (append === undefined) continue
         const { key, expect } = append
@@ -89,6 +119,7 @@ export class Ordered implements Judge {
     const removal = this.#removalOf(plan)
     const wrong: string[] = []
     for (const { peer, log, partition, from, to, at } of logs.gaps.values()) {
+      if (at >= lostAt(this.#evidence, log, partition)) continue
       const ids = logs.truth.get(log)?.[partition] ?? []
       for (let offset = from; log === plan.name && offset < to; offset++)
         if (!removal.mayGo(ids, offset, at))
@@ -102,6 +133,8 @@ export class Ordered implements Judge {
   }
 
   #unanswered(plan: LogPlan): string[] {
+    // Every writer appends to all partitions.
+    if (this.#isLost(plan)) return []
     const { plan: all } = this.#evidence
     const writers = plan.writers.filter(({ peer }) => isHonest(all, peer))
     const isAnswered = (peer: string) => {
@@ -133,6 +166,7 @@ export class Ordered implements Judge {
     if (members.length === 0 || !members.every((peer) => isHonest(all, peer))) return []
     const removal = this.#removalOf(plan)
     return (history.logs.truth.get(name) ?? []).flatMap((ids = [], partition) => {
+      if (this.#isLost(plan, partition)) return []
       const handled = history.logs.handled.get(`${name} ${partition}`) ?? []
       const isOpen = (offset: number) => handled[offset] === undefined && !removal.mayGo(ids, offset)
       const first = [...Array(this.#due(ids, removal)).keys()].findIndex(isOpen)
@@ -145,7 +179,7 @@ export class Ordered implements Judge {
     const { logs } = history
     const truth = logs.truth.get(plan.name) ?? []
     const removal = this.#removalOf(plan)
-    const due = truth.map((ids = []) => this.#due(ids, removal))
+    const due = truth.map((ids = [], partition) => (this.#isLost(plan, partition) ? 0 : this.#due(ids, removal)))
     return plan.readers.flatMap((peer) => {
       if (!isHonest(all, peer)) return []
       const ends = logs.read.get(`${peer} ${plan.name}`) ?? []
@@ -154,18 +188,4 @@ export class Ordered implements Judge {
       return [`${peer} has read ${ends[lacking] ?? 0} records of partition ${lacking} of ${plan.name}`]
     })
   }
-}
-
-/** Returns whether the disks of at least half of a partition's voters were lost. */
-export function isLogLost({ peerNotes, logs }: History, name: string): boolean {
-  const losers = new Set<string>()
-  for (const { peer, at, what } of peerNotes) {
-    if (what !== 'lost') continue
-    losers.add(peer)
-    // The history has no voters until a writer has queried them. Before that, assume that this peer was a voter.
-    const partitions = logs.voters.get(name)?.findLast((known) => known.at <= at)?.partitions ?? [[peer]]
-    if (partitions.some((voters) => 2 * voters.filter((voter) => losers.has(voter)).length >= voters.length))
-      return true
-  }
-  return false
 }

@@ -2,8 +2,10 @@
  * Checks G8: peers report the damage on their disks, and raise no false alarms. The judges of G1, G2, G4 and G6 check
  * that the damage is repaired.
  */
+
 import type { PeerEvent } from '../../node/index.ts'
 import type { History, PeerNote } from '../history.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 
 export class Repaired implements Judge {
@@ -11,6 +13,18 @@ export class Repaired implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    const { history, files } = this.#evidence
+    const flips = history.peerNotes.filter(({ file }) => file !== undefined)
+    return [
+      tally('G8', 'flipped bits are reported', flips, (note) =>
+        files.get(note.peer)?.has(note.file ?? '') && openedSince(history, note)
+          ? undefined
+          : 'the file is gone, or was not opened again',
+      ),
+    ]
   }
 
   verdict(): Violation[] {

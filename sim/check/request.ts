@@ -2,11 +2,13 @@
  * Checks G7 for requests: each request completes in time, with its reply or the correct error, and only one peer at a
  * time handles it.
  */
+
 import { flagsOf } from '../fault/kinds.ts'
 import type { AskerPlan, GroupPlan, RequestPlan } from '../plan.ts'
 import type { HandledRequest, SentRequest } from '../workload/request/history.ts'
 import { failureOf } from '../workload/request/responder.ts'
 import { clockSpread } from './clocks.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { Exemptions } from './exemptions.ts'
 import { type Evidence, isHonest, type Judge, pausedMs, pausesOf, some, type Violation } from './judge.ts'
 
@@ -24,6 +26,19 @@ export class Answered implements Judge {
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    return this.#plans().flatMap((plan) => {
+      const exemptions = new Exemptions(this.#evidence, groupFor(plan))
+      const handled = this.#evidence.history.requests.handled.filter(({ topic }) => topic === plan.topic)
+      return [
+        tally('G7', 'requests end in time', this.#sent(plan)),
+        tally('G7', 'requests have one handler, while connected', handled, ({ at, doneAt = at }) =>
+          exemptions.between(at, doneAt),
+        ),
+      ]
+    })
   }
 
   verdict(): Violation[] {
@@ -189,9 +204,10 @@ export class Answered implements Judge {
   }
 }
 
-function groupFor({ topic }: RequestPlan): GroupPlan {
+function groupFor({ topic, responders }: RequestPlan): GroupPlan {
+  const consumers = responders.map((responder) => ({ ...responder, nacks: 0, hangs: 0, extends: 0, drains: [] }))
   const shared = { type: 'shared', leaseMs, maxReceives: 1_000, quorum: false, from: 'latest' } as const
-  return { ...shared, topic, name: '_respond', consumers: [] }
+  return { ...shared, topic, name: '_respond', consumers }
 }
 
 function startedIn({ history }: Evidence, from: number, to: number): boolean {

@@ -1,14 +1,20 @@
 /** Checks G7 for shared groups. See docs/architecture/simulator.md, "How the simulator judges shared groups". */
+
 import type { PeerPlan } from '../plan.ts'
 import { sharingGroups, sharingLog } from '../workload/work/history.ts'
+import type { Coverage } from './coverage.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
-import { isLogLost } from './ordered.ts'
+import { type Commit, commitCoverage, lostAt, minorityCommits } from './majority.ts'
 
 export class Sharing implements Judge {
   readonly #evidence: Evidence
 
   constructor(evidence: Evidence) {
     this.#evidence = evidence
+  }
+
+  coverage(): Coverage[] {
+    return commitCoverage(this.#evidence, this.#commits())
   }
 
   verdict(): Violation[] {
@@ -23,21 +29,27 @@ export class Sharing implements Judge {
     })
     const hasClockFault = plan.timeline.some(({ kind }) => kind === 'skew')
     const timed = hasClockFault ? [] : tooEarly.map(({ what }) => `${what}, before its time`)
-    const texts = this.#isJudged ? [...wrongs, ...timed] : []
-    return some(texts, (text) => text).map((text) => ({ promise: 'G7', at: 0, text, ids: [] }))
+    const texts = [
+      ...wrongs.filter(({ partition, at }) => !this.#isLost(partition, at)).map(({ text }) => text),
+      ...timed,
+    ]
+    return [
+      ...minorityCommits(this.#evidence, this.#commits()),
+      ...some(texts, (text) => text).map((text): Violation => ({ promise: 'G7', at: 0, text, ids: [] })),
+    ]
   }
 
   pending(): string[] {
     const { plan, history } = this.#evidence
     const { events, finished } = history.work.sharing
-    if (!this.#isJudged) return []
-    const senders = plan.peers.filter(({ name }) => !finished.has(name))
+    if (!plan.workload.kinds.includes('sharing')) return []
+    const senders = plan.peers.filter(({ name }) => !finished.has(name) && !this.#isLost())
     const open = sharingGroups.flatMap((mode) =>
       events
-        .filter(({ place, groups }) => place !== undefined && !groups.has(mode))
+        .filter(({ place, groups }) => place !== undefined && !groups.has(mode) && !this.#isLost(place.partition))
         .map(({ id }) => `event ${id} is lost or stalled in the ${mode} group`),
     )
-    const refused = events.filter(({ isLate, place }) => isLate && place === undefined)
+    const refused = events.filter(({ isLate, place }) => isLate && place === undefined && !this.#isLost())
     return [
       ...senders.map(({ name }) => `${name} has not appended its last events`),
       ...some(refused, ({ id }) => `event ${id} was not confirmed, although the faults had ended`),
@@ -45,8 +57,13 @@ export class Sharing implements Judge {
     ]
   }
 
-  get #isJudged(): boolean {
-    const { plan, history } = this.#evidence
-    return plan.workload.kinds.includes('sharing') && !isLogLost(history, sharingLog)
+  #commits(): Commit[] {
+    return this.#evidence.history.work.sharing.events.flatMap(({ id, place, confirmedAt = 0 }) =>
+      place === undefined ? [] : { log: sharingLog, partition: place.partition, id, confirmedAt },
+    )
+  }
+
+  #isLost(partition?: number, at = this.#evidence.history.now): boolean {
+    return lostAt(this.#evidence, sharingLog, partition) <= at
   }
 }

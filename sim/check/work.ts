@@ -2,11 +2,15 @@
  * Checks G7 for selectors, sticky groups and atomic commits.
  * See docs/architecture/simulator.md, "How the simulator judges selectors and commits".
  */
-import type { History } from '../history.ts'
-import type { Plan } from '../plan.ts'
-import type { CommitAttempt, Order } from '../workload/work/history.ts'
+
+import { markOf } from '../disks/history.ts'
+import { type CommitAttempt, type Order, queueOf } from '../workload/work/history.ts'
 import { isWanted } from '../workload/work/selectors.ts'
-import { type Evidence, type Judge, some, type Violation } from './judge.ts'
+import { type Coverage, tally } from './coverage.ts'
+import { type Confirmation, copiesCoverage, earlyConfirmations, excuseOfLoss, lossOf } from './durability.ts'
+import { type Evidence, type Judge, type Recorded, some, type Violation } from './judge.ts'
+
+const journal = '$commits'
 
 export class Work implements Judge {
   readonly #evidence: Evidence
@@ -15,11 +19,26 @@ export class Work implements Judge {
     this.#evidence = evidence
   }
 
+  coverage(): Coverage[] {
+    const orders = confirmedOrders(this.#evidence)
+    const commits = this.#evidence.history.work.commits.filter(hasHappened)
+    return [
+      copiesCoverage(this.#evidence, 'messages of classic queues', orders.map(confirmationOf)),
+      copiesCoverage(this.#evidence, 'commits', this.#confirmedCommits()),
+      tally('G7', 'confirmed messages survive', orders, (order) => this.#whyLost(order)),
+      tally('G7', 'whole commits survive', commits, (commit) => this.#whyTorn(commit)),
+    ]
+  }
+
   verdict(): Violation[] {
     const { commits, wrongs } = this.#evidence.history.work
     const refused = commits.filter(({ outcome, received }) => outcome === 'refused' && received.size > 0)
     const texts = [...wrongs, ...refused.map((each) => `${nameOf(each)} was refused, but has sent`), ...this.#doubled()]
-    return some(texts, (text) => text).map((text) => ({ promise: 'G7', at: 0, text, ids: [] }))
+    return [
+      ...earlyConfirmations(this.#evidence, confirmedOrders(this.#evidence).map(confirmationOf)),
+      ...earlyConfirmations(this.#evidence, this.#confirmedCommits()),
+      ...some(texts, (text) => text).map((text): Violation => ({ promise: 'G7', at: 0, text, ids: [] })),
+    ]
   }
 
   pending(): string[] {
@@ -31,27 +50,35 @@ export class Work implements Judge {
     if (kinds.includes('commits')) return [...waits, ...this.#unfinishedCommits()]
     const describe = (order: Order) =>
       `order ${order.id} from ${order.peer}, which ${isWanted(plan, order) ? 'a' : 'no'} consumer selects, is lost or stalled`
-    return [...waits, ...some(openOrders(history), describe)]
+    return [...waits, ...some(openOrders(this.#evidence), describe)]
   }
 
   #unfinishedCommits(): string[] {
-    const { history } = this.#evidence
-    const { orders, commits } = history.work
+    const { commits } = this.#evidence.history.work
     const isWhole = ({ received, queues }: CommitAttempt) => received.size === queues.length
-    // The peer that finishes a commit can be any peer, and may have held the only copy of a message.
-    const isOpen = (commit: CommitAttempt) =>
-      commit.outcome === 'confirmed'
-        ? !hasLost(history, commit.at, commit.peer)
-        : commit.received.size > 0 && !hasLost(history, commit.at)
-    const halves = commits.filter((commit) => !isWhole(commit) && isOpen(commit))
+    const halves = commits.filter((commit) => hasHappened(commit) && !isWhole(commit) && !this.#whyTorn(commit))
     const processed = new Set(commits.filter(isWhole).map(({ input }) => input))
-    const mayBeLost = ({ id, at, peer }: Order) =>
-      hasLost(history, at, peer) || commits.some((commit) => commit.input === id && hasLost(history, commit.at))
-    const open = orders.filter((order) => order.isConfirmed && !processed.has(order.id) && !mayBeLost(order))
+    const open = confirmedOrders(this.#evidence).filter((order) => !processed.has(order.id) && !this.#whyLost(order))
     return [
       ...some(halves, (commit) => `${nameOf(commit)} has sent ${commit.received.size} of its messages`),
       ...some(open, ({ id, peer }) => `order ${id} from ${peer} has no whole commit`),
     ]
+  }
+
+  #confirmedCommits(): Confirmation[] {
+    return this.#evidence.history.work.commits.flatMap((commit) => commitConfirmationOf(commit) ?? [])
+  }
+
+  /** A commit may stay partial only if its record in the journal, or one of its messages, was destroyed. */
+  #whyTorn(commit: CommitAttempt): string | undefined {
+    return [journal, ...commit.queues].map((topic) => lossOf(this.#evidence, markOf(topic, commit.id))).find(Boolean)
+  }
+
+  #whyLost(order: Order): string | undefined {
+    const commits = this.#evidence.history.work.commits.filter(({ input }) => input === order.id)
+    return (
+      excuseOfLoss(this.#evidence, confirmationOf(order)) ?? commits.map((each) => this.#whyTorn(each)).find(Boolean)
+    )
   }
 
   /** After the faults, each order is processed once, and each message of a commit is stored once. */
@@ -67,20 +94,33 @@ export class Work implements Judge {
 }
 
 /** Whether all orders are sent, and all orders that a consumer selects are acknowledged. */
-export function isServed(plan: Plan, history: History): boolean {
+export function isServed({ plan, history }: Recorded): boolean {
   const isSent = plan.peers.every(({ name }) => history.work.finished.has(name))
-  return isSent && !openOrders(history).some((order) => isWanted(plan, order))
+  return isSent && !openOrders({ plan, history }).some((order) => isWanted(plan, order))
 }
 
-function openOrders(history: History): Order[] {
-  return history.work.orders.filter(
-    ({ isConfirmed, isDone, at, peer }) => isConfirmed && !isDone && !hasLost(history, at, peer),
-  )
+function confirmedOrders({ history }: Recorded): Order[] {
+  return history.work.orders.filter(({ confirmedAt }) => confirmedAt !== undefined)
 }
 
-/** Whether the peer, or any peer, has lost stored data since the time `since`. */
-function hasLost({ peerNotes }: History, since: number, peer?: string): boolean {
-  return peerNotes.some((note) => note.what === 'lost' && note.at >= since && note.peer === (peer ?? note.peer))
+function openOrders(evidence: Recorded): Order[] {
+  return confirmedOrders(evidence).filter((order) => !order.isDone && !excuseOfLoss(evidence, confirmationOf(order)))
+}
+
+function confirmationOf(order: Order): Confirmation {
+  const { id, at, confirmedAt = at, copies } = order
+  return { name: `order ${id}`, mark: markOf(queueOf(order), id), at, confirmedAt, disks: 1 + copies }
+}
+
+/** A commit that only sends to one queue skips the journal. */
+function commitConfirmationOf({ id, at, confirmedAt, input, queues }: CommitAttempt): Confirmation | undefined {
+  if (confirmedAt === undefined) return undefined
+  const isDirect = input === undefined && new Set(queues).size === 1
+  return { name: `commit ${id}`, mark: markOf(isDirect ? (queues[0] as string) : journal, id), at, confirmedAt }
+}
+
+function hasHappened({ outcome, received }: CommitAttempt): boolean {
+  return outcome === 'confirmed' || received.size > 0
 }
 
 function nameOf({ id, peer, at }: CommitAttempt): string {

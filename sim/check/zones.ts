@@ -4,7 +4,7 @@ import { soleOutage } from '../zones.ts'
 import type { ConfirmedLoss } from './confirmed.ts'
 import { isDeleted } from './deletions.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
-import { isLogLost } from './ordered.ts'
+import { lostAt } from './majority.ts'
 
 /** The time that a new cluster gets to spread its replicas and voters. An earlier outage is not judged. */
 const spreadMs = 20_000
@@ -52,7 +52,7 @@ export class ZoneLoss implements Judge {
     const { history } = this.#evidence
     const outage = this.#outage
     if (outage === undefined || replicas === 1) return []
-    if (isLogLost(history, name)) return [`one zone had half of the voters of ${name}`]
+    if (lostAt(this.#evidence, name) <= history.now) return [`one zone had half of the voters of ${name}`]
     const [from, to] = [outage.at + electMs, outage.at + outage.forMs - appendMs]
     const during = history.logs.appends.filter(({ log, at }) => log === name && at >= from && at <= to)
     const isStopped = (peer: string) => {

@@ -1,4 +1,5 @@
 /** The `churn` fault: kills and restarts the given peers in turn, until the fault ends. */
+import { background } from '../background.ts'
 import type { End, Target } from './target.ts'
 
 export function churn(
@@ -7,19 +8,23 @@ export function churn(
 ): End {
   let over = false
   const down = new Map<string, End>()
-  void (async () => {
-    for (let at = 0; !over; at = (at + 1) % peers.length) {
-      const name = peers[at] as string
-      const start = target.kill(name)
-      if (start !== undefined) {
-        down.set(name, start)
-        void target.sleep(downMs).then(() => {
-          if (down.delete(name)) start()
-        })
+  background(
+    (async () => {
+      for (let at = 0; !over; at = (at + 1) % peers.length) {
+        const name = peers[at] as string
+        const start = target.kill(name)
+        if (start !== undefined) {
+          down.set(name, start)
+          background(
+            target.sleep(downMs).then(() => {
+              if (down.delete(name)) start()
+            }),
+          )
+        }
+        await target.sleep(everyMs)
       }
-      await target.sleep(everyMs)
-    }
-  })()
+    })(),
+  )
   return () => {
     over = true
     for (const start of down.values()) start()

@@ -7,6 +7,8 @@ import { type FaultEvent, type FaultKind, faults, firstKinds } from './kinds.ts'
 export interface Span {
   names: string[]
   safetyMs: number
+  /** The time of the earliest fault. Default: 5% of `safetyMs`. */
+  warmUpMs?: number
 }
 
 export type DrawnKinds = Record<string, { draw(drawing: Drawing): object; flags: Flags }>
@@ -44,8 +46,7 @@ export function drawFaults(
 }
 
 function drawWeather(random: Rng, { names, safetyMs }: Span): Weather {
-  // Only one or two peers may lose data. If more disks fail than there are replicas, data loss is expected and reveals
-  // no bug.
+  // Only one or two peers may lose data. Two can hold all copies of a record, unless the atlas prevents the damage.
   const unlucky = random.sample(names, random.chance(0.7) ? 1 : 2)
   const storm = random.chance(0.3)
   const perMinute = storm ? random.int(15, 40) : random.int(2, 9)
@@ -56,11 +57,12 @@ function drawFault(
   random: Rng,
   kind: string,
   kinds: DrawnKinds,
-  { names, safetyMs }: Span,
+  { names, safetyMs, warmUpMs }: Span,
   { unlucky, storm }: Weather,
 ): FaultEvent[] {
   const { draw, flags } = kinds[kind] as DrawnKinds[string]
-  const at = Math.round(safetyMs * (0.05 + 0.85 * random.float()))
+  const first = warmUpMs === undefined ? 0.05 : warmUpMs / safetyMs
+  const at = Math.round(safetyMs * (first + (0.9 - first) * random.float()))
   const forMs = Math.round(Math.min(safetyMs - at, 300 * (storm ? 15 : 100) ** random.float()))
   const one = random.pick(flags.losesData ? unlucky : names)
   const peers = flags.hitsAll && random.chance(0.15) ? names : [one]

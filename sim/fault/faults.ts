@@ -1,4 +1,5 @@
 /** Starts each fault of a timeline at its scheduled time, and ends all active faults when the fault phase is over. */
+import { background } from '../background.ts'
 import type { Stage } from '../workload/stage.ts'
 import type { FaultEvent } from './kinds.ts'
 import type { End } from './target.ts'
@@ -17,9 +18,11 @@ export class Faults<Event extends FaultEvent> {
   play(events: readonly Event[]): void {
     const { world } = this.#stage
     for (const event of events)
-      void world.sleep(event.at - world.time.elapsed()).then(() => {
-        if (!this.#healed) this.#apply(event)
-      })
+      background(
+        world.sleep(event.at - world.time.elapsed()).then(() => {
+          if (!this.#healed) this.#apply(event)
+        }),
+      )
   }
 
   heal(): void {
@@ -38,6 +41,6 @@ export class Faults<Event extends FaultEvent> {
       undo?.()
     }
     this.#active.add(end)
-    void world.sleep(event.forMs).then(end)
+    background(world.sleep(event.forMs).then(end))
   }
 }

@@ -1,21 +1,25 @@
 /** Applies faults to simulated peers. */
+import { background } from '../background.ts'
 import type { Fleet } from '../fleet.ts'
 import { wiped } from '../history.ts'
 import type { LinkQuality } from '../world/network.ts'
 import type { Rng } from '../world/random.ts'
+import type { Atlas } from './atlas.ts'
 import { Cuts } from './network.ts'
 import type { End, Harm, HarmedDisk, SimulatedTarget } from './target.ts'
 
 export class SimulatedPeers implements SimulatedTarget {
   readonly #fleet: Fleet
   readonly #random: Rng
+  readonly #atlas: Atlas
   readonly #cuts: Cuts
   readonly #slowed = new Set<(from: string, to: string) => Partial<LinkQuality> | undefined>()
 
-  constructor(fleet: Fleet, random: Rng) {
+  constructor(fleet: Fleet, random: Rng, atlas: Atlas) {
     const { network } = fleet.world
     this.#fleet = fleet
     this.#random = random
+    this.#atlas = atlas
     this.#cuts = new Cuts((cut) => network.setCut(cut))
     network.setQuality((from, to) => {
       let quality: Partial<LinkQuality> = {}
@@ -76,15 +80,20 @@ export class SimulatedPeers implements SimulatedTarget {
   rollBack(name: string, copyAgeMs: number): End {
     const peer = this.#fleet.get(name)
     const run = { over: false, down: false }
-    void (async () => {
-      const copy = await peer.copy()
-      await this.sleep(copyAgeMs)
-      if (run.over) return
-      run.down = true
-      this.#fleet.down(name, 'killed')
-      this.#fleet.history.note(name, 'lost', `its disk is as it was ${copyAgeMs} ms ago`)
-      await peer.restore(copy)
-    })()
+    background(
+      (async () => {
+        const copy = await peer.copy()
+        await this.sleep(copyAgeMs)
+        if (run.over) return
+        run.down = true
+        this.#fleet.down(name, 'killed')
+        if (!this.#atlas.permits(name, 'rollback')) return
+        const restoring = peer.restore(copy)
+        const topics = this.#fleet.watcherOf(name).onDamage()
+        this.#fleet.history.note(name, 'lost', `its disk is as it was ${copyAgeMs} ms ago`, { topics })
+        await restoring
+      })(),
+    )
     return () => {
       run.over = true
       if (run.down) this.#fleet.up(name)
@@ -115,25 +124,34 @@ export class SimulatedPeers implements SimulatedTarget {
     const { history } = this.#fleet
     const peer = this.#fleet.get(name)
     const { disk } = peer
-    const random = this.#random
+    const [random, atlas, watcher] = [this.#random, this.#atlas, this.#fleet.watcherOf(name)]
     return {
       wipe() {
+        if (!atlas.permits(name, 'wipe')) return
         peer.wipe()
-        history.note(name, 'lost', wiped)
+        history.note(name, 'lost', wiped, { topics: watcher.onReplaced() })
       },
       flipBit() {
         const paths = [...logsOf(disk.paths()), ...indexesOf(disk.paths())].filter((path) => disk.size(path) > 0)
         if (paths.length === 0) return
         const path = random.pick(paths)
-        const at = disk.flipBit(path)
+        const isIndex = path.endsWith('.idx')
+        const at = disk.flipBit(path, undefined, (from) => isIndex || atlas.permits(name, { path, from, to: from + 1 }))
         // A peer rebuilds a damaged index, so it is not expected to report the damage.
-        if (at === undefined || path.endsWith('.idx')) return
-        history.note(name, 'lost', `a bit of ${path} at ${at.position}`, { file: path, ...at })
+        if (at === undefined || isIndex) return
+        history.note(name, 'lost', `a bit of ${path} at ${at.position}`, {
+          file: path,
+          ...at,
+          topics: watcher.onDamage(path),
+        })
       },
       cutEnds(files, bytes) {
         for (const path of random.sample(logsOf(disk.paths()), files)) {
-          disk.cutEnd(path, random.int(1, bytes))
-          history.note(name, 'lost', `the end of ${path} is gone`)
+          const count = random.int(1, bytes)
+          const from = (disk.contentOf(path)?.end ?? 0) - count
+          if (!atlas.permits(name, { path, from, to: disk.size(path) })) continue
+          disk.cutEnd(path, count)
+          history.note(name, 'lost', `the end of ${path} is gone`, { topics: watcher.onDamage(path) })
         }
       },
     }

@@ -1,4 +1,5 @@
 /** All mutants. A mutant is a planted bug that breaks one of the guarantees G1 to G9, or the rules for deletion. */
+import { confirmationMutants } from './confirmation.ts'
 import { gatewayMutants } from './gateways.ts'
 import { groupMutants } from './group.ts'
 import { kafkaMutants } from './kafka.ts'
@@ -15,6 +16,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...syncMutants,
   ...topicMutants,
+  ...confirmationMutants,
   ...groupMutants,
   ...queueMutants,
   ...registryMutants,

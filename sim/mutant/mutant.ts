@@ -28,6 +28,9 @@ export type RunKind =
   | 'gateways'
   | 'kafka'
   | 'sharing'
+  | 'mqtt'
+  | 'selectors'
+  | 'commits'
   | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {

@@ -45,7 +45,7 @@ function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual'>): Wish {
   if (isFocus(runKind)) return { ...small, workload: [runKind === 'loan' ? 'queue' : 'group'], focus: runKind }
   if (runKind === 'deletion' || runKind === 'log') return { peers: 3, seconds: 20, workload: [runKind] }
   if (runKind === 'names') return { ...small, seconds: 20, workload: [runKind] }
-  if (runKind === 'gateways' || runKind === 'kafka' || runKind === 'sharing')
+  if (['gateways', 'kafka', 'sharing', 'mqtt', 'selectors', 'commits'].includes(runKind))
     return { seconds: 20, workload: [runKind] }
   const wish: Wish = { ...small, workload: [runKind] }
   if (seed % 5 === 0) return wish
@@ -62,9 +62,9 @@ const isFocus = (runKind: string): runKind is Focus => (focuses as readonly stri
 const [from, to] = process.argv.slice(2, 4).map(Number)
 const runKind = process.argv[4] as RunKind
 for (let seed = Number(from); seed <= Number(to); seed++) {
-  const { ok, violations } = await runPlan(
-    drawPlan(seed, runKind === 'usual' ? wishOf(seed) : sharedWishOf(seed, runKind)),
-  )
+  const wish = runKind === 'usual' ? wishOf(seed) : sharedWishOf(seed, runKind)
+  // The atlas would withhold the damage that exposes a missing copy.
+  const { ok, violations } = await runPlan(drawPlan(seed, { ...wish, damage: 'any' }))
   const [first] = violations
   const verdict: SeedVerdict = { seed, ok, text: first === undefined ? '' : `${first.promise}: ${first.text}` }
   writeSync(1, `${JSON.stringify(verdict)}\n`)

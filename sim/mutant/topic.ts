@@ -10,15 +10,6 @@ export const topicMutants: Mutant[] = [
     why: 'who once confirmed counts for everything after',
   },
   {
-    name: 'confirm-without-waiting',
-    file: 'node/messaging/topic/confirm.ts',
-    find: '    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))\n      return Promise.resolve(copies)\n    if (this.#closed)',
-    replace:
-      '    if (copies >= 0) return Promise.resolve(Math.max(copies, this.#need(confirmOptions.confirm)))\n    if (this.#closed)',
-    breaks: 'G1',
-    why: 'copies are told that do not exist',
-  },
-  {
     name: 'receipt-of-another-record',
     file: 'node/messaging/topic/publisher.ts',
     find: 'each.sink.onDone({ feed, seq, index: index + at, copies }, each.count, each.bytes, each.from)',

@@ -4,6 +4,7 @@
  */
 
 import { NamespaceView } from '../../node/base/namespace.ts'
+import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type {
   CodecName,
   DrainOptions,
@@ -126,7 +127,7 @@ export class SimulatedPeer implements Peer {
     const peer = await this.#host.start()
     this.#id = peer.id
     const { promise: died, reject } = Promise.withResolvers<never>()
-    died.catch(() => undefined)
+    died.catch(awaitedElsewhere)
     this.#life = { died, end: () => reject(new ProcessDied(this.name)), ending: false }
     for (const program of this.#programs) this.#begin(program)
   }
@@ -193,6 +194,7 @@ export class SimulatedPeer implements Peer {
       }
     })()
     let failed = false
+    // The error reaches the caller below, where `reading` is awaited.
     reading.catch(() => {
       failed = true
     })

@@ -2,6 +2,7 @@
  * Proxies for objects that live in a simulated process. Each call runs inside that process, and rejects if the process
  * dies before the call completes.
  */
+import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type {
   Exchange,
   Group,
@@ -31,7 +32,7 @@ export function iterableProxy<T>(ask: CallInside, inside: AsyncIterable<T>): Asy
 
 export function subscriptionProxy<T>(ask: CallInside, inside: Subscription<T>): Subscription<T> {
   const ready = ask(() => inside.ready)
-  ready.catch(() => undefined)
+  ready.catch(awaitedElsewhere)
   const close = () => ask(() => inside.close())
   return {
     ready,
@@ -88,7 +89,7 @@ export function subjectsProxy<T>(ask: CallInside, within: <R>(act: () => R) => R
     subscribe: (...given) => {
       const subscription = within(() => inside.subscribe(...given))
       const ready = ask(() => subscription.ready)
-      ready.catch(() => undefined)
+      ready.catch(awaitedElsewhere)
       const close = () => ask(() => subscription.close())
       return { ready, close, ...iterableProxy(ask, subscription), [Symbol.asyncDispose]: close }
     },

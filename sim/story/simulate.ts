@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type { PeerOptions } from '../../node/index.ts'
 import type { LinkQuality } from '../world/network.ts'
 import { World } from '../world/world.ts'
@@ -41,7 +42,7 @@ export function simulate<R, const N extends number = 3>(
   if (inside.getStore())
     return Promise.reject(new Error('a simulation cannot begin inside another: end that one first'))
   const turn = last.then(() => inside.run(true, () => runStory(options, story)))
-  last = turn.catch(() => undefined)
+  last = turn.catch(awaitedElsewhere)
   return turn
 }
 

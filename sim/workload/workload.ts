@@ -2,6 +2,7 @@
  * The applications of a run. Each application starts and stops with its peer's process, and has its own random stream.
  */
 
+import { background } from '../background.ts'
 import { isServed } from '../check/work.ts'
 import { PayloadCheck } from '../payload.ts'
 import type { Plan } from '../plan.ts'
@@ -78,30 +79,31 @@ export class Workload {
   }
 
   #onUp(peer: StagePeer): void {
-    for (const publisher of this.#publishers) if (publisher.plan.peer === peer.name) void publisher.run(peer)
-    for (const reader of this.#readers) if (reader.plan.peer === peer.name) void reader.run(peer)
-    for (const consumer of this.#consumers) if (consumer.options.plan.peer === peer.name) void consumer.run(peer)
-    for (const deleter of this.#deleters) if (deleter.plan.peer === peer.name) void deleter.run(peer)
-    for (const writer of this.#logWriters) if (writer.plan.peer === peer.name) void writer.run(peer)
+    for (const publisher of this.#publishers) if (publisher.plan.peer === peer.name) background(publisher.run(peer))
+    for (const reader of this.#readers) if (reader.plan.peer === peer.name) background(reader.run(peer))
+    for (const consumer of this.#consumers) if (consumer.options.plan.peer === peer.name) background(consumer.run(peer))
+    for (const deleter of this.#deleters) if (deleter.plan.peer === peer.name) background(deleter.run(peer))
+    for (const writer of this.#logWriters) if (writer.plan.peer === peer.name) background(writer.run(peer))
     for (const log of this.#plan.workload.logs ?? []) {
-      if (log.readers.includes(peer.name)) void readLog(this.#stage, peer, log)
-      if (log.members?.includes(peer.name)) void takePart(this.#stage, peer, log)
+      if (log.readers.includes(peer.name)) background(readLog(this.#stage, peer, log))
+      if (log.members?.includes(peer.name)) background(takePart(this.#stage, peer, log))
     }
     // This workload needs a simulated peer, because it inspects the registry to distinguish logs with the same name.
     if (peer instanceof SimPeer)
       for (const name of this.#plan.workload.names?.logs ?? [])
-        void new Namer(this.#stage, this.#plan, peer, name).run()
+        background(new Namer(this.#stage, this.#plan, peer, name).run())
     const { gateways, kinds } = this.#plan.workload
     const application = () => new Application(this.#stage, this.#plan, peer as SimPeer)
     if (kinds.includes('selectors'))
-      runSelectors(application(), this.#plan, () => isServed(this.#plan, this.#stage.history))
+      runSelectors(application(), this.#plan, () => isServed({ plan: this.#plan, history: this.#stage.history }))
     if (kinds.includes('commits')) runCommits(application())
-    if (kinds.includes('sharing')) void runSharing(application(), this.#plan, this.#stage.history)
-    if (peer instanceof SimPeer && gateways !== undefined) void runClients(this.#stage, this.#plan, gateways, peer)
-    if (peer instanceof SimPeer) void this.#kafka?.onUp(peer)
-    if (peer instanceof SimPeer) void this.#mqtt?.onUp(peer)
+    if (kinds.includes('sharing')) background(runSharing(application(), this.#plan))
+    if (peer instanceof SimPeer && gateways !== undefined)
+      background(runClients(this.#stage, this.#plan, gateways, peer))
+    if (peer instanceof SimPeer) background(this.#kafka?.onUp(peer))
+    if (peer instanceof SimPeer) background(this.#mqtt?.onUp(peer))
     for (const each of [...this.#responders, ...this.#askers])
-      if (each.options.plan.peer === peer.name) void each.run(peer)
+      if (each.options.plan.peer === peer.name) background(each.run(peer))
   }
 
   readAll(peer: string, topic: string): void {
@@ -114,13 +116,13 @@ export class Workload {
 
   readDead(peer: string, topic: string): void {
     const simPeer = this.#stage.get(peer)
-    simPeer.within(() => void readDead(this.#stage, simPeer, topic))
+    simPeer.within(() => background(readDead(this.#stage, simPeer, topic)))
   }
 
   #read(plan: ReadFrom, stream: string): void {
     const { peer, topic } = plan
     const simPeer = this.#stage.get(peer)
     const reader = new Reader(this.#stage, plan, `${this.#plan.seed}/${stream}/${peer}/${topic}`, this.#check, true)
-    simPeer.within(() => void reader.run(simPeer))
+    simPeer.within(() => background(reader.run(simPeer)))
   }
 }

@@ -22,6 +22,8 @@ export class SimDisk implements Disk {
   readonly #slow = new Set<DiskTiming>()
   /** The size of the disk in bytes. Writes that do not fit fail with ENOSPC. */
   capacity = Number.POSITIVE_INFINITY
+  /** Called when a process has synced or removed a file. */
+  onSettled: ((path: string) => void) | undefined
   /** Incremented by a crash, so that pending operations never complete. */
   #generation = 0
 
@@ -38,7 +40,9 @@ export class SimDisk implements Disk {
   }
 
   get timing(): DiskTiming {
-    return [...this.#slow].at(-1) ?? healthy
+    let latest = healthy
+    for (const timing of this.#slow) latest = timing
+    return latest
   }
 
   get used(): number {
@@ -49,6 +53,10 @@ export class SimDisk implements Disk {
 
   paths(): string[] {
     return [...this.#files.keys()].sort()
+  }
+
+  contentOf(path: string): FileContent | undefined {
+    return this.#files.get(path)
   }
 
   size(path: string): number {
@@ -67,11 +75,13 @@ export class SimDisk implements Disk {
 
   /**
    * Flips a bit in the byte that is `back` bytes before the end of the data. By default, the byte is chosen at random.
+   * Does nothing unless `isAllowed` accepts the byte's position.
    */
-  flipBit(path: string, back?: number): { position: number } | undefined {
+  flipBit(path: string, back?: number, isAllowed = (_position: number) => true): { position: number } | undefined {
     const content = this.#files.get(path)
     if (content === undefined || content.end === 0) return undefined
     const position = back === undefined ? this.#random.int(0, content.end - 1) : content.end - back
+    if (!isAllowed(position)) return undefined
     content.flip(position, 1 << this.#random.int(0, 7))
     return { position }
   }
@@ -108,7 +118,7 @@ export class SimDisk implements Disk {
       content = new FileContent()
       this.#files.set(path, content)
     }
-    return this.#file(content, grows)
+    return this.#file(path, content, grows)
   }
 
   async list(folder: string): Promise<string[]> {
@@ -122,16 +132,24 @@ export class SimDisk implements Disk {
 
   async remove(path: string): Promise<void> {
     await this.#takes('operation')
-    for (const known of [...this.#files.keys()])
-      if (known === path || known.startsWith(`${path}/`)) this.#files.delete(known)
+    const inside = `${path}/`
+    const paths = this.#files.has(path) ? [path] : [...this.#files.keys()].filter((known) => known.startsWith(inside))
+    for (const known of paths) {
+      this.#files.delete(known)
+      this.onSettled?.(known)
+    }
   }
 
-  #file(content: FileContent, grows: boolean): DiskFile {
+  #file(path: string, content: FileContent, grows: boolean): DiskFile {
     /** The end of the written data. In a growing file, preallocated zeros may follow. */
     let end = content.size
     let isBehind = false
     const openedIn = this.#generation
     const takes = (what: 'operation' | 'sync') => this.#takes(what, openedIn)
+    const sync = () => {
+      content.sync()
+      this.onSettled?.(path)
+    }
     return {
       size: async () => (grows ? end : content.size),
       read: async (into, position) => {
@@ -144,7 +162,7 @@ export class SimDisk implements Disk {
         await takes('operation')
         // On a full disk, appending fails even within the preallocated zeros.
         const grown = Math.max(0, position + bytes.length - (grows ? end : content.size))
-        const room = Math.max(0, this.capacity - this.used)
+        const room = Number.isFinite(this.capacity) ? Math.max(0, this.capacity - this.used) : this.capacity
         const fits = grown <= room ? bytes : bytes.slice(0, Math.max(0, bytes.length - (grown - room)))
         const isLonger = grows && position + bytes.length > content.size
         const now = this.#time.now()
@@ -156,7 +174,7 @@ export class SimDisk implements Disk {
           throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
         if (isSynced) {
           await takes('sync')
-          content.sync()
+          sync()
         }
         isBehind = !isSynced
         end = Math.max(end, position + bytes.length)
@@ -170,12 +188,12 @@ export class SimDisk implements Disk {
       },
       sync: async () => {
         await takes('sync')
-        content.sync()
+        sync()
       },
       close: async () => {
         if (openedIn !== this.#generation) return
         if (grows && end < content.size) content.truncate(end)
-        if (isBehind) content.sync()
+        if (isBehind) sync()
       },
     }
   }

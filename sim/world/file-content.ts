@@ -22,6 +22,7 @@ export class FileContent {
   #pages: Uint8Array[] = []
   #size = 0
   #unsynced: Unsynced[] = []
+  #changedFrom = 0
 
   get size(): number {
     return this.#size
@@ -45,7 +46,20 @@ export class FileContent {
     return from + this.slice(from).findLastIndex((byte) => byte !== 0) + 1
   }
 
+  /** Returns the lowest position that has changed since the previous call. */
+  takeChange(): number {
+    const from = Math.min(this.#changedFrom, this.#size)
+    this.#changedFrom = Number.POSITIVE_INFINITY
+    return from
+  }
+
+  /** Whether the range would survive a power cut. */
+  isSynced(from: number, to: number): boolean {
+    return !this.#unsynced.some(({ position, bytes }) => position < to && position + (bytes?.length ?? 0) > from)
+  }
+
   flip(position: number, bits: number): void {
+    this.#changedFrom = Math.min(this.#changedFrom, position)
     for (const { page, from } of this.#parts(position, 1)) page[from] = (page[from] as number) ^ bits
   }
 
@@ -101,6 +115,7 @@ export class FileContent {
   }
 
   #put(position: number, bytes: Uint8Array): void {
+    this.#changedFrom = Math.min(this.#changedFrom, position, this.#size)
     const end = position + bytes.length
     while (this.#pages.length * pageBytes < end) this.#pages.push(Buffer.allocUnsafeSlow(pageBytes))
     // A gap in the file must read as zeros, even if the page still holds data from before a truncation.

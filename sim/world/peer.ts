@@ -1,4 +1,5 @@
 /** A simulated machine. It has a disk and an identity, and runs a peer with the production code. */
+
 import * as relayLibrary from '@libp2p/circuit-relay-v2'
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
@@ -7,6 +8,7 @@ import type { Ports, StateDb, Timers, Tracer, WideArea } from '../../node/base/p
 import { type Entry, openEntry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
 import type { Peer, PeerEvent, PeerOptions } from '../../node/index.ts'
+import { background } from '../background.ts'
 import { SimDisk } from './disk.ts'
 import { Rng } from './random.ts'
 import { type Actor, epoch } from './time.ts'
@@ -73,6 +75,8 @@ export class SimPeer {
   onEvent: ((event: PeerEvent) => void) | undefined
   /** Called when this peer has stored a batch from another peer. */
   onBatch: ((batch: Parameters<Tracer['arrived']>[0]) => void) | undefined
+  /** Called at each start with the disk that the process uses. An ephemeral peer gets a new disk in memory. */
+  onDisk: ((disk: SimDisk) => void) | undefined
   /** Called with each new entry of the peer's registry. */
   onEntry: ((entry: Entry) => void) | undefined
   /**
@@ -157,7 +161,7 @@ export class SimPeer {
     )
     if (run.dead) return peer
     this.#peer = peer
-    this.world.time.as(run, () => void this.#record(peer))
+    this.world.time.as(run, () => background(this.#record(peer)))
     return peer
   }
 
@@ -195,6 +199,7 @@ export class SimPeer {
   wipe(): void {
     this.disk.wipe()
     this.#state = undefined
+    this.registry.clear()
   }
 
   async copy(): Promise<DiskCopy> {
@@ -207,6 +212,7 @@ export class SimPeer {
   /** Replaces the disk's contents with an earlier copy. Call this only while the peer is down. */
   async restore({ files, state }: DiskCopy): Promise<void> {
     this.disk.restore(files)
+    this.registry.clear()
     const db = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view' })
     await db.open()
     for (const [key, value] of state) await db.put(key, value)
@@ -214,12 +220,14 @@ export class SimPeer {
   }
 
   #ports(run: Run): Ports<Timers> {
+    const disk = this.options.ephemeral
+      ? Object.assign(new SimDisk(this.world.time, run.random), { isMemory: true })
+      : this.disk
+    this.onDisk?.(disk)
     return {
       clock: this.#clock(run),
       random: { float: () => run.random.float(), bytes: (count) => this.#bytes(run, count) },
-      disk: this.options.ephemeral
-        ? Object.assign(new SimDisk(this.world.time, run.random), { isMemory: true })
-        : this.disk,
+      disk,
       openState: () => this.#openState(),
       network: () => ({
         transports: [this.world.network.transport(run) as never],
@@ -317,7 +325,8 @@ export class SimPeer {
         const value: unknown = Reflect.get(target, name, target)
         if (typeof value !== 'function') return value
         if (!stateWrites.has(name)) return value.bind(target)
-        const isFull = !this.options.ephemeral && this.disk.used >= this.disk.capacity
+        const { capacity } = this.disk
+        const isFull = !this.options.ephemeral && Number.isFinite(capacity) && this.disk.used >= capacity
         if (name === 'put')
           return (key: string, entry: Uint8Array) => {
             this.#onPut(key, entry)

@@ -106,7 +106,9 @@ export class VirtualTime {
   }
 
   step(): boolean {
-    const timer = this.#heap.pop()
+    let timer = this.#heap.pop()
+    // A cancelled timer needs no turn of the event loop.
+    while (timer !== undefined && timer.act === undefined) timer = this.#heap.pop()
     if (timer === undefined) return false
     this.#now = Math.max(this.#now, timer.at)
     const { actor, act } = timer

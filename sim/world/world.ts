@@ -2,7 +2,9 @@
  * A simulated world with virtual time, a network and peers. The same seed always produces the same run. A world
  * replaces globals, so only one world can run at a time in a process.
  */
+
 import { limits } from '../../node/index.ts'
+import { catchBackground } from '../background.ts'
 import type { Strain } from '../plan.ts'
 import { type LinkQuality, SimNetwork } from './network.ts'
 import { SimPeer, type SimPeerOptions } from './peer.ts'
@@ -37,7 +39,7 @@ export class World {
   steps = 0
   /** Called with the errors of timer callbacks and background tasks. Without this handler, they end the run. */
   onError: ((error: unknown) => void) | undefined
-  #failure: Error | undefined
+  #failure: unknown
 
   constructor({ seed, quality = {}, strain = {} }: WorldOptions) {
     this.seed = seed
@@ -57,7 +59,7 @@ export class World {
   }
 
   /** Reports an error that no caller receives. */
-  fail(error: Error): void {
+  fail(error: unknown): void {
     if (this.onError === undefined) this.#failure ??= error
     else this.onError(error)
   }
@@ -146,6 +148,7 @@ export class World {
     this.time.install(() => current().float())
     const giveTimersBack = replaceImportedTimers(this.time)
     const forgetVerdicts = rememberVerdicts()
+    const releaseBackground = catchBackground((error) => this.fail(error))
     const usual = { ...limits }
     Object.assign(limits, this.strain.bounds)
     globalThis.crypto.getRandomValues = <T extends ArrayBufferView | null>(view: T): T => {
@@ -156,6 +159,7 @@ export class World {
       this.time.uninstall()
       giveTimersBack()
       forgetVerdicts()
+      releaseBackground()
       Object.assign(limits, usual)
       Math.random = realRandom
       globalThis.crypto.getRandomValues = realFill

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
+import { coverageTableOf } from '../../cli/sim-table.ts'
 import { Neighbourhood } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -34,6 +35,10 @@ test(
     const html = readFileSync(page, 'utf8')
     assert.ok(html.includes('Three peers, one of which is killed.') && html.includes(`--scenario ${good}`))
 
+    const { coverage } = JSON.parse(String(played.stdout))
+    const survival = coverage.find(({ check }) => check === 'confirmed records survive')
+    assert.equal([survival.judged, survival.excused], [stats.confirmed, {}])
+
     const missed = await here.run(['sim', '--scenario', bad, '--json'])
     assert.is(missed.code, 1)
     assert.is(JSON.parse(String(missed.stdout)).violations[0].promise, 'expected')
@@ -57,6 +62,11 @@ test('sim says where a scenario is wrong, and which faults there are (exit 2)', 
   const nonsense = await here.run(['sim', '--real', '--faults', 'skew'])
   assert.is(nonsense.code, 2)
   assert.match(nonsense.stderr, /there is no skew: choose from partition/)
+})
+
+test('the table of coverage has the counts of each check and of each reason', () => {
+  const text = coverageTableOf([{ promise: 'G1', check: 'records survive', judged: 3, excused: { 'no copy': 1 } }])
+  assert.match(text, /G1 +records survive +3 +1 +75%\n +no copy +1/)
 })
 
 test.run()

@@ -277,6 +277,34 @@ test('G7 excuses changed clocks, lost disks and members that have not met, but n
   }
 })
 
+test('G7 excuses no fault that missed the state of the group', () => {
+  const found = (trouble: (made: Made) => void) =>
+    both(true, (made) => {
+      made.history.disks.isWatched = true
+      trouble(made)
+    }).length
+  const lose = (peer: string, topic: string) => (made: Made) => made.history.note(peer, 'lost', '', { topics: [topic] })
+  const skew = (made: Made) => fault(made, { kind: 'skew', at: 0, forMs: 0, peer: 'c', skewMs: -9_000 }, 100)
+  assert.equal([lose('a', '$groups.t.g'), lose('a', 'other'), lose('c', '$groups.t.g'), skew].map(found), [0, 1, 1, 1])
+})
+
+test('G7 excuses the start of a group only until its members have met', () => {
+  for (const hasMet of [false, true]) {
+    const story = begin({ quorum: true })
+    const { made, a, b } = story
+    const { groups, disks } = made.history
+    disks.isWatched = true
+    made.now = 1_000
+    if (hasMet) groups.onBatch('$groups.t.g', 'b', 'a')
+    made.now = 3_000
+    for (const [slot, peer] of ['a', 'b'].entries())
+      groups.reported.push({ peer, group: 't/g', at: made.now, event: { type: 'slot-taken', slot, term: 1, time: 0 } })
+    made.hand(a, 0)
+    made.hand(b, 0)
+    assert.is(verdictsOf(story).length > 0, hasMet)
+  }
+})
+
 test('G7 excuses the loss of work that only two members knew, if both stopped', () => {
   const found = (stopped: string[]) => {
     const story = begin()

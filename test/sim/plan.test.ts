@@ -1,5 +1,6 @@
+import { createHash } from 'node:crypto'
 import * as assert from 'uvu/assert'
-import { drawPlan } from '../../sim/index.ts'
+import { drawPlan, workloadKinds } from '../../sim/index.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('sim')
@@ -65,6 +66,29 @@ test('deletions are drawn where they are asked for, from a stream of their own',
   assert.equal(workload.publishers.slice(0, without.publishers.length), without.publishers)
   assert.equal(workload.deleters, drawPlan(3, { workload: ['deletion'] }).workload.deleters)
   assert.ok((workload.deleters ?? []).length > 2)
+})
+
+test('the first draw gives the plans of release 56184942', () => {
+  const hash = createHash('sha256')
+  for (const workload of [undefined, ...workloadKinds.slice(0, 20).map((kind) => [kind])])
+    for (let seed = 0; seed < 20; seed++) hash.update(JSON.stringify(drawPlan(seed, { workload, draw: 1 })))
+  assert.is(hash.digest('hex').slice(0, 16), '1b3f59b6f759357c')
+})
+
+test('most runs warm up before the first fault, and some do not', () => {
+  const plans = Array.from({ length: 100 }, (_, seed) => drawPlan(seed, { workload: ['queue'] }))
+  const cold = plans.filter(({ timeline }) => timeline.some(({ at }) => at < 10_000)).length
+  assert.ok(cold > 3 && cold < 25, `${cold}`)
+})
+
+test('the gateways get quorum and FIFO queues, each with a partition of over 20 s', () => {
+  const plans = Array.from({ length: 20 }, (_, seed) => drawPlan(seed, { workload: ['gateways'] }))
+  for (const kind of ['quorum', 'fifo']) {
+    const its = plans.filter(({ workload }) => workload.gateways?.queues.some((queue) => queue.kind === kind))
+    assert.ok(its.length > 0)
+    for (const { timeline } of its)
+      assert.ok(timeline.some(({ kind, forMs }) => kind === 'partition' && forMs > 20_000))
+  }
 })
 
 test.run()

@@ -2,18 +2,12 @@
  * Whole runs of the simulator. They share this process: a new process spends more time on loading and compiling than
  * on several runs. Each run is a test of its own, so no deadline depends on the number of runs.
  */
-import { readFileSync } from 'node:fs'
 import * as assert from 'uvu/assert'
-import { drawPlan, type Plan, runMany, runPlan } from '../../sim/index.ts'
+import { drawPlan, runMany, runPlan } from '../../sim/index.ts'
 import { suite } from '../helper/suite.ts'
-import { passing, patient, testPlan, testSeeds } from './seeds.ts'
+import { passing, patient, testPlan, testRegressions, testSeeds } from './seeds.ts'
 
 const test = suite('sim')
-
-/** Plans that once failed, and why. */
-const regressions: { story: string; plan: Plan }[] = JSON.parse(
-  readFileSync(new URL('../../sim/regression.json', import.meta.url), 'utf8'),
-)
 
 testSeeds(test, {
   allFaults: [0, 18],
@@ -28,8 +22,7 @@ testSeeds(test, {
 })
 testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
 
-for (const [at, { story, plan }] of regressions.entries())
-  testPlan(test, `regression ${at + 1}, ${story.slice(0, 60)}`, plan)
+testRegressions(test, { isSoak: false })
 
 for (const [at, kind] of (['queue', 'fifo', 'request'] as const).entries())
   test(

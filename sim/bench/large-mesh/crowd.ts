@@ -1,5 +1,7 @@
 /** A simulated mesh with 100 topics. Each peer has a disk, and subscribes to three random topics. */
+import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import type { Subscription } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { SimPeer } from '../../world/peer.ts'
 import type { World } from '../../world/world.ts'
 
@@ -32,7 +34,9 @@ export class Crowd {
       const topics = new Set<string>()
       while (topics.size < topicsPerPeer) topics.add(`topic-${world.random.int(1, topicCount)}`)
       this.users.push({ machine, topics: [...topics] })
-      starts.push(machine.start())
+      const start = machine.start()
+      start.catch(awaitedElsewhere)
+      starts.push(start)
       await world.sleep(startGapMs)
     }
     await Promise.all(starts)
@@ -63,7 +67,7 @@ export class Crowd {
   #subscribe(machine: SimPeer, topic: string): Promise<unknown> {
     return machine.within(() => {
       const subscription = machine.peer.topic<Uint8Array>(topic, { codec: 'bytes' }).subscribe()
-      void this.#read(machine, subscription)
+      background(this.#read(machine, subscription))
       return subscription.ready
     })
   }

@@ -1,4 +1,5 @@
 /** Publishes records from random peers, and measures their delay and how often their bodies cross the network. */
+import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import type { Crowd } from './crowd.ts'
 
 const recordCount = 200
@@ -39,7 +40,9 @@ export async function measureDelivery(crowd: Crowd): Promise<DeliveryFigures> {
     const value = Buffer.concat([marker, world.random.bytes(recordBytes - marker.length)])
     value.writeDoubleBE(world.time.now(), marker.length)
     authors.set(world.time.now(), machine)
-    publishes.push(machine.within(() => machine.peer.topic<Uint8Array>(topic, { codec: 'bytes' }).publish(value)))
+    const publishing = machine.within(() => machine.peer.topic<Uint8Array>(topic, { codec: 'bytes' }).publish(value))
+    publishing.catch(awaitedElsewhere)
+    publishes.push(publishing)
     await world.sleep(gapMs)
   }
   await Promise.all(publishes)

@@ -1,10 +1,12 @@
 /** Runs connected peers in separate processes, for benchmarks of a whole cluster. */
+
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import type { Answer, Ask } from './peer.ts'
 
 export interface MeshOptions {
@@ -38,14 +40,14 @@ export class MeshPeer {
       this.#child.send(ask)
       return this.next<T>()
     })
-    this.#last = answer.catch(() => undefined)
+    this.#last = answer.catch(awaitedElsewhere)
     return answer
   }
 
   async next<T>(): Promise<T> {
     const stop = new AbortController()
     const message = once(this.#child, 'message', { signal: stop.signal }) as Promise<[Answer]>
-    message.catch(() => undefined)
+    message.catch(awaitedElsewhere)
     const [answer] = await Promise.race([message, this.#ended])
     stop.abort()
     if (answer.ok) return answer.value as T

@@ -1,6 +1,9 @@
 /** A peer process that executes the requests of its parent (`mesh.ts`). Usage: `node peer.ts CHECKOUT OPTIONS`. */
+
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { expecting } from '../../../node/base/tasks.ts'
+import { background } from '../../background.ts'
 
 export type Ask =
   | { type: 'friends' }
@@ -34,7 +37,7 @@ async function act(ask: Ask): Promise<unknown> {
       return void (await peer.queue<number>(ask.queue).send(ask.value))
     case 'receive': {
       const records = await peer.queue<number>(ask.queue).receive({ waitMs: ask.waitMs })
-      void Promise.all(records.map((record) => record.ack())).catch(() => undefined)
+      background(Promise.all(records.map((record) => record.ack())).catch(expecting('LeaseLost', 'PeerClosed')))
       return records.map(({ value }) => value)
     }
     case 'respond': {
@@ -45,7 +48,7 @@ async function act(ask: Ask): Promise<unknown> {
     case 'request':
       return peer.request(ask.topic, 1)
     case 'consume':
-      for (const name of ask.queues) void consume(name)
+      for (const name of ask.queues) background(consume(name))
       return undefined
     case 'used':
       return used()

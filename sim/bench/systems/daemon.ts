@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { expecting } from '../../../node/base/tasks.ts'
 import type { Server } from './system.ts'
 
 /** Additional directories to search, because Debian and others install servers outside the usual PATH. */
@@ -106,6 +107,8 @@ export class Daemon {
     if (this.#child.pid === undefined) return
     try {
       process.kill(-this.#child.pid, signal)
-    } catch {}
+    } catch (error) {
+      expecting('ESRCH', 'EPERM')(error)
+    }
   }
 }

@@ -1,7 +1,9 @@
 /** A Grapevine log that is replicated on three peers. Each client process runs one of the peers. */
+
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { expecting } from '../../../node/base/tasks.ts'
 import { createPeer, type Log, type LogOptions, type Peer, version } from '../../../node/index.ts'
 import { settleMs } from './grapevine.ts'
 import type { Client, System } from './system.ts'
@@ -40,7 +42,7 @@ class LogUser implements Client {
     while ((await this.#peer.status()).friends < this.#of - 1) await sleep(50)
     if (this.#number === 0) await this.#log.create()
     const voters = () => this.#log.status().then(({ state }) => state[0]?.voters.length)
-    while ((await voters().catch(() => 0)) !== this.#of) await sleep(50)
+    while ((await voters().catch(expecting('GrapevineError'))) !== this.#of) await sleep(50)
     await sleep(settleMs)
   }
 

@@ -1,6 +1,8 @@
 /** A process that publishes or receives with QoS 1 through the package `mqtt`, as its parent tells it. */
+
 import { Socket } from 'node:net'
 import { connectAsync, type MqttClient } from 'mqtt'
+import { background } from '../../background.ts'
 
 export interface MqttTask {
   role: 'publish' | 'receive'
@@ -42,9 +44,11 @@ async function receive({ port, messages }: MqttTask): Promise<MqttClient[]> {
 }
 
 process.on('message', (task: MqttTask) => {
-  void (task.role === 'publish' ? publish(task) : receive(task)).then((clients) => {
-    process.send?.('done')
-    for (const client of clients) client.end()
-  })
+  background(
+    (task.role === 'publish' ? publish(task) : receive(task)).then((clients) => {
+      process.send?.('done')
+      for (const client of clients) client.end()
+    }),
+  )
 })
 process.on('disconnect', () => process.exit())

@@ -1,4 +1,5 @@
 import { connect, type NatsConnection } from '@nats-io/transport-node'
+import { background } from '../../background.ts'
 import { Daemon, freePort, programOf, versionIn } from './daemon.ts'
 import { installed } from './package.ts'
 import type { Client, Listening, Server, System } from './system.ts'
@@ -71,7 +72,7 @@ class NatsUser implements Client {
         onRecord(message.data)
       },
     })
-    this.#connection.closed().then((error) => error && onError(error))
+    background(this.#connection.closed().then((error) => error && onError(error)))
     await this.#connection.flush()
   }
 

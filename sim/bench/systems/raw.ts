@@ -1,4 +1,5 @@
 /** Baselines that give upper bounds on performance: synced writes to a file, and one stream between two processes. */
+
 import { once } from 'node:events'
 import { constants } from 'node:fs'
 import { type FileHandle, open, readFile, rename, stat, writeFile } from 'node:fs/promises'
@@ -11,6 +12,8 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
+import { expecting } from '../../../node/base/tasks.ts'
+import { background } from '../../background.ts'
 import { dropFromCache } from '../uncached.ts'
 import { installed } from './package.ts'
 import type { Client, Listening, System } from './system.ts'
@@ -138,9 +141,11 @@ class TcpUser implements Client {
   async send(values: readonly Uint8Array[]): Promise<void> {
     const chunks = chunksOf(values)
     const socket = this.#socket
-    socket?.once('data', async () => {
+    if (socket === undefined) return
+    const write = async () => {
       for (const chunk of chunks) if (!socket.write(chunk)) await once(socket, 'drain')
-    })
+    }
+    socket.once('data', () => background(write()))
   }
 
   async listen({ onRecord, onError }: Listening): Promise<void> {
@@ -161,7 +166,7 @@ export async function writeAddress(path: string, text: string): Promise<void> {
 
 export async function awaitAddress(path: string): Promise<string> {
   for (;;) {
-    const text = await readFile(path, 'utf8').catch(() => undefined)
+    const text = await readFile(path, 'utf8').catch(expecting('ENOENT'))
     if (text !== undefined) return text
     await sleep(20)
   }

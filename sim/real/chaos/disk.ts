@@ -96,6 +96,7 @@ function mount(folder: string): boolean {
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${mountBytes}`, 'tmpfs', folder], { stdio: 'ignore' })
     return true
   } catch {
+    // Mounting needs Linux and root. The caller goes on without a mount.
     return false
   }
 }

@@ -2,7 +2,9 @@
 
 import { extname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import type { PeerEvent } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import { type History, noDisk } from '../../history.ts'
 import type { PeerPlan } from '../../plan.ts'
 import type { Stage } from '../../workload/stage.ts'
@@ -90,7 +92,7 @@ export class RealFleet implements Stage {
     this.#next(name)
     const running = this.#running.get(name)
     if (running === undefined) {
-      await this.#starting.get(name)?.catch(() => undefined)
+      await this.#starting.get(name)?.catch(awaitedElsewhere)
       return
     }
     this.#end(name, running)
@@ -145,12 +147,14 @@ export class RealFleet implements Stage {
     this.history.note(name, 'started')
     this.history.names.set(running.life.peer.id, name)
     for (const act of this.#onUp) running.life.within(() => act(running.life))
-    void process.ended.then(({ code }) => {
-      if (running.life.over || this.#closed) return
-      this.#end(name, running, `ended by itself with ${code}`)
-      onCrash(`the process of ${name} ended by itself with ${code}: ${process.errors().slice(-2_000)}`)
-      void this.up(name)
-    })
+    background(
+      process.ended.then(({ code }) => {
+        if (running.life.over || this.#closed) return
+        this.#end(name, running, `ended by itself with ${code}`)
+        onCrash(`the process of ${name} ended by itself with ${code}: ${process.errors().slice(-2_000)}`)
+        background(this.up(name))
+      }),
+    )
   }
 
   #isEphemeral(name: string): boolean {

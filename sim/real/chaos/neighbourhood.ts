@@ -3,6 +3,7 @@
  * directories, so they never discover other peers on this machine. All children are killed when the run or this process
  * ends.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync } from 'node:fs'
@@ -10,6 +11,7 @@ import { extname, join } from 'node:path'
 import type { Writable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectPeer, type Peer, type PeerStatus } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import { until } from './until.ts'
 
 const ours = join(import.meta.dirname, `../../../cli/main${extname(import.meta.url)}`)
@@ -126,9 +128,11 @@ export class Neighbourhood {
 
   async #ready(name: string, data: string, running: RunningCommand, events: PeerLine[]): Promise<PeerProcess> {
     let gone: CommandResult | undefined
-    running.ended.then((result) => {
-      gone = result
-    })
+    background(
+      running.ended.then((result) => {
+        gone = result
+      }),
+    )
     await until(() => events.length > 0 || gone, readyMs).catch(() => {
       throw new Error(`peer ${name} did not say ready within ${readyMs} ms: ${running.errors()}`)
     })
@@ -145,7 +149,7 @@ export class Neighbourhood {
         return undefined
       })
     const client = await until(connect, readyMs, `peer ${name} answers`)
-    void running.ended.then(() => client.close())
+    background(running.ended.then(() => client.close()))
     return {
       name,
       pid: running.pid,

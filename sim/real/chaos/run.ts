@@ -3,9 +3,11 @@
  * connect through a TCP proxy that can cut links. The applications, the history and the judges are the same as in
  * simulated runs. Time is real, so runs are not reproducible.
  */
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
+import { background } from '../../background.ts'
 import { type Evidence, emptyEvidence, type Violation } from '../../check/judge.ts'
 import { Judges } from '../../check/judges.ts'
 import { Copies } from '../../copies.ts'
@@ -35,7 +37,7 @@ const sampleMs = 1_000
 const lookMsMax = 5_000
 const startedAtOnce = 2
 
-/** Runs the plan with real processes, skipping the faults that only a simulated world supports. */
+/** Runs the plan with real processes, skipping the faults that only a simulated world supports. It has no atlas. */
 export async function runReal(plan: Plan, options: RealRunOptions = {}): Promise<RunResult> {
   const undo: (() => unknown)[] = []
   try {
@@ -49,7 +51,7 @@ export async function runReal(plan: Plan, options: RealRunOptions = {}): Promise
     })
     const wires = await Wires.open()
     undo.push(() => wires.close())
-    const run = new RealRun({ ...plan, timeline: plan.timeline.filter(isReal) }, here, wires, options)
+    const run = new RealRun({ ...plan, damage: 'any', timeline: plan.timeline.filter(isReal) }, here, wires, options)
     undo.push(() => run.close())
     return await Promise.race([run.play(), aborted(options.signal)])
   } finally {
@@ -98,7 +100,7 @@ class RealRun {
     for (let at = 0; at < peers.length; at += startedAtOnce)
       await Promise.all(peers.slice(at, at + startedAtOnce).map(({ name }) => this.#fleet.up(name)))
     this.#begun = performance.now()
-    void this.#sample()
+    background(this.#sample())
     this.#faults.play(this.#plan.timeline.filter(isReal).map(longEnough))
     await sleep(safetyMs - this.#elapsed())
     this.#faults.heal()
@@ -129,6 +131,7 @@ class RealRun {
     this.#fleet.collect()
     await Promise.all(
       this.#fleet.processes().map(async ({ name, client }) => {
+        // The judges report a peer that does not answer as down.
         const asked = Promise.all([client.topics(), client.friends()]).catch(() => undefined)
         const answer = await Promise.race([asked, sleep(lookMsMax).then(() => undefined)])
         if (answer === undefined) return
@@ -163,6 +166,8 @@ class RealRun {
       seed: this.#plan.seed,
       ok: violations.length === 0,
       violations,
+      knownFaults: this.#judges.knownFaults,
+      coverage: this.#judges.coverage(),
       trace: '',
       virtualMs: realMs,
       realMs,
@@ -204,6 +209,7 @@ function residentBytes(pid: number): number {
     const [, kilobytes] = /^VmRSS:\s*(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
     return Number(kilobytes ?? 0) * 1024
   } catch {
+    // The figure is only for the report.
     return 0
   }
 }

@@ -1,4 +1,5 @@
 /** Applies faults to real processes, connections and files. */
+import { background } from '../../background.ts'
 import type { FaultEvent } from '../../fault/kinds.ts'
 import { Cuts } from '../../fault/network.ts'
 import type { Cut, End, Harm, Target } from '../../fault/target.ts'
@@ -62,7 +63,7 @@ export class RealPeers implements Target {
     const down = this.#fleet.down(peer).then(() => harm?.(this.#diskOf(peer)))
     return () => {
       this.#busy.delete(peer)
-      void down.then(() => this.#fleet.up(peer))
+      background(down.then(() => this.#fleet.up(peer)))
     }
   }
 

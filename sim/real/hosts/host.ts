@@ -1,10 +1,12 @@
 /** A host that runs a peer with a gateway, and an application that uses it. The peer is restarted when it exits. */
+
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, mkdirSync, readFileSync } from 'node:fs'
 import { extname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { background } from '../../background.ts'
 import type { Tools } from '../chaos/neighbourhood.ts'
 import { until } from '../chaos/until.ts'
 import type { NetworkHost } from './network.ts'
@@ -42,7 +44,7 @@ export class Host {
 
   /** Starts the peer, and resolves when its gateway is ready. `options` are further options of `grapevine up`. */
   async up(options: readonly string[]): Promise<void> {
-    void this.#supervise(options)
+    background(this.#supervise(options))
     await until(() => this.#ready > 0, readyMs, `the peer of ${this.name} is ready`)
   }
 

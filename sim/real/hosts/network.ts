@@ -2,9 +2,11 @@
  * Gives each host its own Linux network namespace. The hosts are connected by bridges, which live in one additional
  * namespace. The namespaces do not affect the machine's own network, and disappear when this process exits.
  */
+
 import { type ChildProcess, execFile, type SpawnOptions, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
+import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import type { Tools } from '../chaos/neighbourhood.ts'
 
 const isRoot = process.getuid?.() === 0
@@ -93,6 +95,7 @@ function start([program = '', ...args]: string[], options: SpawnOptions): ChildP
 async function hold(use: Tools['use'], command: string[]): Promise<number> {
   const child = start(command, { stdio: ['pipe', 'pipe', 'inherit'] })
   const ended = once(child, 'close')
+  ended.catch(awaitedElsewhere)
   use(async () => {
     child.kill('SIGKILL')
     await ended

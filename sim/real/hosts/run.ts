@@ -64,6 +64,7 @@ export async function runHosts(options: HostsOptions, tools: Tools): Promise<Hos
   }
   await until(isReady, readyMs, 'all programs have found the queue')
   await disturb(hosts, ledger, options, () => ledger.handled === messages)
+  // After a timeout, the verdict lists the messages that are left.
   await until(() => ledger.left === 0, patienceMs).catch(() => undefined)
   // Wait for one more visibility timeout, because a wrong redelivery would only show up after it.
   await sleep(visibilityMs + 2_000)

@@ -1,4 +1,5 @@
 /** An AMQP client with one channel. The simulator cannot use RabbitMQ client libraries, which wait in real time. */
+import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import {
   ByteReader,
   type ByteStream,
@@ -43,7 +44,7 @@ export class AmqpClient {
 
   private constructor(random: Rng) {
     const { promise, reject } = Promise.withResolvers<never>()
-    promise.catch(() => undefined)
+    promise.catch(awaitedElsewhere)
     this.ended = promise
     this.#end = reject
     const frames = new FrameReader(frameMax, (type, _, bytes, start, end) => {
@@ -100,6 +101,7 @@ export class AmqpClient {
   publish(exchange: string, routingKey: string, text: string): Promise<boolean> {
     this.send('basic.publish', { exchange, routingKey, mandatory: true }, Buffer.from(text))
     const confirmed = new Promise<boolean>((resolve) => this.#unconfirmed.set(++this.#published, { text, resolve }))
+    // `ended` rejects only to say why the connection has ended.
     return Promise.race([confirmed, this.ended.catch(() => false)])
   }
 

@@ -1,16 +1,21 @@
 /**
  * The client applications of the `gateways` workload. Each runs on its peer's machine, and ends when that peer does.
  */
+
+import { expecting } from '../../../node/base/tasks.ts'
 import type { GatewayConsumerPlan, GatewayQueuePlan, GatewaySenderPlan, GatewaysPlan, Plan } from '../../plan.ts'
 import type { SimPeer } from '../../world/peer.ts'
 import type { Stage } from '../stage.ts'
 import type { AmqpClient } from './amqp-client.ts'
 import { deadQueue } from './draw.ts'
+import { fifoGroupOf } from './history.ts'
 import { calmAfterMs, Machine, workExchange } from './machine.ts'
 import { ClientError } from './pipe.ts'
 
 /** Consumers reject every seventh message. */
 const isPoison = ({ id }: { id: number }) => id % 7 === 3
+
+const ifClientError = expecting((error) => error instanceof ClientError)
 
 export async function runClients(stage: Stage, plan: Plan, gateways: GatewaysPlan, host: SimPeer): Promise<void> {
   const machine = await Machine.open(stage, plan, host)
@@ -34,15 +39,22 @@ async function send(machine: Machine, queue: GatewayQueuePlan, plan: GatewaySend
   const sendOne = async (client: AmqpClient, bytes: number) => {
     const message = history.gateways.send(queue.name, machine.name)
     const text = `${message.id} `.padEnd(bytes, 'x')
-    if (plan.protocol === 'amqp')
-      message.isConfirmed = await client.publish(machine.random.pick(['', workExchange]), queue.name, text)
-    else
-      message.isConfirmed = await machine.sqs.call('SendMessage', { QueueUrl: queue.name, MessageBody: text }).then(
-        () => true,
-        () => false,
-      )
-    world.trace.text(`${message.id} ${message.isConfirmed}`)
-    return message.isConfirmed
+    const fifo = queue.kind === 'fifo' && {
+      MessageGroupId: fifoGroupOf(message),
+      MessageDeduplicationId: `${message.id}`,
+    }
+    const post = () =>
+      machine.sqs
+        .call('SendMessage', { QueueUrl: queue.name, MessageBody: text, ...fifo })
+        .then(() => true, ifClientError)
+    const isConfirmed = await (plan.protocol === 'sqs'
+      ? post()
+      : client.publish(machine.random.pick(['', workExchange]), queue.name, text))
+    if (isConfirmed) message.confirmedAt = history.now
+    world.trace.text(`${message.id} ${isConfirmed === true}`)
+    // An SDK repeats a send whose answer it has missed.
+    if (fifo && machine.random.chance(0.2)) await post()
+    return isConfirmed
   }
   let mayBeMissing = !history.gateways.declared.has(queue.name)
   await machine.persist(queue.name, () =>
@@ -70,13 +82,14 @@ function consume(machine: Machine, queue: GatewayQueuePlan, { habit, prefetch }:
     await client.call('basic.consume', { queue: queue.name, exclusive: queue.isExclusive === true })
     const subscription = history.gateways.subscribe(queue.name, machine.name)
     client.listen(({ deliveryTag, text }) => {
-      const message = history.gateways.messageOf(text)
+      const message = history.gateways.receive(text, machine.name)
       if (habit === 'busy') subscription.holds = message.id
       if (habit !== 'steady') return
       setTimeout(
         () => {
           if (subscription.endedAt !== undefined) return
           message[isPoison(message) ? 'isRejected' : 'isDone'] = true
+          message.settledAt ??= history.now
           client.send(isPoison(message) ? 'basic.reject' : 'basic.ack', { deliveryTag })
         },
         machine.random.int(1, 50),
@@ -102,11 +115,13 @@ function poll(machine: Machine, queue: GatewayQueuePlan): Promise<void> {
     await machine.connected((client) => machine.declare(client, queue))
     for (;;) {
       const asked = { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 20 }
-      for (const { Body, ReceiptHandle } of (await machine.sqs.call('ReceiveMessage', asked)).Messages ?? []) {
-        const message = history.gateways.messageOf(Body)
+      const { Messages = [] } = await machine.sqs.call('ReceiveMessage', asked)
+      const received = Messages.map((each) => ({ ...each, message: history.gateways.receive(each.Body, machine.name) }))
+      for (const { message, ReceiptHandle } of received) {
         if (queue.kind === 'sqs' && isPoison(message)) continue
         message.isDone = true
         await machine.sqs.call('DeleteMessage', { QueueUrl, ReceiptHandle })
+        message.settledAt ??= history.now
       }
     }
   })

@@ -1,4 +1,7 @@
 /** Generates the random queues and clients of the `gateways` workload. */
+
+import type { Span } from '../../fault/draw.ts'
+import type { FaultEvent } from '../../fault/kinds.ts'
 import type { GatewayConsumerPlan, GatewayQueuePlan, GatewaysPlan } from '../../plan.ts'
 import type { Rng } from '../../world/random.ts'
 
@@ -42,4 +45,25 @@ export function drawGateways(random: Rng, peers: readonly string[]): GatewaysPla
     return { name, ...queue, senders }
   })
   return { queues, deadReader: random.pick(peers), isInternal: random.chance(0.5) }
+}
+
+/**
+ * In half of the runs, replaces one queue by a quorum or FIFO queue. Returns a network partition that isolates one of
+ * its senders and consumers for over 20 s, or for as long as the run allows. A peer needs 15 s to give up on the rest.
+ */
+export function addStrictQueue(random: Rng, { queues }: GatewaysPlan, { names, safetyMs }: Span): FaultEvent[] {
+  if (random.chance(0.5) || names.length < 3) return []
+  const kind = random.pick(['quorum', 'fifo'] as const)
+  const peers = random.sample(names, 2)
+  const protocol = () => (kind === 'fifo' ? 'sqs' : random.pick(['amqp', 'amqp', 'sqs'] as const))
+  queues[0] = {
+    name: kind === 'fifo' ? 'steps.fifo' : 'votes',
+    kind,
+    senders: peers.map((peer) => ({ peer, protocol: protocol(), everyMs: 800, backlog: 12, bytes: 20 })),
+    consumers: peers.map((peer) => ({ peer, protocol: protocol(), habit: 'steady', prefetch: random.pick([1, 5]) })),
+  }
+  const earliest = Math.min(3_000, safetyMs >> 1)
+  const forMs = Math.min(random.int(21_000, 30_000), safetyMs - earliest)
+  const [a, b] = [peers.slice(0, 1), names.filter((name) => name !== peers[0])]
+  return [{ kind: 'partition', shape: 'one', at: random.int(earliest, safetyMs - forMs), forMs, a, b }]
 }

@@ -1,17 +1,27 @@
 /** The history of the messages that AMQP and SQS clients sent and received. */
+
 import type { Entry } from '../../../node/cluster/registry/entry.ts'
+import type { PeerId } from '../../../node/index.ts'
 
 export interface SentMessage {
   readonly id: number
   readonly queue: string
   readonly peer: string
   readonly at: number
-  isConfirmed: boolean
+  confirmedAt: number | undefined
+  readonly deliveries: { peer: string; at: number }[]
+  /** When a consumer first sent an acknowledgement (AMQP), or got the answer to a deletion (SQS). */
+  settledAt: number | undefined
   /** True if a consumer acknowledged (AMQP) or deleted (SQS) the message. */
   isDone: boolean
   isRejected: boolean
   /** One entry for each time that the message was read from the dead-letter queue. */
   readonly deaths: { reason: string; at: number }[]
+}
+
+/** Returns the message group in a FIFO queue. All senders share the groups. */
+export function fifoGroupOf({ id }: SentMessage): string {
+  return `g${id % 3}`
 }
 
 /** A consumer that the gateway has accepted. */
@@ -27,9 +37,13 @@ export interface Subscription {
 
 export class GatewayHistory {
   readonly messages: SentMessage[] = []
+  /** The messages in the order of their first deliveries. */
+  readonly received: SentMessage[] = []
   readonly subscriptions: Subscription[] = []
-  /** When each deletion of a queue was first seen. */
-  readonly deletions = new Map<string, { queue: string; at: number }>()
+  /** When each deletion of a queue was first seen, and on which peer. */
+  readonly deletions = new Map<string, { queue: string; peer: string; at: number }>()
+  /** The peers that have held each temporary queue in their memory. */
+  readonly hosts = new Map<string, Set<PeerId>>()
   /** The queues that a client has both declared and bound. */
   readonly declared = new Set<string>()
   /** When each sender finished its last round, by queue and peer. */
@@ -43,8 +57,15 @@ export class GatewayHistory {
   }
 
   send(queue: string, peer: string): SentMessage {
-    const fate = { isConfirmed: false, isDone: false, isRejected: false, deaths: [] }
-    const message = { id: this.messages.length, queue, peer, at: this.#now(), ...fate }
+    const fate = {
+      confirmedAt: undefined,
+      deliveries: [],
+      settledAt: undefined,
+      isDone: false,
+      isRejected: false,
+      deaths: [],
+    }
+    const message: SentMessage = { id: this.messages.length, queue, peer, at: this.#now(), ...fate }
     this.messages.push(message)
     return message
   }
@@ -56,15 +77,23 @@ export class GatewayHistory {
     return message
   }
 
+  receive(text: string, peer: string): SentMessage {
+    const message = this.messageOf(text)
+    if (message.deliveries.length === 0) this.received.push(message)
+    message.deliveries.push({ peer, at: this.#now() })
+    return message
+  }
+
   subscribe(queue: string, peer: string): Subscription {
     const subscription = { queue, peer, at: this.#now(), endedAt: undefined, holds: undefined }
     this.subscriptions.push(subscription)
     return subscription
   }
 
-  learn({ name, time }: Entry): void {
+  learn(peer: string, { name, time, author }: Entry): void {
     const [kind, queue = ''] = name.split('/')
     const key = `${queue} ${time}`
-    if (kind === 'gone' && !this.deletions.has(key)) this.deletions.set(key, { queue, at: this.#now() })
+    if (kind === 'gone' && !this.deletions.has(key)) this.deletions.set(key, { queue, peer, at: this.#now() })
+    if (kind === 'temporary') this.hosts.set(queue, (this.hosts.get(queue) ?? new Set<PeerId>()).add(author))
   }
 }

@@ -68,10 +68,11 @@ export class Machine {
     const { name, kind, autoDelete = false } = queue
     await this.declareDead(client)
     if (kind === 'sqs') await this.sqs.call('CreateQueue', { QueueName: name, Attributes: sqsAttributes })
+    else if (kind === 'fifo') await this.sqs.call('CreateQueue', { QueueName: name, Attributes: fifoAttributes })
     else
       await client.call('queue.declare', {
         queue: name,
-        durable: kind === 'durable',
+        durable: kind !== 'temporary',
         autoDelete,
         arguments: argumentsOf(queue),
       })
@@ -90,9 +91,18 @@ const sqsAttributes = {
   RedrivePolicy: JSON.stringify({ deadLetterTargetArn: `arn:aws:sqs:any:0:${deadQueue}`, maxReceiveCount: 2 }),
 }
 
-function argumentsOf({ ttlMs, unusedMs, maxLength, isRefusing }: GatewayQueuePlan): Record<string, string | number> {
+const fifoAttributes = { FifoQueue: 'true', VisibilityTimeout: '5' }
+
+function argumentsOf({
+  kind,
+  ttlMs,
+  unusedMs,
+  maxLength,
+  isRefusing,
+}: GatewayQueuePlan): Record<string, string | number> {
   return {
     'x-dead-letter-exchange': deadExchange,
+    ...(kind === 'quorum' && { 'x-queue-type': 'quorum' }),
     ...(ttlMs !== undefined && { 'x-message-ttl': ttlMs }),
     ...(unusedMs !== undefined && { 'x-expires': unusedMs }),
     ...(maxLength !== undefined && {

@@ -1,9 +1,12 @@
 /** A consumer of a group or queue. It writes each record to a store that rejects stale fencing tokens. */
+
 import { type GroupRecord, isError } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import { type PayloadCheck, payloadId } from '../../payload.ts'
 import type { ConsumerPlan, GroupPlan } from '../../plan.ts'
 import { Rng } from '../../world/random.ts'
 import { entryOf } from '../deletion/history.ts'
+import { ifRefused } from '../refusal.ts'
 import type { Stage, StagePeer } from '../stage.ts'
 import { type GroupDelivery, type GroupHistory, type GroupSession, groupOf, recordOf } from './history.ts'
 import type { Store } from './store.ts'
@@ -42,9 +45,10 @@ export class Consumer {
       let drained: Promise<void> | undefined
       try {
         const source = workSourceOf(peer, this.options.group)
-        if (!listens) void this.#listen(peer)
+        if (!listens) background(this.#listen(peer))
         drained = this.#drain(source, session)
-        void this.#watch(source, session)
+        background(drained)
+        background(this.#watch(source, session))
         if (plan.receive === undefined) await this.#consume(source, session)
         else
           for await (const records of source.receive(plan.receive)) {
@@ -107,7 +111,7 @@ export class Consumer {
     const { world } = this.#stage
     if (!this.#isCalm) await world.sleep(this.options.faultsEndMs - this.#now)
     for (; session.endedAt === undefined; await world.sleep(statusMs))
-      session.status = await source.status().catch(() => undefined)
+      session.status = await source.status().catch(ifRefused)
   }
 
   async #work(record: GroupRecord<Uint8Array>, delivery: GroupDelivery): Promise<void> {
@@ -149,7 +153,8 @@ export class Consumer {
       await record.extend(ms)
       delivery.until = this.#now + ms
       return 0.9 * ms
-    } catch {
+    } catch (error) {
+      ifRefused(error)
       return 0
     }
   }

@@ -75,6 +75,8 @@ export class GroupHistory {
   readonly deliveries: GroupDelivery[] = []
   readonly dead: DeadLetter[] = []
   readonly reported: ReportedGroupEvent[] = []
+  /** When each peer stored control messages of each author, by control topic, peer and author. */
+  readonly #heard = new Map<string, number[]>()
 
   readonly #now: () => number
 
@@ -109,6 +111,20 @@ export class GroupHistory {
     return delivery.settled
   }
 
+  onBatch(topic: string, peer: string, author: string | undefined): void {
+    if (!topic.startsWith('$groups.')) return
+    const key = `${topic} ${peer} ${author}`
+    const times = this.#heard.get(key) ?? []
+    this.#heard.set(key, times)
+    times.push(this.#now())
+  }
+
+  /** Returns when `peer` first stored a control message of `author`, from the time `since` on. */
+  heardAt(group: GroupPlan, peer: string, author: string, since = 0): number {
+    const times = this.#heard.get(`${controlTopicOf(group)} ${peer} ${author}`)
+    return times?.find((at) => at >= since) ?? Number.POSITIVE_INFINITY
+  }
+
   processEnded(peer: string): void {
     for (const session of this.sessions) if (session.peer === peer) session.endedAt ??= this.#now()
   }
@@ -116,6 +132,10 @@ export class GroupHistory {
 
 export function groupOf({ topic, name }: Pick<GroupPlan, 'topic' | 'name'>): string {
   return `${topic}/${name}`
+}
+
+export function controlTopicOf({ topic, name }: GroupPlan): string {
+  return `$groups.${topic}.${name}`
 }
 
 /** Returns the id that group events use for this record. */

@@ -1,9 +1,11 @@
 /** Opens the Kafka gateway in each process of a peer, and runs the clients of the `kafka` workload. */
-import type { Member } from '../../../node/index.ts'
+
 import { openKafka } from '../../../node/streams.ts'
+import { background } from '../../background.ts'
 import type { History } from '../../history.ts'
 import type { Plan } from '../../plan.ts'
 import type { SimPeer } from '../../world/peer.ts'
+import { ifRefused } from '../refusal.ts'
 import { administer, inspect } from './admin.ts'
 import { Client, type Site } from './client.ts'
 import type { Broker } from './connection.ts'
@@ -13,7 +15,8 @@ import { runIdempotentProducer, runPlainProducer } from './producer.ts'
 import { Reader } from './reader.ts'
 import { Transactor } from './transactor.ts'
 
-const votersEveryMs = 2_000
+/** An operator's tool lists the peers at this interval. */
+const listEveryMs = 2_000
 
 export class KafkaClients {
   readonly #parts: Pick<Site, 'history' | 'plan' | 'kafka'>
@@ -32,23 +35,8 @@ export class KafkaClients {
     const isUp = () => host.running && host.peer === peer
     this.#brokers.set(host.name, { host, isUp, accept: (stream) => listener.accept(stream) })
     for (;;) {
-      await world.sleep(votersEveryMs)
-      this.#noteVoters(await peer.peers().catch(() => []))
-    }
-  }
-
-  /** The judge needs the voters to decide whether lost disks excuse a violation. */
-  #noteVoters(members: readonly Member[]): void {
-    const { names, logs } = this.#parts.history
-    const all = members.flatMap(({ id, votes }) => votes.map((vote) => ({ ...vote, peer: names.get(id) ?? id })))
-    for (const [log, votes] of Map.groupBy(all, ({ log }) => log)) {
-      const partitions = [...(logs.voters.get(log)?.at(-1)?.partitions ?? [])]
-      for (const [at, its] of Map.groupBy(votes, ({ partition }) => partition))
-        partitions[at] = its.map(({ peer }) => peer).sort()
-      logs.onVoters(
-        log,
-        Array.from(partitions, (voters) => voters ?? []),
-      )
+      await world.sleep(listEveryMs)
+      await peer.peers().catch(ifRefused)
     }
   }
 }
@@ -57,19 +45,19 @@ function start(site: Site): void {
   const { producers, transactors, groups, readers } = site.kafka
   const writers: Client[] = []
   const writer = (name: string) => writers[writers.push(new Client(site, name)) - 1] as Client
-  void administer(writer('admin'))
+  background(administer(writer('admin')))
   for (const { kind, everyMs } of producers)
-    void (kind === 'plain' ? runPlainProducer : runIdempotentProducer)(writer(`${kind}-producer`), everyMs)
-  for (const [at, plan] of transactors.entries()) void new Transactor(writer(`transactor-${at}`), plan).run()
+    background((kind === 'plain' ? runPlainProducer : runIdempotentProducer)(writer(`${kind}-producer`), everyMs))
+  for (const [at, plan] of transactors.entries()) background(new Transactor(writer(`transactor-${at}`), plan).run())
   for (const { protocol, members } of groups) {
     const group: Group = { name: protocol, members: [], grants: [] }
     const Kind = protocol === 'classic' ? ClassicMember : AssignedMember
-    for (let at = 0; at < members; at++) void new Kind(writer(`${protocol}-member-${at}`), group).run()
+    for (let at = 0; at < members; at++) background(new Kind(writer(`${protocol}-member-${at}`), group).run())
   }
   const isSettled = () => writers.every(({ isDone }) => isDone)
   for (const plan of readers)
-    void new Reader(new Client(site, `${plan.isolation}-reader-${plan.peer}`, plan.peer), plan, isSettled).run()
+    background(new Reader(new Client(site, `${plan.isolation}-reader-${plan.peer}`, plan.peer), plan, isSettled).run())
   const inspector = new Client(site, 'inspector')
   const names = [...groups.map(({ protocol }) => protocol), ...transactors.map((_, at) => `transactor-${at}`)]
-  void inspector.repeat(500, async () => isSettled() && inspect(inspector, names))
+  background(inspector.repeat(500, async () => isSettled() && inspect(inspector, names)))
 }

@@ -27,7 +27,9 @@ export interface SentRecord {
   readonly producer: string | undefined
   readonly transaction: SentTransaction | undefined
   offset?: number
-  isAcknowledged?: boolean
+  /** When a client first learned of `offset`. */
+  placedAt?: number
+  confirmedAt?: number
   /** Set if the producer gave up after every attempt had failed with a definite error. */
   isRefused?: boolean
 }
@@ -68,6 +70,14 @@ export interface OffsetRead {
   readonly offset: number
 }
 
+export interface KafkaFinding {
+  readonly text: string
+  readonly at: number
+  /** A finding without a partition and a transaction can involve any partition. */
+  readonly partition?: KafkaPartition | undefined
+  readonly transaction?: SentTransaction | undefined
+}
+
 export class KafkaHistory {
   /** The partitions whose creation has been confirmed. */
   readonly partitions: KafkaPartition[] = []
@@ -77,7 +87,7 @@ export class KafkaHistory {
   readonly commits: OffsetCommit[] = []
   readonly offsetReads: OffsetRead[] = []
   /** The violations that a client noticed immediately. */
-  readonly wrong = new Set<string>()
+  readonly wrong: KafkaFinding[] = []
   /** For each client, when its last successful round began, and what the client last waited for. */
   readonly clients = new Map<string, { roundAt: number; obstacle: string }>()
   readonly #now: () => number
@@ -86,8 +96,9 @@ export class KafkaHistory {
     this.#now = now
   }
 
-  report(text: string): void {
-    this.wrong.add(`${text} (at ${Math.round(this.#now())} ms)`)
+  report(text: string, about: Pick<KafkaFinding, 'partition' | 'transaction'> = {}): void {
+    const at = this.#now()
+    this.wrong.push({ text: `${text} (at ${Math.round(at)} ms)`, at, ...about })
   }
 
   addPartition(topic: string, index: number, isCompacted: boolean): void {
@@ -111,19 +122,23 @@ export class KafkaHistory {
   place(partition: KafkaPartition, offset: number, entry: SentRecord | 'commit' | 'abort'): void {
     const known = partition.entries.get(offset) ?? entry
     const where = `offset ${offset} of ${partition.name}`
-    if (known !== entry) this.report(`${where} held ${nameOf(known)}, and now holds ${nameOf(entry)}`)
+    if (known !== entry) this.report(`${where} held ${nameOf(known)}, and now holds ${nameOf(entry)}`, { partition })
     partition.entries.set(offset, entry)
     partition.end = Math.max(partition.end, offset + 1)
     if (typeof entry === 'string') return
     if (entry.partition !== partition || (entry.offset ?? offset) !== offset)
-      this.report(`${nameOf(entry)} is at ${where}, and at offset ${entry.offset} of ${entry.partition.name}`)
+      this.report(`${nameOf(entry)} is at ${where}, and at offset ${entry.offset} of ${entry.partition.name}`, {
+        partition,
+      })
+    if (entry.offset !== offset) entry.placedAt = this.#now()
     entry.offset = offset
   }
 
   /** Notes that a client has seen an effect of the transaction, which is therefore committed. */
   onVisible(transaction: SentTransaction | undefined, what: string): void {
     if (transaction === undefined) return
-    if (transaction.askedAt === never) this.report(`${what}, although ${transaction.name} is open or aborted`)
+    if (transaction.askedAt === never)
+      this.report(`${what}, although ${transaction.name} is open or aborted`, { transaction })
     else transaction.committedAt = Math.min(transaction.committedAt, this.#now())
   }
 }

@@ -122,7 +122,7 @@ async function attempt(client: Client, partition: KafkaPartition, batch: Batch, 
   if (code !== 'NONE') return code
   const first = response?.responses[0]?.partitionResponses[0]?.baseOffset ?? -1
   for (const [at, record] of batch.records.entries()) {
-    record.isAcknowledged = true
+    record.confirmedAt ??= client.now
     client.history.place(partition, first + at, record)
   }
   return code

@@ -54,11 +54,12 @@ export class Reader {
     const start = await this.#offsetAt(partition, earliest)
     if (start === undefined) return
     if (start < trimmed || start > partition.trimAsked)
-      history.report(`${name} starts at ${start}, but records were deleted up to ${trimmed}`)
+      history.report(`${name} starts at ${start}, but records were deleted up to ${trimmed}`, { partition })
     this.#positions.set(partition, start)
     if (this.#plan.isolation === 'committed') return
     const found = (await this.#offsetAt(partition, latest)) ?? end
-    if (found < end) history.report(`${name} ends at ${found} for ${this.#client.name}, but had reached ${end}`)
+    if (found < end)
+      history.report(`${name} ends at ${found} for ${this.#client.name}, but had reached ${end}`, { partition })
   }
 
   async #offsetAt(partition: KafkaPartition, timestamp: number): Promise<number | undefined> {
@@ -118,7 +119,7 @@ export class Reader {
         const record = history.records[Number.parseInt(text, 10)]
         const what = `${name} received offset ${offset} of ${partition.name}`
         if (record === undefined || text !== textOf(record) || Buffer.from(key ?? []).toString() !== record.key) {
-          history.report(`${what}, which no producer has sent`)
+          history.report(`${what}, which no producer has sent`, { partition })
           continue
         }
         history.place(partition, offset, record)

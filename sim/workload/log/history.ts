@@ -12,6 +12,7 @@ export interface LogAppend {
   isRemoval: boolean
   at: number
   outcome: LogOutcome | undefined
+  confirmedAt?: number
 }
 
 export type LogOutcome =
@@ -36,7 +37,9 @@ export class LogHistory {
   /** The id of the append at each position, by log, partition and offset. */
   readonly truth = new Map<string, number[][]>()
   /** Descriptions of the violations found while recording, such as two different values at one offset. */
-  readonly wrong: string[] = []
+  readonly wrong: { log: string; partition: number; at: number; text: string }[] = []
+  /** When each position of `truth` was first seen, by `LOG PARTITION OFFSET`. */
+  readonly seenAt = new Map<string, number>()
   /** The next offset of each reader in each partition, by peer and log. */
   readonly read = new Map<string, number[]>()
   /** The ranges that readers skipped, without duplicates. */
@@ -45,8 +48,6 @@ export class LogHistory {
   readonly handled = new Map<string, boolean[]>()
   /** For each key, the offset of the record that most recently had its first delivery to the group. */
   readonly #lastHandled = new Map<string, number>()
-  /** For each log, every observed change of voters: the time, and the names of each partition's voters. */
-  readonly voters = new Map<string, { at: number; partitions: string[][] }[]>()
   readonly #now: () => number
 
   constructor(now: () => number) {
@@ -61,8 +62,9 @@ export class LogHistory {
 
   end(append: LogAppend, outcome: LogOutcome): void {
     append.outcome = outcome
-    if (outcome.type === 'committed')
-      this.see(append.log, outcome.partition, outcome.offset, append.id, `confirmed to ${append.peer}`)
+    if (outcome.type !== 'committed') return
+    append.confirmedAt = this.#now()
+    this.see(append.log, outcome.partition, outcome.offset, append.id, `confirmed to ${append.peer}`)
   }
 
   beginReading(peer: string, log: string): void {
@@ -73,7 +75,8 @@ export class LogHistory {
     const ends = this.read.get(`${peer} ${log}`)
     if (ends === undefined) return
     const from = ends[partition] ?? 0
-    if (offset < from) this.wrong.push(`${peer} read ${offset} of partition ${partition} of ${log} after ${from - 1}`)
+    if (offset < from)
+      this.#report(log, partition, `${peer} read ${offset} of partition ${partition} of ${log} after ${from - 1}`)
     const place = `${log} ${partition} ${from} ${offset}`
     if (offset > from && !this.gaps.has(place))
       this.gaps.set(place, { peer, log, partition, from, to: offset, at: this.#now() })
@@ -89,13 +92,14 @@ export class LogHistory {
     records[offset] = false
     const key = this.appends[id]?.key
     const last = this.#lastHandled.get(`${place} ${key}`) ?? -1
-    if (offset < last) this.wrong.push(`${offset} of ${place} was handled after ${last}, which has its key ${key}`)
+    if (offset < last)
+      this.#report(log, partition, `${offset} of ${place} was handled after ${last}, which has its key ${key}`)
     this.#lastHandled.set(`${place} ${key}`, offset)
   }
 
   onAcknowledged(log: string, partition: number, offset: number): void {
     const records = this.handled.get(`${log} ${partition}`) ?? []
-    if (records[offset]) this.wrong.push(`${offset} of ${log} ${partition} was acknowledged twice`)
+    if (records[offset]) this.#report(log, partition, `${offset} of ${log} ${partition} was acknowledged twice`)
     records[offset] = true
   }
 
@@ -104,15 +108,19 @@ export class LogHistory {
     this.truth.set(log, partitions)
     partitions[partition] ??= []
     const known = partitions[partition][offset]
-    if (known === undefined) partitions[partition][offset] = id
-    else if (known !== id)
-      this.wrong.push(`${offset} of partition ${partition} of ${log} is ${known}, and ${id} was ${how} there`)
+    if (known === undefined) {
+      partitions[partition][offset] = id
+      this.seenAt.set(`${log} ${partition} ${offset}`, this.#now())
+    } else if (known !== id)
+      this.#report(
+        log,
+        partition,
+        `${offset} of partition ${partition} of ${log} is ${known}, and ${id} was ${how} there`,
+      )
   }
 
-  onVoters(log: string, partitions: string[][]): void {
-    const known = this.voters.get(log) ?? []
-    this.voters.set(log, known)
-    if (String(known.at(-1)?.partitions) !== String(partitions)) known.push({ at: this.#now(), partitions })
+  #report(log: string, partition: number, text: string): void {
+    this.wrong.push({ log, partition, at: this.#now(), text })
   }
 }
 

@@ -1,7 +1,10 @@
 /** An application that consumes a log as a member of a consumer group, until its process ends. */
+
 import type { LogGroup, LogOptions } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { LogPlan } from '../../plan.ts'
 import { Rng } from '../../world/random.ts'
+import { ifRefused } from '../refusal.ts'
 import type { Stage, StagePeer } from '../stage.ts'
 import { idOf } from './writer.ts'
 
@@ -22,18 +25,18 @@ export async function takePart(stage: Stage, { name: member, peer }: StagePeer, 
       for await (const record of group.consume({ concurrency: random.pick([1, 10]) })) {
         const { partition, offset } = record
         history.logs.onHandled(name, partition, offset, idOf(record))
-        void world.sleep(random.int(0, workMsMax)).then(async () => {
-          const isRefused = random.chance(refusals)
-          await (isRefused ? record.nack() : record.ack()).then(
-            () => {
+        background(
+          world.sleep(random.int(0, workMsMax)).then(async () => {
+            const isRefused = random.chance(refusals)
+            await (isRefused ? record.nack() : record.ack()).then(() => {
               if (!isRefused) history.logs.onAcknowledged(name, partition, offset)
-            },
-            () => undefined,
-          )
-        })
+            }, ifRefused)
+          }),
+        )
       }
-    } catch {
+    } catch (error) {
       // The log may not exist yet, so try again.
+      ifRefused(error)
     }
     await world.sleep(retryMs)
   }

@@ -1,7 +1,10 @@
 /** An application that appends to a log until the run ends. Many appends are conditional on the key's latest offset. */
+
 import { isError, type Log, type LogOptions, type LogRecord } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { LogChangePlan, LogPlan, LogWriterPlan } from '../../plan.ts'
 import { Rng } from '../../world/random.ts'
+import { ifRefused, succeeds } from '../refusal.ts'
 import type { Stage, StagePeer } from '../stage.ts'
 import { isCompacted, type LogOutcome, removes } from './history.ts'
 
@@ -36,16 +39,18 @@ export class LogWriter {
     if (wait > 0) await world.sleep(wait)
     const log = logOf(peer, this.#log)
     // Only one writer creates the log and the others wait, because they could otherwise create several logs.
-    const open = () => (creates ? log.create() : log.status().then(() => undefined))
-    while (await open().then(isWrong, () => true)) await world.sleep(retryMs)
-    for (const change of this.#log.changes ?? []) if (change.peer === name) void this.#change(log, change)
+    const open = () => (creates ? log.create() : log.status())
+    while (!(await succeeds(open()))) await world.sleep(retryMs)
+    for (const change of this.#log.changes ?? []) if (change.peer === name) background(this.#change(log, change))
     let pending = 0
     for (;;) {
       if (pending < pendingMax) {
         pending++
-        void this.#append(log, name).finally(() => {
-          pending--
-        })
+        background(
+          this.#append(log, name).finally(() => {
+            pending--
+          }),
+        )
       }
       await world.sleep(everyMs * (0.5 + this.#random.float()))
     }
@@ -61,7 +66,7 @@ export class LogWriter {
       ...(maxRecords !== undefined && { retention: { maxRecords } }),
       ...(compact !== undefined && { compact }),
     }
-    while (await log.configure(settings).then(isWrong, () => true)) await world.sleep(retryMs)
+    while (!(await succeeds(log.configure(settings)))) await world.sleep(retryMs)
     this.#changed.add(change)
   }
 
@@ -70,7 +75,7 @@ export class LogWriter {
     const { name, keys } = this.#log
     const key = this.#random.chance(0.8) ? `k${this.#random.int(1, keys)}` : undefined
     const isRival = key !== undefined && this.#random.chance(0.5)
-    const expect = isRival ? ((await log.latest(key).catch(() => undefined))?.offset ?? null) : undefined
+    const expect = isRival ? ((await log.latest(key).catch(ifRefused))?.offset ?? null) : undefined
     const isRemoval = key !== undefined && isCompacted(this.#log) && this.#random.chance(removals)
     const append = history.logs.append({ log: name, peer, key, expect, isRemoval })
     const options = {
@@ -88,14 +93,9 @@ export class LogWriter {
     )
     history.logs.end(append, outcome)
     world.trace.text(`${append.id} ${outcome.type}`)
-    const { state } = await log.status().catch(() => ({ state: [] }))
-    const partitions = state.map(({ voters }) => voters.map(({ peer }) => history.names.get(peer) ?? peer))
-    // If the status call failed or the voters are not known yet, there is nothing to record.
-    if (partitions.length > 0 && partitions.every(({ length }) => length > 0)) history.logs.onVoters(name, partitions)
+    await log.status().catch(ifRefused)
   }
 }
-
-const isWrong = () => false
 
 export function idOf({ value, headers }: Pick<LogRecord<number | null>, 'value' | 'headers'>): number {
   return value ?? Number(headers[idHeader])
@@ -106,17 +106,11 @@ export async function readLog(stage: Stage, { name: peer, peer: its }: StagePeer
   const { world, history } = stage
   await world.sleep(Math.max(0, (plan.readFromMs ?? 0) - world.time.elapsed()))
   const log = logOf(its, plan)
-  while (
-    await log.status().then(
-      () => false,
-      () => true,
-    )
-  )
-    await world.sleep(retryMs)
+  while (!(await succeeds(log.status()))) await world.sleep(retryMs)
   for (;;) {
     history.logs.beginReading(peer, plan.name)
     const stop = new AbortController()
-    if (removes(plan)) void world.sleep(rereadMs).then(() => stop.abort())
+    if (removes(plan)) background(world.sleep(rereadMs).then(() => stop.abort()))
     try {
       for await (const record of log.read({ from: 'earliest', signal: stop.signal }))
         history.logs.onRead(peer, plan.name, record.partition, record.offset, idOf(record))

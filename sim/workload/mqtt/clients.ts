@@ -1,5 +1,7 @@
 /** Opens the MQTT gateway in each process of a peer, and runs the clients of the `mqtt` workload. */
+
 import { openMqtt } from '../../../node/streams.ts'
+import { background } from '../../background.ts'
 import type { History } from '../../history.ts'
 import type { Plan } from '../../plan.ts'
 import type { SimPeer } from '../../world/peer.ts'
@@ -29,7 +31,8 @@ export class MqttClients {
 }
 
 function start(site: Site): void {
-  for (const [at, plan] of site.mqtt.publishers.entries()) void new Publisher(site, `publisher-${at}`, plan).run()
+  for (const [at, plan] of site.mqtt.publishers.entries())
+    background(new Publisher(site, `publisher-${at}`, plan).run())
   for (const [at, { qos, receiveMaximum }] of site.mqtt.subscribers.entries())
-    void new Subscriber(site, `subscriber-${at}`, qos, receiveMaximum).run()
+    background(new Subscriber(site, `subscriber-${at}`, qos, receiveMaximum).run())
 }

@@ -23,8 +23,6 @@ export interface NamedAppend {
   readonly offset: number
   /** True for a conditional append that required its key to be unused. */
   readonly isClaim: boolean
-  /** The log's number of voters just before or just after the append, whichever is smaller. */
-  readonly voters: number
   readonly at: number
   readonly confirmedAt: number
 }
@@ -35,6 +33,7 @@ export interface Audit {
   readonly name: string
   readonly log: string
   readonly at: number
+  readonly endedAt: number
   readonly values: readonly number[]
 }
 
@@ -43,7 +42,7 @@ export class NameHistory {
   readonly appends: NamedAppend[] = []
   readonly audits: Audit[] = []
   /** Reads that missed a confirmed append. */
-  readonly staleReads: { text: string; append: NamedAppend }[] = []
+  readonly staleReads: { text: string; append: NamedAppend; at: number }[] = []
   /** For each peer, the times at which it first learned of each cluster member. */
   readonly met = new Map<string, number[]>()
   /** The last error of each service, by peer and log name. */

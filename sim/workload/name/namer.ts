@@ -2,11 +2,13 @@
  * A service that runs on every peer. In each round, it creates a log with a shared name, competes with the other
  * services for a key, and sometimes deletes the log.
  */
+
 import { isError, type Log, type Peer } from '../../../node/index.ts'
 import { wiped } from '../../history.ts'
 import type { NamesPlan, Plan } from '../../plan.ts'
 import type { SimPeer } from '../../world/peer.ts'
 import { Rng } from '../../world/random.ts'
+import { ifRefused } from '../refusal.ts'
 import type { Stage } from '../stage.ts'
 import type { NamedAppend } from './history.ts'
 
@@ -44,7 +46,7 @@ export class Namer {
         if (!isError(error)) throw error
         history.logNames.failures.set(`${this.#host.name} ${this.#name}`, error.message)
         if (history.now > tried + patienceMs) {
-          await this.#repair().catch(() => undefined)
+          await this.#repair().catch(ifRefused)
           tried = history.now
         }
       }
@@ -75,16 +77,14 @@ export class Namer {
 
   async #append(log: Log<number>, key: string, isClaim: boolean): Promise<NamedAppend | undefined> {
     const { history, world } = this.#stage
-    const countVoters = async () => (await log.status()).state[0]?.voters.length ?? 0
-    const before = await countVoters()
+    await log.status()
     const [id, at, value] = [this.#logId(), history.now, history.logNames.values++]
     const { offset } = await log.append(value, { key, timeoutMs, ...(isClaim && { expect: null }) })
     const confirmedAt = history.now
     world.trace.text(`${value} at ${offset}`)
     if (id === undefined || id !== this.#logId()) return undefined
-    const append = { value, peer: this.#host.name, log: id, offset, isClaim, voters: before, at, confirmedAt }
+    const append = { value, peer: this.#host.name, log: id, offset, isClaim, at, confirmedAt }
     history.logNames.appends.push(append)
-    append.voters = Math.min(before, await countVoters())
     return append
   }
 
@@ -92,7 +92,7 @@ export class Namer {
     const { offset = -1 } = (await log.latest(append.peer, { linearizable, timeoutMs })) ?? {}
     if (offset >= append.offset || this.#logId() !== append.log) return
     const text = `${this.#host.name} read offset ${offset} of key ${append.peer} in ${this.#name}, after ${append.offset} was confirmed`
-    this.#stage.history.logNames.staleReads.push({ text, append })
+    this.#stage.history.logNames.staleReads.push({ text, append, at: this.#stage.history.now })
   }
 
   async #audit(log: Log<number>, last: NamedAppend): Promise<boolean> {
@@ -107,6 +107,7 @@ export class Namer {
       name: this.#name,
       log: last.log,
       at: last.at,
+      endedAt: this.#stage.history.now,
       values,
     })
     return true

@@ -1,5 +1,7 @@
 /** An application that publishes to a topic or sends to a queue. */
+
 import { isError } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { Attributes, Outcome } from '../../history.ts'
 import { payloadBytesMin, payloadOf } from '../../payload.ts'
 import type { AsksPlan, GroupPlan, Plan, PublisherPlan } from '../../plan.ts'
@@ -29,7 +31,7 @@ export class Publisher {
     const start = fromMs - world.time.elapsed()
     if (start > 0) await world.sleep(start)
     while (world.time.elapsed() < untilMs && this.#published < count) {
-      for (let i = 0; i < burst && this.#published < count; i++) void this.#publish(peer)
+      for (let i = 0; i < burst && this.#published < count; i++) background(this.#publish(peer))
       await world.sleep(everyMs * burst * (0.5 + this.#random.float()))
     }
   }
@@ -41,7 +43,15 @@ export class Publisher {
     const key = this.#key()
     const bytes = this.#size()
     const attributes = asks && this.#ask(asks)
-    const about = { topic, peer: peer.name, publisher: peer.peer.id, key, bytes, ...(attributes && { attributes }) }
+    const about = {
+      topic,
+      peer: peer.name,
+      publisher: peer.peer.id,
+      key,
+      bytes,
+      confirm,
+      ...(attributes && { attributes }),
+    }
     const publication = history.publish(about)
     const value = payloadOf(this.#seed, publication.id, bytes)
     try {

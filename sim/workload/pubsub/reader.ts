@@ -1,9 +1,12 @@
 /** An application that subscribes to a topic and verifies every byte. A durable reader also acknowledges records. */
+
 import { isError, type Message } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { Reading } from '../../history.ts'
 import { type PayloadCheck, payloadId } from '../../payload.ts'
 import type { ReaderPlan } from '../../plan.ts'
 import { Rng } from '../../world/random.ts'
+import { ifRefused } from '../refusal.ts'
 import type { Stage, StagePeer } from '../stage.ts'
 
 /** A reader plan that can also start at an offset. Ordinary plans cannot, because offsets differ between peers. */
@@ -50,18 +53,17 @@ export class Reader {
       fresh: this.#fresh,
       openedTime: peer.clock(),
     })
-    subscription.ready.then(
-      () => {
-        reading.readyAt = world.time.elapsed()
-      },
-      () => undefined,
-    )
+    subscription.ready.then(() => {
+      reading.readyAt = world.time.elapsed()
+    }, ifRefused)
     if (endMs !== undefined)
-      void world.sleep(endMs - world.time.elapsed()).then(() => {
-        // Record the end first, so that records which arrive while the subscription closes are ignored.
-        reading.endedAt ??= world.time.elapsed()
-        return subscription.close().catch(() => undefined)
-      })
+      background(
+        world.sleep(endMs - world.time.elapsed()).then(() => {
+          // Record the end first, so that records which arrive while the subscription closes are ignored.
+          reading.endedAt ??= world.time.elapsed()
+          return subscription.close().catch(ifRefused)
+        }),
+      )
     try {
       for await (const batch of subscription.batches()) {
         for (const message of batch) this.#take(reading, message)
@@ -88,12 +90,9 @@ export class Reader {
     const { name, acks = 1 } = this.plan
     if (name === undefined || !this.#random.chance(acks)) return
     const ack = history.ack(reading, { feed, index, id })
-    message.ack().then(
-      () => {
-        ack.savedAt = world.time.elapsed()
-      },
-      () => undefined,
-    )
+    message.ack().then(() => {
+      ack.savedAt = world.time.elapsed()
+    }, ifRefused)
   }
 
   #wrong({ value, key, publisher, topic }: Message<Uint8Array>, id: number | undefined): string | undefined {

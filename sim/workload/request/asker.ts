@@ -1,5 +1,7 @@
 /** An application that sends requests until the run ends. */
+
 import { isError } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { AskerPlan } from '../../plan.ts'
 import { Rng } from '../../world/random.ts'
 import type { Stage, StagePeer } from '../stage.ts'
@@ -29,7 +31,7 @@ export class Asker {
     const wait = startMs - world.time.elapsed()
     if (wait > 0) await world.sleep(wait)
     for (;;) {
-      void this.#ask(peer)
+      background(this.#ask(peer))
       await world.sleep(everyMs * (0.5 + this.#random.float()))
     }
   }

@@ -1,5 +1,7 @@
 /** What the applications of the `selectors`, `commits` and `sharing` workloads share. They end with their peer. */
+
 import { type ConsumeOptions, isError, type Peer, type Queue, type QueueRecord } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { Plan } from '../../plan.ts'
 import type { SimPeer } from '../../world/peer.ts'
 import { Rng } from '../../world/random.ts'
@@ -54,7 +56,7 @@ export class Application {
     const { safetyMs } = this.#plan
     if (this.history.finished.has(this.name)) return
     while (this.now < safetyMs) {
-      void this.#send(groupOf(false), false)
+      background(this.#send(groupOf(false), false))
       await this.sleep(this.random.pick([1, 200, 1_500]))
     }
     await this.sleep(safetyMs + calmAfterMs - this.now)
@@ -62,11 +64,15 @@ export class Application {
     this.history.finished.add(this.name)
   }
 
-  /** Consumes for ever. `act` must not reject. */
-  async consume(name: string, options: ConsumeOptions, act: (record: QueueRecord<number>) => unknown): Promise<void> {
+  /** Consumes for ever. */
+  async consume(
+    name: string,
+    options: ConsumeOptions,
+    act: (record: QueueRecord<number>) => Promise<unknown>,
+  ): Promise<void> {
     for (;;) {
       await this.attempt(async () => {
-        for await (const record of this.queue(name).consume(options)) void act(record)
+        for await (const record of this.queue(name).consume(options)) background(act(record))
       })
       await this.sleep(1_000)
     }
@@ -76,12 +82,12 @@ export class Application {
     const { orders } = this.history
     const [region, amount] = [this.random.pick(regions), this.random.int(0, 200)]
     const sent = { id: orders.length, peer: this.name, at: this.now, region, amount, group, isLate }
-    const order: Order = { ...sent, isConfirmed: false, copies: 0, isDone: false }
+    const order: Order = { ...sent, copies: 0, isDone: false }
     orders.push(order)
     const options = { headers: { region, amount: String(amount) }, stickyGroup: group }
     const receipt = await this.attempt(() => this.queue(queueOf(order)).send(order.id, options))
-    order.isConfirmed = receipt !== undefined
+    if (receipt !== undefined) order.confirmedAt = this.now
     order.copies = receipt?.copies ?? 0
-    this.#stage.world.trace.text(`${order.id} ${order.isConfirmed}`)
+    this.#stage.world.trace.text(`${order.id} ${receipt !== undefined}`)
   }
 }

@@ -1,5 +1,7 @@
 /** The `commits` workload: a worker on each peer turns each order into messages in two queues, in one commit. */
+
 import { isError, type QueueRecord } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { Application } from './application.ts'
 import type { CommitAttempt, Order } from './history.ts'
 
@@ -7,22 +9,26 @@ const outputs = ['left', 'right']
 
 export function runCommits(app: Application): void {
   const { random, history } = app
-  void app.sendOrders(() => undefined)
-  void app.consume('orders', { concurrency: random.pick([1, 5, 50]) }, async (record) => {
-    await app.sleep(random.int(1, 50))
-    // Some commits acknowledge nothing, and some of those send twice to one queue, which needs no journal.
-    if (random.chance(0.2)) void commit(app, random.pick([outputs, ['left', 'left']]), undefined)
-    const { outcome } = await commit(app, outputs, record)
-    if (outcome === 'confirmed') (history.orders[record.value] as Order).isDone = true
-    if (outcome === 'refused') await app.attempt(() => record.nack())
-  })
+  background(app.sendOrders(() => undefined))
+  background(
+    app.consume('orders', { concurrency: random.pick([1, 5, 50]) }, async (record) => {
+      await app.sleep(random.int(1, 50))
+      // Some commits acknowledge nothing, and some of those send twice to one queue, which needs no journal.
+      if (random.chance(0.2)) background(commit(app, random.pick([outputs, ['left', 'left']]), undefined))
+      const { outcome } = await commit(app, outputs, record)
+      if (outcome === 'confirmed') (history.orders[record.value] as Order).isDone = true
+      if (outcome === 'refused') await app.attempt(() => record.nack())
+    }),
+  )
   for (const name of outputs)
-    void app.consume(name, { concurrency: 100 }, (record) => {
-      const { received } = history.commits[record.value] as CommitAttempt
-      const part = record.headers.part ?? ''
-      received.set(part, (received.get(part) ?? new Set<string>()).add(record.id))
-      return app.attempt(() => record.ack())
-    })
+    background(
+      app.consume(name, { concurrency: 100 }, (record) => {
+        const { received } = history.commits[record.value] as CommitAttempt
+        const part = record.headers.part ?? ''
+        received.set(part, (received.get(part) ?? new Set<string>()).add(record.id))
+        return app.attempt(() => record.ack())
+      }),
+    )
 }
 
 async function commit(
@@ -38,6 +44,7 @@ async function commit(
   try {
     await app.peer.commit({ send, ack: input === undefined ? [] : [input] })
     attempt.outcome = 'confirmed'
+    attempt.confirmedAt = app.now
   } catch (error) {
     if (!isError(error)) throw error
     if (error.code !== 'CommitUnknown') attempt.outcome = 'refused'

@@ -11,7 +11,7 @@ export interface Order {
   readonly group: string | undefined
   /** True if the message was sent after the cluster had recovered from the faults. */
   readonly isLate: boolean
-  isConfirmed: boolean
+  confirmedAt?: number
   /** The number of other peers that had stored the message when it was confirmed. */
   copies: number
   isDone: boolean
@@ -30,6 +30,7 @@ export interface CommitAttempt {
   /** The queues that the commit sends to. */
   readonly queues: readonly string[]
   outcome: 'unknown' | 'confirmed' | 'refused'
+  confirmedAt?: number
   /** For each of the commit's messages that was received, the ids of its records. */
   readonly received: Map<string, Set<string>>
 }
@@ -48,6 +49,7 @@ export interface SharedEvent {
   readonly isLate: boolean
   /** Set once the append is confirmed. */
   place: LogPlace | undefined
+  confirmedAt?: number
   /** `processed` means that a consumer has called `ack()`, and `acknowledged` that such a call has succeeded. */
   readonly groups: Map<SharingGroup, 'processed' | 'acknowledged'>
 }
@@ -55,7 +57,7 @@ export interface SharedEvent {
 class SharingHistory {
   hasLog = false
   readonly events: SharedEvent[] = []
-  readonly wrongs: string[] = []
+  readonly wrongs: { text: string; partition: number; at: number }[] = []
   /** The deliveries that came before the event's delay had passed. */
   readonly early: { what: string; sender: string; earlyMs: number; at: number }[] = []
   readonly finished = new Set<string>()

@@ -1,5 +1,7 @@
 /** The `selectors` workload: consumers with different selectors on all peers, and consumers of sticky groups. */
+
 import type { QueueRecord } from '../../../node/index.ts'
+import { background } from '../../background.ts'
 import type { Plan } from '../../plan.ts'
 import { Rng } from '../../world/random.ts'
 import type { Application } from './application.ts'
@@ -37,15 +39,17 @@ export function isWanted(plan: Plan, order: Order): boolean {
 /** `isServed` says whether all orders are sent, and all wanted orders are acknowledged. */
 export function runSelectors(app: Application, plan: Plan, isServed: () => boolean): void {
   const { random, history } = app
-  void app.sendOrders((isLate) => (random.chance(0.3) ? `${app.name}/${isLate}/${random.int(1, 2)}` : undefined))
+  background(app.sendOrders((isLate) => (random.chance(0.3) ? `${app.name}/${isLate}/${random.int(1, 2)}` : undefined)))
   for (const { where, wants } of choicesOf(plan, app.name))
-    void app.consume('orders', { where, concurrency: random.pick([1, 5, 100]) }, (record) => {
-      const order = history.orders[record.value] as Order
-      if (!wants(order)) history.wrongs.push(`${app.name} received order ${order.id}, which does not match ${where}`)
-      return settle(app, record, !order.isLate && random.chance(0.1))
-    })
+    background(
+      app.consume('orders', { where, concurrency: random.pick([1, 5, 100]) }, (record) => {
+        const order = history.orders[record.value] as Order
+        if (!wants(order)) history.wrongs.push(`${app.name} received order ${order.id}, which does not match ${where}`)
+        return settle(app, record, !order.isLate && random.chance(0.1))
+      }),
+    )
   consumeGroups(app)
-  if (app.name === plan.peers[0]?.name) void sweep(app, plan, isServed)
+  if (app.name === plan.peers[0]?.name) background(sweep(app, plan, isServed))
 }
 
 async function settle(app: Application, record: QueueRecord<number>, isNacked = false): Promise<void> {
@@ -58,16 +62,20 @@ async function settle(app: Application, record: QueueRecord<number>, isNacked = 
 function consumeGroups(app: Application): void {
   const { history } = app
   const consumer = {}
-  void app.consume('moves', { concurrency: 100 }, (record) => {
-    const { id, group = '', isLate, isDone } = history.orders[record.value] as Order
-    const known = history.groups.get(group)
-    if (isLate && !isDone) {
-      if (known !== undefined && (known.consumer !== consumer || known.last >= id))
-        history.wrongs.push(`${app.name} received order ${id} of group ${group} out of order, or at a second consumer`)
-      history.groups.set(group, { consumer, last: id })
-    }
-    return settle(app, record)
-  })
+  background(
+    app.consume('moves', { concurrency: 100 }, (record) => {
+      const { id, group = '', isLate, isDone } = history.orders[record.value] as Order
+      const known = history.groups.get(group)
+      if (isLate && !isDone) {
+        if (known !== undefined && (known.consumer !== consumer || known.last >= id))
+          history.wrongs.push(
+            `${app.name} received order ${id} of group ${group} out of order, or at a second consumer`,
+          )
+        history.groups.set(group, { consumer, last: id })
+      }
+      return settle(app, record)
+    }),
+  )
 }
 
 /** At the end, a consumer without a selector must get all unwanted orders, and none may have used an attempt. */

@@ -2,8 +2,9 @@
  * The `sharing` workload: every peer appends to one log, and consumes it in a `shared` group and in a `keys` group.
  * Delayed and returned records leave gaps in the progress of the groups.
  */
+
 import type { Log, LogGroupRecord } from '../../../node/index.ts'
-import type { History } from '../../history.ts'
+import { background } from '../../background.ts'
 import type { Plan } from '../../plan.ts'
 import { calmAfterMs } from '../gateway/machine.ts'
 import type { Application } from './application.ts'
@@ -11,7 +12,7 @@ import { type SharedEvent, type SharingGroup, sharingGroups, sharingLog } from '
 
 const lateEvents = 10
 
-export async function runSharing(app: Application, plan: Plan, { logs, names }: History): Promise<void> {
+export async function runSharing(app: Application, plan: Plan): Promise<void> {
   const { sharing } = app.history
   const log = app.peer.log<number>(sharingLog, { partitions: 2 })
   while (!sharing.hasLog) {
@@ -19,12 +20,10 @@ export async function runSharing(app: Application, plan: Plan, { logs, names }: 
       sharing.hasLog = (await app.attempt(() => log.create().then(() => true))) === true
     await app.sleep(200)
   }
-  for (const mode of sharingGroups) void consume(app, log, mode)
-  void appendAll(app, log, plan)
+  for (const mode of sharingGroups) background(consume(app, log, mode))
+  background(appendAll(app, log, plan))
   for (;;) {
-    const status = await app.attempt(() => log.status())
-    const voters = status?.state.map((partition) => partition.voters.map(({ peer }) => names.get(peer) ?? peer))
-    if (voters?.every(({ length }) => length > 0)) logs.onVoters(sharingLog, voters)
+    await app.attempt(() => log.status())
     await app.sleep(1_000)
   }
 }
@@ -33,7 +32,7 @@ async function appendAll(app: Application, log: Log<number>, { safetyMs }: Plan)
   const { finished } = app.history.sharing
   if (finished.has(app.name)) return
   while (app.now < safetyMs) {
-    void append(app, log, false)
+    background(append(app, log, false))
     await app.sleep(app.random.pick([1, 1, 200, 1_000]))
   }
   await app.sleep(safetyMs + calmAfterMs - app.now)
@@ -57,6 +56,7 @@ async function append(app: Application, log: Log<number>, isLate: boolean): Prom
   }
   events.push(event)
   event.place = await app.attempt(() => log.append(event.id, { key, delayMs }))
+  if (event.place !== undefined) event.confirmedAt = app.now
 }
 
 /** A consumer ends from time to time, so that keys also move between consumers without any fault. */
@@ -64,11 +64,11 @@ async function consume(app: Application, log: Log<number>, mode: SharingGroup): 
   for (;;) {
     const group = log.group(mode, { mode, from: 'earliest', maxReceives: 0 })
     const [received, stop] = [new Set<number>(), new AbortController()]
-    void app.sleep(app.random.pick([3_000, 10_000, 200_000])).then(() => stop.abort())
+    background(app.sleep(app.random.pick([3_000, 10_000, 200_000])).then(() => stop.abort()))
     await app.attempt(async () => {
       for await (const record of group.consume({ concurrency: app.random.pick([1, 5, 50]), signal: stop.signal })) {
         check(app, mode, record, received)
-        void settle(app, mode, record)
+        background(settle(app, mode, record))
       }
     })
     await app.sleep(app.random.pick([1, 1_000]))
@@ -79,8 +79,9 @@ function check(app: Application, mode: SharingGroup, record: LogGroupRecord<numb
   const { events, wrongs } = app.history.sharing
   const event = events[record.value] as SharedEvent
   const what = `${app.name} received event ${event.id} in the ${mode} group at ${Math.round(app.now)} ms`
+  const report = (text: string) => wrongs.push({ text, partition: record.partition, at: app.now })
   received.add(event.id)
-  if (event.groups.get(mode) === 'acknowledged') wrongs.push(`${what}, after its acknowledgement was confirmed`)
+  if (event.groups.get(mode) === 'acknowledged') report(`${what}, after its acknowledgement was confirmed`)
   const earlyMs = event.at + event.delayMs - app.now
   if (earlyMs > 0) app.history.sharing.early.push({ what, sender: event.peer, earlyMs, at: app.now })
   if (mode !== 'keys') return
@@ -91,7 +92,7 @@ function check(app: Application, mode: SharingGroup, record: LogGroupRecord<numb
     !groups.has(mode) &&
     !received.has(id)
   const overtaken = events.find(isOvertaken)
-  if (overtaken !== undefined) wrongs.push(`${what}, but not the unfinished event ${overtaken.id} with the same key`)
+  if (overtaken !== undefined) report(`${what}, but not the unfinished event ${overtaken.id} with the same key`)
 }
 
 async function settle(app: Application, mode: SharingGroup, record: LogGroupRecord<number>): Promise<void> {

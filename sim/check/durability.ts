@@ -1,0 +1,86 @@
+/**
+ * Checks G1 against the disks, for every kind of client. The promised copies must exist when a message is confirmed. A
+ * loss is excused only if they did, and faults have destroyed them all. Otherwise an early confirmation excuses itself.
+ */
+import { markOf } from '../disks/history.ts'
+import type { Publication } from '../history.ts'
+import { type Coverage, tally } from './coverage.ts'
+import type { Recorded, Violation } from './judge.ts'
+
+export interface Confirmation {
+  /** Names the message in a violation. */
+  readonly name: string
+  readonly mark: string
+  readonly at: number
+  readonly confirmedAt: number
+  /** The number of disks that the client was told of, or has asked for. Default: 1. */
+  readonly disks?: number
+  /** Set if the client has chosen a number. By default, a second disk is needed unless the peer is alone. */
+  readonly isExact?: boolean
+}
+
+/** The time for which a peer can act on having no friends, after it has found one. */
+const lagMs = 100
+
+export function confirmationOf({ id, topic, at, outcome, confirm = 0 }: Publication): Confirmation | undefined {
+  if (outcome === undefined || outcome.type === 'failed') return undefined
+  const asked = outcome.type === 'confirmed' ? confirm : 0
+  const disks = 1 + Math.max(outcome.copies, asked === 'auto' ? 0 : asked)
+  const mark = markOf(outcome.feed, outcome.seq)
+  return { name: `record ${id} of ${topic}`, mark, at, confirmedAt: outcome.at, disks, isExact: asked !== 'auto' }
+}
+
+export function earlyConfirmations(evidence: Recorded, all: readonly Confirmation[]): Violation[] {
+  const { disks } = evidence.history
+  const early = disks.isWatched ? all.filter((each) => isEarly(evidence, each)) : []
+  return early.slice(0, 5).map(({ name, mark, confirmedAt: at }) => {
+    const holders = disks.syncedBy(mark, at).map(({ peer }) => peer)
+    const text = `${name} was confirmed before its copies existed: synced on ${holders.join(', ') || 'no disk'}`
+    return { promise: 'G1', at, text, ids: [] }
+  })
+}
+
+/** `noun` names the messages, in the plural. */
+export function copiesCoverage(evidence: Recorded, noun: string, all: readonly Confirmation[]): Coverage {
+  const { disks } = evidence.history
+  return tally('G1', `${noun} are replicated when confirmed`, all, (each) => {
+    if (!disks.isWatched) return 'real disks are not inspected'
+    const isLone = !each.isExact && disks.syncedBy(each.mark, each.confirmedAt).length === 1
+    return isLone && !isEarly(evidence, each) ? 'confirmed by a lone peer' : undefined
+  })
+}
+
+/** Returns the reason why a confirmed message may be lost. */
+export function excuseOfLoss(evidence: Recorded, confirmation: Confirmation): string | undefined {
+  const loss = lossOf(evidence, confirmation.mark)
+  return loss === undefined || isEarly(evidence, confirmation) ? undefined : loss
+}
+
+/** Returns the reason why a stored message may be lost. A dishonest peer may confirm a copy and never serve it. */
+export function lossOf({ plan, history }: Recorded, mark: string): string | undefined {
+  if (plan.damage === 'survivable') return undefined
+  const { hostile, amnesic = [] } = plan.workload
+  return history.disks.lossOf(mark, (peer) => !hostile.includes(peer) && !amnesic.includes(peer))
+}
+
+function isEarly(evidence: Recorded, { mark, at, confirmedAt, disks = 1, isExact }: Confirmation): boolean {
+  const copies = evidence.history.disks.syncedBy(mark, confirmedAt)
+  if (copies.length < disks) return true
+  if (isExact || copies.length > 1) return false
+  return !copies.some(({ peer }) => wasAlone(evidence, peer, at - lagMs, confirmedAt))
+}
+
+/** Whether the peer had no friends other than guests at some moment of the period. */
+function wasAlone({ plan, history }: Recorded, peer: string, from: number, to: number): boolean {
+  const startedAt =
+    history.peerNotes.findLast((note) => note.peer === peer && note.what === 'started' && note.at <= to)?.at ?? 0
+  const friends = new Set<string>()
+  for (const { peer: by, at, event } of history.reported) {
+    if (by !== peer || at < startedAt || at > to) continue
+    if (at >= from && friends.size === 0) return true
+    if (event.type === 'friend-left') friends.delete(event.peer)
+    if (event.type !== 'friend-joined') continue
+    if (plan.peers.find(({ name }) => name === history.names.get(event.peer))?.role !== 'guest') friends.add(event.peer)
+  }
+  return friends.size === 0
+}

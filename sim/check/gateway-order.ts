@@ -1,0 +1,117 @@
+/**
+ * Checks the order and the duplicates that AMQP and SQS consumers see. A deviation in a calm cluster breaks G7. Near a
+ * fault, it is excused in a classic queue, and is a known fault in a quorum or FIFO queue.
+ */
+import type { GatewayQueuePlan } from '../plan.ts'
+import { fifoGroupOf, type SentMessage } from '../workload/gateway/history.ts'
+import { type Coverage, tally } from './coverage.ts'
+import type { Evidence, Judge, Violation } from './judge.ts'
+import { troubleOf } from './trouble.ts'
+
+interface Deviation {
+  readonly message: SentMessage
+  readonly at: number
+  readonly text: string
+  /** Set if the manual allows the deviation in a calm cluster too. */
+  readonly isDocumented?: boolean
+}
+
+export class GatewayOrder implements Judge {
+  readonly #evidence: Evidence
+  readonly #queues: readonly GatewayQueuePlan[]
+
+  constructor(evidence: Evidence) {
+    this.#evidence = evidence
+    this.#queues = evidence.plan.workload.gateways?.queues ?? []
+  }
+
+  coverage(): Coverage[] {
+    return this.#queues.flatMap((queue) => {
+      const count = (check: string, promise: Violation['promise'] | undefined) =>
+        promise === undefined
+          ? tally('G7', `${check}, while connected`, this.#received(queue), (message) =>
+              this.#troubleOf(message, message.deliveries.at(-1)?.at ?? 0),
+            )
+          : tally(promise, check, this.#received(queue))
+      const once = count('finished messages do not return', promiseOfOnce(queue))
+      return isOrdered(queue) ? [once, count('messages arrive in order', promiseOf(queue))] : [once]
+    })
+  }
+
+  verdict(): Violation[] {
+    return this.#queues.flatMap((queue) => [
+      ...this.#judge(this.#repeats(queue), promiseOfOnce(queue)),
+      ...this.#judge(isOrdered(queue) ? this.#overtaken(queue) : [], promiseOf(queue)),
+    ])
+  }
+
+  pending(): string[] {
+    return []
+  }
+
+  #judge(deviations: readonly Deviation[], underFaults: Violation['promise'] | undefined): Violation[] {
+    const violations = deviations.flatMap(({ message, at, text, isDocumented }): Violation[] => {
+      const promise = isDocumented || this.#troubleOf(message, at) !== undefined ? underFaults : 'G7'
+      if (promise === undefined) return []
+      return [{ promise, at, text: `message ${message.id} of ${message.queue} ${text}`, ids: [message.id] }]
+    })
+    return [...Map.groupBy(violations, ({ promise }) => promise).values()].flatMap((alike) => alike.slice(0, 5))
+  }
+
+  #repeats(queue: GatewayQueuePlan): Deviation[] {
+    return this.#received(queue).flatMap((message) =>
+      message.deliveries
+        .filter(({ at }) => at > (message.settledAt ?? at))
+        .map(({ peer, at }) => ({ message, at, text: `was delivered on ${peer} after it was finished` })),
+    )
+  }
+
+  /** Finds the messages that arrived after a message that was sent after their confirmation. */
+  #overtaken(queue: GatewayQueuePlan): Deviation[] {
+    // Consumers on different peers can receive their messages in any order, except within a FIFO group.
+    const lines = Map.groupBy(this.#received(queue), (message) =>
+      queue.kind === 'fifo' ? fifoGroupOf(message) : `${message.peer} ${message.deliveries[0]?.peer}`,
+    )
+    return [...lines.values()].flatMap((line) =>
+      line.flatMap((message, place) => {
+        const ahead = line.slice(0, place).filter(({ at }) => at > (message.confirmedAt ?? at))
+        if (ahead.length === 0) return []
+        const isDocumented = queue.kind === 'quorum' || ahead.every(({ peer }) => peer !== message.peer)
+        return {
+          message,
+          at: message.deliveries[0]?.at ?? 0,
+          text: `was overtaken by message ${ahead[0]?.id}`,
+          isDocumented,
+        }
+      }),
+    )
+  }
+
+  #received({ name }: GatewayQueuePlan): SentMessage[] {
+    return this.#evidence.history.gateways.received.filter(({ queue }) => queue === name)
+  }
+
+  /** Any peer can hold the slot of a message. */
+  #troubleOf({ at }: SentMessage, until: number): string | undefined {
+    return troubleOf(
+      this.#evidence,
+      this.#evidence.plan.peers.map(({ name }) => name),
+      at,
+      until,
+    )
+  }
+}
+
+function promiseOf({ kind }: GatewayQueuePlan): 'quorum' | 'fifo' | undefined {
+  return kind === 'quorum' || kind === 'fifo' ? kind : undefined
+}
+
+/** AMQP does not confirm an acknowledgement, so a fault can lose it in any queue. */
+function promiseOfOnce(queue: GatewayQueuePlan): 'quorum' | 'fifo' | undefined {
+  return queue.consumers.every(({ protocol }) => protocol === 'sqs') ? promiseOf(queue) : undefined
+}
+
+/** A classic queue has an order only while it has one consumer. */
+function isOrdered(queue: GatewayQueuePlan): boolean {
+  return promiseOf(queue) !== undefined || queue.isExclusive === true || queue.consumers.length === 1
+}

@@ -1,0 +1,30 @@
+import { limits } from '../../node/index.ts'
+import type { GroupPlan } from '../plan.ts'
+import { groupOf } from '../workload/group/history.ts'
+import { isHonest, type Recorded } from './judge.ts'
+
+/** Returns whether these losses of whole disks have left a quorum group without a majority of its voters for good. */
+export function isStopped(
+  { plan, history }: Recorded,
+  group: GroupPlan,
+  losses: readonly { peer: string; at: number }[],
+): boolean {
+  const sessions = history.groups.sessions.filter(
+    ({ group: of, peer }) => of === groupOf(group) && isHonest(plan, peer),
+  )
+  const gone = losses.filter(({ peer, at }) =>
+    sessions.some((session) => session.peer === peer && session.openedAt <= at),
+  )
+  const isMost = (lost: typeof gone, at: number) => {
+    // A member that joined less than one heartbeat interval earlier is not a voter yet.
+    const listedBy = at - limits.groupBeatMs
+    const listed = sessions.filter(({ openedAt }) => openedAt <= listedBy)
+    const joined = new Set(listed.map(({ peer }) => peer))
+    // A member that has drained is no longer a voter.
+    const voters = new Set(listed.flatMap(({ peer, drainedAt = at }) => (drainedAt < at ? [] : [peer])))
+    const size = lost.every(({ peer }) => voters.has(peer)) ? voters.size : joined.size
+    const again = lost.filter(({ peer }, i) => lost.findIndex((other) => other.peer === peer) < i).length
+    return lost.length >= Math.ceil((size + again) / 2)
+  }
+  return group.quorum && gone.some(({ at }, i) => isMost(gone.slice(0, i + 1), at))
+}

@@ -1,0 +1,146 @@
+/** Reads the segment files of the simulated disks as they change, and records every copy of a batch in the history. */
+import { frames } from '../../node/streams.ts'
+import type { History } from '../history.ts'
+import type { SimDisk } from '../world/disk.ts'
+import type { FileContent } from '../world/file-content.ts'
+import { noteBatch } from './contents.ts'
+import { type Copy, never, type StoredBatch } from './history.ts'
+
+interface Frame {
+  readonly from: number
+  readonly to: number
+  readonly copy: Copy
+}
+
+/** The bytes of a segment file that a fault hits. */
+export interface Extent {
+  readonly path: string
+  readonly from: number
+  readonly to: number
+}
+
+export function topicOf(path: string): string {
+  return (path.split('/')[1] ?? '').replace(/=(.)/g, (_, letter) => (letter === '0' ? '$' : letter.toUpperCase()))
+}
+
+/** Watches the disk of one peer. */
+export class DiskWatcher {
+  readonly #peer: string
+  readonly #history: History
+  /** The batches on all disks, by their signed heads. */
+  readonly #batches: Map<string, StoredBatch>
+  readonly #files = new Map<string, Frame[]>()
+  #disk: SimDisk | undefined
+  /** The peer's id is known only after its start, when the disk may have copies already. */
+  #owner = { id: '' }
+
+  constructor(peer: string, history: History, batches: Map<string, StoredBatch>) {
+    this.#peer = peer
+    this.#history = history
+    this.#batches = batches
+    history.disks.isWatched = true
+  }
+
+  get id(): string {
+    return this.#owner.id
+  }
+
+  onStarted(id: string): void {
+    this.#owner.id = id
+  }
+
+  watch(disk: SimDisk): void {
+    this.#disk = disk
+    // Most writes go to the control topics of groups, which matter only when a fault asks for a survey.
+    disk.onSettled = (path) => path.startsWith('topics/=0groups.') || this.#scan(path)
+  }
+
+  /** Reads all changes, including the unsynced writes. Returns the copies that are gone. */
+  survey(): Copy[] {
+    return [...new Set([...this.#files.keys(), ...(this.#disk?.paths() ?? [])])].flatMap((path) => this.#scan(path))
+  }
+
+  /** Returns the copies in the extent or, by default, on the whole disk. */
+  copiesIn(extent?: Extent): Copy[] {
+    const found = extent
+      ? this.#files.get(extent.path)?.filter(({ from, to }) => from < extent.to && to > extent.from)
+      : [...this.#files.values()].flat()
+    return found?.map(({ copy }) => copy) ?? []
+  }
+
+  /** Records the damage since the last survey, to one file or to the whole disk. Returns the damaged topics. */
+  onDamage(path?: string): string[] {
+    const { disks, partitions, now } = this.#history
+    const topics = new Set((path === undefined ? [...this.#files.keys()] : [path]).map(topicOf))
+    const gone = this.survey()
+    for (const copy of gone) disks.destroy(copy, now)
+    for (const [topic, partition] of partitions)
+      if (path === undefined || topics.has(topic))
+        partition.onHarm({ at: now, disk: this.id, destroyed: gone.filter(({ batch }) => batch.topic === topic) })
+    return [...topics]
+  }
+
+  /** Like `onDamage`, for a disk that is gone with the peer's identity. */
+  onReplaced(): string[] {
+    this.#disk = undefined
+    const topics = this.onDamage()
+    this.#owner = { id: '' }
+    return topics
+  }
+
+  #scan(path: string): Copy[] {
+    if (!path.endsWith('.seg')) return []
+    const { now } = this.#history
+    const content = this.#disk?.contentOf(path)
+    const known = this.#files.get(path) ?? []
+    const changedFrom = content?.takeChange() ?? 0
+    const changed = known.splice(known.findLastIndex(({ to }) => to <= changedFrom) + 1)
+    const gone = new Set(changed.map(({ copy }) => copy))
+    if (content === undefined) this.#files.delete(path)
+    else {
+      this.#files.set(path, known)
+      for (const { batch, from, to } of this.#framesIn(content, known.at(-1)?.to ?? 0))
+        known.push({ from, to, copy: batch.copies.find((copy) => gone.delete(copy)) ?? this.#newCopy(batch) })
+      for (const { from, to, copy } of known)
+        if (copy.syncedAt === never && content.isSynced(from, to)) copy.syncedAt = now
+    }
+    for (const copy of gone) copy.endedAt = now
+    return [...gone]
+  }
+
+  #newCopy(batch: StoredBatch): Copy {
+    const owner = this.#owner
+    const copy = {
+      batch,
+      peer: this.#peer,
+      get disk() {
+        return owner.id
+      },
+      syncedAt: never,
+      endedAt: never,
+      isDestroyed: false,
+    }
+    batch.copies.push(copy)
+    return copy
+  }
+
+  *#framesIn(content: FileContent, start: number): Iterable<{ batch: StoredBatch; from: number; to: number }> {
+    const bytes = Buffer.from(content.slice(start).buffer)
+    const hasChecksums = !('isMemory' in (this.#disk ?? {}))
+    for (let at = bytes.indexOf(frames.batchMagicBytes); at >= 0; at = bytes.indexOf(frames.batchMagicBytes, at + 1)) {
+      const header = frames.readFrameHeader(bytes.subarray(at))
+      const frame = bytes.subarray(at, at + (header?.length ?? 0))
+      if (header === undefined || (hasChecksums && !frames.isIntact(frame, header))) continue
+      const batch = this.#batchOf(frame.subarray(frames.frameHeaderBytes), header.headBytes)
+      if (batch !== undefined) yield { batch, from: start + at, to: start + at + header.length }
+      at += header.length - 1
+    }
+  }
+
+  #batchOf(bytes: Buffer, headBytes: number): StoredBatch | undefined {
+    const key = bytes.toString('latin1', 0, headBytes)
+    const head = this.#batches.has(key) ? undefined : frames.parseHead(bytes.subarray(0, headBytes))
+    if (head !== undefined) this.#batches.set(key, noteBatch(this.#history, { head, body: bytes.subarray(headBytes) }))
+    return this.#batches.get(key)
+  }
+}

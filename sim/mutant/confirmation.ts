@@ -1,0 +1,54 @@
+/** Confirmations that come before the promised copies. The judge of every workload must catch them by itself. */
+import type { Mutant } from './mutant.ts'
+
+export const confirmWithoutWaiting: Mutant = {
+  name: 'confirm-without-waiting',
+  file: 'node/messaging/topic/confirm.ts',
+  find: '    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))\n      return Promise.resolve(copies)\n    if (this.#closed)',
+  replace:
+    '    if (copies >= 0) return Promise.resolve(Math.max(copies, this.#need(confirmOptions.confirm)))\n    if (this.#closed)',
+  breaks: 'G1',
+  why: 'copies are told that do not exist',
+}
+
+export const answerBeforeTheCommit: Mutant = {
+  name: 'answer-before-the-commit',
+  file: 'node/messaging/log/replica/lead.ts',
+  find: '      if (end > committedEnd) break\n',
+  replace: '',
+  breaks: 'G9',
+  why: 'an append is confirmed before any replica has it',
+}
+
+export const commitWithoutAMajority: Mutant = {
+  name: 'commit-without-a-majority',
+  file: 'node/messaging/log/replica/lead.ts',
+  find: 'reachedByMajority(voters, heldBy), ',
+  replace: '',
+  breaks: 'G9',
+  why: 'a leader commits a batch that only its own disk has',
+}
+
+/** A request is never confirmed, so the workload `request` is in neither list. */
+export const topicWorkloads = [
+  'group',
+  'queue',
+  'fifo',
+  'deletion',
+  'gateways',
+  'mqtt',
+  'selectors',
+  'commits',
+] as const
+export const logWorkloads = ['log', 'names', 'kafka', 'sharing'] as const
+
+function forEachOf(workloads: readonly Mutant['workload'][], mutant: Mutant): Mutant[] {
+  return workloads.map((workload) => ({ ...mutant, name: `${mutant.name}-in-${workload}`, workload }))
+}
+
+export const confirmationMutants: Mutant[] = [
+  confirmWithoutWaiting,
+  ...forEachOf(topicWorkloads, confirmWithoutWaiting),
+  ...forEachOf(logWorkloads, answerBeforeTheCommit),
+  ...forEachOf(logWorkloads, commitWithoutAMajority),
+]

@@ -1,0 +1,55 @@
+/** One short run of every workload under the fault atlas. A run must pass, and must have judged enough cases. */
+import * as assert from 'uvu/assert'
+import { drawPlan, type WorkloadKind, workloadKinds } from '../../sim/index.ts'
+import { suite } from '../helper/suite.ts'
+import { passing, patient } from './seeds.ts'
+
+const test = suite('sim')
+
+const records = 'confirmed records survive'
+const messages = 'confirmed messages survive'
+const appends = 'appends have a majority when confirmed'
+const quorum = 'deliveries are exclusive and in order, with a quorum'
+
+/** The workloads of each run, and the fewest cases that each check must judge. */
+const runs: [WorkloadKind[], Record<string, number>][] = [
+  [['pubsub', 'bulk', 'durable', 'latecomer', 'large'], { [records]: 100, 'deliveries are in feed order': 300 }],
+  [['pubsub', 'hostile', 'amnesia'], { 'deliveries are authentic': 10 }],
+  [['group'], { [records]: 10, [quorum]: 10 }],
+  [['queue'], { [records]: 10, [quorum]: 10 }],
+  [['fifo'], { [records]: 10, [quorum]: 10 }],
+  [['request'], { 'requests end in time': 10 }],
+  [['deletion'], { 'deletions survive': 2 }],
+  [['log'], { [appends]: 10 }],
+  [['names'], { [appends]: 5 }],
+  [['gateways'], { [messages]: 20 }],
+  [['selectors'], { [messages]: 40 }],
+  [['commits'], { [messages]: 40, 'whole commits survive': 40 }],
+  [['kafka'], { [appends]: 50 }],
+  [['mqtt'], { 'confirmed MQTT messages survive': 20 }],
+  [['sharing'], { [appends]: 40 }],
+]
+
+test('every workload has a run', () => {
+  assert.equal(new Set(runs.flatMap(([kinds]) => kinds)), new Set(workloadKinds))
+})
+
+for (const [workload, least] of runs)
+  test(
+    `${workload.join(', ')}: no violation, and no loss is excused`,
+    async () => {
+      const plan = drawPlan(1, { peers: 3, seconds: 10, workload })
+      plan.timeline.push({ kind: 'bitflip', at: 8_000, forMs: 500, peer: 'p1', bits: 3 })
+      for (const group of plan.workload.groups ?? []) group.quorum = workload[0] !== 'deletion'
+      const { coverage } = await passing({ ...plan, blackout: false })
+      for (const [name, count] of Object.entries(least)) {
+        const { judged = 0, excused = {} } = coverage.find(({ check }) => check === name) ?? {}
+        const all = Object.values(excused).reduce((sum, each) => sum + each, judged)
+        assert.ok(judged >= count && judged >= 0.8 * all, `${name}: ${judged} of ${all} are judged`)
+      }
+      for (const { check, excused } of coverage) if (check.endsWith('survive')) assert.equal(excused, {}, check)
+    },
+    patient,
+  )
+
+test.run()
