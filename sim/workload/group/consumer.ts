@@ -1,5 +1,6 @@
 /** A consumer of a group or queue. It writes each record to a store that rejects stale fencing tokens. */
 
+import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import { type GroupRecord, isError } from '../../../node/index.ts'
 import { background } from '../../background.ts'
 import { type PayloadCheck, payloadId } from '../../payload.ts'
@@ -47,7 +48,7 @@ export class Consumer {
         const source = workSourceOf(peer, this.options.group)
         if (!listens) background(this.#listen(peer))
         drained = this.#drain(source, session)
-        background(drained)
+        drained.catch(awaitedElsewhere)
         background(this.#watch(source, session))
         if (plan.receive === undefined) await this.#consume(source, session)
         else
