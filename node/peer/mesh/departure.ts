@@ -85,13 +85,14 @@ export class Departure {
     const { me, members, presence, drain, onRemoved } = this.#options
     presence.announceLeaving({ isForGood: true })
     await this.#handOver()
-    if (!this.#isClosed) await drain()
+    // A cursor that cannot be saved only causes redeliveries, and must not keep a peer with a full disk from leaving.
+    if (!this.#isClosed) await drain().catch(expecting(...diskErrors))
     await this.#handOver()
     if (this.#isClosed) return
     // If the disk is full, the write fails, but the entry still reaches the connected peers.
     await members.entries.setRemoval(me, 'done').catch(expecting(...diskErrors))
     // The command that removes this peer may use this peer's API, and must get its response before the peer stops.
-    await this.#pause(2 * lookMs)
+    await this.#options.clock.tasks.sleep(2 * lookMs)
     if (!this.#isClosed) onRemoved()
   }
 
@@ -104,7 +105,7 @@ export class Departure {
       const open = [...this.#open]
       for (let from = 0; from < open.length && !this.#isClosed; from += topicsAtOnce)
         await Promise.all(open.slice(from, from + topicsAtOnce).map(([topic, heads]) => this.#check(topic, heads)))
-      await this.#pause(lookMs)
+      await this.#options.clock.tasks.sleep(lookMs)
     }
   }
 
@@ -153,10 +154,6 @@ export class Departure {
     // Two peers that leave at the same time must not count each other as heirs.
     if (log === undefined || !placement.isCarried(topic) || members.departureOf(me) !== undefined) return false
     return log.holes().length === 0 && heads.every(([feed, last]) => (log.feeds.get(feed as FeedId)?.last ?? 0) >= last)
-  }
-
-  #pause(ms: number): Promise<void> {
-    return this.#options.clock.tasks.sleep(this.#isClosed ? 0 : ms)
   }
 }
 
