@@ -8,7 +8,7 @@ import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import { PeerEvents } from '../base/peer-events.ts'
-import { diskErrors, expecting, withTasks } from '../base/tasks.ts'
+import { diskErrors, expecting, operatingErrors, withTasks } from '../base/tasks.ts'
 import type {
   ClusterSecret,
   CodecName,
@@ -435,7 +435,8 @@ class RunningPeer implements Peer {
     earlySends.release()
     patternGroups.end()
     presence.announceLeaving({ isForGood: false })
-    const handingOver = Promise.allSettled([logs.replicas.handOver(timeoutMs), claims.handOver(timeoutMs)])
+    const onFailed = this.#assembly.ports.clock.tasks.reporting('hand over', operatingErrors)
+    const handingOver = Promise.all([logs.replicas, claims].map((each) => each.handOver(timeoutMs).catch(onFailed)))
     await Promise.race([
       Promise.all([groups.drain(), logs.drain(), topics.readers.finish(), subjects.drain()]),
       late.promise,

@@ -4,7 +4,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
-import { WireError } from '../../base/wire/error.ts'
+import { unlessMalformed } from '../../base/wire/error.ts'
 import { type Entry, openEntry } from './entry.ts'
 
 const prefix = 'registry/'
@@ -130,11 +130,6 @@ export class StoredEntries {
 
 /** Decodes a stored entry. Returns undefined if the bytes are damaged. */
 function entryIn(name: string, bytes: Uint8Array): Entry | undefined {
-  try {
-    const entry = openEntry(bytes)
-    return entry.name === name ? entry : undefined
-  } catch (error) {
-    if (error instanceof WireError) return undefined
-    throw error
-  }
+  const entry = unlessMalformed(() => openEntry(bytes))
+  return entry?.name === name ? entry : undefined
 }

@@ -153,8 +153,7 @@ export class Requests {
         working.add(work)
       }
     })()
-    // The error is ignored here, because `close()` and `ended` report it.
-    taking.catch(() => undefined)
+    taking.catch(awaitedElsewhere)
     const serving = member.open().then(() => member.settled('named'))
     const ready = Promise.race([serving, taking]).then(() => undefined)
     ready.catch(awaitedElsewhere)

@@ -3,7 +3,7 @@ import { inspect } from 'node:util'
 import { limits } from '../../base/limits.ts'
 import type { FeedId, Headers, Message, PeerId, PlainMessage, TopicName } from '../../base/types.ts'
 import { expandBody } from '../../base/wire/compress.ts'
-import { WireError } from '../../base/wire/error.ts'
+import { unlessMalformed } from '../../base/wire/error.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
 import { openRecords, type RecordBatch } from '../../base/wire/record.ts'
 import type { Codec } from './codec.ts'
@@ -135,14 +135,11 @@ export function recordsOf(batch: Batch): RecordBatch | undefined {
 
 /** Decompresses and validates a body. Returns undefined if it is malformed, and readers then skip the batch. */
 export function openBatch({ head, body }: Batch): RecordBatch | undefined {
-  try {
+  return unlessMalformed(() => {
     const records = openRecords(expandBody(head.fields, body), head.fields.count)
     records.check()
     return records
-  } catch (error) {
-    if (error instanceof WireError) return undefined
-    throw error
-  }
+  })
 }
 
 /** Evicts the decoded batches of a topic that this peer no longer holds. */

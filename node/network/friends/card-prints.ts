@@ -13,7 +13,7 @@ import {
   rangeDepthMax,
   rangeParts,
 } from './frame.ts'
-import { shortHash } from './short-hash.ts'
+import { mixed, shortHash } from './short-hash.ts'
 
 type Cards = Iterable<DigestEntry>
 
@@ -60,11 +60,4 @@ function partsOf(cards: Cards, { depth, prefix }: CardRange): DigestEntry[][] {
 
 function printOf(cards: readonly DigestEntry[]): number {
   return cards.reduce((print, { peer, issued }) => print ^ mixed(shortHash(peer) ^ mixed(issued | 0)), 0) >>> 0
-}
-
-/** The finaliser of MurmurHash3, which spreads every input bit over all 32 bits. */
-function mixed(value: number): number {
-  const first = Math.imul(value ^ (value >>> 16), 0x85ebca6b)
-  const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35)
-  return second ^ (second >>> 16)
 }

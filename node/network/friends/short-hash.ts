@@ -12,3 +12,10 @@ export function shortHash(name: string): number {
   hashes.set(name, value)
   return value
 }
+
+/** The last step of MurmurHash3, in which each bit of the input affects each bit of the result. */
+export function mixed(word: number): number {
+  const first = Math.imul(word ^ (word >>> 16), 0x85ebca6b)
+  const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35)
+  return second ^ (second >>> 16)
+}

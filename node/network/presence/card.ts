@@ -12,7 +12,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
-import { WireError } from '../../base/wire/error.ts'
+import { unlessMalformed, WireError } from '../../base/wire/error.ts'
 import { peerIdOf, type SigningKey, verifySignature } from '../../base/wire/key.ts'
 import { MessageReader, MessageWriter, spanOf } from '../../base/wire/protobuf.ts'
 import { readTopic } from '../../base/wire/topic.ts'
@@ -113,17 +113,14 @@ export function renewalOf(signed: Uint8Array): Uint8Array {
  * match those topics. Passing `topics` avoids decoding them again.
  */
 export function openRenewal(renewal: Uint8Array, before: Uint8Array, topics?: TopicName[]): SignedCard | undefined {
-  try {
+  return unlessMalformed(() => {
     const bytes = replaceTopics(renewal, topicBytesOf(before))
     const fields = bodyOf(renewal)
     if (topics === undefined || fields.has(3) || bytes.length > limits.cardBytesMax) return openCard(bytes)
     checkSignature(bytes, fields.bytes(1, 32))
     // Copied, because a card is kept for long, and would keep Node's whole buffer pool of 64 KiB alive.
     return { card: { ...readCard(fields), topics }, bytes: new Uint8Array(bytes) }
-  } catch (error) {
-    if (error instanceof WireError) return undefined
-    throw error
-  }
+  })
 }
 
 function replaceTopics(signed: Uint8Array, topics: Uint8Array): Uint8Array {

@@ -6,13 +6,8 @@ import type { SigningKey } from '../../base/wire/key.ts'
 import { type Card, contentDiffers, renewCard, type SignedCard, sameList, signCard } from './card.ts'
 import { isLongLived, type Lifetime, lifetimeOf, longRenewMsOf, renewMsOf } from './lifetime.ts'
 
-export interface OwnCardOptions {
+export interface OwnCardOptions extends Pick<Card, 'role' | 'version' | 'name' | 'zone' | 'storage'> {
   key: SigningKey
-  role: 'peer' | 'guest'
-  version: string
-  name?: string
-  zone?: string
-  storage?: Card['storage']
   clock: Clock
   random: Random
   addresses: () => string[]

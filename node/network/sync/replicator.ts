@@ -16,8 +16,9 @@ import { type Arrival, Ingest } from './ingest.ts'
 import type { LinkedFriends } from './linked-friends.ts'
 import type { PendingHeads } from './pending-heads.ts'
 import { Repair } from './repair.ts'
+import type { SyncEvents } from './sync.ts'
 
-export interface ReplicatorOptions {
+export interface ReplicatorOptions extends Omit<SyncEvents, 'onConfirmed' | 'onCompared'> {
   clock: Clock
   holdings: Holdings
   pendingHeads: PendingHeads
@@ -28,10 +29,6 @@ export interface ReplicatorOptions {
   /** Called with the batches of one commit, in order, once they are on disk. */
   onStored(log: TopicLog, feed: FeedId, arrivals: readonly Arrival[]): void
   onIdle(topic: TopicName): void
-  onMisbehaved(peer: PeerId, reason: string): void
-  onFork(topic: TopicName, proof: ForkProof): void
-  onStorageError(topic: TopicName, error: unknown): void
-  onFull(topic: TopicName): void
 }
 
 type ReplicatorFrame = FrameOf<'batch' | 'chunk' | 'end' | 'fork' | 'split'>

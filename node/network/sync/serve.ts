@@ -4,6 +4,7 @@
  */
 
 import { limits } from '../../base/limits.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId, TopicName } from '../../base/types.ts'
 import { type EndReason, encodeFrame, encodePiece, type FrameOf } from '../../base/wire/frame.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -117,7 +118,7 @@ export class WantServer {
       // Our own batches are announced while they are being written, so they may be requested before they are stored.
       const writing = log?.newestPending(want.feed)
       // Treat a disk error as a missing batch, so that the friend asks another peer.
-      const read = () => log?.read(want.feed, serving.next).catch(() => undefined)
+      const read = () => log?.read(want.feed, serving.next).catch(expecting(...diskErrors))
       const batch = writing?.head.fields.seq === serving.next ? writing : await read()
       if (batch === undefined) {
         this.#endMissing(serving, log, frames)

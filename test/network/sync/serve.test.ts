@@ -101,7 +101,11 @@ test('the rest of a large body is not sent once its want is cancelled', async ()
 test('a batch that the disk cannot read is answered as unknown, and the link stays', async () => {
   const { link, answers, closed } = listening()
   const firstFrom = (_: FeedId, seq: number) => seq
-  const log = { firstFrom, newestPending: () => undefined, read: () => Promise.reject(new Error('EIO')) }
+  const log = {
+    firstFrom,
+    newestPending: () => undefined,
+    read: () => Promise.reject(Object.assign(new Error('EIO'), { code: 'EIO' })),
+  }
   const server = new WantServer(link, () => log as unknown as TopicLog)
   server.onWant(want(1))
   await new Promise((resolve) => setImmediate(resolve))

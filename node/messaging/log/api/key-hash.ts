@@ -1,6 +1,7 @@
 /** Chooses the partition for a key. */
 import { crc32 } from 'node:zlib'
 import type { LogSettings } from '../../../base/types.ts'
+import { mixed } from '../../../network/friends/short-hash.ts'
 
 export function partitionOfKey(
   key: string | Uint8Array,
@@ -35,13 +36,6 @@ export function murmur3(bytes: Uint8Array): number {
     word = 0
   }
   return mixed(hash ^ scrambled(word) ^ bytes.length) & 0x7fffffff
-}
-
-/** The last step of MurmurHash3, in which each bit of the input affects each bit of the result. */
-export function mixed(word: number): number {
-  const first = Math.imul(word ^ (word >>> 16), 0x85ebca6b)
-  const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35)
-  return second ^ (second >>> 16)
 }
 
 function rotated(word: number, bits: number): number {

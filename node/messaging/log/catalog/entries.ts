@@ -5,8 +5,8 @@
  */
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
-import { expecting } from '../../../base/tasks.ts'
 import type { LogSettings, LogSummary, TopicName } from '../../../base/types.ts'
+import { unlessMalformed } from '../../../base/wire/error.ts'
 import { isTopicName, logNameOf, logTopicOf } from '../../../base/wire/topic.ts'
 import { type Entry, openEntry } from '../../../cluster/registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
@@ -128,11 +128,7 @@ export class LogEntries {
 
   /** Decodes a signed entry that `draft()` returned. Returns undefined if the text is malformed. */
   read(signed: string): LogEntry | undefined {
-    try {
-      return parse(openEntry(Buffer.from(signed, 'base64')))
-    } catch (error) {
-      return expecting('WireError')(error)
-    }
+    return unlessMalformed(() => parse(openEntry(Buffer.from(signed, 'base64'))))
   }
 
   /**

@@ -89,17 +89,6 @@ export class Election {
   }
 
   /**
-   * The furthest log position that any voter has reported in its vote. A vote counts only once the candidate has
-   * fetched the log up to that voter's position. See election rule 3 in docs/architecture/logs.md.
-   */
-  get furthest(): Position | undefined {
-    let furthest: Position | undefined
-    for (const { held } of this.#votes?.values() ?? [])
-      if (furthest === undefined || isLater(held, furthest)) furthest = held
-    return furthest
-  }
-
-  /**
    * Returns undefined unless this candidate has won. Otherwise returns the voters and the signed votes, which the
    * winner writes into its first batch. The parameters are:
    * - `held`: the position at which the candidate's log ends.

@@ -1,6 +1,7 @@
 /** Chooses the consumer for each unit, according to the group's mode. This file does no IO. */
 import { limits } from '../../../base/limits.ts'
-import { mixed, murmur3 } from '../api/key-hash.ts'
+import { mixed } from '../../../network/friends/short-hash.ts'
+import { murmur3 } from '../api/key-hash.ts'
 import { refuse, type SharingMode, type Terms } from './calls.ts'
 import type { Seat } from './seat.ts'
 import type { Unit } from './units.ts'

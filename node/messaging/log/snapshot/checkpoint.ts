@@ -4,7 +4,7 @@
  * another replica. See docs/architecture/logs.md, "Checkpoints".
  */
 import { crc32 } from 'node:zlib'
-import { WireError } from '../../../base/wire/error.ts'
+import { unlessMalformed } from '../../../base/wire/error.ts'
 import { MessageReader, MessageWriter } from '../../../base/wire/protobuf.ts'
 import type { Opening } from '../consensus/opening.ts'
 import type { CommittedFeed } from '../state/chain.ts'
@@ -59,13 +59,10 @@ export function encodeCheckpoint({ state, feeds, ...rest }: Checkpoint): Uint8Ar
 export function decodeCheckpoint(stored: Uint8Array): Checkpoint | undefined {
   const body = stored.subarray(sumBytes)
   if (body.length === 0 || Buffer.from(stored.subarray(0, sumBytes)).readUInt32LE() !== crc32(body)) return undefined
-  try {
+  return unlessMalformed(() => {
     const message = new MessageReader(body)
     return message.int(fields.version) === version ? checkpointIn(message) : undefined
-  } catch (error) {
-    if (error instanceof WireError) return undefined
-    throw error
-  }
+  })
 }
 
 function checkpointIn(message: MessageReader): Checkpoint {

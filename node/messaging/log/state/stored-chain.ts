@@ -6,7 +6,7 @@
 
 import type { FeedId, TopicName } from '../../../base/types.ts'
 import { blockHeaderOf, recordsOfBlock } from '../../../base/wire/block.ts'
-import { WireError } from '../../../base/wire/error.ts'
+import { unlessMalformed } from '../../../base/wire/error.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { recordsOf } from '../../topic/message.ts'
@@ -462,7 +462,7 @@ export function describeBlock(block: Uint8Array, withKeys: boolean): DescribedBl
 export function describe(batch: Batch, withKeys: boolean): Described | undefined {
   const records = recordsOf(batch)
   if (records === undefined) return undefined
-  try {
+  return unlessMalformed(() => {
     const count = records.count - 1
     const notes = decodeNotes(records.value(count))
     if (notes.runs.reduce((sum, run) => sum + run.count, 0) !== count) return undefined
@@ -472,8 +472,5 @@ export function describe(batch: Batch, withKeys: boolean): Described | undefined
     }
     const keys = withKeys ? Array.from({ length: count }, (_, i) => records.key(i)) : []
     return { notes, keys: keys.some((key) => key !== undefined) ? keys : undefined }
-  } catch (error) {
-    if (error instanceof WireError) return undefined
-    throw error
-  }
+  })
 }

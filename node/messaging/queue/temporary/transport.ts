@@ -6,7 +6,7 @@
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
-import { diskErrors } from '../../../base/tasks.ts'
+import { diskErrors, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, PublishOptions, Subscription, Topic, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { passingTopicOf } from '../../../base/wire/topic.ts'
@@ -67,6 +67,7 @@ export class QueueTransport {
     const again = (error?: unknown) => {
       this.#inbox = undefined
       if (this.#isClosed) return
+      if (error !== undefined) this.#options.clock.tasks.report('read the inbox', error, operatingErrors)
       // Other peers delete our inbox if we are unreachable for a long time. After such a deletion, read the new inbox
       // from the start. After any other failure, read only new messages, because we have already read most of the old
       // messages.
