@@ -436,11 +436,9 @@ class RunningPeer implements Peer {
     patternGroups.end()
     presence.announceLeaving({ isForGood: false })
     const onFailed = this.#assembly.ports.clock.tasks.reporting('hand over', operatingErrors)
-    const handingOver = Promise.all([logs.replicas, claims].map((each) => each.handOver(timeoutMs).catch(onFailed)))
-    await Promise.race([
-      Promise.all([groups.drain(), logs.drain(), topics.readers.finish(), subjects.drain()]),
-      late.promise,
-    ])
+    const handingOver = Promise.all([logs.replicas.handOver(timeoutMs), claims.handOver(timeoutMs)]).catch(onFailed)
+    const finishing = Promise.all([groups.drain(), logs.drain(), topics.readers.finish(), subjects.drain()])
+    await Promise.race([finishing, late.promise])
     await topics.drain(late.promise)
     await Promise.race([handingOver, late.promise])
     timer.cancel()

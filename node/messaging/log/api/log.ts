@@ -4,6 +4,7 @@ import { Wakeup } from '../../../base/async.ts'
 import { closedError, GrapevineError, isError } from '../../../base/errors.ts'
 import { endable } from '../../../base/inbox.ts'
 import { limits } from '../../../base/limits.ts'
+import { awaitedElsewhere } from '../../../base/tasks.ts'
 import type {
   AppendManyOptions,
   AppendOptions,
@@ -439,7 +440,7 @@ export class PublicLog<T> implements Log<T> {
     const offs = readers.map(({ partition }) => this.#logs.onChange(partition.topic, () => changes.wake()))
     try {
       while (!isOver && !this.#logs.isClosed) {
-        const changed = changes.next()
+        const changed = changes.next().catch(awaitedElsewhere)
         let isIdle = true
         this.#logs.naming.check(this.name, entry.id)
         const partitions =
