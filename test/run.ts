@@ -45,7 +45,8 @@ delete process.env.GRAPEVINE_SKIPS
 
 /** Processes of tests run the package as users have it: bundled, which halves their start. */
 async function bundlePackage(files: readonly string[]): Promise<void> {
-  if (!files.some((path) => /(process|protocol)\.ts'$/m.test(readFileSync(join(root, path), 'utf8')))) return
+  if (!files.some((path) => /(process|protocol|cluster|hosts)\.ts'$/m.test(readFileSync(join(root, path), 'utf8'))))
+    return
   const { writePackage } = await import('../cli/build/bundle.ts')
   process.env.GRAPEVINE_TEST_PACKAGE = await writePackage(join(root, 'node_modules/.cache'))
 }
@@ -223,13 +224,14 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const)
 process.env.GRAPEVINE_TEST_SHARED = reports
 
 const args = process.argv.slice(2)
-const { files, hasChecks } = select(
+const { files, alone, hasChecks } = select(
   root,
   args.filter((arg) => arg !== '--save'),
 )
 await bundlePackage(files)
-const queue = [...(hasChecks ? checks : []), ...files.map(testFile)]
+const queue = [...(hasChecks ? checks : []), ...files.filter((path) => !alone.includes(path)).map(testFile)]
 const ended: Outcome[] = []
+await worker(alone.map(testFile), ended)
 const workers = Array.from({ length: atOnce }, () => worker(queue, ended))
 await Promise.all([...workers, fillProcessors(queue, ended)])
 if (args.includes('--save')) saveDurations(durations)

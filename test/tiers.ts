@@ -8,12 +8,17 @@ import { dirname, join, relative, resolve } from 'node:path'
 export interface Selection {
   /** The longest come first, so that the end of the run does not wait for them alone. */
   files: string[]
+  /** The files that run with no other file beside them. */
+  alone: string[]
   /** Whether types, lint and unused code are checked too. */
   hasChecks: boolean
 }
 
 const table = join(import.meta.dirname, 'tiers.json')
 export const tiers: Record<string, Record<string, number>> = JSON.parse(readFileSync(table, 'utf8'))
+
+/** Nine processes with a fixed message rate fill two cores. Beside other files, they build up a growing backlog. */
+const saturating = ['test/process/activemq-hosts.test.ts', 'test/process/pulsar-hosts.test.ts']
 
 const tierOf = (path: string) => Object.keys(tiers).find((tier) => path in tiers[tier]) ?? 'main'
 const secondsOf = (path: string) => tiers[tierOf(path)][path] ?? 0
@@ -53,6 +58,7 @@ export function select(root: string, args: readonly string[]): Selection {
   })
   return {
     files: [...new Set(files)].sort((a, b) => secondsOf(b) - secondsOf(a)),
+    alone: saturating.filter((path) => files.includes(path)),
     hasChecks: args.some((arg) => ['--main', '--all', '--quick'].includes(arg)),
   }
 }

@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
@@ -214,6 +215,8 @@ async function up(options: UpOptions): Promise<void> {
       if (!isBrokenPipe(error)) tell(`stopped printing events: ${error instanceof Error ? error.message : error}`)
     })
     tellUnreached(peer, stop).catch(tellIfUnexpected)
+    // Node saves compiled code only at an orderly exit, but a peer must also restart quickly after a crash.
+    flushCompileCache()
     limitYoungGeneration()
     await Promise.race([aborted(stop), removed.promise])
     await peer.drain()

@@ -7,8 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectPeer, type Peer } from '../../node/index.ts'
-
-const main = join(import.meta.dirname, '../../cli/main.ts')
+import { commandScript, compileCacheOf } from '../real/command.ts'
 
 export class Fleet implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'grapevine-bench-'))
@@ -37,9 +36,10 @@ export class Fleet implements AsyncDisposable {
   }
 
   async #up(data: string): Promise<Peer> {
-    const child = spawn(process.execPath, [main, 'up', '--json', '--data', data], {
+    const child = spawn(process.execPath, [commandScript, 'up', '--json', '--data', data], {
       env: {
         ...process.env,
+        ...compileCacheOf('up'),
         XDG_RUNTIME_DIR: join(this.folder, 'run'),
         XDG_CONFIG_HOME: this.folder,
         GRAPEVINE_MESH: '',

@@ -4,13 +4,12 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import type { FriendStatus } from '../../node/base/types.ts'
-import { linesOf } from '../helper/process.ts'
+import { linesOf, main } from '../helper/process.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { type NetworkHost, Networks, whyNoNetworks } from './network.ts'
 
 const test = suite('process')
-const main = join(import.meta.dirname, '../../cli/main.ts')
 /** All of it takes half a minute; a machine that is busy with other things needs longer. */
 const deadlineMs = 180_000
 const patienceMs = 60_000

@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { certificates } from '../gateway/certificates.ts'
+import { main } from '../helper/process.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { type NetworkHost, Networks, whyNoNetworks } from './network.ts'
@@ -47,7 +48,7 @@ else
         const users = join(folder, password)
         writeFileSync(users, `dummy:${password}`, { mode: 0o600 })
         const args = ['up', '--ephemeral', '--no-discovery', '--serve', `sqs=${serve}`, '--users', users, ...more]
-        return start(tools, server, [join(root, 'cli/main.ts'), ...args], { XDG_RUNTIME_DIR: runtime }).said
+        return start(tools, server, [main, ...args], { XDG_RUNTIME_DIR: runtime }).said
       }
       const peers = [
         up('10.0.0.1:9324', 'dummy', '--tls-cert', tls.cert, '--tls-key', tls.key),

@@ -7,14 +7,14 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync } from 'node:fs'
-import { extname, join } from 'node:path'
+import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectPeer, type Peer, type PeerStatus } from '../../../node/index.ts'
 import { background } from '../../background.ts'
+import { commandScript, compileCacheOf } from '../command.ts'
 import { until } from './until.ts'
 
-const ours = join(import.meta.dirname, `../../../cli/main${extname(import.meta.url)}`)
 const readyMs = 40_000
 /**
  * How long to wait for the pipes of a process to close after it exits. Linux can keep the pipes of a killed process
@@ -80,7 +80,7 @@ export class Neighbourhood {
   readonly #children = new Set<ChildProcess>()
 
   /** `main` is the path of the script that implements the `grapevine` command. */
-  constructor({ use, dir }: Tools, main: string = ours) {
+  constructor({ use, dir }: Tools, main: string = commandScript) {
     this.root = dir()
     this.#main = main
     const runtime = join(this.root, 'run')
@@ -187,7 +187,7 @@ export class Neighbourhood {
   ): RunningCommand {
     // Commands normally read the token from the peer's data directory, but an ephemeral peer has none.
     const token = args.includes('--ephemeral') || args.includes('--api') ? { GRAPEVINE_TOKEN: tokenInMemory } : {}
-    const env = { ...this.#env, ...compileCacheOf(args), ...token, ...more }
+    const env = { ...this.#env, ...compileCacheOf(args[0]), ...token, ...more }
     const child = spawn(process.execPath, [...node, this.#main, ...args], {
       cwd: this.root,
       env,
@@ -218,15 +218,6 @@ export class Neighbourhood {
     }
     return { pid: child.pid ?? 0, stdin: child.stdin, output, errors, ended, kill }
   }
-}
-
-/**
- * Gives `up` a separate compile cache, because it runs with different V8 flags. In a shared cache, `up` and the other
- * commands would keep invalidating each other's compiled code.
- */
-function compileCacheOf([command]: readonly string[]): Readonly<Record<string, string>> {
-  const folder = process.env.NODE_COMPILE_CACHE
-  return folder && command === 'up' ? { NODE_COMPILE_CACHE: `${folder}-up` } : {}
 }
 
 /** Returns the command's result if the exit code is 0. Otherwise, throws an error that includes the output. */

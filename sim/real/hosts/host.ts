@@ -3,15 +3,15 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, mkdirSync, readFileSync } from 'node:fs'
-import { extname, join } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { background } from '../../background.ts'
 import type { Tools } from '../chaos/neighbourhood.ts'
 import { until } from '../chaos/until.ts'
+import { commandScript, compileCacheOf } from '../command.ts'
 import type { NetworkHost } from './network.ts'
 
-const main = join(import.meta.dirname, `../../../cli/main${extname(import.meta.url)}`)
 /** The restart delay, equal to `RestartSec` in the systemd unit that ships with Grapevine. */
 const restartMs = 1_000
 /** The timeout for a peer to start. It is generous because a busy machine starts processes slowly. */
@@ -83,7 +83,7 @@ export class Host {
     while (!this.#closed) {
       const data = join(this.#root, 'data')
       const args = ['up', '--json', '--data', data, '--listen', '/ip4/0.0.0.0/tcp/4001', ...options]
-      const child = this.#start([process.execPath, main, ...args])
+      const child = this.#start([process.execPath, commandScript, ...args], compileCacheOf('up'))
       this.#peer = child
       if (child.stdout !== null)
         createInterface(child.stdout).on('line', (line) => {
@@ -94,9 +94,9 @@ export class Host {
     }
   }
 
-  #start(command: string[]): ChildProcess {
+  #start(command: string[], env: NodeJS.ProcessEnv = {}): ChildProcess {
     const child = this.#network.spawn(command, {
-      env: this.#env,
+      env: { ...this.#env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     child.stderr?.pipe(createWriteStream(join(this.#root, 'errors'), { flags: 'a' }))
