@@ -17,12 +17,16 @@ export class Repaired implements Judge {
 
   coverage(): Coverage[] {
     const { history, files } = this.#evidence
-    const flips = history.peerNotes.filter(({ file }) => file !== undefined)
+    // A peer cannot notice a flip in a file that it removes, or does not open again.
+    const isNoticeable = ({ peer, file = '', at }: PeerNote) =>
+      files.get(peer)?.has(file) &&
+      history.peerNotes.some((note) => note.peer === peer && note.at >= at && isStart(note))
+    const flips = history.peerNotes.filter(
+      (note) => note.file !== undefined && (isNoticeable(note) || reported(history, note)),
+    )
     return [
       tally('G8', 'flipped bits are reported', flips, (note) =>
-        files.get(note.peer)?.has(note.file ?? '') && openedSince(history, note)
-          ? undefined
-          : 'the file is gone, or was not opened again',
+        openedSince(history, note) || reported(history, note) ? undefined : 'the file may have been replaced',
       ),
     ]
   }
