@@ -3,6 +3,7 @@
  * other peers for theirs.
  */
 import { z } from 'zod'
+import { within } from '../base/async.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
 import type { PeerId } from '../base/types.ts'
@@ -142,8 +143,6 @@ export class Connections {
 
   async #call<R, A>(peer: PeerId, subject: Subject<R, A>, request: R): Promise<A | undefined> {
     const { calls, clock } = this.#options
-    const late = new AbortController()
-    const timer = clock.after(limits.connectionsAskMs, () => late.abort())
-    return calls.call(peer, subject, request, late.signal).finally(() => timer.cancel())
+    return within(clock, limits.connectionsAskMs, (signal) => calls.call(peer, subject, request, signal))
   }
 }

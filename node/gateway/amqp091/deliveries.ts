@@ -135,7 +135,7 @@ export class Deliveries {
   #hold(record: Delivery, consumer: Consumer | undefined, noAck: boolean): number {
     const deliveryTag = this.unsettled.nextTag()
     if (noAck) {
-      this.unsettled.track(ackPatiently(record))
+      this.unsettled.settling.add(ackPatiently(record))
       return deliveryTag
     }
     if (consumer !== undefined) {
@@ -166,7 +166,7 @@ export class Deliveries {
         consumer.held--
         this.#prefetched--
       }
-      this.unsettled.track(act(record))
+      this.unsettled.settling.add(act(record))
       consumer?.onSettled()
     }
   }
@@ -184,6 +184,6 @@ export class Deliveries {
    * Resolves when all of the client's settlements so far are durable, so that they would survive a crash of the peer.
    */
   settled(): Promise<void> | undefined {
-    return this.unsettled.settled()
+    return this.unsettled.settling.done()
   }
 }

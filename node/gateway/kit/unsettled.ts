@@ -2,6 +2,7 @@
 
 import { brokerErrors } from '../../broker/errors.ts'
 import type { Clock } from '../contract.ts'
+import { Pending } from './pending.ts'
 
 export interface Tagged {
   /** The delivery tag, which increases with each delivery. */
@@ -28,17 +29,11 @@ export class Unsettled<T extends Tagged> {
    */
   readonly #aside = new Set<T>()
   #lastTag = 0
-  #settling = 0
-  /**
-   * The promise that was last passed to `track`. Acknowledgements of consecutive messages usually return the same
-   * promise, and this field lets `track` skip the repeats.
-   */
-  #lastSettled: Promise<void> | undefined
-  readonly #waiting: (() => void)[] = []
-  readonly #onError: (error: unknown) => void
+  /** The settlements in progress. A failure only means that the message is redelivered. */
+  readonly settling: Pending
 
   constructor(clock: Clock) {
-    this.#onError = clock.tasks.reporting('settle a message', brokerErrors)
+    this.settling = new Pending(clock.tasks.reporting('settle a message', brokerErrors))
   }
 
   get size(): number {
@@ -100,28 +95,8 @@ export class Unsettled<T extends Tagged> {
         const ms = visibilityMsOf(item)
         if (ms === undefined || now - item.since < ms * renewedAfter) continue
         item.since = now
-        this.track(extend(item, ms))
+        this.settling.add(extend(item, ms))
       }
     }
-  }
-
-  /**
-   * Registers a pending operation, such as an acknowledgement, so that the method `settled()` waits for it. A failure
-   * of the operation only means that the message is redelivered.
-   */
-  track(settled: Promise<void> | void): void {
-    if (!(settled instanceof Promise) || settled === this.#lastSettled) return
-    this.#lastSettled = settled
-    this.#settling++
-    settled.catch(this.#onError).finally(this.#onSettled)
-  }
-
-  /** Resolves when all tracked settlements have completed. Returns undefined if none is pending. */
-  settled(): Promise<void> | undefined {
-    return this.#settling === 0 ? undefined : new Promise((resolve) => this.#waiting.push(resolve))
-  }
-
-  readonly #onSettled = () => {
-    if (--this.#settling === 0) for (const resolve of this.#waiting.splice(0)) resolve()
   }
 }

@@ -2,6 +2,8 @@
  * Parses two queue attributes. `RedrivePolicy` names a queue's dead-letter queue. `RedriveAllowPolicy` says which
  * queues may use a queue as their dead-letter queue.
  */
+
+import { jsonOf } from '../../base/wire/json.ts'
 import { invalid, SqsError } from './error.ts'
 import { isObject } from './input.ts'
 import { addressOf, nameInArn, storedInAccountOf } from './name.ts'
@@ -58,11 +60,7 @@ export function checkAllowPolicy(text: string | undefined): void {
 }
 
 function objectOf(name: string, text: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(text)
-    if (isObject(value)) return value
-  } catch {
-    // Invalid JSON gets the same error as JSON that is not an object.
-  }
+  const value = jsonOf(text)
+  if (isObject(value)) return value
   throw invalid(name, text, 'It is not a JSON object.')
 }

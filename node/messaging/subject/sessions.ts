@@ -3,6 +3,7 @@
  * next. In a network partition, each side can give an id an owner. The later claim wins when the sides meet.
  */
 import { z } from 'zod'
+import { within } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere, sendErrors } from '../../base/tasks.ts'
@@ -142,15 +143,8 @@ export class Sessions {
     const peer = row?.session?.owner?.peer as PeerId | undefined
     if (row === undefined || peer === undefined || peer === me) return false
     if (presence.card(peer) === undefined || this.parts.members.isUnreachable(peer)) return false
-    const late = new AbortController()
-    const timer = clock.after(limits.subjectAskMs, () => late.abort())
-    const isKept = await calls.call(
-      peer,
-      ownerCalls,
-      { space: this.#spaceId, key, claim: row.claim, takesOver },
-      late.signal,
-    )
-    timer.cancel()
+    const request = { space: this.#spaceId, key, claim: row.claim, takesOver }
+    const isKept = await within(clock, limits.subjectAskMs, (signal) => calls.call(peer, ownerCalls, request, signal))
     if (isKept === false) await this.table.barrier.pass()
     return isKept === true
   }
