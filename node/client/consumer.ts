@@ -9,10 +9,9 @@ import { checkWhere } from '../base/message/where.ts'
 import { type Pulled, PullIterator } from '../base/pull-iterator.ts'
 import type { ConsumeOptions, TopicName } from '../base/types.ts'
 import { consumerDeliveryHead } from '../gateway/http/delivery-frame.ts'
-import { apiErrors, errorOf } from '../gateway/http/failures.ts'
+import { errorOf, warning } from '../gateway/http/failures.ts'
 import { type GroupOpening, largeBytes, openFrame, parseJson, unlimited, wireOptions } from '../gateway/http/frame.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
-import { systemClock } from '../network/host/system.ts'
 import type { Link } from './link.ts'
 import { type Fields, fieldsOf } from './message.ts'
 import { type MakeLeaseLost, RemoteRecord, type Settlement } from './record.ts'
@@ -220,7 +219,7 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
   async #announce(next: Delivered): Promise<void> {
     if (this.#announced === next) return
     this.#announced = next
-    const reporting = systemClock.tasks.reporting('announce a record', apiErrors)
+    const reporting = warning('announce a record')
     const isKnown = await this.#settle(next, { type: 'take' }, notTaken).then(() => true, reporting)
     next.isSuspect = false
     const isWaiting = this.#inbox.get(next.number) === next

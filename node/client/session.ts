@@ -4,8 +4,7 @@ import { limits } from '../base/limits.ts'
 import { expecting } from '../base/tasks.ts'
 import type { DrainOptions } from '../base/types.ts'
 import { checkNames, confirmOptionsOf } from '../base/validate.ts'
-import { apiErrors } from '../gateway/http/failures.ts'
-import { systemClock } from '../network/host/system.ts'
+import { warning } from '../gateway/http/failures.ts'
 import type { Link } from './link.ts'
 import type { OpenResource } from './owner.ts'
 import { type Ask, connectionClosed } from './socket.ts'
@@ -79,7 +78,7 @@ export class Session {
   }
 
   async #closeAll(): Promise<void> {
-    const reporting = systemClock.tasks.reporting('close a stream', apiErrors)
+    const reporting = warning('close a stream')
     await Promise.all([...this.#open].map((open) => Promise.resolve(open.close()).catch(reporting)))
   }
 

@@ -47,8 +47,7 @@ import type {
 import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../messaging/queue/queue.ts'
 import type { SubscriptionSummary } from '../../messaging/topic/cursor-overview.ts'
 import type { InternalSubscribeOptions, Outcomes } from '../../messaging/topic/topic.ts'
-import { systemClock } from '../../network/host/system.ts'
-import { apiErrors } from './failures.ts'
+import { apiErrors, warning } from './failures.ts'
 import type { GroupOpening } from './frame.ts'
 
 export type { LogShape, ProducerCalls, SubscriptionSummary }
@@ -187,11 +186,10 @@ export interface ApiBroker {
 export function apiBrokerOf(peer: Peer): ApiBroker {
   const local = peer as Partial<LocalPeer> & Peer
   const topic = (name: string) => peer.topic<Uint8Array>(name, { codec: 'bytes' })
-  const { tasks } = local.broker?.clock ?? systemClock
   return {
     peer,
     topic,
-    reporting: (task) => tasks.reporting(task, apiErrors),
+    reporting: (task) => local.broker?.clock.tasks.reporting(task, apiErrors) ?? warning(task),
     // These casts are safe. Both an embedded peer and a client from `connectPeer` have the extra methods, although the
     // public types omit them.
     group: (on, name, options) => topic(on).group(name, options) as BrokerGroup,
@@ -229,7 +227,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
  */
 export function returnUnused(record: QueueRecord<Uint8Array> & Partial<BrokerRecord>): void {
   if (record.returnUnused !== undefined) record.returnUnused()
-  else record.nack().catch(systemClock.tasks.reporting('return a record', apiErrors))
+  else record.nack().catch(warning('return a record'))
 }
 
 export function groupOf(broker: ApiBroker, { topic, group, options, queue }: GroupOpening): BrokerGroup | BrokerQueue {

@@ -2,11 +2,18 @@
 
 import { z } from 'zod'
 import { type ErrorCode, type ErrorData, GrapevineError, isError } from '../../base/errors.ts'
-import { type Expected, sendErrors } from '../../base/tasks.ts'
+import { type Expected, isExpected, sendErrors, warnOfFailure } from '../../base/tasks.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 
 /** The operating failures on both sides of the local API. See `base/tasks.ts`. */
 export const apiErrors: Expected = [...sendErrors, 'SubscriptionInUse', 'ApiFailed']
+
+/** Like `Tasks.reporting`, for code that has no peer in its process. */
+export function warning(task: string): (error: unknown) => undefined {
+  return (error) => {
+    if (!isExpected(error, ['PeerClosed', ...apiErrors])) warnOfFailure(task, error)
+  }
+}
 
 export interface Failure {
   code: string
