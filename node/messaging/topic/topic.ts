@@ -222,7 +222,9 @@ export class PublicTopic<T> implements Topic<T> {
     const { name, signal } = options
     if (name === null) throw new GrapevineError('InvalidOption', 'name is null: leave it out', { option: 'name' })
     checkSignal(signal)
-    return this.#parts.subscribe(withOwnDate(options), this.#parts.codec) as Subscription<T>
+    // Released versions accept a number as the name.
+    const named = name === undefined ? options : { ...options, name: String(name) }
+    return this.#parts.subscribe(withOwnDate(named), this.#parts.codec) as Subscription<T>
   }
 
   async table(): Promise<Table<T>> {

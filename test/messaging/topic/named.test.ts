@@ -130,4 +130,15 @@ for (const [what, from, backlog] of backlogs)
       await again.close()
     }))
 
+test('a subscription whose name is given as a number continues on another peer', () =>
+  simulate({ peers: carriers }, async (world) => {
+    const [a, b] = world.peers
+    await publish(a, 0, 3)
+    const here = ordersOf(a).subscribe({ name: 7, from: 'earliest' })
+    for (const message of await take(here, 2)) await message.ack()
+    await here.close()
+    await world.converged()
+    assert.equal(await restOf(world, ordersOf(b).subscribe({ name: '7', from: 'earliest' })), [2])
+  }))
+
 test.run()
