@@ -167,8 +167,9 @@ export class Publishers {
   }
 
   *#roles(): Generator<string | undefined> {
-    const { sync, presence } = this.#options
+    const { sync, presence, friendIds } = this.#options
     for (const peer of sync.friends()) yield presence.card(peer)?.role
     for (const card of presence.cards()) yield card.role
+    for (const peer of friendIds()) yield presence.card(peer)?.role
   }
 }

@@ -75,6 +75,7 @@ export interface TopicsOptions {
   joinAddresses(): string[]
   /** False if all of those addresses refuse connections. */
   mayReachJoin(): boolean
+  friendIds(): PeerId[]
   // These are callbacks because groups and responders are built on topics, so this module cannot import them.
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown>
   respond(topic: TopicName, codec: Codec, handler: RequestHandler, options: RespondOptions): Responder

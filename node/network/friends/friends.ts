@@ -174,6 +174,11 @@ export class Friends implements LinkHandler {
     return listFriends(this.#sources)
   }
 
+  /** Unlike `list`, this includes the friends that are being dialled again. */
+  ids(): PeerId[] {
+    return this.#sources.friendTable.all().map(({ peer }) => peer)
+  }
+
   reachability(): Reachability {
     return reachabilityOf(this.#sources)
   }

@@ -83,6 +83,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     discovers: options.discover || joins || friends.remembersAny,
     joins,
     joinAddresses: () => friends.joins().map(({ address }) => address),
+    friendIds: () => friends.ids(),
     mayReachJoin: () => friends.mayReachJoin(),
     group: (topic, name, asked, codec) =>
       (hasWildcard(topic) ? patternGroups : groups).group(topic, name, asked, codec),
