@@ -5,6 +5,8 @@
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { partitionOf } from '../catalog/entries.ts'
+import { isMajority } from '../consensus/majority.ts'
+import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ProducerState } from '../state/producers.ts'
@@ -38,7 +40,8 @@ export class Blocks {
     this.#logs = logs
     const { calls } = logs
     calls.serve(boundsCall, async (partition, { isConfirmed }) => {
-      await this.#asLeader(partition, isConfirmed)
+      const isSteady = (voter: ReplicaId) => voter === logs.me || logs.remotes?.isSteady(peerOf(voter)) === true
+      await this.#asLeader(partition, isConfirmed || !isMajority(partition.voters, isSteady))
       return boundsOf(partition)
     })
     calls.serve(readCall, async (partition, query) => {

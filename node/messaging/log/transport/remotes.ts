@@ -36,6 +36,8 @@ interface Remote {
   /** Known from the first heartbeat on. */
   replica: ReplicaId | undefined
   heardAt: number
+  /** When the peer was last heard again after a silence or a lost link. */
+  returnedAt: number
   closedAt: number | undefined
   /** The state of the previous link. It decides whether the peer is alive until this link's first heartbeat. */
   earlier: Remote | undefined
@@ -143,6 +145,13 @@ export class Remotes {
     return remote && this.#clock.now() - (remote.closedAt ?? remote.heardAt)
   }
 
+  /** Whether the peer is heard, and has not just returned. While it was away, it may have elected another leader. */
+  isSteady(peer: PeerId): boolean {
+    const [remote, now] = [this.#remotes.get(peer), this.#clock.now()]
+    if (remote === undefined || remote.closedAt !== undefined) return false
+    return now - remote.heardAt < limits.logHeardMs && now - remote.returnedAt >= limits.logHeardMs
+  }
+
   /** Returns the connected peers that could store a replica. */
   candidates(): { replica: ReplicaId; hasDisk: boolean }[] {
     const candidates = []
@@ -183,6 +192,7 @@ export class Remotes {
       beat: undefined,
       replica: undefined,
       heardAt: this.#clock.now(),
+      returnedAt: this.#remotes.has(link.peer) ? this.#clock.now() : Number.NEGATIVE_INFINITY,
       closedAt: undefined,
       earlier: this.#identified(link.peer),
     })
@@ -193,7 +203,9 @@ export class Remotes {
     const remote = this.#remotes.get(link.peer)
     if (remote?.link !== link) return
     try {
-      remote.heardAt = this.#clock.now()
+      const now = this.#clock.now()
+      if (now - remote.heardAt >= limits.logHeardMs) remote.returnedAt = now
+      remote.heardAt = now
       let frame = decodeLogFrame(bytes.subarray())
       if (frame?.type === 'piece') {
         const whole = remote.assembly.add(frame)
