@@ -109,6 +109,8 @@ export const topicLimits = {
   compactKeysMax: 2_500_000,
   /** How often a subscription's acknowledgements are shared with the other peers that store the topic. */
   cursorShareMs: 1 * second,
+  /** The longest back-off after sharing has failed. It is long because each failed write starts a new feed (guess). */
+  cursorRetryMsMax: 300 * second,
   /** The target size of a topic's cursor log. Above this size, the older half of the log is compacted. */
   cursorLogBytes: 2 * MiB,
   cursorSweepMs: 10 * second,

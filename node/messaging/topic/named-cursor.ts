@@ -70,6 +70,7 @@ export class NamedCursor {
   #controlLog: CursorLogReader | undefined
   #isClosed = false
   #isDiscarded = false
+  #hasShareFailed = false
   #following = Promise.resolve()
   readonly #waiting = new Map<FeedId, WaitingAck[]>()
   #acked = 0
@@ -250,6 +251,10 @@ export class NamedCursor {
     this.#shareNow()
   }
 
+  retryShare(): void {
+    if (this.#hasShareFailed) this.#shareNow()
+  }
+
   #shareSoon(): void {
     if (this.#isDiscarded || this.#options.isOver()) return
     this.#shareTimer ??= this.#options.clock.after(limits.cursorShareMs, this.#shareNow)
@@ -263,12 +268,14 @@ export class NamedCursor {
     if (this.#isDiscarded) return
     const feeds = [...this.#unshared]
     this.#unshared.clear()
+    this.#hasShareFailed = false
     const { name, share, db } = this.#options
     try {
       await Promise.all([...this.cursor.parts(feeds)].map((state) => share(name, state)))
       if (this.#unshared.size === 0) await db.del(this.#unsharedKey())
     } catch (error) {
       this.#options.clock.tasks.report('share a cursor', error, operatingErrors)
+      this.#hasShareFailed = true
       for (const feed of feeds) this.#unshared.add(feed)
     }
   }

@@ -1,9 +1,9 @@
 /** Owns the open subscriptions of a peer, and the names and cursors of the named subscriptions. */
 
-import { closedError, GrapevineError } from '../../base/errors.ts'
+import { closedError, GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { checkWhere } from '../../base/message/where.ts'
-import { diskErrors, expecting } from '../../base/tasks.ts'
+import { diskErrors, expecting, operatingErrors } from '../../base/tasks.ts'
 import type { StartPosition, TopicName } from '../../base/types.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
@@ -35,6 +35,8 @@ export class Subscriptions {
   readonly #cursors = new Map<string, NamedCursor>()
   /** True while new subscriptions are refused. Handlers of records in flight can still publish and send requests. */
   #isFinishing = false
+  #isRetryDue = false
+  #retries = 0
 
   constructor(topics: Topics, start: SubscriptionStart, options: TopicsOptions) {
     this.#topics = topics
@@ -177,9 +179,11 @@ export class Subscriptions {
   #newCursor(topic: TopicName, name: string): NamedCursor {
     const { state, clock, registry, onStorageError } = this.#options
     const share = (as: string, cursor: CursorState) =>
-      this.share(controlTopicOf(topic), as, cursor, this.#topics.state === 'closing' ? 0 : 'auto').catch(
-        expecting('ConfirmTimeout'),
-      )
+      this.share(controlTopicOf(topic), as, cursor, this.#topics.state === 'closing' ? 0 : 'auto').catch((error) => {
+        if (isError(error, 'ConfirmTimeout')) return
+        if (!this.#isRetryDue) clock.tasks.run('share cursors again', this.#retryShares(), operatingErrors)
+        throw error
+      })
     return new NamedCursor({
       topic,
       name,
@@ -192,7 +196,18 @@ export class Subscriptions {
     })
   }
 
-  /** Shares acknowledgements that were saved but not shared before a crash. Open subscriptions share their own. */
+  async #retryShares(): Promise<void> {
+    this.#isRetryDue = true
+    await this.#options.clock.tasks.sleep(
+      Math.min(limits.cursorShareMs * 2 ** ++this.#retries, limits.cursorRetryMsMax),
+    )
+    this.#isRetryDue = false
+    if (this.#topics.state !== 'open') return
+    for (const cursor of this.#cursors.values()) cursor.retryShare()
+    await this.shareLeftovers()
+  }
+
+  /** Shares acknowledgements that a crash or a failed write left unshared. Open subscriptions share their own. */
   async shareLeftovers(): Promise<void> {
     for (const [topic, name] of await findUnshared(this.#options.state)) {
       if (this.#topics.state !== 'open') return
@@ -204,6 +219,7 @@ export class Subscriptions {
     if (this.#topics.state === 'closed') throw closedError()
     const record = { value: Buffer.from(JSON.stringify(state)), key: name }
     await this.#topics.publishers.write(control, record, { confirm, timeoutMs: shareTimeoutMs })
+    this.#retries = 0
   }
 }
 
