@@ -121,18 +121,11 @@ export function confirmOptionsOf<D extends number | undefined>(
   { confirm = 'auto', timeoutMs }: PublishOptions,
   usualMs: D,
 ): { confirm: number | 'auto'; timeoutMs: number | D } {
-  if (confirm !== 'auto' && (!Number.isSafeInteger(confirm) || confirm < 0)) {
-    throw new GrapevineError(
-      'InvalidOption',
-      `confirm is ${shown(confirm)}: it must be 'auto' or the number of other peers to wait for, from 0`,
-      { option: 'confirm' },
-    )
-  }
+  if (confirm !== 'auto' && (!Number.isSafeInteger(confirm) || confirm < 0))
+    throw invalidArgument('confirm', confirm, "'auto' or the number of other peers to wait for, from 0")
   if (timeoutMs === undefined) return { confirm, timeoutMs: usualMs }
   if (timeoutMs > 0) return { confirm, timeoutMs: Math.min(Number(timeoutMs), 2 ** 31 - 1) }
-  throw new GrapevineError('InvalidOption', `timeoutMs is ${shown(timeoutMs)}: it must be a time in ms above 0`, {
-    option: 'timeoutMs',
-  })
+  throw invalidArgument('timeoutMs', timeoutMs, 'a time in ms above 0')
 }
 
 /**
@@ -140,10 +133,7 @@ export function confirmOptionsOf<D extends number | undefined>(
  * the same character, so two different malformed keys could become equal.
  */
 export function checkTexts({ key, headers }: Pick<PublishOptions, 'headers'> & { key?: string | undefined }): void {
-  if (key !== undefined && typeof key !== 'string')
-    throw new GrapevineError('InvalidOption', `key is ${shown(key)}: it must be a string, such as \`String(id)\``, {
-      option: 'key',
-    })
+  if (key !== undefined && typeof key !== 'string') throw invalidArgument('key', key, 'a string, such as `String(id)`')
   if (key?.isWellFormed() === false) throw malformed('key', `key ${shown(key)}`)
   if (headers === undefined) return
   checkObject('headers', headers)

@@ -105,25 +105,11 @@ export interface PeerOptions {
 }
 
 /** The validated options, with defaults applied. Each invite in `join` has been replaced by its addresses. */
-export interface CheckedOptions extends Credentials {
-  data: string | null
-  syncEveryMs: number
-  listen: string[]
-  announce: string[]
-  join: string[]
+export interface CheckedOptions extends Credentials, Required<Omit<PeerOptions, 'mesh' | 'open' | 'name' | 'zone'>> {
   names: DnsName[]
-  changeMesh: boolean
-  keep: number
-  expectPeers: number
   carry: TopicName[]
   name?: string | undefined
   zone?: string | undefined
-  role: 'peer' | 'guest'
-  discover: boolean
-  confirmTimeoutMs: number
-  retention: { maxAgeMs?: number; maxBytes?: number }
-  tracing: boolean
-  logLevel: LogLevel
 }
 
 const levels = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const

@@ -12,8 +12,8 @@ export const syncMutants: Mutant[] = [
   {
     name: 'skip-the-signature-check',
     file: 'node/base/wire/head.ts',
-    find: '  verdicts.set(signed, verdict)\n  return verdict',
-    replace: '  verdicts.set(signed, verdict)\n  return true',
+    find: 'return verifySignature(signed.fields.author,',
+    replace: 'return true || verifySignature(signed.fields.author,',
     breaks: 'G6',
     why: 'anybody can publish as anybody',
   },
@@ -132,7 +132,7 @@ export const syncMutants: Mutant[] = [
   {
     name: 'stall-never-moved',
     file: 'node/network/sync/replicator.ts',
-    find: "    this.#fetch.input({ type: 'tick' })\n",
+    find: "    this.fetch.input({ type: 'tick' })\n",
     replace: '',
     breaks: 'G4',
     why: 'what a friend does not send is never asked of another, nor again after a full disk',

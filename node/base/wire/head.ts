@@ -9,6 +9,7 @@ import type { FeedId, PeerId, TopicName } from '../types.ts'
 import { buffer, sameBytes, sha256 } from './bytes.ts'
 import { WireError } from './error.ts'
 import { peerIdOf, type SigningKey, verifySignature } from './key.ts'
+import { getOrAdd, setBounded } from './maps.ts'
 import { isTopicName } from './topic.ts'
 
 export type Compression = 'none' | 'deflate-raw'
@@ -125,8 +126,7 @@ function knownFeed({ author, topic, started, nonce }: Head): Feed | undefined {
 function newFeed(head: Head): Feed {
   const { author, topic, started } = head
   const feed = { author: new Uint8Array(author), topic, started, id: feedOf(head), peer: peerIdOf(author) }
-  feeds.set(buffer(head.nonce).toString('latin1'), feed)
-  if (feeds.size > limits.identitiesMax) feeds.delete(feeds.keys().next().value as string)
+  setBounded(feeds, buffer(head.nonce).toString('latin1'), feed, limits.identitiesMax)
   return feed
 }
 
@@ -134,12 +134,10 @@ const verdicts = new WeakMap<SignedHead, boolean>()
 
 /** Whether the head's signature is valid. The result is cached for each head object. */
 export function headSigned(signed: SignedHead): boolean {
-  const known = verdicts.get(signed)
-  if (known !== undefined) return known
-  const { encoded, signature } = splitSigned(signed.bytes)
-  const verdict = verifySignature(signed.fields.author, Buffer.concat([signatureDomain, encoded]), signature)
-  verdicts.set(signed, verdict)
-  return verdict
+  return getOrAdd(verdicts, signed, () => {
+    const { encoded, signature } = splitSigned(signed.bytes)
+    return verifySignature(signed.fields.author, Buffer.concat([signatureDomain, encoded]), signature)
+  })
 }
 
 function encodeHead(head: Head): Uint8Array {

@@ -6,6 +6,7 @@ import { limits } from '../limits.ts'
 import type { PeerId } from '../types.ts'
 import { buffer } from './bytes.ts'
 import { WireError } from './error.ts'
+import { setBounded } from './maps.ts'
 import { sodium } from './sodium.ts'
 
 export interface SigningKey {
@@ -40,8 +41,7 @@ export function peerIdOf(publicKey: Uint8Array): PeerId {
   const known = peers.get(name)
   const peer = known ?? (peerIdFromPublicKey(publicKeyFromRaw(new Uint8Array(publicKey))).toString() as PeerId)
   if (known !== undefined) peers.delete(name)
-  peers.set(name, peer)
-  if (peers.size > limits.identitiesMax) peers.delete(peers.keys().next().value as string)
+  setBounded(peers, name, peer, limits.identitiesMax)
   return peer
 }
 
@@ -57,8 +57,7 @@ export function publicKeyOf(peer: PeerId): Uint8Array {
   try {
     const id = peerIdFromString(peer)
     if (id.type === 'Ed25519' && id.toString() === peer) {
-      publicKeys.set(peer, id.publicKey.raw)
-      if (publicKeys.size > limits.identitiesMax) publicKeys.delete(publicKeys.keys().next().value as PeerId)
+      setBounded(publicKeys, peer, id.publicKey.raw, limits.identitiesMax)
       return new Uint8Array(id.publicKey.raw)
     }
   } catch (cause) {

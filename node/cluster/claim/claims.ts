@@ -13,6 +13,7 @@ import { limits } from '../../base/limits.ts'
 import type { StateDb } from '../../base/ports.ts'
 import { operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Link } from '../../network/host/link.ts'
 import { Arbiter } from './arbiter.ts'
 import { CouncilKeeper, type CouncilOptions } from './council.ts'
@@ -160,8 +161,6 @@ export class Claims {
 
   #sessionOf(leaseMs: number): Session {
     for (const [ms, session] of this.#sessions) if (!session.isAlive) this.#sessions.delete(ms)
-    const session = this.#sessions.get(leaseMs) ?? new Session(this.#keeper, this.#options.clock, leaseMs)
-    this.#sessions.set(leaseMs, session)
-    return session
+    return getOrAdd(this.#sessions, leaseMs, () => new Session(this.#keeper, this.#options.clock, leaseMs))
   }
 }

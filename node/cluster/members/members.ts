@@ -9,6 +9,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Card } from '../../network/presence/card.ts'
 import type { Presence } from '../../network/presence/presence.ts'
@@ -197,8 +198,7 @@ export class Members {
 
   #beginAbsence(peer: PeerId, isMissed: boolean): Absence {
     const absence = { ms: 0, isMissed }
-    this.#absences.set(peer, absence)
-    if (this.#absences.size > limits.absencesMax) this.#absences.delete(this.#absences.keys().next().value as PeerId)
+    setBounded(this.#absences, peer, absence, limits.absencesMax)
     if (!this.#isClosed) this.#ticking ??= this.#options.clock.every(tickMs, () => this.#tick())
     return absence
   }

@@ -16,6 +16,7 @@ import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { sameBytes } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { MessageReader, MessageWriter } from '../../base/wire/protobuf.ts'
 import { encodeFriendFrame } from '../../network/friends/frame.ts'
 import type { Link } from '../../network/host/link.ts'
@@ -232,9 +233,7 @@ export class RegistryExchange {
   }
 
   #friendAt(link: Link): Friend {
-    const friend = this.#friends.get(link) ?? { difference: new Difference(), pong: 0, handled: undefined }
-    this.#friends.set(link, friend)
-    return friend
+    return getOrAdd(this.#friends, link, () => ({ difference: new Difference(), pong: 0, handled: undefined }))
   }
 
   /** Pings all friends that support pings. Returns a function that checks whether a given friend has answered. */

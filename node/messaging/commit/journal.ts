@@ -5,6 +5,7 @@ import { DamageError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
+import { getOrAdd, setRecent } from '../../base/wire/maps.ts'
 import type { StoredBatch, TopicLog } from '../../storage/store/topic-log.ts'
 import { type DoneRanges, isDone, markAll, markDone } from '../topic/done-ranges.ts'
 import { recordsOf } from '../topic/message.ts'
@@ -103,8 +104,7 @@ export class Journal {
       const { run, number, part, parts } = label
       const { author, fields } = batch.head
       const seen = { id: { run, number }, author, time: fields.time, seenAt: this.#clock.now(), parts, isAcked: false }
-      const commit = this.open.get(textOf(label)) ?? { ...seen, offsets: new Map<number, number>() }
-      this.open.set(textOf(label), commit)
+      const commit = getOrAdd(this.open, textOf(label), () => ({ ...seen, offsets: new Map<number, number>() }))
       commit.offsets.set(part, offset + i)
     }
   }
@@ -126,8 +126,6 @@ export function addFinished(runs: Finished, { run, number }: CommitId): void {
 
 function rangesOf(runs: Finished, run: string): DoneRanges {
   const ranges = runs.get(run) ?? { low: 0, ranges: [] }
-  runs.delete(run)
-  runs.set(run, ranges)
-  if (runs.size > limits.commitRunsMax) runs.delete(runs.keys().next().value as string)
+  setRecent(runs, run, ranges, limits.commitRunsMax)
   return ranges
 }

@@ -124,7 +124,7 @@ export class Logs {
   readonly groupEvents = new GroupEvents()
   /** The last known leader and term of each partition. */
   readonly #leads = new Map<TopicName, string>()
-  readonly #waits: Waits
+  readonly waits: Waits
   readonly #creation: Creation
   readonly naming: Naming
   readonly reads: Reads
@@ -146,7 +146,7 @@ export class Logs {
     const { entries } = this
     const { clock, random } = options
     const waits = new Waits(clock)
-    this.#waits = waits
+    this.waits = waits
     const shared = {
       ...options,
       entries,
@@ -159,25 +159,10 @@ export class Logs {
     this.naming = new Naming({ ...shared, newId, now: () => clock.now() })
     this.replicas = new Replicas(this, shared)
     this.friends = options.friends
-    this.#creation = new Creation(this, {
-      ...shared,
-      desiredVoters: (...given) => this.replicas.desiredVoters(...given),
-    })
+    this.#creation = new Creation(this, options)
     this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.replicas.open(topic) })
-    this.reads = new Reads({
-      ...shared,
-      partition: (topic) => this.partition(topic),
-      nameOf: (topic) => entries.ofTopic(topic)?.name,
-      joined: () => options.topics.joined(),
-      ownView: (partition) => this.leaders.viewOf(partition),
-      askOthers: (topic) => this.leaders.views.of(topic),
-      onChange: (topic, act) => this.onChange(topic, act),
-    })
-    this.leaders = new Leaders({
-      ...shared,
-      partition: (topic) => this.partition(topic),
-      onChange: (topic) => this.changed(topic),
-    })
+    this.reads = new Reads(this)
+    this.leaders = new Leaders(this, options.presence)
     this.calls = new LeaderCalls({
       clock: options.host.clock,
       random,
@@ -194,12 +179,7 @@ export class Logs {
     this.coordination = new Coordination(this)
     this.sharing = new Sharing(this)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
-    this.registers = new RegisterService(this, {
-      ...shared,
-      leaders: this.leaders,
-      roundTripMs: (topic) => this.roundTripMs(this.votersOf(topic)),
-      lateError: (topic) => this.#noMajority(topic),
-    })
+    this.registers = new RegisterService(this, (topic) => this.#noMajority(topic))
   }
 
   /** Starts the log protocol, and reopens every partition for which this peer has saved election state. */
@@ -465,11 +445,11 @@ export class Logs {
   async close(): Promise<void> {
     for (const member of this.members) member.close()
     this.groupEvents.close()
-    await this.#waits.until(
+    await this.waits.until(
       () => [...this.replicas.partitions.values()].every(({ isReplaceable }) => isReplaceable),
       closeGraceMs,
     )
-    this.#waits.isClosed = true
+    this.waits.isClosed = true
     this.#ticking?.cancel()
     this.leaders.views.close()
     this.registers.requests.close(closedError())
@@ -481,7 +461,7 @@ export class Logs {
   }
 
   get isClosed(): boolean {
-    return this.#waits.isClosed
+    return this.waits.isClosed
   }
 
   beginTicking(): void {

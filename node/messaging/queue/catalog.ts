@@ -9,17 +9,15 @@ import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { forwardingQueue, nameOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
-import type { FirstSync } from '../../cluster/registry/first-sync.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { QueueRegistry, TopicKind } from '../../cluster/registry/queues.ts'
 import { placeOf } from '../group/control-topic.ts'
 import { queueGroup } from '../group/settings.ts'
-import type { Policies } from './policies.ts'
+import type { RuleKeepingOptions } from './rule-keeping.ts'
 import { type Rules, storedRules } from './rules.ts'
 
-export interface CatalogOptions {
+export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'firstSync'> {
   registry: QueueRegistry
-  policies: Policies
   /** A monotonic clock. */
   clock: Clock
   /** True if this peer has opened the queue, or if any peer stores the queue's control topic. */
@@ -28,7 +26,6 @@ export interface CatalogOptions {
   known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
   /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
   met(): Promise<void>
-  firstSync: FirstSync
   onRules(queue: TopicName): void
 }
 

@@ -7,7 +7,6 @@ import { limits } from '../../base/limits.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import { checkWhere } from '../../base/message/where.ts'
-import type { Clock } from '../../base/ports.ts'
 import type {
   BindOptions,
   BrowseOptions,
@@ -35,11 +34,10 @@ import { DeliveredRecord, decode, parseReceipt, Settlement } from '../group/deli
 import type { Member } from '../group/member.ts'
 import { queueGroup } from '../group/settings.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
-import type { Topics } from '../topic/topics.ts'
 import { browse, browseAll } from './browse.ts'
-import type { EarlySends } from './early-sends.ts'
 import { headersOf, headersToResend } from './headers.ts'
 import { tooLong } from './intake.ts'
+import type { QueuesOptions } from './queues.ts'
 import { Receiver } from './receiver.ts'
 import { isFrom, placeOf, type RedriveParts, redrive, type Target } from './redrive.ts'
 import type { RuleKeeping } from './rule-keeping.ts'
@@ -52,18 +50,14 @@ export interface OpenQueue {
   receiver: Receiver
 }
 
-export interface QueueParts {
+export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'earlySends'> {
   name: TopicName
   codec: Codec
   open(): OpenQueue
   delete(): Promise<void>
-  topics: Topics
-  clock: Clock
   dead(member: Member): Promise<RedriveParts['dead']>
   deadCount(member: Member): Promise<number>
   original: RedriveParts['original']
-  bindings: Bindings
-  earlySends: EarlySends
   rules: Pick<RuleKeeping, 'catalog' | 'intake' | 'seats' | 'usage'>
 }
 

@@ -4,7 +4,6 @@
  */
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
 import { awaitedElsewhere, expecting, operatingErrors } from '../../base/tasks.ts'
 import type {
   CodecName,
@@ -19,12 +18,10 @@ import { forwardingQueue } from '../../base/wire/namespace.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
 import { isTopicName, parseTopic } from '../../base/wire/topic.ts'
 import { controlOf } from '../group/control-topic.ts'
-import type { Groups } from '../group/groups.ts'
 import type { DeadLetters, Member } from '../group/member.ts'
 import { type CheckedGroupOptions, type GroupChange, queueGroup } from '../group/settings.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import { findRecord } from '../topic/find.ts'
-import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
 import { rulesWith } from './asked-rules.ts'
 import { browse } from './browse.ts'
@@ -38,10 +35,7 @@ import { groupSettingsOf, noRules, type Rules } from './rules.ts'
 import { checkMax, checkQueueOptions } from './settings.ts'
 
 export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
-  groups: Groups
   topics: Topics
-  placement: ReplicaPlacement
-  clock: Clock
   bindings: Bindings
   earlySends: EarlySends
   isTemporary(name: string): boolean

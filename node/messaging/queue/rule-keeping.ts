@@ -77,13 +77,11 @@ export class RuleKeeping {
     const { queues, groups, placement, steady } = options
     const rulesOf = (queue: TopicName) => catalog.rulesOf(queue)
     const catalog: Catalog = new Catalog({
+      ...options,
       registry: options.queueRegistry,
-      policies: options.policies,
       clock: steady,
       isOpened: (queue) => this.isOpened(queue),
       known: () => ({ topics: placement.known(), open: queues.openNames() }),
-      met: options.met,
-      firstSync: options.firstSync,
       onRules: (queue) => this.#onRules(queue),
     })
     const usage = new Usage({

@@ -8,14 +8,9 @@ import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { EntryKind } from '../../cluster/registry/kind.ts'
-import type { Registry } from '../../cluster/registry/registry.ts'
-import type { NameRace } from './name-race.ts'
+import type { RuleKeepingOptions } from './rule-keeping.ts'
 
-export interface SoleConsumersOptions {
-  me: PeerId
-  registry: Registry
-  race: NameRace
-  isHere(peer: PeerId): boolean
+export interface SoleConsumersOptions extends Pick<RuleKeepingOptions, 'me' | 'registry' | 'race' | 'isHere'> {
   /** Sends a registry entry to the friends of this peer, and resolves when they have it. */
   tell(entry: Entry): Promise<void>
   /**

@@ -7,21 +7,17 @@
 import { z } from 'zod'
 import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, Random } from '../../base/ports.ts'
+import type { Clock } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
-import type { Calls, Subject } from '../../cluster/members/calls.ts'
-import type { Members } from '../../cluster/members/members.ts'
+import type { Subject } from '../../cluster/members/calls.ts'
+import type { RuleKeepingOptions } from './rule-keeping.ts'
 import type { Rules } from './rules.ts'
 
-export interface UsageOptions {
-  me: PeerId
-  calls: Calls
-  members: Members
+export interface UsageOptions extends Pick<RuleKeepingOptions, 'me' | 'calls' | 'members' | 'random'> {
   /** A monotonic clock. */
   clock: Clock
-  random: Random
   /** Whether the peer is in the cluster. A peer that has been unreachable for only a few seconds still counts. */
   isHere(peer: PeerId): boolean
   rulesOf(queue: TopicName): Rules | undefined

@@ -1,6 +1,7 @@
 /** An in-memory index of all exchanges and their bindings, for routing. It reads the registry and never writes it. */
 
 import type { ExchangeSettings, PeerId, TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { goneEntries, type Registry } from '../../cluster/registry/registry.ts'
 import {
   type Binding,
@@ -180,9 +181,7 @@ export class RoutingTable {
   }
 
   #open(name: string): Known {
-    const known = this.#exchanges.get(name) ?? { settings: undefined, bindings: new Set(), matcher: undefined }
-    this.#exchanges.set(name, known)
-    return known
+    return getOrAdd(this.#exchanges, name, () => ({ settings: undefined, bindings: new Set(), matcher: undefined }))
   }
 
   #forgetEmpty(name: string): void {

@@ -4,6 +4,8 @@
  * The cost depends on the length of the key and on the number of patterns that match its beginning. It does not depend
  * on the total number of patterns.
  */
+import { getOrAdd } from '../../base/wire/maps.ts'
+
 interface Node<T> {
   readonly words: Map<string, Node<T>>
   readonly values: Set<T>
@@ -20,14 +22,7 @@ export class TopicTrie<T> {
 
   add(pattern: string, value: T): void {
     let node = this.#root
-    for (const word of wordsOf(pattern)) {
-      let next = node.words.get(word)
-      if (next === undefined) {
-        next = nodeOf(word === '#')
-        node.words.set(word, next)
-      }
-      node = next
-    }
+    for (const word of wordsOf(pattern)) node = getOrAdd(node.words, word, () => nodeOf(word === '#'))
     node.values.add(value)
   }
 

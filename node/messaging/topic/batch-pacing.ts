@@ -8,6 +8,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 
 interface Probe {
   seq: number
@@ -77,9 +78,7 @@ export class BatchPacing {
     const tookMs = now - probe.at
     const risenMs = friend === undefined ? tookMs : friend.quickestMs + ((now - friend.at) * risePerSecond) / 1000
     const quickestMs = Math.min(tookMs, risenMs)
-    this.#friends.delete(peer)
-    this.#friends.set(peer, { seq, isBusy, quickestMs, at: now })
-    if (this.#friends.size > limits.connectionsMax) this.#friends.delete(this.#friends.keys().next().value as PeerId)
+    setRecent(this.#friends, peer, { seq, isBusy, quickestMs, at: now }, limits.connectionsMax)
     // Only busy friends count, because on a wireless network the path and the disk vary more than friends' queues do.
     const lateMs = isBusy ? Math.min(tookMs - quickestMs, limits.gatherMsMax) : 0
     this.#lateMs += (lateMs - this.#lateMs) / limits.gatherAnswers

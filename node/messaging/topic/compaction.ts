@@ -5,9 +5,8 @@
  * See docs/architecture/topics.md, "Compaction".
  */
 import { limits } from '../../base/limits.ts'
-import type { Clock, StateDb } from '../../base/ports.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'
-import type { CodecName, PeerId, Receipt, TopicName } from '../../base/types.ts'
+import type { CodecName, Receipt, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Presence } from '../../network/presence/presence.ts'
@@ -19,19 +18,14 @@ import { SentCopies } from './compaction-sent.ts'
 import { openBatch } from './message.ts'
 import type { ReplicaPlacement } from './placement.ts'
 import { compactSegmentBytes, stricter } from './retention.ts'
-import type { OnLimit } from './stall-alerts.ts'
+import type { TopicsOptions } from './topics.ts'
 
-export interface CompactionOptions {
-  me: PeerId
+export interface CompactionOptions extends Pick<TopicsOptions, 'me' | 'clock' | 'state' | 'onLimit' | 'syncEveryMs'> {
   placement: Pick<ReplicaPlacement, 'held' | 'carriers' | 'keepersOf'>
   presence: Pick<Presence, 'self' | 'keepersOf'>
   registry: Pick<TopicRegistry, 'settings' | 'deletedAt' | 'isDeleted' | 'safeCopies' | 'addSafeCopies'>
-  clock: Clock
-  state: StateDb
-  onLimit: OnLimit
   /** Publishes a record, and resolves when `confirm` other peers have it on disk. */
   publish(topic: TopicName, record: RecordInput, confirm: number): Promise<Receipt>
-  syncEveryMs: number
 }
 
 /**

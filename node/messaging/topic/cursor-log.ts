@@ -7,6 +7,7 @@ import { Serial } from '../../base/async.ts'
 import type { Clock } from '../../base/ports.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { Batch } from '../../base/wire/head.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { StoredBatch, TopicLog } from '../../storage/store/topic-log.ts'
 import { Cursor, type CursorState, parseCursorState } from './cursor.ts'
 import { openBatch } from './message.ts'
@@ -35,9 +36,7 @@ export class CursorLogReader {
 
   /** Returns the shared reader of this log. The reader exists until its last follower leaves. */
   static of(log: TopicLog, clock: Clock): CursorLogReader {
-    const reader = readers.get(log) ?? new CursorLogReader(log, clock)
-    readers.set(log, reader)
-    return reader
+    return getOrAdd(readers, log, () => new CursorLogReader(log, clock))
   }
 
   private constructor(log: TopicLog, clock: Clock) {

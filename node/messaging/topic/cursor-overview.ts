@@ -1,13 +1,10 @@
 /** Lists a topic's named subscriptions from their shared cursors, without opening any subscription. */
-import type { Clock } from '../../base/ports.ts'
 import type { FeedId, TopicName } from '../../base/types.ts'
-import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { FeedRange, TopicLog } from '../../storage/store/topic-log.ts'
 import type { Cursor } from './cursor.ts'
 import { cursorIn, statesIn } from './cursor-log.ts'
-import type { ReplicaPlacement } from './placement.ts'
 import { controlTopicOf } from './subscription-start.ts'
-import type { Topics } from './topics.ts'
+import type { Topics, TopicsOptions } from './topics.ts'
 
 export interface SubscriptionSummary {
   name: string
@@ -15,11 +12,8 @@ export interface SubscriptionSummary {
   lag: number | undefined
 }
 
-interface Parts {
-  registry: TopicRegistry
-  placement: ReplicaPlacement
+interface Parts extends Pick<TopicsOptions, 'registry' | 'placement' | 'clock'> {
   topics: Topics
-  clock: Clock
 }
 
 export async function subscriptionsOf(topic: TopicName, parts: Parts): Promise<SubscriptionSummary[]> {

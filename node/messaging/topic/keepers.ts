@@ -6,15 +6,10 @@ import { limits } from '../../base/limits.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { passingKindOf } from '../../base/wire/topic.ts'
 import type { StoredSettings } from '../../cluster/registry/topics.ts'
-import type { Presence } from '../../network/presence/presence.ts'
-import type { Sync } from '../../network/sync/sync.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
+import type { ReplicaPlacementOptions } from './placement.ts'
 
-export interface KeepersOptions {
-  me: PeerId
-  keep: number
-  presence: Presence
-  sync: Sync
+export interface KeepersOptions extends Pick<ReplicaPlacementOptions, 'me' | 'keep' | 'presence' | 'sync'> {
   settings(topic: TopicName): StoredSettings
   /** The time in ms since which this peer's retention has been no stricter than its presence card states. */
   retainsSince: number

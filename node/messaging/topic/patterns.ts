@@ -3,30 +3,24 @@
  * subscriptions with the same name from reading the same topic. See docs/architecture/topics.md, "Patterns".
  */
 import { checkWhere } from '../../base/message/where.ts'
-import type { Clock } from '../../base/ports.ts'
 import type { GroupPosition, Subscription, Topic, TopicName } from '../../base/types.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Presence } from '../../network/presence/presence.ts'
-import type { Sync } from '../../network/sync/sync.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Codec } from './codec.ts'
 import type { NamedCursor } from './named-cursor.ts'
 import { checkPatternStart, patternIn, type TopicPattern } from './pattern.ts'
 import { PatternStart } from './pattern-start.ts'
 import { PatternSubscription } from './pattern-subscription.ts'
-import type { ReplicaPlacement } from './placement.ts'
 import type { TopicSubscription } from './subscription.ts'
 import { controlTopicOf, type OpeningPattern, type SubscriptionStart } from './subscription-start.ts'
 import { type DeliveredPoint, type InternalSubscribeOptions, PublicTopic, type TopicParts } from './topic.ts'
 import { TopicWatch } from './topic-watch.ts'
+import type { TopicsOptions } from './topics.ts'
 
-export interface PatternsOptions {
+export interface PatternsOptions extends Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'clock'> {
   registry: Pick<TopicRegistry, 'deleteSubscription'>
-  presence: Presence
-  placement: ReplicaPlacement
-  sync: Sync
-  clock: Clock
   start: SubscriptionStart
   /** Returns the cursors of the named subscriptions that are open on this peer. */
   cursors(): Iterable<NamedCursor>

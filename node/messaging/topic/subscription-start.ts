@@ -4,24 +4,17 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
 import type { FeedId, PeerId, StartPosition, TopicName } from '../../base/types.ts'
 import { passingTopicOf } from '../../base/wire/topic.ts'
-import type { Presence } from '../../network/presence/presence.ts'
-import type { Sync } from '../../network/sync/sync.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { Cursor } from './cursor.ts'
 import type { NamedCursor } from './named-cursor.ts'
-import type { ReplicaPlacement } from './placement.ts'
-import { missedReason, type OnLimit } from './stall-alerts.ts'
+import { missedReason } from './stall-alerts.ts'
 import type { ReadSource } from './subscription.ts'
+import type { TopicsOptions } from './topics.ts'
 
-export interface SubscriptionStartOptions {
-  sync: Sync
-  presence: Presence
-  placement: ReplicaPlacement
-  clock: Clock
-  onLimit: OnLimit
+export interface SubscriptionStartOptions
+  extends Pick<TopicsOptions, 'sync' | 'presence' | 'placement' | 'clock' | 'onLimit'> {
   ownFeeds(topic: TopicName): OwnFeeds
   /** Whether this peer looks for other peers. If so, subscriptions wait for a first friend until `endJoining`. */
   discovers: boolean

@@ -4,15 +4,9 @@
  */
 
 import type { TopicName } from '../../base/types.ts'
-import type { Presence } from '../../network/presence/presence.ts'
-import type { Sync } from '../../network/sync/sync.ts'
-import type { ReplicaPlacement } from './placement.ts'
+import type { TopicsOptions } from './topics.ts'
 
-export interface TopicWatchOptions {
-  presence: Presence
-  placement: ReplicaPlacement
-  sync: Sync
-}
+type TopicWatchOptions = Pick<TopicsOptions, 'presence' | 'placement' | 'sync'>
 
 type OnTopic = (topic: TopicName) => void
 

@@ -36,6 +36,7 @@ import {
 } from '../../base/validate.ts'
 import { type RecordInput, recordPrefix } from '../../base/wire/body.ts'
 import { shown } from '../../base/wire/given.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Codec } from './codec.ts'
 import { isRemoval } from './compaction-scan.ts'
@@ -144,7 +145,7 @@ export class PublicTopic<T> implements Topic<T> {
    */
   publishAlike(values: readonly Uint8Array[], headers: Headers, options: PublishOptions, outcomes: Outcomes): void {
     checkTexts({ key: undefined, headers })
-    const prefix = prefixOf(headers)
+    const prefix = getOrAdd(prefixes, headers, recordPrefix)
     const publisher = this.#parts.publisher()
     let sink = new Each(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), outcomes, 0)
     for (let at = 0; at < values.length; at++) {
@@ -328,16 +329,8 @@ export class PublicTopic<T> implements Topic<T> {
   }
 }
 
+/** Caches the `recordPrefix` of a headers object. The object must not be modified afterwards. */
 const prefixes = new WeakMap<Headers, Uint8Array>()
-
-/** Returns the cached `recordPrefix` of a headers object. The object must not be modified afterwards. */
-function prefixOf(headers: Headers): Uint8Array {
-  const known = prefixes.get(headers)
-  if (known !== undefined) return known
-  const prefix = recordPrefix(headers)
-  prefixes.set(headers, prefix)
-  return prefix
-}
 
 /** Copies a record that cannot be queued yet, because its source may reuse the memory. */
 function copyOf({ value, key, headers }: RecordInput): RecordInput {

@@ -4,6 +4,7 @@
  * AWS 2015).
  */
 import { limits } from '../../base/limits.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 
 interface Wait {
   since: number
@@ -58,8 +59,6 @@ export class Backoff<K> {
   }
 
   #set(key: K, wait: Wait): void {
-    this.#waits.delete(key)
-    this.#waits.set(key, wait)
-    if (this.#waits.size > limits.backoffsMax) this.#waits.delete(this.#waits.keys().next().value as K)
+    setRecent(this.#waits, key, wait, limits.backoffsMax)
   }
 }

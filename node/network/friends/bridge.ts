@@ -6,6 +6,7 @@
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
+import { getOrAdd, setBounded } from '../../base/wire/maps.ts'
 import type { Link } from '../host/link.ts'
 import type { Presence } from '../presence/presence.ts'
 import { encodeFriendFrame, type FriendFrame } from './frame.ts'
@@ -44,8 +45,7 @@ export class Bridges {
     for (const topic of this.#splitTopics.keys()) if (!topics.has(topic)) this.#splitTopics.delete(topic)
     const linked = new Set(this.#options.links().map(({ peer }) => peer))
     const due = needs.filter(({ topic }) => {
-      const split = this.#splitTopics.get(topic) ?? { asked: undefined, since: now, waitMs: limits.apartMs }
-      this.#splitTopics.set(topic, split)
+      const split = getOrAdd(this.#splitTopics, topic, () => ({ asked: undefined, since: now, waitMs: limits.apartMs }))
       const { asked, since, waitMs } = split
       return Math.abs(now - since) >= waitMs || (asked !== undefined && !linked.has(asked))
     })
@@ -61,9 +61,7 @@ export class Bridges {
    */
   onBridge(friend: PeerId, topic: TopicName, path: readonly PeerId[], found?: PeerId): void {
     if (found !== undefined) {
-      this.#lastSteps.set(stepKey(topic, found), friend)
-      if (this.#lastSteps.size > limits.bridgeWaysMax)
-        this.#lastSteps.delete(this.#lastSteps.keys().next().value as string)
+      setBounded(this.#lastSteps, stepKey(topic, found), friend, limits.bridgeWaysMax)
       // An empty path means that we started the search, so the bridge is complete.
       if (path.length === 0) return
     }

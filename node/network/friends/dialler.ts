@@ -3,6 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { limits } from '../../base/limits.ts'
 import type { Random } from '../../base/ports.ts'
 import type { JoinStatus, PeerId, UnreachedPeer } from '../../base/types.ts'
+import { setBounded, setRecent } from '../../base/wire/maps.ts'
 import { isRelayed, peerOf, relayOf, withoutPeerId } from '../host/address.ts'
 import { leadsToOurselves } from '../host/dns-discovery.ts'
 import type { Host } from '../host/host.ts'
@@ -63,9 +64,7 @@ export class Dialler {
   found(peer: PeerId, addresses: string[]): void {
     if (peer === this.#options.host.id || this.#options.isRemoved(peer)) return
     const since = this.#found.get(peer)?.since ?? this.#now()
-    this.#found.delete(peer)
-    this.#found.set(peer, { addresses: addresses.slice(0, limits.addressesPerCardMax), since })
-    if (this.#found.size > limits.foundMax) this.#found.delete(this.#found.keys().next().value as PeerId)
+    setRecent(this.#found, peer, { addresses: addresses.slice(0, limits.addressesPerCardMax), since }, limits.foundMax)
   }
 
   onMet(peer: PeerId): void {
@@ -111,8 +110,7 @@ export class Dialler {
   }
 
   #countTries(target: string, count: number): void {
-    this.#tries.set(target, (this.#tries.get(target) ?? 0) + count)
-    if (this.#tries.size > limits.backoffsMax) this.#tries.delete(this.#tries.keys().next().value as string)
+    setBounded(this.#tries, target, (this.#tries.get(target) ?? 0) + count, limits.backoffsMax)
   }
 
   strangers(isFriend: (peer: PeerId) => boolean): Stranger[] {
@@ -232,9 +230,7 @@ export class Dialler {
     this.#failures.delete(peer)
     if (card === undefined) return
     const reason = error instanceof Error ? error.message : String(error)
-    this.#failures.set(peer, { reason, at: this.#now(), card })
-    if (this.#failures.size > limits.unreachedListedMax)
-      this.#failures.delete(this.#failures.keys().next().value as PeerId)
+    setBounded(this.#failures, peer, { reason, at: this.#now(), card }, limits.unreachedListedMax)
   }
 
   close(): void {

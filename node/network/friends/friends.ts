@@ -15,6 +15,7 @@ import type { Random, StateDb, Timer } from '../../base/ports.ts'
 import type { FriendStatus, JoinStatus, PeerId, Reachability, TopicName } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import { everyPaced } from '../../storage/feed/paced.ts'
 import type { Host } from '../host/host.ts'
 import { type FrameBytes, type Link, type LinkHandler, type Links, links } from '../host/link.ts'
@@ -122,11 +123,9 @@ export class Friends implements LinkHandler {
     this.#reconnect = new Reconnect({ host, friendTable, addressesOf })
     this.#relays = wide && new Relays({ host, wide, cards, friendTable, random, reach, onChange: onDialled })
     this.#upgrades = wide && new Upgrades({ host, wide, addressesOf })
+    const shared = { host, cards, friendTable, dialler: this.#dialler }
     this.#friendships = new Friendships({
-      host,
-      cards,
-      friendTable: this.#friendTable,
-      dialler: this.#dialler,
+      ...shared,
       isDialable: () => host.addresses().length > 0 && !this.#relays?.isHidden(),
       onDead: (peer) => this.#suspicions.onFriendDead(peer),
       onLost: (peer, reason) => {
@@ -136,15 +135,13 @@ export class Friends implements LinkHandler {
       },
     })
     this.#sources = {
-      host,
-      cards,
-      friendTable: this.#friendTable,
-      dialler: this.#dialler,
+      ...shared,
       relays: this.#relays,
       upgrades: this.#upgrades,
       needs: this.#needs,
       random,
-      isInUse: (peer) => this.#kept.has(peer) || wide?.isRelaying(peer) || this.#relays?.held().includes(peer) === true,
+      isInUse: (peer) =>
+        this.#kept.has(peer) || wide?.circuits.isInUse(peer) || this.#relays?.held().includes(peer) === true,
     }
     const onNew = ({ card, bytes }: HeldCard) => {
       knownPeers.add(card, bytes)
@@ -251,9 +248,8 @@ export class Friends implements LinkHandler {
       link.send(encodeFriendFrame({ type: 'carry', topic, extra }))
       return
     }
-    this.#carryRequests.set(peer, (this.#carryRequests.get(peer) ?? new Map()).set(topic, extra))
-    if (this.#carryRequests.size > limits.carryRequestsMax)
-      this.#carryRequests.delete(this.#carryRequests.keys().next().value as PeerId)
+    const requests = (this.#carryRequests.get(peer) ?? new Map()).set(topic, extra)
+    setBounded(this.#carryRequests, peer, requests, limits.carryRequestsMax)
     this.#dial(peer)
   }
 

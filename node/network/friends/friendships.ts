@@ -6,18 +6,13 @@
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
-import type { Host } from '../host/host.ts'
-import type { Presence } from '../presence/presence.ts'
-import type { Dialler } from './dialler.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 import { type ByeReason, encodeFriendFrame } from './frame.ts'
-import type { Friend, FriendTable } from './friend-table.ts'
+import type { Friend } from './friend-table.ts'
 import { Offences } from './offences.ts'
+import type { ViewSources } from './view.ts'
 
-export interface FriendshipsOptions {
-  host: Host
-  cards: Presence
-  friendTable: FriendTable
-  dialler: Dialler
+export interface FriendshipsOptions extends Pick<ViewSources, 'host' | 'cards' | 'friendTable' | 'dialler'> {
   /** False if this peer listens on no address, or is behind a router. */
   isDialable: () => boolean
   /** The friend is considered dead, and its card is about to be dropped. */
@@ -26,27 +21,15 @@ export interface FriendshipsOptions {
 }
 
 export class Friendships {
-  readonly #host: Host
-  readonly #cards: Presence
-  readonly #friendTable: FriendTable
-  readonly #dialler: Dialler
-  readonly #isDialable: () => boolean
-  readonly #onDead: (peer: PeerId) => void
-  readonly #onLost: (peer: PeerId, reason: string) => void
+  readonly #options: FriendshipsOptions
   readonly #offences = new Offences()
   readonly #pending = new Map<PeerId, Timer>()
   readonly #disconnectedAt = new Map<PeerId, number>()
   readonly #hangUpTimers = new Set<Timer>()
   #closed = false
 
-  constructor({ host, cards, friendTable, dialler, isDialable, onDead, onLost }: FriendshipsOptions) {
-    this.#host = host
-    this.#cards = cards
-    this.#friendTable = friendTable
-    this.#dialler = dialler
-    this.#isDialable = isDialable
-    this.#onDead = onDead
-    this.#onLost = onLost
+  constructor(options: FriendshipsOptions) {
+    this.#options = options
   }
 
   pendingPeers(): Iterable<PeerId> {
@@ -67,34 +50,34 @@ export class Friendships {
   }
 
   onBye(peer: PeerId, reason: ByeReason): void {
-    const friend = this.#friendTable.get(peer)
+    const friend = this.#options.friendTable.get(peer)
     if (friend === undefined) return
     friend.leavingReason = reason === 'enough' ? 'it has enough friends' : `it is ${reason}`
     if (reason === 'misbehaved') friend.leavingReason = 'it says we misbehaved'
     if (reason === 'leaving') {
-      this.#cards.forget(peer)
+      this.#options.cards.forget(peer)
       this.hangUp(peer)
     }
-    this.#dialler.backoff.hold(peer, this.#now(), this.#holdMsAfter(reason), causeOf(reason))
+    this.#options.dialler.backoff.hold(peer, this.#now(), this.#holdMsAfter(reason), causeOf(reason))
     this.#later(limits.farewellMs * 5, () => {
-      if (this.#friendTable.get(peer)?.leavingReason !== undefined) this.hangUp(peer)
+      if (this.#options.friendTable.get(peer)?.leavingReason !== undefined) this.hangUp(peer)
     })
   }
 
   #holdMsAfter(reason: ByeReason): number {
     if (reason === 'misbehaved') return limits.banMs
     // A peer that restarts dials its former friends, but it cannot dial a friend behind a router.
-    if (reason === 'leaving') return this.#isDialable() ? limits.byeMs : limits.byeFewMs
+    if (reason === 'leaving') return this.#options.isDialable() ? limits.byeMs : limits.byeFewMs
     // If we have few friends, redial soon, because this peer may be the only one that we can reach. It will keep us
     // when we return, unless we are a guest.
     return this.#hasFew() ? limits.byeFewMs : limits.byeMs
   }
 
   #hasFew(): boolean {
-    if (this.#cards.self().role === 'guest') return false
+    if (this.#options.cards.self().role === 'guest') return false
     const isStaying = ({ peer, leavingReason, isRedialled }: Friend) =>
-      leavingReason === undefined && !isRedialled && this.#cards.card(peer)?.role !== 'guest'
-    return this.#friendTable.all().filter(isStaying).length < limits.friendsMin
+      leavingReason === undefined && !isRedialled && this.#options.cards.card(peer)?.role !== 'guest'
+    return this.#options.friendTable.all().filter(isStaying).length < limits.friendsMin
   }
 
   wasDisconnectedLately(peer: PeerId): boolean {
@@ -102,14 +85,9 @@ export class Friendships {
   }
 
   end(peer: PeerId, reason: ByeReason, holdMs: number): void {
-    this.#dialler.backoff.hold(peer, this.#now(), holdMs, causeOf(reason))
-    if (reason === 'enough') {
-      this.#disconnectedAt.delete(peer)
-      this.#disconnectedAt.set(peer, this.#now())
-      if (this.#disconnectedAt.size > limits.backoffsMax)
-        this.#disconnectedAt.delete(this.#disconnectedAt.keys().next().value as PeerId)
-    }
-    const friend = this.#friendTable.get(peer)
+    this.#options.dialler.backoff.hold(peer, this.#now(), holdMs, causeOf(reason))
+    if (reason === 'enough') setRecent(this.#disconnectedAt, peer, this.#now(), limits.backoffsMax)
+    const friend = this.#options.friendTable.get(peer)
     if (friend !== undefined) {
       friend.leavingReason = reason === 'enough' ? 'we have enough friends' : 'it misbehaved'
       friend.link.send(encodeFriendFrame({ type: 'bye', reason }))
@@ -120,7 +98,7 @@ export class Friendships {
   /** Sets a timer that `close` cancels, so that the timer cannot keep the process alive. */
   #later(ms: number, act: () => void): void {
     if (this.#closed) return
-    const timer = this.#host.clock.after(ms, () => {
+    const timer = this.#options.host.clock.after(ms, () => {
       this.#hangUpTimers.delete(timer)
       act()
     })
@@ -133,7 +111,7 @@ export class Friendships {
       return
     }
     this.#pending.get(peer)?.cancel()
-    const timer = this.#host.clock.after(limits.acquaintMs, () => {
+    const timer = this.#options.host.clock.after(limits.acquaintMs, () => {
       this.#pending.delete(peer)
       this.hangUp(peer)
     })
@@ -142,12 +120,12 @@ export class Friendships {
 
   onDisconnect(peer: PeerId): void {
     const wasPending = this.clearPending(peer)
-    const friend = this.#friendTable.get(peer)
+    const friend = this.#options.friendTable.get(peer)
     if (friend === undefined) {
       // The peer accepted the connection but never opened the friends protocol, which counts as a failed dial.
-      if (wasPending) this.#dialler.backoff.failed(peer, this.#now())
+      if (wasPending) this.#options.dialler.backoff.failed(peer, this.#now())
     } else if (friend.leavingReason !== undefined) this.#remove(friend, friend.leavingReason)
-    else this.#redial(friend).catch(this.#host.clock.tasks.reporting('redial a friend'))
+    else this.#redial(friend).catch(this.#options.host.clock.tasks.reporting('redial a friend'))
   }
 
   async #redial(friend: Friend): Promise<void> {
@@ -156,24 +134,24 @@ export class Friendships {
       friend.isRedialled || (friend.redialledAt !== undefined && now - friend.redialledAt < limits.flapMs)
     friend.isRedialled = true
     friend.redialledAt = now
-    const isAlive = !isFlapping && (await this.#dialler.dial(friend.peer, limits.redialMs))
-    if (this.#closed || this.#friendTable.get(friend.peer) !== friend || !friend.isRedialled) return
+    const isAlive = !isFlapping && (await this.#options.dialler.dial(friend.peer, limits.redialMs))
+    if (this.#closed || this.#options.friendTable.get(friend.peer) !== friend || !friend.isRedialled) return
     if (isAlive) return
     if (friend.leavingReason !== undefined) {
       this.#remove(friend, friend.leavingReason)
       return
     }
     // The friend may have dialled us in the meantime.
-    if (this.#host.connectionOf(friend.peer) !== undefined) return
-    this.#onDead(friend.peer)
-    this.#cards.forget(friend.peer)
-    if (isFlapping) this.#dialler.backoff.failed(friend.peer, now)
+    if (this.#options.host.connectionOf(friend.peer) !== undefined) return
+    this.#options.onDead(friend.peer)
+    this.#options.cards.forget(friend.peer)
+    if (isFlapping) this.#options.dialler.backoff.failed(friend.peer, now)
     this.#remove(friend, 'the connection was lost')
   }
 
   #remove(friend: Friend, reason: string): void {
-    this.#friendTable.remove(friend.peer)
-    this.#onLost(friend.peer, reason)
+    this.#options.friendTable.remove(friend.peer)
+    this.#options.onLost(friend.peer, reason)
   }
 
   clearPending(peer: PeerId): boolean {
@@ -184,11 +162,11 @@ export class Friendships {
   hangUp(peer: PeerId): void {
     if (this.#closed) return
     // libp2p aborts a connection that it cannot close in order, so the connection ends after any error.
-    this.#host.hangUp(peer).catch(() => undefined)
+    this.#options.host.hangUp(peer).catch(() => undefined)
   }
 
   #now(): number {
-    return this.#host.clock.now()
+    return this.#options.host.clock.now()
   }
 }
 

@@ -1,6 +1,7 @@
 /** Counts each peer's protocol violations, and temporarily bans a peer that has too many. Old violations expire. */
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 
 interface PeerOffences {
   offences: number[]
@@ -15,9 +16,7 @@ export class Offences {
     const record = this.#byPeer.get(peer) ?? { offences: [], bannedUntil: 0 }
     record.offences = record.offences.filter((time) => now - time < limits.misbehaviourMs)
     record.offences.push(now)
-    this.#byPeer.delete(peer)
-    this.#byPeer.set(peer, record)
-    if (this.#byPeer.size > limits.offendersMax) this.#byPeer.delete(this.#byPeer.keys().next().value as PeerId)
+    setRecent(this.#byPeer, peer, record, limits.offendersMax)
     if (record.offences.length < limits.misbehavioursMax) return false
     record.offences = []
     record.bannedUntil = now + limits.banMs

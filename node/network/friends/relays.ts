@@ -5,22 +5,17 @@
 import type { Connection } from '@libp2p/interface'
 import { isPrivate } from '@libp2p/utils'
 import { limits } from '../../base/limits.ts'
-import type { Random } from '../../base/ports.ts'
 import type { PeerId, Reachability } from '../../base/types.ts'
 import { isRelayed, relayedAddress } from '../host/address.ts'
-import type { Host } from '../host/host.ts'
 import type { WideHost } from '../host/wide/wide-host.ts'
-import type { Presence } from '../presence/presence.ts'
 import { randomSample } from './card-broadcast.ts'
 import type { FriendTable } from './friend-table.ts'
+import type { FriendsOptions } from './friends.ts'
 import { ipVersionOf, needsDualStackRelay } from './ip-versions.ts'
 
-export interface RelaysOptions {
-  host: Host
+export interface RelaysOptions extends Pick<FriendsOptions, 'host' | 'cards' | 'random'> {
   wide: WideHost
-  cards: Presence
   friendTable: FriendTable
-  random: Random
   reach(peer: PeerId): void
   onChange(): void
 }
@@ -180,8 +175,8 @@ export class Relays {
     }
     route.isBusy = true
     const reserving = route.canDialBack
-      ? wide.startRelayAt(route.connection).then(() => wide.reserve(relay))
-      : wide.reserve(relay)
+      ? wide.startRelayAt(route.connection).then(() => wide.circuits.reserve(relay))
+      : wide.circuits.reserve(relay)
     reserving.then(
       () => end(true, limits.dialBackEveryMs),
       // Every failure means that this relay is unusable for now.

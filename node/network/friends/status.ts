@@ -2,19 +2,12 @@
 
 import type { FriendStatus, PeerId, Reachability } from '../../base/types.ts'
 import { connectedFirst, relayOf } from '../host/address.ts'
-import type { Host } from '../host/host.ts'
-import type { Presence } from '../presence/presence.ts'
-import type { Dialler } from './dialler.ts'
-import type { FriendTable } from './friend-table.ts'
 import { needsDualStackRelay } from './ip-versions.ts'
 import type { Relays } from './relays.ts'
 import type { Upgrades } from './upgrades.ts'
+import type { ViewSources } from './view.ts'
 
-export interface StatusSources {
-  host: Host
-  cards: Presence
-  friendTable: FriendTable
-  dialler: Dialler
+export interface StatusSources extends Pick<ViewSources, 'host' | 'cards' | 'friendTable' | 'dialler'> {
   relays: Relays | undefined
   upgrades: Upgrades | undefined
 }

@@ -4,21 +4,19 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import type { Clock, Random } from '../../base/ports.ts'
+import type { Clock } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
-import { peerIdOf, type SigningKey, verifySignature } from '../../base/wire/key.ts'
+import { peerIdOf, verifySignature } from '../../base/wire/key.ts'
 import type { Link } from '../host/link.ts'
 import { encodeFriendFrame, type FriendFrame } from './frame.ts'
+import type { FriendsOptions } from './friends.ts'
 
-export interface SurveyOptions {
-  key: SigningKey
+export interface SurveyOptions extends Pick<FriendsOptions, 'key' | 'random' | 'onQuestion'> {
   links: () => Link[]
   clock: Clock
-  random: Random
-  onQuestion: OnQuestion
 }
 
 export type OnQuestion = (question: Uint8Array) => Promise<Uint8Array | undefined> | Uint8Array | undefined

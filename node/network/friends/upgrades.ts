@@ -64,7 +64,7 @@ export class Upgrades {
       if (host.connectionOf(peer) !== relayed) return
       // Only one of the two peers starts hole punching.
       if (host.id > peer) throw new Error('no direct address answers, and hole punching has not succeeded', { cause })
-      await wide.punchHole(relayed)
+      await wide.holePunch.start(relayed)
     }
   }
 }

@@ -10,6 +10,7 @@ import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 import { isLoopback, isRelayed, machineOf } from './address.ts'
 
 /** The delay between two attempts, as RFC 8305 recommends. The delay is shorter if a peer has many addresses. */
@@ -57,10 +58,7 @@ export class DialQueue {
   }
 
   reached(peer: PeerId, address: Multiaddr): void {
-    this.#lastAddresses.delete(peer)
-    this.#lastAddresses.set(peer, address.toString())
-    if (this.#lastAddresses.size > lastAddressesMax)
-      this.#lastAddresses.delete(this.#lastAddresses.keys().next().value as PeerId)
+    setRecent(this.#lastAddresses, peer, address.toString(), lastAddressesMax)
   }
 
   close(): void {

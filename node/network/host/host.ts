@@ -246,7 +246,7 @@ class Libp2pHost implements Host {
     await raceSignal(connecting, signal).catch((cause: unknown) => {
       throw new Error(`its relay ${relay} cannot be reached`, { cause })
     })
-    return wide.dialRelayed(address, signal)
+    return wide.circuits.dial(address, signal)
   }
 
   async reconnect(peer: PeerId, given: string | undefined): Promise<void> {

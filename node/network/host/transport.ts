@@ -9,6 +9,7 @@ import { Socket } from 'node:net'
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import { limits } from '../../base/limits.ts'
 import type { Clock, NetworkParts } from '../../base/ports.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 import { isRelayed, withoutPeerId } from './address.ts'
 import { onWritten } from './frame-memory.ts'
 
@@ -206,9 +207,7 @@ export function rateLimited(clock: Clock, act: OnRefused): OnRefused {
     const host = address.split('/').slice(0, 3).join('/')
     const last = told.get(host)
     if (last !== undefined && now - last < limits.refusedEveryMs) return
-    told.delete(host)
-    told.set(host, now)
-    if (told.size > limits.refusedRemembered) told.delete(told.keys().next().value as string)
+    setRecent(told, host, now, limits.refusedRemembered)
     act(address, reason)
   }
 }

@@ -261,6 +261,6 @@ export function contentDiffers(a: Card, b: Card): boolean {
   return !same
 }
 
-export function sameList(a: readonly string[], b: readonly string[]): boolean {
-  return a === b || (a.length === b.length && a.every((text, i) => text === b[i]))
+export function sameList<T>(a: readonly T[], b: readonly T[]): boolean {
+  return a === b || (a.length === b.length && a.every((each, i) => each === b[i]))
 }

@@ -7,6 +7,7 @@ import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { peerIdOf } from '../../base/wire/key.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import { type Card, contentDiffers, openCard, openRenewal, peekCard, type SignedCard } from './card.ts'
 import { isLongLived, suspicionMsOf, validMsOf } from './lifetime.ts'
 import { type OnIssue, OwnCard, type OwnCardOptions } from './own-card.ts'
@@ -385,8 +386,8 @@ export class Presence {
     const { behindMs, frozenAt } = row
     const until = this.#now() + Math.max(limits.cardTtlMsMax, validMsOf(last))
     const wasLongLived = isLongLived(last)
-    this.#forgotten.set(peer, { issued, behindMs, frozenAt, until, hasLeft: ttlMs === 0, wasLongLived })
-    if (this.#forgotten.size > limits.cardsMax) this.#forgotten.delete(this.#forgotten.keys().next().value as PeerId)
+    const forgotten = { issued, behindMs, frozenAt, until, hasLeft: ttlMs === 0, wasLongLived }
+    setBounded(this.#forgotten, peer, forgotten, limits.cardsMax)
     this.#notify(peer)
   }
 

@@ -36,31 +36,20 @@ export interface Recipients {
 
 export class Broadcast {
   readonly #options: BroadcastOptions
-  readonly #gossip: HeadGossip
+  readonly gossip: HeadGossip
   readonly #expiry: Timer
 
   constructor(options: BroadcastOptions) {
     this.#options = options
-    this.#gossip = new HeadGossip({
-      ...options,
-      onAnnounced: (...announced) => this.#onAnnounced(...announced),
-    })
+    this.gossip = new HeadGossip({ ...options, onAnnounced: (...announced) => this.#onAnnounced(...announced) })
     const expire = () => options.pendingHeads.expire(limits.pendingHeadMs)
     this.#expiry = options.clock.every(limits.pendingHeadMs / 5, expire)
-  }
-
-  join(topic: TopicName): void {
-    this.#gossip.subscribe(topic)
-  }
-
-  leave(topic: TopicName): void {
-    this.#gossip.unsubscribe(topic)
   }
 
   /** See `Sync.sendToCarriers`. */
   sendToCarriers(batch: Batch, isPatient: boolean, { first, sure = [] }: Recipients = {}): ReadonlySet<PeerId> {
     const { friends } = this.#options
-    const carriers = this.#gossip.connectedCarriers(batch.head.fields.topic)
+    const carriers = this.gossip.connectedCarriers(batch.head.fields.topic)
     if (carriers !== undefined && friends.push(carriers, batch, isPatient, first)) return new Set(carriers)
     const linked = sure.filter((peer) => friends.get(peer) !== undefined)
     return linked.length > 0 && friends.push(linked, batch, isPatient, first) ? new Set(linked) : nobody
@@ -72,11 +61,11 @@ export class Broadcast {
     const { topic, seq } = head.fields
     // A friend that stored our batch before we did may have gossiped it back to us. That message can be forwarded now.
     this.#options.pendingHeads.onStored(topic, head.feed, seq)
-    this.#gossip.watch(topic)
-    const others = this.#gossip.connectedCarriers(topic)?.filter((peer) => !sent.has(peer))
+    this.gossip.watch(topic)
+    const others = this.gossip.connectedCarriers(topic)?.filter((peer) => !sent.has(peer))
     if (others?.length === 0) return
     if (others === undefined || !this.#options.friends.push(others, batch, false))
-      this.#gossip.publish(topic, head, body)
+      this.gossip.publish(topic, head, body)
   }
 
   /** Throws `WireError`. */
@@ -86,14 +75,14 @@ export class Broadcast {
     const { topic } = head.fields
     // Just after a membership change, also gossip the head: we may know a carrier that the author does not know yet.
     const gossip: Settle = (result) => {
-      if (result === TopicValidatorResult.Accept) this.#gossip.publish(topic, head)
+      if (result === TopicValidatorResult.Accept) this.gossip.publish(topic, head)
     }
-    this.#onAnnounced(topic, batch, peer, this.#gossip.isChanging(topic) ? gossip : undefined)
+    this.#onAnnounced(topic, batch, peer, this.gossip.isChanging(topic) ? gossip : undefined)
   }
 
   close(): void {
     this.#expiry.cancel()
-    this.#gossip.close()
+    this.gossip.close()
   }
 
   /** Handles an unrequested batch. `settle` decides whether gossip forwards it, and is undefined if it never does. */

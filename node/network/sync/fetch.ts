@@ -29,31 +29,19 @@ export interface FetchOptions {
 
 export class Fetch {
   readonly #options: FetchOptions
-  readonly #scheduler: FetchScheduler
+  readonly scheduler: FetchScheduler
   readonly #requests = new Map<number, Request>()
 
   constructor(options: FetchOptions) {
     this.#options = options
-    this.#scheduler = new FetchScheduler(options.isNear)
-  }
-
-  targets(topic: TopicName): Map<FeedId, number> {
-    return this.#scheduler.targets(topic)
-  }
-
-  expects(topic: TopicName): boolean {
-    return this.#scheduler.expects(topic)
-  }
-
-  hasGap(topic: TopicName): boolean {
-    return this.#scheduler.hasGap(topic)
+    this.scheduler = new FetchScheduler(options.isNear)
   }
 
   input(input: FetchInput): void {
     if (input.type === 'lost') {
       for (const request of this.#requests.values()) if (request.peer === input.peer) this.#requests.delete(request.id)
     }
-    for (const effect of this.#scheduler.handle(input, this.#options.clock.now())) this.#carryOut(effect)
+    for (const effect of this.scheduler.handle(input, this.#options.clock.now())) this.#carryOut(effect)
   }
 
   onBatchFrame(peer: PeerId, frame: FrameOf<'batch'>): void {

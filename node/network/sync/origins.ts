@@ -2,6 +2,7 @@
 import { limits } from '../../base/limits.ts'
 import type { FeedId, PeerId } from '../../base/types.ts'
 import type { Batch } from '../../base/wire/head.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 
 export interface Arrived {
   from: PeerId
@@ -22,8 +23,7 @@ export class BatchOrigins {
   readonly #brought = new Map<PeerId, BroughtBatches>()
 
   note({ head }: Batch, from: PeerId, at: number): void {
-    this.#arrived.set(keyOf(head.feed, head.fields.seq), { from, at })
-    if (this.#arrived.size > limits.travelBatchesMax) this.#arrived.delete(this.#arrived.keys().next().value as string)
+    setBounded(this.#arrived, keyOf(head.feed, head.fields.seq), { from, at }, limits.travelBatchesMax)
     const before = this.#brought.get(from)
     // The sender is no longer linked, or the batch came by gossip from a peer that is not a friend.
     if (before === undefined) return

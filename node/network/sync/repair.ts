@@ -10,6 +10,7 @@ import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { sameBytes } from '../../base/wire/bytes.ts'
 import { encodeFrame, type FrameOf } from '../../base/wire/frame.ts'
 import { type Batch, openHead } from '../../base/wire/head.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { checkRange, type ForkProof, forkOf } from '../../storage/feed/chain.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Link } from '../host/link.ts'
@@ -97,9 +98,7 @@ export class Repair {
   }
 
   #attemptOf(feed: FeedId): Attempt {
-    const attempt = this.#attempts.get(feed) ?? { turn: 0, failures: 0, notBefore: 0, count: countFirst }
-    this.#attempts.set(feed, attempt)
-    return attempt
+    return getOrAdd(this.#attempts, feed, () => ({ turn: 0, failures: 0, notBefore: 0, count: countFirst }))
   }
 
   /** Moves on to the next friend, and asks it only for the newest missing batch, in case it lacks the older batches. */

@@ -36,7 +36,7 @@ type ReplicatorFrame = FrameOf<'batch' | 'chunk' | 'end' | 'fork' | 'split'>
 export class Replicator {
   readonly #options: ReplicatorOptions
   readonly #ingest: Ingest
-  readonly #fetch: Fetch
+  readonly fetch: Fetch
   readonly #repair: Repair
   readonly #forks: Forks
   /**
@@ -63,7 +63,7 @@ export class Replicator {
       onFull: (log) => options.onFull(log.topic),
       onIdle: ({ topic }) => options.onIdle(topic),
     })
-    this.#fetch = new Fetch({
+    this.fetch = new Fetch({
       clock: new SteadyClock(clock),
       linkOf,
       isNear: options.isNear,
@@ -83,7 +83,7 @@ export class Replicator {
       probe: (link, log, feed, seq) => this.#repair.probe(link, log, feed, seq),
       onProof: onFork,
       onFork: (log, proof) => {
-        this.#fetch.input({ type: 'stored', topic: log.topic, feed: proof.feed, seq: Number.MAX_SAFE_INTEGER })
+        this.fetch.input({ type: 'stored', topic: log.topic, feed: proof.feed, seq: Number.MAX_SAFE_INTEGER })
         options.onFork(log.topic, proof)
       },
     })
@@ -95,19 +95,15 @@ export class Replicator {
     return Math.max(this.#ingest.lastOf(topic, feed), writing?.head.fields.seq ?? 0)
   }
 
-  hasGap(topic: TopicName): boolean {
-    return this.#fetch.hasGap(topic)
-  }
-
   targets(topic: TopicName): Map<FeedId, number> {
-    const targets = this.#fetch.targets(topic)
+    const targets = this.fetch.scheduler.targets(topic)
     for (const [feed, last] of this.#ingest.targets(topic)) targets.set(feed, Math.max(last, targets.get(feed) ?? 0))
     return targets
   }
 
   /** Whether we have stored all batches that friends offer, apart from batches that they repeatedly fail to send. */
   isComplete(topic: TopicName): boolean {
-    return !this.#fetch.expects(topic) && this.#ingest.targets(topic).size === 0
+    return !this.fetch.scheduler.expects(topic) && this.#ingest.targets(topic).size === 0
   }
 
   onHead(peer: PeerId, head: SignedHead): void {
@@ -131,13 +127,13 @@ export class Replicator {
   onFrame(peer: PeerId, frame: ReplicatorFrame): void {
     switch (frame.type) {
       case 'batch':
-        if (!this.#repair.onBatchFrame(peer, frame)) this.#fetch.onBatchFrame(peer, frame)
+        if (!this.#repair.onBatchFrame(peer, frame)) this.fetch.onBatchFrame(peer, frame)
         break
       case 'chunk':
-        if (!this.#repair.onChunkFrame(peer, frame)) this.#fetch.onChunkFrame(peer, frame)
+        if (!this.#repair.onChunkFrame(peer, frame)) this.fetch.onChunkFrame(peer, frame)
         break
       case 'end':
-        if (!this.#repair.onEndFrame(peer, frame)) this.#fetch.onEndFrame(peer, frame)
+        if (!this.#repair.onEndFrame(peer, frame)) this.fetch.onEndFrame(peer, frame)
         break
       case 'fork':
       case 'split':
@@ -149,25 +145,21 @@ export class Replicator {
     }
   }
 
-  onStored(topic: TopicName, feed: FeedId, bytes: number, seq: number): void {
-    this.#fetch.onStored(topic, feed, bytes, seq)
-  }
-
   release(topic: TopicName, feeds: readonly FeedId[]): void {
     this.#ingest.release(topic)
     this.#repair.forget(feeds)
-    this.#fetch.input({ type: 'released', topic })
+    this.fetch.input({ type: 'released', topic })
   }
 
   onLost(peer: PeerId): void {
-    this.#fetch.input({ type: 'lost', peer })
+    this.fetch.input({ type: 'lost', peer })
     this.#repair.onLost(peer)
   }
 
   /** Reassigns stalled wants. `sending` lists the friends that appear to be still serving a want. */
   retry(sending: readonly PeerId[]): void {
-    for (const peer of sending) this.#fetch.input({ type: 'sending', peer })
-    this.#fetch.input({ type: 'tick' })
+    for (const peer of sending) this.fetch.input({ type: 'sending', peer })
+    this.fetch.input({ type: 'tick' })
   }
 
   /** Returns and clears the topics in which a batch failed verification. The caller must compare them again. */
@@ -192,12 +184,12 @@ export class Replicator {
     if (range?.forked) return
     const here = Math.max(range?.last ?? 0, this.arriving(topic, feed))
     const carriers = base > here + 1 ? this.#options.carriersOf(topic) : undefined
-    this.#fetch.input({ type: 'offered', peer, topic, feed, base, last, held: here, ...(carriers && { carriers }) })
+    this.fetch.input({ type: 'offered', peer, topic, feed, base, last, held: here, ...(carriers && { carriers }) })
   }
 
   #rewind(log: TopicLog, feed: FeedId, blame: PeerId | undefined): void {
     const held = log.feeds.get(feed)?.last ?? 0
-    this.#fetch.input({ type: 'rewound', topic: log.topic, feed, held, ...(blame && { blame }) })
+    this.fetch.input({ type: 'rewound', topic: log.topic, feed, held, ...(blame && { blame }) })
     if (blame !== undefined) this.#rejected.add(log.topic)
   }
 

@@ -135,7 +135,7 @@ export class Sync {
   carry(log: TopicLog): void {
     this.#holdings.hold(log, 'carry')
     this.#friends.compare(log.topic)
-    this.#broadcast.join(log.topic)
+    this.#broadcast.gossip.subscribe(log.topic)
   }
 
   /** Lets friends fetch the log's batches, but fetches nothing into the log. */
@@ -146,7 +146,7 @@ export class Sync {
 
   release(topic: TopicName): void {
     const feeds = [...(this.#holdings.get(topic)?.log.feeds.keys() ?? [])]
-    this.#broadcast.leave(topic)
+    this.#broadcast.gossip.unsubscribe(topic)
     this.#holdings.release(topic)
     this.#replicator.release(topic, feeds)
     for (const { comparison, sendWindow } of this.#friends.all()) {
@@ -207,7 +207,7 @@ export class Sync {
 
   /** Whether some feed of the topic has a gap: friends offer later batches, but none offers the next batch we need. */
   hasGap(topic: TopicName): boolean {
-    return this.#replicator.hasGap(topic)
+    return this.#replicator.fetch.scheduler.hasGap(topic)
   }
 
   /** Returns the highest known batch number of each feed of the topic that we have not fully stored yet. */
@@ -352,7 +352,7 @@ export class Sync {
       meter?.arrived(now - batch.head.fields.time)
       tracer?.arrived(batch, source, now)
     }
-    this.#replicator.onStored(topic, feed, bytes, seq)
+    this.#replicator.fetch.onStored(topic, feed, bytes, seq)
     this.#waiters.check(topic)
   }
 

@@ -1,4 +1,4 @@
-import { isError } from '../../base/errors.ts'
+import { expecting } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { schedulesTopic } from '../../base/wire/topic.ts'
 import { Application } from '../../broker/application.ts'
@@ -32,7 +32,7 @@ export async function assemble(assembly: Assembly): Promise<void> {
 
 function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
   const { clock, random } = ports
-  const { store, host, presence, entries, exchange, calls, members, claims, friends, sync } = rooms
+  const { store, host, presence, entries, exchange, calls, members, friends, sync } = rooms
   const { placement, topics, groups, logs } = rooms
   const tell = (entry: Entry) => exchange.publish(entry)
   const met = () => topics.joined().then(() => exchange.level())
@@ -45,15 +45,8 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, groups }),
   })
   const membership = new Membership({
+    ...rooms,
     me: host.id,
-    members,
-    claims,
-    calls,
-    presence,
-    placement,
-    sync,
-    friends,
-    logs,
     state: store.state,
     clock: host.clock,
     isExcluded: (id) => rooms.gate?.keyring.excluded.includes(id) === true,
@@ -127,11 +120,9 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   rooms.scheduler.start()
   queues.rules.start()
   for (const topic of options.carry) {
-    await placement.carry(topic, 'carried').catch((error) => {
-      // `FolderInvalid` means that this topic's directory holds another topic's records. That is reported as an event,
-      // and must not prevent the other topics from starting.
-      if (!isError(error, 'FolderInvalid')) throw error
-    })
+    // `FolderInvalid` means that this topic's directory holds another topic's records. That is reported as an event,
+    // and must not prevent the other topics from starting.
+    await placement.carry(topic, 'carried').catch(expecting('FolderInvalid'))
   }
   for (const address of options.join) friends.join(address)
   await discover(assembly, rooms)

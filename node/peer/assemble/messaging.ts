@@ -25,24 +25,29 @@ import { type Assembly, type MessagingRooms, type NetworkRooms, roomsOf } from '
 export function assembleMessaging(assembly: Assembly, network: NetworkRooms): MessagingRooms {
   const { options, ports, events, onClose } = assembly
   const { clock, random, meter } = ports
-  const { store, key, hybrid, retainsSince, host, presence, absences, entries, exchange, registry } = network
-  const { queueRegistry, pulses, calls, members, claims, friends, sync } = network
+  const { store, host, presence, absences, entries, exchange, members, claims, friends } = network
   const isHere = (peer: PeerId) => absences.isHere(peer)
   const tell = (entry: Entry) => exchange.publish(entry)
-  const onMisbehaved = (peer: PeerId, reason: string) => friends.misbehaved(peer, reason)
-  const placement = new ReplicaPlacement({
+  const base = {
+    ...network,
     me: host.id,
-    store,
-    sync,
-    presence,
-    friends,
-    zoneCopy: new ZoneCopy({ me: host.id, members }),
-    registry,
+    topicRegistry: network.registry,
     clock,
+    random,
+    isMemory: ports.disk.isMemory === true,
+    syncEveryMs: options.syncEveryMs,
+    isHere,
+    tell,
+    onLimit: events.onLimit,
+    onStorageError: events.onStorageError,
+    onMisbehaved: (peer: PeerId, reason: string) => friends.misbehaved(peer, reason),
+  }
+  const placement: ReplicaPlacement = new ReplicaPlacement({
+    ...base,
+    zoneCopy: new ZoneCopy({ me: host.id, members }),
+    bytesMax: ports.disk.bytesMax,
     keep: options.keep,
     retention: options.retention,
-    retainsSince,
-    bytesMax: ports.disk.bytesMax,
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
       else if (topic === commitsTopic) commits.onStored()
@@ -53,7 +58,6 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
       if (topic === commitsTopic) commits.onStored()
       events.emit({ type: 'released', topic })
     },
-    onLimit: events.onLimit,
   })
   onClose(() => placement.close())
   const joins = options.join.length + options.names.length > 0
@@ -62,24 +66,13 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     tell,
     judgeOf: async (namespace) => (await schemas.in(namespace)).values,
   })
-  const topics = new Topics({
+  const topics: Topics = new Topics({
+    ...base,
     gate,
-    me: host.id,
-    key,
     state: store.state,
-    isMemory: ports.disk.isMemory === true,
-    sync,
-    presence,
     placement,
-    registry,
-    clock,
-    random,
-    hybrid,
     meter,
     confirmTimeoutMs: options.confirmTimeoutMs,
-    syncEveryMs: options.syncEveryMs,
-    onStorageError: events.onStorageError,
-    onLimit: events.onLimit,
     discovers: options.discover || joins || friends.remembersAny,
     joins,
     joinAddresses: () => friends.joins().map(({ address }) => address),
@@ -90,45 +83,25 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     respond: (topic, codec, handler, asked) => requests.respond(topic, codec, handler, asked),
   })
   onClose(() => topics.close())
+  const shared = { ...base, placement, topics }
   const groups = new Groups({
-    me: host.id,
-    topics,
-    placement,
-    sync,
-    registry,
-    presence,
-    pulses,
-    clock,
-    random,
-    onMisbehaved,
-    onLimit: events.onLimit,
+    ...shared,
     deadLettersOf: (member) => queues.deadOf(member),
     recovery: () => commits.recovery,
     sendDeadLetter: (...dead) => deadLetters.sendOfGroup(...dead),
   })
   onClose(() => groups.close())
-  const patternGroups = new PatternGroups({
-    clock,
-    groups,
-    topics,
-    placement,
-    deadLettersOf: (member) => queues.deadOf(member),
-  })
+  const patternGroups = new PatternGroups({ ...shared, groups, deadLettersOf: (member) => queues.deadOf(member) })
   onClose(() => patternGroups.close())
   const met = async () => {
     await topics.joined()
     await exchange.level()
   }
   const routing: Routing = new Routing({
-    me: host.id,
+    ...shared,
     registry: entries,
-    topicRegistry: registry,
-    topics,
-    clock,
-    isHere,
     temporary: () => temporary,
     rules: () => queues.rules,
-    tell,
     met,
   })
   onClose(() => routing.autoDeletion.close())
@@ -137,22 +110,14 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   onClose(() => race.close())
   const bindings = routing.temporary
   const temporary = new TemporaryQueues({
-    me: host.id,
-    clock,
-    random,
+    ...shared,
     registry: entries,
-    topics,
-    topicRegistry: registry,
-    placement,
     bindings,
     race,
     policies,
     onDead: (...dead) => void deadLetters.send(...dead).catch(clock.tasks.reporting('move a dead letter', sendErrors)),
     runOf: (peer) => (peer === host.id ? presence.self().run : absences.runOf(peer)),
     givesReceipts: (peer) => presence.card(peer)?.storage !== undefined,
-    onLimit: events.onLimit,
-    isHere,
-    tell,
   })
   onClose(() => temporary.close())
   onClose(presence.onChange((peer) => absences.onCard(peer)))
@@ -164,24 +129,15 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     met: () => topics.searched().then(() => exchange.level()),
   })
   const queues: Queues = new Queues({
+    ...shared,
     earlySends,
-    me: host.id,
     groups,
-    topics,
-    placement,
     registry: entries,
-    queueRegistry,
-    members,
-    calls,
     race,
     policies,
-    clock,
     steady: host.clock,
-    random,
     bindings: routing.queues,
     isTemporary: (name) => temporary.has(name),
-    isHere,
-    tell,
     met: () => topics.joined().then(() => exchange.current()),
     firstSync: exchange.firstSync,
     onDead: (...dead) => deadLetters.send(...dead),
@@ -190,51 +146,24 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   onClose(() => queues.rules.close())
   onClose(() => earlySends.release())
   const deadLetters: DeadLetters = new DeadLetters({ topics, queues, routing, clock })
-  const requests = new Requests({ me: host.id, groups, topics, clock, random })
+  const requests = new Requests({ ...shared, groups })
   onClose(() => requests.close())
   const logs = new Logs({
-    host,
-    key,
-    store,
-    isMemory: ports.disk.isMemory === true,
-    syncEveryMs: options.syncEveryMs,
+    ...shared,
     registry: entries,
-    topicRegistry: registry,
-    placement,
-    topics,
     onDeadLetter: (to) => queues.rules.catalog.addKind(to, 'dead-letters'),
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
     routing,
-    sync,
-    presence,
-    members,
-    claims,
-    roundTrips: network.roundTrips,
-    calls,
-    friends,
-    hybrid,
-    clock,
-    random,
-    tell,
     met,
     awaited: () => exchange.awaited(),
-    onStorageError: events.onStorageError,
-    onMisbehaved,
   })
   onClose(() => logs.close())
   onClose(() => logs.bindings.close())
   const schemas: MeshSchemas = new MeshSchemas({ logs, gate, met: () => queues.rules.catalog.refresh() })
   const subjects: Subjects = new Subjects({
-    ...network,
-    me: host.id,
-    clock,
-    random,
-    placement,
-    topics,
+    ...shared,
     race,
     bytesMax: ports.disk.bytesMax,
-    onLimit: events.onLimit,
-    tell,
     met,
     publish: (...message) => roomsOf(assembly).broker.publishToSubject(...message, { isExempt: true }),
     deleteQueue: async (queue) => {
@@ -244,13 +173,9 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => subjects.close())
   const commits: Commits = new Commits({
-    me: host.id,
+    ...shared,
     clock: host.clock,
     wallTime: () => clock.now(),
-    random,
-    topics,
-    placement,
-    registry,
     isHere: (peer) => !members.isUnreachable(peer) && isHere(peer),
     openQueue: async (name) => {
       const { catalog } = queues.rules

@@ -8,6 +8,7 @@ import type { FeedId, MeshPeer, PeerId, RecordSight } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { publicKeyOf } from '../../base/wire/key.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
+import { feed } from '../../messaging/group/journal/message.ts'
 
 export type Question = { about: 'peer' } | { about: 'record'; feed: FeedId; index: number }
 
@@ -24,14 +25,7 @@ const time = z.number().min(0).max(8.64e15)
 
 const question = z.discriminatedUnion('about', [
   z.object({ about: z.literal('peer') }),
-  z.object({
-    about: z.literal('record'),
-    feed: z
-      .string()
-      .regex(/^[0-9a-f]{32}$/)
-      .transform((text) => text as FeedId),
-    index: whole,
-  }),
+  z.object({ about: z.literal('record'), feed, index: whole }),
 ])
 
 const aboutRecord = z.object({

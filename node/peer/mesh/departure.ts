@@ -6,32 +6,16 @@
 import { z } from 'zod'
 import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { isLogTopic } from '../../base/wire/topic.ts'
-import type { Calls, Subject } from '../../cluster/members/calls.ts'
-import type { Members } from '../../cluster/members/members.ts'
-import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
-import type { Friends } from '../../network/friends/friends.ts'
-import type { Presence } from '../../network/presence/presence.ts'
-import type { Sync } from '../../network/sync/sync.ts'
+import type { Subject } from '../../cluster/members/calls.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
+import type { MembershipOptions } from './membership.ts'
 
-export interface DepartureOptions {
-  readonly me: PeerId
-  readonly members: Members
-  readonly calls: Calls
-  readonly presence: Presence
-  readonly placement: ReplicaPlacement
-  readonly sync: Sync
-  readonly friends: Pick<Friends, 'requestCarry'>
-  readonly clock: Clock
+export interface DepartureOptions extends MembershipOptions {
   /** Counts the partitions on which this peer is a voter or the leader, plus 1 if it is on the council. */
   votes(): number
-  /** Stops the clients of this peer, so that the peer accepts no new records that its heirs would lack. */
-  drain(): Promise<void>
-  onRemoved(): void
 }
 
 /** The sequence number of the last batch in each of some feeds of a topic. */

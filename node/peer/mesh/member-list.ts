@@ -2,22 +2,13 @@
 
 import type { LogStatus, Member, PeerId, Shortfall } from '../../base/types.ts'
 import { isOwn } from '../../base/wire/topic.ts'
-import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Holdings } from '../../cluster/members/holdings.ts'
-import type { Members } from '../../cluster/members/members.ts'
-import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
-import type { Presence } from '../../network/presence/presence.ts'
+import type { MembershipOptions } from './membership.ts'
 
-export interface MemberListOptions {
-  readonly me: PeerId
-  readonly members: Members
+export interface MemberListOptions extends Omit<MembershipOptions, 'logs'> {
   readonly holdings: Holdings
-  readonly claims: Claims
-  readonly placement: ReplicaPlacement
   /** With `isLocal`, no other peer is asked, and partitions without a replica on this peer are omitted. */
   logs(isLocal: boolean): Promise<LogStatus[]>
-  readonly presence: Presence
-  isExcluded(peer: PeerId): boolean
 }
 
 export class MemberList {

@@ -36,6 +36,7 @@ export interface MembershipOptions {
   /** A monotonic clock. */
   readonly clock: Clock
   readonly logs: { statuses(isLocal: boolean): Promise<LogStatus[]>; countVotes(): number }
+  /** Stops the clients of this peer, so that the peer accepts no new records that its heirs would lack. */
   drain(): Promise<void>
   /** Called after this peer has been removed and has handed over its data. */
   onRemoved(): void

@@ -6,26 +6,18 @@ import { z } from 'zod'
 import { within } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type { LogPartition, LogStatus, Member, PeerId, RemovePeerOptions, TopicName } from '../../base/types.ts'
 import { checkOptions, invalidOption } from '../../base/validate.ts'
-import type { Claims } from '../../cluster/claim/claims.ts'
-import type { Calls, Subject } from '../../cluster/members/calls.ts'
+import type { Subject } from '../../cluster/members/calls.ts'
 import type { Holdings } from '../../cluster/members/holdings.ts'
-import type { Members } from '../../cluster/members/members.ts'
-import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import { progressCalls } from './departure.ts'
 import type { MemberList } from './member-list.ts'
+import type { MembershipOptions } from './membership.ts'
 
-export interface RemovalOptions {
-  readonly members: Members
+export interface RemovalOptions extends Omit<MembershipOptions, 'logs'> {
   readonly memberList: MemberList
   readonly holdings: Holdings
-  readonly calls: Calls
-  readonly claims: Claims
-  readonly placement: ReplicaPlacement
-  readonly clock: Clock
   logs(): Promise<LogStatus[]>
   isClosed(): boolean
 }

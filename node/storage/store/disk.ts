@@ -46,12 +46,12 @@ export function systemDisk(root: string, policy?: SyncPolicy): Disk {
     freeBytes: () => freeBytesAt(top),
     async open(path, { grows = false } = {}) {
       const full = at(path)
-      const handle = (await open(full, flags).catch(ignoreMissing)) ?? (await create(full, flags, top))
+      const handle = (await open(full, flags).catch(expecting('ENOENT'))) ?? (await create(full, flags, top))
       if (syncsLate) return new DelayedSyncFile({ handle, writer, path: full }, policy)
       return new SystemFile({ handle, writer, path: full, size: grows ? (await handle.stat()).size : undefined })
     },
     async list(folder) {
-      const names = await readdir(at(folder)).catch(ignoreMissing)
+      const names = await readdir(at(folder)).catch(expecting('ENOENT'))
       return (names ?? []).sort()
     },
     async remove(path) {
@@ -79,7 +79,7 @@ async function create(path: string, flags: number, root: string): Promise<FileHa
  * directories such as /proc, which refuse new entries with ENOENT.
  */
 export async function makeFolder(path: string, root?: string): Promise<void> {
-  if ((await stat(path).catch(ignoreMissing)) !== undefined) return
+  if ((await stat(path).catch(expecting('ENOENT'))) !== undefined) return
   // Do not recreate a deleted data directory. It would contain only the new file, so the next start would refuse it as
   // not being a Grapevine directory.
   if (path === root) throw Object.assign(new Error(`the folder ${root} is gone`), { code: 'ENOENT' })
@@ -91,10 +91,8 @@ export async function makeFolder(path: string, root?: string): Promise<void> {
 
 export async function syncFolder(path: string): Promise<void> {
   if (process.platform === 'win32') return
-  const handle = await open(path, constants.O_RDONLY).catch((error: NodeJS.ErrnoException) => {
-    // A directory may allow us to create entries but not to open it for reading. The sync is skipped in that case.
-    if (error.code !== 'EACCES') throw error
-  })
+  // A directory may allow us to create entries but not to open it for reading. The sync is skipped in that case.
+  const handle = await open(path, constants.O_RDONLY).catch(expecting('EACCES'))
   try {
     await handle?.sync()
   } finally {
@@ -386,8 +384,4 @@ function skipBytes(pieces: Uint8Array[], bytes: number): Uint8Array[] {
   })
   if (from < 0) return []
   return [(pieces[from] as Uint8Array).subarray(skip), ...pieces.slice(from + 1)]
-}
-
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error
 }

@@ -12,6 +12,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { GrapevineError } from '../../base/errors.ts'
 import type { Disk, Random } from '../../base/ports.ts'
+import { expecting } from '../../base/tasks.ts'
 import { syncFolder } from './disk.ts'
 import { hasRecords } from './folder.ts'
 import { isDiskFull, storageError } from './log-tail.ts'
@@ -92,8 +93,5 @@ function refusalOf(folder: string, hadSecret: boolean, hasSecret: boolean): stri
 }
 
 async function read(path: string): Promise<string> {
-  return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error
-    return ''
-  })
+  return (await readFile(path, 'utf8').catch(expecting('ENOENT'))) ?? ''
 }

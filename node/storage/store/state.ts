@@ -64,7 +64,7 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
     })
   } catch (error) {
     release()
-    if (codeOf(error) === 'LEVEL_LOCKED') throw await inUse(folder, error)
+    if (reasonOf(error).code === 'LEVEL_LOCKED') throw await inUse(folder, error)
     throw new GrapevineError(
       'StorageFailed',
       `The state in ${path} cannot be opened: ${reasonOf(error)}`,
@@ -178,7 +178,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
       // Never reopen after `close`, because that would lock the directory again.
       if (failed !== undefined && !isClosed) await reopen()
       return act().catch(async (error) => {
-        if (codeOf(error) === 'LEVEL_IO_ERROR') {
+        if (reasonOf(error).code === 'LEVEL_IO_ERROR') {
           failed = error
           if (!(await hasRoom())) error.code = 'ENOSPC'
         }
@@ -243,10 +243,6 @@ function withClosedError(state: StateDb, onClosed = () => {}): StateDb {
 /** Returns the underlying error. abstract-level wraps every failure to open in an error of its own. */
 function reasonOf(error: unknown): NodeJS.ErrnoException {
   return ((error as Error).cause ?? error) as NodeJS.ErrnoException
-}
-
-function codeOf(error: unknown): string {
-  return reasonOf(error).code ?? ''
 }
 
 async function inUse(folder: string, cause: unknown): Promise<GrapevineError> {

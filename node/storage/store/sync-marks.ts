@@ -13,6 +13,7 @@ import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer } from '../../base/ports.ts'
+import { expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { isDiskFull } from './log-tail.ts'
 
@@ -55,9 +56,7 @@ export class SyncMarks {
 
   static async open(disk: Disk, clock: Pick<Clock, 'after'>): Promise<SyncMarks> {
     if (disk.isMemory) return new SyncMarks(clock, undefined)
-    const file = await disk.open(syncMarksPath).catch((error) => {
-      if (!isDiskFull(error)) throw error
-    })
+    const file = await disk.open(syncMarksPath).catch(expecting(isDiskFull))
     if (file === undefined) return new SyncMarks(clock, undefined)
     const content = Buffer.alloc(await file.size())
     return new SyncMarks(clock, file, content.subarray(0, await file.read(content, 0)))

@@ -80,14 +80,6 @@ export class Attendant implements LocalConsumer {
     this.#member.leave(this)
   }
 
-  fail(): void {
-    this.end()
-  }
-
-  takeBack(): [] {
-    return []
-  }
-
   push(): void {}
 
   onBeat(): void {

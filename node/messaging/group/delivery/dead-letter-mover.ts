@@ -7,21 +7,17 @@ import type { Clock } from '../../../base/ports.ts'
 import { diskErrors, expecting, sendErrors, settleErrors } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, GroupSettings } from '../../../base/types.ts'
 import { receivesMaxOf } from '../settings.ts'
-import type { Backlog } from './backlog.ts'
 import { isKept } from './dead-letter.ts'
 import type { Delivery, LoadedRecord, Recipient } from './delivery.ts'
-import type { DeliveryLog } from './delivery-log.ts'
+import type { DispatcherOptions } from './dispatcher.ts'
 import type { RecordLoader } from './record-loader.ts'
 
-export interface DeadLetterMoverOptions {
-  backlog: Backlog
+export interface DeadLetterMoverOptions
+  extends Pick<DispatcherOptions, 'backlog' | 'deliveryLog' | 'ackTermOf' | 'moveToDeadLetters'> {
   clock: Clock
-  deliveryLog: DeliveryLog
   loader: RecordLoader
   settings: Readonly<Pick<GroupSettings, 'maxReceives' | 'dropDead' | 'keepDropped'>>
-  ackTermOf(slot: number, now?: number): number | undefined
   attemptsOf(slot: number, feed: FeedId, index: number): number
-  moveToDeadLetters(dead: LoadedRecord, reason: DeadReason, attempts: number): Promise<void>
   /**
    * Whether the loaded record can still be used. If not, this function also does any cleanup, such as removing or
    * requeuing the record.

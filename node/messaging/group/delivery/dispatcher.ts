@@ -7,33 +7,25 @@
 import { limits } from '../../../base/limits.ts'
 import { settleErrors, type Tasks } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../../../base/types.ts'
-import type { SteadyClock } from '../../../storage/feed/steady.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import type { FeedDeliveries } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
-import type { Progress } from '../progress/progress.ts'
 import { receivesMaxOf } from '../settings.ts'
-import type { AdmitLarge, Backlog, RecordId, ReturnReason } from './backlog.ts'
+import type { AdmitLarge, RecordId, ReturnReason } from './backlog.ts'
 import { DeadLetterMover } from './dead-letter-mover.ts'
 import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, UnusedAttempt } from './delivery.ts'
 import type { DeliveryLog } from './delivery-log.ts'
 import { DuplicateCheck, type DuplicateCheckOptions } from './duplicate-check.ts'
-import type { Duplicates } from './duplicates.ts'
 import { leaseLost } from './lease-lost.ts'
 import type { BacklogEntry } from './queued-record.ts'
 import { isLow, Recipients, roomOf } from './recipients.ts'
 import { RecordLoader } from './record-loader.ts'
 import { WakeTimer } from './wake-timer.ts'
 
-export interface DispatcherOptions {
+export interface DispatcherOptions extends DuplicateCheckOptions {
   group: string
   log: TopicLog
-  clock: SteadyClock
   wallTime(): number
-  backlog: Backlog
-  progress: Progress
-  duplicates: Duplicates
-  isForAllKeys: DuplicateCheckOptions['isForAllKeys']
   deliveryLog: DeliveryLog
   /** The group's settings, which may change at any time. */
   settings: Readonly<

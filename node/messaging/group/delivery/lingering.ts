@@ -50,17 +50,7 @@ export class Lingering implements LocalConsumer {
     this.#core.member.leave(this)
   }
 
-  fail(): void {
-    this.end()
-  }
-
-  takeBack(): [] {
-    return []
-  }
-
   push(): void {}
-
-  onBeat(): void {}
 
   onRevoked(): void {}
 }

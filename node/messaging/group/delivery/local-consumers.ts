@@ -6,15 +6,16 @@ import type { DeliveryTarget, LoadedRecord } from './delivery.ts'
 import type { Dispatcher } from './dispatcher.ts'
 
 export interface LocalConsumer extends DeliveryTarget {
-  fail(error: unknown): void
+  /** A placeholder has no application to tell, and just ends. */
+  fail?(error: unknown): void
   end(): void
   /**
    * Whether records have been waiting for the consumer since the time `since`, and it has requested none of them. A
    * queue's `Receiver` also returns true after a long idle period, even if no records are waiting.
    */
   isStalled(since: number): boolean
-  takeBack(): LoadedRecord[]
-  onBeat(now: number): void
+  takeBack?(): LoadedRecord[]
+  onBeat?(now: number): void
   onOffer?(): void
   releasePrefetched?(): void
 }
@@ -55,10 +56,10 @@ export class LocalConsumers {
    */
   onBeat(now: number, patienceMs: number, dispatcher: Dispatcher | undefined): void {
     for (const consumer of this.#all) {
-      consumer.onBeat(now)
+      consumer.onBeat?.(now)
       if (this.#stalled.has(consumer) || !consumer.isStalled(now - patienceMs)) continue
       this.#stalled.add(consumer)
-      dispatcher?.leave(consumer, consumer.takeBack())
+      dispatcher?.leave(consumer, consumer.takeBack?.() ?? [])
     }
   }
 
@@ -77,7 +78,9 @@ export class LocalConsumers {
   // `fail` and `end` iterate over a copy, because each consumer removes itself from the set.
 
   fail(error: unknown): void {
-    for (const consumer of [...this.#all]) consumer.fail(error)
+    for (const consumer of [...this.#all])
+      if (consumer.fail === undefined) consumer.end()
+      else consumer.fail(error)
   }
 
   end(): void {

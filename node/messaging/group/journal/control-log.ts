@@ -63,14 +63,14 @@ export class ControlLog {
   #gapsSince: number | undefined
   /** True if the last wait for another peer to store a message timed out. */
   #isReplicaSlow = false
-  readonly #isolation: Isolation
+  readonly isolation: Isolation
   #isDiscarded = false
 
   constructor(options: ControlLogOptions) {
     this.#options = options
     this.tasks = options.clock.tasks
     this.#lastSnapshotAt = options.clock.now()
-    this.#isolation = new Isolation(options.sync, options.control)
+    this.isolation = new Isolation(options.sync, options.control)
   }
 
   /**
@@ -113,11 +113,7 @@ export class ControlLog {
    * we missed.
    */
   get isCutOff(): boolean {
-    return this.#isolation.isCutOff
-  }
-
-  onMemberLost(): void {
-    this.#isolation.onMemberLost()
+    return this.isolation.isCutOff
   }
 
   caughtUp(): Promise<void> {
@@ -198,7 +194,7 @@ export class ControlLog {
     const isUrgent =
       message.type === 'open' || (message.type === 'work' && message.feeds.every(([, , acks]) => acks.length === 0))
     const timeoutMs = isUrgent || this.#isReplicaSlow ? limits.groupConfirmSoonMs : limits.groupConfirmMs
-    const sent = this.#isolation.onSend(this.#options.clock.now())
+    const sent = this.isolation.onSend(this.#options.clock.now())
     try {
       await this.write(message, { confirm, timeoutMs, mayStayInZone: true, ...(onWritten && { onWritten }) })
       // A friend has confirmed this message, so the friend also has all earlier messages. Earlier timeouts therefore no
@@ -207,7 +203,7 @@ export class ControlLog {
       if (confirm > 0 && this.isCutOff) await this.#catchUpWithFriends()
     } catch (error) {
       if (!isError(error, 'ConfirmTimeout')) throw error
-      this.#isolation.onTimeout(sent, this.#options.clock.now())
+      this.isolation.onTimeout(sent, this.#options.clock.now())
       if (!isUrgent) this.#isReplicaSlow = true
     }
     return true
@@ -220,7 +216,7 @@ export class ControlLog {
   async #catchUpWithFriends(): Promise<void> {
     await this.#options.sync.settled(this.#options.control, limits.groupLevelMs, 'level')
     await this.caughtUp()
-    this.#isolation.onCaughtUp()
+    this.isolation.onCaughtUp()
   }
 
   /**

@@ -5,6 +5,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId, GroupSettings, PeerId } from '../../../base/types.ts'
+import { setRecent } from '../../../base/wire/maps.ts'
 import type { Roster } from '../membership/roster.ts'
 import { DoubleDeliveries, type RecentDeliveries } from '../progress/double-deliveries.ts'
 import { Indexes } from '../progress/indexes.ts'
@@ -179,10 +180,7 @@ export class GroupState {
 
   onSubscribed({ isOpen }: { isOpen: boolean }, by: PeerId, time: number): void {
     if (time < (this.subscribers.get(by)?.time ?? 0)) return
-    this.subscribers.delete(by)
-    this.subscribers.set(by, { time, isOpen })
-    if (this.subscribers.size > limits.groupMembersMax)
-      this.subscribers.delete(this.subscribers.keys().next().value as PeerId)
+    setRecent(this.subscribers, by, { time, isOpen }, limits.groupMembersMax)
   }
 
   onUnused({ records, era }: UnusedMessage): void {

@@ -9,15 +9,17 @@ import { limits } from '../../../base/limits.ts'
 import { isSelector } from '../../../base/message/where.ts'
 import type { FeedId, PeerId } from '../../../base/types.ts'
 import { isTopicName } from '../../../base/wire/topic.ts'
+import { isCount } from '../../topic/cursor.ts'
 import type { ReportedSlot } from '../membership/leases.ts'
 import { sharedSlots } from '../membership/slots.ts'
 import { Indexes } from '../progress/indexes.ts'
 import { groupTypes } from '../settings.ts'
 
+const listOf = <T extends z.ZodType>(item: T, max: number) => z.array(item).max(max)
 const count = z.int().min(0)
 const slot = count.max(sharedSlots - 1)
 const feedPattern = /^[0-9a-f]{32}$/
-const feed = z
+export const feed = z
   .string()
   .regex(feedPattern)
   .transform((text) => text as FeedId)
@@ -38,7 +40,7 @@ const recentDeliveriesMax = 2 * (limits.groupDeliveriesMax + limits.groupWorkMax
  */
 const leasedSlot = count.max(sharedSlots)
 const leasedSlotsMax = sharedSlots + 1
-const slotTerms = z.array(z.tuple([leasedSlot, count])).max(leasedSlotsMax)
+const slotTerms = listOf(z.tuple([leasedSlot, count]), leasedSlotsMax)
 
 /** The maximum length of a snapshot's `laterChanges` list. It leaves room for settings that newer releases add. */
 const laterSettingsMax = 32
@@ -91,21 +93,21 @@ const progress = z.object({
     feed,
     z.object({
       all: count,
-      slots: z.array(z.tuple([slot, count, z.array(range).max(limits.groupRangesMax)])).max(sharedSlots),
+      slots: listOf(z.tuple([slot, count, listOf(range, limits.groupRangesMax)]), sharedSlots),
       purged: count.optional(),
     }),
   ),
-  attempts: z.array(attempt).max(limits.groupAttemptsMax),
-  times: z.array(count).max(limits.groupAttemptsMax).optional(),
-  unused: z.array(attempt).max(limits.groupAttemptsMax).optional(),
+  attempts: listOf(attempt, limits.groupAttemptsMax),
+  times: listOf(count, limits.groupAttemptsMax).optional(),
+  unused: listOf(attempt, limits.groupAttemptsMax).optional(),
 })
-const voters = z.object({ term: count.default(0), epoch: count, peers: z.array(peer).max(limits.groupVotersMax) })
+const voters = z.object({ term: count.default(0), epoch: count, peers: listOf(peer, limits.groupVotersMax) })
 
 const reportedSlots = z
   .object({
-    peers: z.array(peer).max(leasedSlotsMax),
+    peers: listOf(peer, leasedSlotsMax),
     /** [slot, term, index of the member in `peers`, true if held and false if claimed] */
-    slots: z.array(z.tuple([leasedSlot, count, count, z.boolean()])).max(leasedSlotsMax),
+    slots: listOf(z.tuple([leasedSlot, count, count, z.boolean()]), leasedSlotsMax),
   })
   .transform(({ peers, slots }) =>
     slots.flatMap(([number, term, at, held]): ReportedSlot[] => {
@@ -131,7 +133,7 @@ const delay = z.number().min(0).max(limits.groupExtendMsMax)
  * The records that a borrower nacks or extends. Each entry is [feed, index, attempt, term, ms], where `ms` is the delay
  * of the nack or the length of the extension.
  */
-const returned = z.array(z.tuple([feed, count, count, count, delay])).max(limits.groupConcurrencyMax)
+const returned = listOf(z.tuple([feed, count, count, count, delay]), limits.groupConcurrencyMax)
 
 const message = z.discriminatedUnion('type', [
   z.object({ type: z.literal('open'), ...opening.shape }),
@@ -148,14 +150,8 @@ const message = z.discriminatedUnion('type', [
     held: slotTerms,
     claims: slotTerms,
     heirs: slotTerms.optional(),
-    passed: z
-      .array(z.tuple([leasedSlot, count, peer]))
-      .max(leasedSlotsMax)
-      .optional(),
-    silent: z
-      .array(z.tuple([peer, count, z.number().min(0)]))
-      .max(limits.groupSilentMax)
-      .optional(),
+    passed: listOf(z.tuple([leasedSlot, count, peer]), leasedSlotsMax).optional(),
+    silent: listOf(z.tuple([peer, count, z.number().min(0)]), limits.groupSilentMax).optional(),
     counts: z.tuple([count, count]).optional(),
     ready: count.optional(),
     heard: z.record(peer, count).optional(),
@@ -166,28 +162,25 @@ const message = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('had'),
     /** [slot, feed, index] */
-    records: z.array(z.tuple([slot, feed, count])).max(limits.groupWorkMax),
+    records: listOf(z.tuple([slot, feed, count]), limits.groupWorkMax),
     era: era.optional(),
   }),
   z.object({
     type: z.literal('unused'),
     /** [slot, feed, index, number of attempts that were announced but not made] */
-    records: z.array(z.tuple([slot, feed, count, count.min(1)])).max(limits.groupWorkMax),
+    records: listOf(z.tuple([slot, feed, count, count.min(1)]), limits.groupWorkMax),
     era: era.optional(),
   }),
   z.object({
     type: z.literal('wait'),
     /** [slot, feed, index, delay or extension in ms] */
-    records: z.array(z.tuple([slot, feed, count, delay])).max(limits.groupWorkMax),
+    records: listOf(z.tuple([slot, feed, count, delay]), limits.groupWorkMax),
     /**
      * Present only if an application identified the records by their receipts. Each record then has one pair `[attempt,
      * isNack]` here. If `isNack` is false, the application extended the visibility timeout. Older releases ignore this
      * field, and simply delay the records.
      */
-    receipts: z
-      .array(z.tuple([count, z.boolean()]))
-      .max(limits.groupWorkMax)
-      .optional(),
+    receipts: listOf(z.tuple([count, z.boolean()]), limits.groupWorkMax).optional(),
     era: era.optional(),
   }),
   z.object({ type: z.literal('stock'), ready: count }),
@@ -205,7 +198,7 @@ const message = z.discriminatedUnion('type', [
     to: peer,
     id: count,
     max: count.min(1).max(limits.groupConcurrencyMax),
-    records: z.array(z.tuple([feed, count, count, count])).max(limits.groupConcurrencyMax),
+    records: listOf(z.tuple([feed, count, count, count]), limits.groupConcurrencyMax),
   }),
   z.object({
     type: z.literal('lend'),
@@ -217,7 +210,7 @@ const message = z.discriminatedUnion('type', [
      * `from` and `index`, the feed has no other record of this slot. The record's acknowledgement can therefore cover
      * that whole range.
      */
-    records: z.array(z.tuple([slot, feed, count, count, count, count, count])).max(limits.groupConcurrencyMax),
+    records: listOf(z.tuple([slot, feed, count, count, count, count, count]), limits.groupConcurrencyMax),
   }),
   z.object({
     type: z.literal('return'),
@@ -240,20 +233,14 @@ const message = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('sum'),
     opened: opening.extend({ by: peer }),
-    changes: z
-      .array(change.extend({ by: peer }))
-      .max(3)
-      .optional(),
+    changes: listOf(change.extend({ by: peer }), 3).optional(),
     /**
      * Like `changes`, but for settings that did not exist in the first release (a641435). A separate field is needed,
      * because that release rejects a snapshot with more than three entries in `changes`.
      */
-    laterChanges: z
-      .array(change.extend({ by: peer }))
-      .max(laterSettingsMax)
-      .optional(),
+    laterChanges: listOf(change.extend({ by: peer }), laterSettingsMax).optional(),
     sought: seek.extend({ by: peer }).optional(),
-    terms: z.array(count).max(leasedSlotsMax),
+    terms: listOf(count, leasedSlotsMax),
     progress,
     voters: voters.optional(),
     /**
@@ -277,10 +264,7 @@ const message = z.discriminatedUnion('type', [
      * The records that must not be delivered yet, because they are lent or delayed. Each entry is [slot, feed, index,
      * borrower, remaining ms]. The borrower is null for a delayed record.
      */
-    lent: z
-      .array(z.tuple([slot, feed, count, peer.nullable(), delay]))
-      .max(limits.groupAttemptsMax)
-      .optional(),
+    lent: listOf(z.tuple([slot, feed, count, peer.nullable(), delay]), limits.groupAttemptsMax).optional(),
   }),
 ])
 
@@ -450,8 +434,4 @@ function indexesOf(value: unknown): Indexes | undefined {
 
 function isDelay(value: unknown): value is number {
   return typeof value === 'number' && value >= 0 && value <= limits.groupExtendMsMax
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0
 }

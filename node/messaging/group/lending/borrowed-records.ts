@@ -7,12 +7,10 @@ import { waitAtMost } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import { diskErrors, expecting, operatingErrors, sendErrors } from '../../../base/tasks.ts'
 import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../../../base/types.ts'
-import type { SteadyClock } from '../../../storage/feed/steady.ts'
-import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { awaitBatch } from '../../topic/find.ts'
 import { recordsOf } from '../../topic/message.ts'
 import { type AckHandler, Delivery, type LoadedRecord, type UnusedAttempt } from '../delivery/delivery.ts'
-import type { DeliveryLog } from '../delivery/delivery-log.ts'
+import type { DispatcherOptions } from '../delivery/dispatcher.ts'
 import { leaseLost } from '../delivery/lease-lost.ts'
 import type { AttributesOf } from '../delivery/send-attributes.ts'
 import { WakeTimer } from '../delivery/wake-timer.ts'
@@ -44,20 +42,16 @@ interface LoanRequest {
   late: LentRecord[]
 }
 
-export interface BorrowedRecordsOptions {
+export interface BorrowedRecordsOptions
+  extends Pick<DispatcherOptions, 'group' | 'log' | 'clock' | 'deliveryLog' | 'moveToDeadLetters'> {
   me: PeerId
   settings: Readonly<Pick<GroupSettings, 'visibilityMs' | 'maxReceives' | 'keepDropped'>>
-  group: string
-  log: TopicLog
-  clock: SteadyClock
-  deliveryLog: DeliveryLog
   send(message: GroupMessage): Promise<unknown>
   /** Whether our own lease is valid. If it is not, the lender considers this member dead. */
   isLeaseValid(): boolean
   /** Whether the slot has been claimed under a higher term than `term`. See `DispatcherOptions.isOutranked`. */
   isOutranked(slot: number, term: number): boolean
   attributesOf: AttributesOf | undefined
-  moveToDeadLetters(dead: LoadedRecord, reason: DeadReason, attempts: number): Promise<void>
   /**
    * Called when a borrowed record is acknowledged. We may have taken over the record's slot since we borrowed it. If
    * so, the record must be removed from our backlog.

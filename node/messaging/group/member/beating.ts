@@ -148,7 +148,7 @@ export class Beating {
           for (const { slot, feed, index } of inFlight) reports.addDoubleDelivery(slot, feed, index)
         events.emit({ type: 'slot-lost', slot: effect.slot, term: effect.term, to: effect.to, time })
       } else {
-        if (effect.type === 'left') controlLog.onMemberLost()
+        if (effect.type === 'left') controlLog.isolation.onMemberLost()
         events.emit({ type: effect.type, peer: effect.peer, time })
       }
     }

@@ -3,6 +3,7 @@
  * no I/O and reads no clock. See docs/architecture/groups.md, "Slots".
  */
 import type { PeerId } from '../../../base/types.ts'
+import { sameList } from '../../../network/presence/card.ts'
 import type { Liveness } from './liveness.ts'
 import { assign } from './slots.ts'
 
@@ -80,7 +81,7 @@ export class Assignment {
     // the current holders if the group has a single slot, or if a member is suspected. Always recompute it in those two
     // cases.
     const mayDiffer = slotCount === 1 || hasSuspects || this.#hadSuspects
-    if (mayDiffer || !areEqual(claimants, this.#claimants) || !areEqual(shares, this.#shares))
+    if (mayDiffer || !sameList(claimants, this.#claimants) || !sameList(shares, this.#shares))
       this.#now = assign(claimants, slotCount, { onTime, sharesOf, holderOf })
     const coming = active.filter((peer) => claimants.includes(peer) || liveness.isNewcomer(peer, now))
     const hasNewcomers = slotCount > 1 && coming.length > claimants.length
@@ -94,8 +95,4 @@ export class Assignment {
     this.#hadSuspects = hasSuspects
     this.#hasNewClaimant = false
   }
-}
-
-function areEqual<T>(some: readonly T[], others: readonly T[]): boolean {
-  return some.length === others.length && some.every((each, i) => each === others[i])
 }

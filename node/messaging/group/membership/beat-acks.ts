@@ -6,8 +6,8 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'
+import { setRecent } from '../../../base/wire/maps.ts'
 import type { HeardBeats, LeaseState, SlotTerm } from './leases.ts'
-import { remember } from './remember.ts'
 
 /**
  * Each of our heartbeats acknowledges the heartbeats of at most this many members. The remaining members must wait for
@@ -40,10 +40,11 @@ export class BeatAcks {
       const before = this.#lastClaims.get(peer)
       const isKnown = ([slot, term]: SlotTerm) => before?.some((claim) => claim[0] === slot && claim[1] === term)
       if (before === undefined || !claims.every(isKnown)) this.#isAwaited = true
-      remember(this.#lastClaims, peer, claims)
+      setRecent(this.#lastClaims, peer, claims, limits.groupMembersMax)
     } else this.#lastClaims.delete(peer)
-    if (heard !== undefined)
-      remember(this.#ackedBeats, peer, Math.max(this.#ackedBeats.get(peer) ?? 0, heard[this.#me] ?? 0))
+    if (heard === undefined) return
+    const acked = Math.max(this.#ackedBeats.get(peer) ?? 0, heard[this.#me] ?? 0)
+    setRecent(this.#ackedBeats, peer, acked, limits.groupMembersMax)
   }
 
   /**

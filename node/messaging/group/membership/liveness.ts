@@ -5,7 +5,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'
-import { remember } from './remember.ts'
+import { setRecent } from '../../../base/wire/maps.ts'
 
 export interface BeatHeader {
   /**
@@ -114,7 +114,7 @@ export class Liveness {
   onHeardByOthers(peer: PeerId, n: number, now: number): void {
     const known = this.#heardByOthers.get(peer)?.n ?? 0
     if (n <= Math.max(known, this.lastBeatOf(peer))) return
-    remember(this.#heardByOthers, peer, { n, at: now })
+    setRecent(this.#heardByOthers, peer, { n, at: now }, limits.groupMembersMax)
   }
 
   /**
@@ -210,7 +210,7 @@ export class Liveness {
   }
 
   onSnapshotBeat(peer: PeerId, n: number): void {
-    if (n > (this.#inSnapshots.get(peer) ?? 0)) remember(this.#inSnapshots, peer, n)
+    if (n > (this.#inSnapshots.get(peer) ?? 0)) setRecent(this.#inSnapshots, peer, n, limits.groupMembersMax)
   }
 
   /**

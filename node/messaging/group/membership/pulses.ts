@@ -7,6 +7,7 @@
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../../base/ports.ts'
 import type { PeerId } from '../../../base/types.ts'
+import { setRecent } from '../../../base/wire/maps.ts'
 import { SteadyClock } from '../../../storage/feed/steady.ts'
 import { type IdleMember, Parking } from './parking.ts'
 
@@ -216,9 +217,7 @@ export class Pulses {
   onPulse(peer: PeerId, pulse: Pulse): void {
     const before = this.#heard.get(peer)
     const isAnswerDue = pulse.isWanted && before?.isWanted !== true && !this.#isActive
-    this.#heard.delete(peer)
-    this.#heard.set(peer, { ...pulse, at: this.#clock.now(), isOverdue: false })
-    if (this.#heard.size > limits.cardsMax) this.#heard.delete(this.#heard.keys().next().value as PeerId)
+    setRecent(this.#heard, peer, { ...pulse, at: this.#clock.now(), isOverdue: false }, limits.cardsMax)
     if (before !== undefined && before.run !== pulse.run) this.#wakeAll()
     else if (before?.isOverdue) this.#onBack(peer)
     if (isAnswerDue) this.#send()

@@ -5,7 +5,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'
-import { remember } from './remember.ts'
+import { setRecent } from '../../../base/wire/maps.ts'
 
 export interface Voters {
   /**
@@ -73,7 +73,8 @@ export class Quorum {
   }
 
   onHeard(peer: PeerId, beat: number): void {
-    if (beat > (this.#heard.get(peer) ?? 0) && this.#beatTimes.has(beat)) remember(this.#heard, peer, beat)
+    if (beat > (this.#heard.get(peer) ?? 0) && this.#beatTimes.has(beat))
+      setRecent(this.#heard, peer, beat, limits.groupMembersMax)
   }
 
   onSent(beat: number, now: number): void {

@@ -4,6 +4,7 @@
  * "Slots".
  */
 import type { FeedId, GroupType, PeerId } from '../../../base/types.ts'
+import { mixed } from '../../../network/friends/short-hash.ts'
 
 /**
  * The number of slots is part of the protocol. Members that used different numbers would disagree on the slot of each
@@ -30,10 +31,7 @@ export function hashText(text: string): number {
 
 /** The finalizer of MurmurHash3. */
 export function mix(hash: number): number {
-  let mixed = hash ^ (hash >>> 16)
-  mixed = Math.imul(mixed, 0x85ebca6b)
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
-  return (mixed ^ (mixed >>> 16)) >>> 0
+  return mixed(hash) >>> 0
 }
 
 export class Slots {

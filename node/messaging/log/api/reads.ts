@@ -9,33 +9,18 @@
 import { waitAtMost } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import type { Clock } from '../../../base/ports.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { LogReadOptions, TopicName } from '../../../base/types.ts'
 import { isMajority } from '../consensus/majority.ts'
 import { peerOf } from '../consensus/replica-id.ts'
+import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LogPart } from '../state/log-part.ts'
 import type { PartitionView } from '../transport/views.ts'
-import type { Waits } from '../waits.ts'
 import { findByTime } from './block-reads.ts'
 
-export interface ReadsOptions {
-  readonly clock: Clock
-  readonly waits: Waits
-  partition(topic: TopicName): Partition | undefined
-  /** Returns the name of the partition's log, or undefined if the log was deleted. */
-  nameOf(topic: TopicName): string | undefined
-  /** Resolves when this peer has connected to another peer, or has concluded that it is alone. */
-  joined(): Promise<void>
-  ownView(partition: Partition): PartitionView
-  /** Requests the partition's state from other replicas. Resolves with undefined if no replica responds. */
-  askOthers(topic: TopicName): Promise<PartitionView | undefined>
-  onChange(topic: TopicName, act: () => void): () => void
-}
-
 export class Reads {
-  readonly #options: ReadsOptions
+  readonly #logs: Logs
   /**
    * For each partition, all records before the offset `end` are known to be committed. A forced recovery changes the
    * partition's `recoveryEpoch`, which invalidates `end`.
@@ -44,13 +29,13 @@ export class Reads {
   /** The replicas that have already learned where the log ends. Each replica asks only once after it is opened. */
   readonly #compared = new WeakSet<Partition>()
 
-  constructor(options: ReadsOptions) {
-    this.#options = options
+  constructor(logs: Logs) {
+    this.#logs = logs
   }
 
   /** Call this when a leader has reported that all records before `end` are committed. */
   onCommitted(topic: TopicName, end: number): void {
-    const recoveryEpoch = this.#options.partition(topic)?.recoveryEpoch ?? 0
+    const recoveryEpoch = this.#logs.partition(topic)?.recoveryEpoch ?? 0
     const known = this.#known.get(topic)
     if (known?.recoveryEpoch === recoveryEpoch) known.end = Math.max(known.end, end)
     else this.#known.set(topic, { end, recoveryEpoch })
@@ -99,11 +84,11 @@ export class Reads {
 
   /** Creates the error for a read whose records did not arrive. */
   failure(partition: Partition): GrapevineError {
-    const { waits, nameOf, ownView } = this.#options
+    const { waits, entries, leaders } = this.#logs
     if (waits.isClosed) return closedError()
-    const log = nameOf(partition.topic)
+    const log = entries.ofTopic(partition.topic)?.name
     if (log === undefined) return new GrapevineError('NoLog', 'the log was deleted', { log: partition.topic })
-    const waitingFor = ownView(partition).missing.map(peerOf)
+    const waitingFor = leaders.viewOf(partition).missing.map(peerOf)
     const who =
       waitingFor.length > 0 ? `${waitingFor.join(', ')} cannot be reached` : 'the voters did not send them in time'
     const message = `the newest records of log ${log} have not reached this peer: ${who}. Try again`
@@ -119,15 +104,15 @@ export class Reads {
 
   /** Asks the leader for the end of the log. This happens once after a replica is opened. */
   async #compare(partition: Partition, timeoutMs: number): Promise<void> {
-    const { waits, joined, ownView, askOthers, nameOf } = this.#options
+    const { waits, topics, leaders, entries } = this.#logs
     const { topic } = partition
     if (this.#compared.has(partition)) return
     let told: PartitionView | undefined
     let [isOver, hasAsked] = [false, false]
     const ask = async () => {
-      await joined()
+      await topics.joined()
       while (!isOver && !waits.isClosed) {
-        told = await askOthers(topic)
+        told = await leaders.views.of(topic)
         // Wait before asking again, because replicas that have just started need time to find each other.
         if (!isFinal(told)) await waits.until(() => isOver, told === undefined || hasAsked ? lookMs : limits.logKnownMs)
         if (isFinal(told)) return
@@ -139,13 +124,12 @@ export class Reads {
       if (isFinal(told)) return told?.end
       // If a majority of the voters is unreachable, no more records can be committed. So use the end offset of the most
       // up-to-date replica that we can reach.
-      const view = told?.voters.length ? told : ownView(partition)
+      const view = told?.voters.length ? told : leaders.viewOf(partition)
       const isStopped = view.voters.length > 0 && !isMajority(view.voters, (voter) => !view.missing.includes(voter))
       return hasAsked && isStopped ? view.end : undefined
     }
-    if (end() === undefined)
-      ask().catch(this.#options.clock.tasks.reporting('ask for the end of a log', operatingErrors))
-    await waits.until(() => end() !== undefined || nameOf(topic) === undefined, timeoutMs)
+    if (end() === undefined) ask().catch(this.#logs.clock.tasks.reporting('ask for the end of a log', operatingErrors))
+    await waits.until(() => end() !== undefined || entries.ofTopic(topic) === undefined, timeoutMs)
     isOver = true
     const known = end()
     if (known === undefined) throw this.failure(partition)
@@ -154,11 +138,11 @@ export class Reads {
   }
 
   async #nextChange({ topic }: Partition, isDone: () => boolean, timeoutMs: number): Promise<void> {
-    const { clock, waits, onChange, partition } = this.#options
-    const isEnded = () => waits.isClosed || partition(topic) === undefined
+    const { clock, waits } = this.#logs
+    const isEnded = () => waits.isClosed || this.#logs.partition(topic) === undefined
     if (isEnded()) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const off = onChange(topic, () => (isDone() || isEnded()) && resolve())
+    const off = this.#logs.onChange(topic, () => (isDone() || isEnded()) && resolve())
     await waitAtMost(clock, timeoutMs, promise)
     off()
   }

@@ -8,24 +8,19 @@ import type { Timer } from '../../../base/ports.ts'
 import { operatingErrors, sendErrors } from '../../../base/tasks.ts'
 import type { LogBinding, LogGroup, PeerId, TopicName } from '../../../base/types.ts'
 import { nameOf } from '../../../base/wire/namespace.ts'
-import type { Members } from '../../../cluster/members/members.ts'
 import type { Entry } from '../../../cluster/registry/entry.ts'
 import { parseValue } from '../../../cluster/registry/kind.ts'
-import type { Registry } from '../../../cluster/registry/registry.ts'
 import type { Destination } from '../../routing/entries.ts'
 import type { Routing } from '../../routing/routing.ts'
 import type { LogEntry } from '../catalog/entries.ts'
-import type { Logs } from '../logs.ts'
+import type { Logs, LogsOptions } from '../logs.ts'
 import { bindingEntries, bindingPrefixOf, type CheckedBinding, storedBinding } from './entries.ts'
 import { forward } from './forward.ts'
 
-export interface LogBindingsOptions {
+export interface LogBindingsOptions extends Pick<LogsOptions, 'registry' | 'members' | 'tell'> {
   me: PeerId
   logs: Logs
-  registry: Registry
-  members: Members
   routing: Pick<Routing, 'prepare' | 'deletedAt' | 'sendTo'>
-  tell(entry: Entry): Promise<void>
 }
 
 interface Binding extends Destination {

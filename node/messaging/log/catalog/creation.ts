@@ -5,29 +5,17 @@ import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
-import type { Claims } from '../../../cluster/claim/claims.ts'
-import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
 import { type CheckedLogOptions, checkKeySettings, logConflict } from '../api/settings.ts'
-import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
-import type { Logs } from '../logs.ts'
-import type { Remotes } from '../transport/remotes.ts'
-import type { Waits } from '../waits.ts'
+import { peerOf } from '../consensus/replica-id.ts'
+import type { Logs, LogsOptions } from '../logs.ts'
 import { founderOf, type LogEntry, topicsOf } from './entries.ts'
 import { forgetGrowth, type GrowthParts, grow } from './growth.ts'
 
-export interface CreationOptions {
-  readonly claims: Claims
-  readonly topicRegistry: TopicRegistry
-  readonly waits: Waits
-  remotes(): Remotes | undefined
-  desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[]
-}
-
 export class Creation {
   readonly #logs: Logs
-  readonly #options: CreationOptions
+  readonly #options: LogsOptions
 
-  constructor(logs: Logs, options: CreationOptions) {
+  constructor(logs: Logs, options: LogsOptions) {
     this.#logs = logs
     this.#options = options
   }
@@ -74,10 +62,7 @@ export class Creation {
 
   get #growthParts(): GrowthParts {
     const hasOutdatedPeers = () =>
-      this.#options
-        .remotes()
-        ?.alive()
-        .some((each) => this.#options.remotes()?.isOutdated(peerOf(each))) === true
+      this.#logs.remotes?.alive().some((each) => this.#logs.remotes?.isOutdated(peerOf(each))) === true
     return { entries: this.#logs.entries, claims: this.#options.claims, me: () => this.#logs.me, hasOutdatedPeers }
   }
 
@@ -86,7 +71,7 @@ export class Creation {
     // The first tick begins the partition's log.
     await Promise.all(topics.map(async (topic) => (await this.#logs.replicas.open(topic, entry)).tick()))
     const isOpen = () => topics.every((topic) => this.#logs.partition(topic)?.stored.chain.held.term !== 0)
-    if (await this.#options.waits.until(isOpen, limits.confirmTimeoutMs)) return
+    if (await this.#logs.waits.until(isOpen, limits.confirmTimeoutMs)) return
     const { name } = entry
     throw this.#logs.isClosed
       ? closedError()
@@ -95,7 +80,7 @@ export class Creation {
 
   /** Asks the voters of new partitions to open their replicas, which they can do once they know the log. */
   #requestCopies(topics: readonly TopicName[]): void {
-    this.#options.remotes()?.gather(() => {
+    this.#logs.remotes?.gather(() => {
       for (const topic of topics) this.#logs.partition(topic)?.requestCopies()
     })
   }
@@ -109,7 +94,7 @@ export class Creation {
         waiting = waiting.filter((topic) => !this.#hasEnoughVoters(topic))
         return waiting.length < before
       }
-      await this.#options.waits.until(hasProgress, limits.logLeaseMs)
+      await this.#logs.waits.until(hasProgress, limits.logLeaseMs)
       if (waiting.length > 1) await sleep(this.#logs.clock, limits.logTellMs)
     }
   }
@@ -128,7 +113,7 @@ export class Creation {
     const partition = this.#logs.partition(topic)
     if (partition === undefined) return true
     if (partition.stored.chain.committed.term === 0) return false
-    const desired = this.#options.desiredVoters(topic, partition.voters)
+    const desired = this.#logs.replicas.desiredVoters(topic, partition.voters)
     return desired.length <= partition.voters.length || desired.length === 2
   }
 }

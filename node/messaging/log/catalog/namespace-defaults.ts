@@ -2,6 +2,8 @@
  * The settings that a namespace gives to those of its logs that inherit settings, such as the policies of a Pulsar
  * namespace. They are stored in the registry entry `log-defaults/NAMESPACE`.
  */
+
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { Entry } from '../../../cluster/registry/entry.ts'
 import { type EntryKind, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
 import type { Registry } from '../../../cluster/registry/registry.ts'
@@ -29,9 +31,7 @@ export class NamespaceDefaults {
   of(namespace: string): StoredSettings {
     const entry = this.#registry.get(prefix + encodeURIComponent(namespace))
     if (entry === undefined) return none
-    const known = this.#parsed.get(entry) ?? parseValue(storedSettings, entry.value) ?? none
-    this.#parsed.set(entry, known)
-    return known
+    return getOrAdd(this.#parsed, entry, () => parseValue(storedSettings, entry.value) ?? none)
   }
 
   /** Replaces the settings, or removes them if `settings` is undefined. */

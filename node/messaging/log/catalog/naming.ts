@@ -6,24 +6,19 @@
 
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import type { LogSettings, PeerId, TopicName } from '../../../base/types.ts'
+import type { LogSettings, TopicName } from '../../../base/types.ts'
 import { logNameOf } from '../../../base/wire/topic.ts'
-import type { Claims } from '../../../cluster/claim/claims.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
+import type { LogsOptions } from '../logs.ts'
 import type { Waits } from '../waits.ts'
 import type { LogEntries, LogEntry } from './entries.ts'
 
-export interface NamingOptions {
+export interface NamingOptions extends Pick<LogsOptions, 'claims' | 'met' | 'awaited'> {
   readonly entries: LogEntries
-  readonly claims: Claims
   readonly waits: Waits
   me(): ReplicaId
   newId(): string
   now(): number
-  /** Resolves when this peer has learned about the logs that its friends (directly connected peers) know. */
-  met(): Promise<void>
-  /** Returns the friends whose registries this peer is still fetching after start-up. */
-  awaited(): readonly PeerId[]
 }
 
 /** The log that owns a name. `unpublished` is the log's signed entry, if the registry does not have the entry yet. */

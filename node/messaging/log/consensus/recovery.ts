@@ -7,28 +7,18 @@ import { z } from 'zod'
 import { within } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import type { Clock } from '../../../base/ports.ts'
 import { awaitedElsewhere } from '../../../base/tasks.ts'
 import type { PeerId, RecoveredPartition, TopicName } from '../../../base/types.ts'
-import type { Calls, Subject } from '../../../cluster/members/calls.ts'
-import type { Members } from '../../../cluster/members/members.ts'
-import type { Friends } from '../../../network/friends/friends.ts'
-import type { Presence } from '../../../network/presence/presence.ts'
-import type { Sync } from '../../../network/sync/sync.ts'
+import type { Subject } from '../../../cluster/members/calls.ts'
 import { type LogEntries, type LogEntry, topicsOf } from '../catalog/entries.ts'
+import type { LogsOptions } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { Waits } from '../waits.ts'
 import { isMajority } from './majority.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
 
-export interface RecoveryOptions {
+export interface RecoveryOptions extends LogsOptions {
   readonly me: PeerId
-  readonly calls: Calls
-  readonly members: Members
-  readonly presence: Presence
-  readonly sync: Sync
-  readonly friends: Pick<Friends, 'reach'>
-  readonly clock: Clock
   readonly waits: Waits
   readonly entries: Pick<LogEntries, 'isDeleted'>
   open(topic: TopicName): Promise<Partition>

@@ -3,22 +3,17 @@
  * replace it as a voter.
  */
 import { limits } from '../../../base/limits.ts'
-import type { Clock } from '../../../base/ports.ts'
 import type { LogSettings, PeerId, TopicName } from '../../../base/types.ts'
-import type { Members } from '../../../cluster/members/members.ts'
 import { evensOut } from '../../../cluster/members/spread.ts'
 import { chooseVoters } from '../../../cluster/members/voters.ts'
-import type { Presence } from '../../../network/presence/presence.ts'
+import type { LogsOptions } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { Remotes } from '../transport/remotes.ts'
 import { isMajority } from './majority.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
 
-export interface VoterChoiceOptions {
+export interface VoterChoiceOptions extends Pick<LogsOptions, 'members' | 'presence' | 'clock'> {
   readonly hasDisk: boolean
-  readonly members: Members
-  readonly presence: Presence
-  readonly clock: Clock
   me(): ReplicaId
   remotes(): Remotes | undefined
   isThere(replica: ReplicaId): boolean

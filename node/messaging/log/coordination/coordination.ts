@@ -8,9 +8,9 @@
  * - `transactions.ts` commits and aborts transactions.
  * - `takeover.ts` merges two coordinators when their clusters meet.
  */
-import { GrapevineError, isError } from '../../../base/errors.ts'
+import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import { diskErrors } from '../../../base/tasks.ts'
+import { diskErrors, expecting } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { NamePattern } from '../../../base/wire/name-pattern.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../../base/wire/namespace.ts'
@@ -108,10 +108,9 @@ export class Coordination {
     // A call can reach the coordinator twice. Starting a producer is the only operation that needs an id to notice
     // that.
     const sent = operation === 'startProducer' ? { requestId: this.#newRequestId(), ...request } : request
-    const outcome = await calls.ask(topic, operationCall, { operation, request: sent }, timeoutMs).catch((error) => {
-      // A coordinator's log is deleted only after another coordinator has taken over.
-      if (!isError(error, 'NoLog')) throw error
-    })
+    const asking = calls.ask(topic, operationCall, { operation, request: sent }, timeoutMs)
+    // A coordinator's log is deleted only after another coordinator has taken over.
+    const outcome = await asking.catch(expecting('NoLog'))
     if (outcome === undefined) return this.ask(operation, request, endsAt - steady.now())
     return 'refusal' in outcome ? refuse(outcome.refusal) : (outcome.answer as AnswerOf<O>)
   }

@@ -3,20 +3,14 @@
  * are to be delivered again (redriven) are prefetched too.
  */
 import { limits } from '../../../base/limits.ts'
-import type { Clock } from '../../../base/ports.ts'
 import { diskErrors } from '../../../base/tasks.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LogPart } from '../state/log-part.ts'
-import type { Progress } from './progress.ts'
+import type { HoldingOptions } from './holding.ts'
 import { decodeRedriveList, redrivenAfter } from './redriven.ts'
 import type { OpenRecord, Window } from './window.ts'
 
-export interface ReadAheadOptions {
-  readonly clock: Clock
-  readonly copy: Partition
-  readonly progress: Progress
-  /** The name under which the partition stores the list of dead letters to deliver again. */
-  readonly redrivenRegister: string
+export interface ReadAheadOptions extends Pick<HoldingOptions, 'clock' | 'copy' | 'progress' | 'redrivenRegister'> {
   readonly window: Window
   /** Called when records were added to the window. */
   onReady(): void

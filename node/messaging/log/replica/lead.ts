@@ -34,6 +34,7 @@ import type { BlockRefusal } from '../state/producers.ts'
 import type { Register, RegisterChange } from '../state/registers.ts'
 import { describeBlock, type StoredChain } from '../state/stored-chain.ts'
 import type { AppendItem, AppendOutcome, RegisterRequest } from '../transport/message.ts'
+import type { PartitionOptions } from './partition.ts'
 
 /** A request to append records. They come from one publisher, and are ordered by sequence number. */
 export interface Append {
@@ -48,22 +49,16 @@ type Item = Append['items'][number]
 
 export type OnOutcomes = (outcomes: AppendOutcome[]) => void
 
-export interface LeadOptions {
+export interface LeadOptions extends Pick<PartitionOptions, 'stamp' | 'announce' | 'readsBlocks' | 'witnesses'> {
   readonly stored: StoredChain
   readonly isRecreated: boolean
   readonly clock: Pick<Clock, 'after' | 'now'>
-  stamp(): { time: number; tick: number }
   /** Sends a batch to the other replicas. This is called before the leader writes the batch to its own disk. */
   send(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
-  announce(batch: Batch, sent: ReadonlySet<PeerId>): void
   write(batch: Batch): Promise<void>
   /** Called when a batch could not be written to disk. The replica then steps down. */
   onFailed(error: unknown): void
   onCommitted(): void
-  /** False if the replica is known to run a version that cannot store blocks. */
-  readsBlocks(replica: ReplicaId): boolean
-  /** See `VoterChoice.witnesses`. */
-  witnesses(): readonly ReplicaId[] | undefined
 }
 
 interface Answer {

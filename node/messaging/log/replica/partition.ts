@@ -505,16 +505,13 @@ export class Partition {
   }
 
   #newLead(): Lead {
-    const { clock, log, sendBatch, announce, onChange, onFailed, readsBlocks, isRecreated } = this.#options
+    const { log, sendBatch, onChange, onFailed, isRecreated } = this.#options
     return new Lead({
+      ...this.#options,
       isRecreated: isRecreated === true,
-      readsBlocks,
-      witnesses: this.#options.witnesses,
       stored: this.stored,
-      clock,
       stamp: () => this.#stamp(),
       send: sendBatch,
-      announce,
       write: async (batch) => {
         await log.append([batch])
         await this.#loader.read()

@@ -3,6 +3,8 @@
  * which records may be removed or have expired, and whether new records are admitted. This file writes nothing.
  * See docs/logs.md, "Acknowledged records and backlogs".
  */
+
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { BacklogRules } from '../../../cluster/registry/topics.ts'
 import { Progress, progressPrefix } from '../group/progress.ts'
 import { decodeRedriveList, redrivenAfter, redrivenPrefix } from '../group/redriven.ts'
@@ -132,12 +134,9 @@ export class Backlog {
   }
 
   #needsOf(register: Register): Needs {
-    let needs = this.#needs.get(register)
-    if (needs === undefined) {
+    return getOrAdd(this.#needs, register, () => {
       const { next, redriven } = Progress.decode(register)
-      needs = { first: Math.min(next, ...[...redriven].map(([, offset]) => offset)), taken: redriven.taken }
-      this.#needs.set(register, needs)
-    }
-    return needs
+      return { first: Math.min(next, ...[...redriven].map(([, offset]) => offset)), taken: redriven.taken }
+    })
   }
 }

@@ -7,29 +7,21 @@
  * See docs/architecture/logs.md, "Removing records".
  */
 import { limits } from '../../../base/limits.ts'
-import type { Clock } from '../../../base/ports.ts'
 import { diskErrors } from '../../../base/tasks.ts'
-import type { TopicName } from '../../../base/types.ts'
 import type { RetentionRule } from '../../../storage/store/topic-log.ts'
 import { beginning, isLater, latest, type Position } from '../consensus/position.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
+import type { PartitionOptions } from '../replica/partition.ts'
 import { keptPartOf, type LogPart } from '../state/log-part.ts'
-import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
+import type { StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage } from '../transport/message.ts'
 import { type Base, type BaseState, decodeBase, encodeBase, isBaseElected, openingOf } from './base.ts'
 import { BaseMove } from './base-move.ts'
 import { type BaseFiles, type BaseWriter, StoredBase } from './stored-base.ts'
 
-export interface BaseKeeperOptions {
-  readonly topic: TopicName
-  readonly creator: ReplicaId
-  readonly hasKeyIndex: boolean
+export interface BaseKeeperOptions
+  extends Pick<PartitionOptions, 'topic' | 'creator' | 'hasKeyIndex' | 'log' | 'clock' | 'send' | 'others'> {
   readonly files: BaseFiles
-  readonly log: PartitionLog
-  readonly clock: Pick<Clock, 'now' | 'breathe' | 'tasks'>
-  send(to: ReplicaId, message: LogMessage): void
-  /** Returns the other reachable replicas. */
-  others(): readonly ReplicaId[]
   /** Called after a downloaded snapshot has been written to disk. The snapshot is ahead of the local log. */
   onTaken(base: Base): void
 }

@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { BlockHeader } from '../../../base/wire/block.ts'
+import { setRecent } from '../../../base/wire/maps.ts'
 import { nothingRemoved, type Removal, type Run, removesMore } from './batch-notes.ts'
 
 /**
@@ -264,11 +265,7 @@ export class Contents {
     if (known !== undefined && publisher === this.#latestPublisher) return known
     const numbers = known ?? new Map<number, number>()
     this.#latestPublisher = publisher
-    // Re-insert the publisher, so that the least recently active publisher is first in the map.
-    this.#publishers.delete(publisher)
-    this.#publishers.set(publisher, numbers)
-    if (this.#publishers.size > this.#publishersMax)
-      this.#publishers.delete(this.#publishers.keys().next().value as string)
+    setRecent(this.#publishers, publisher, numbers, this.#publishersMax)
     return numbers
   }
 }

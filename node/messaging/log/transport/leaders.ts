@@ -1,60 +1,48 @@
 /** Finds the leader of a partition, whether or not this peer has a replica of the partition. */
 
 import { limits } from '../../../base/limits.ts'
-import type { Clock } from '../../../base/ports.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
-import type { Friends } from '../../../network/friends/friends.ts'
 import type { Presence } from '../../../network/presence/presence.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import { groupsIn } from '../group/members.ts'
+import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
-import type { Remotes } from './remotes.ts'
 import { type PartitionView, Views } from './views.ts'
 
-export interface LeadersOptions {
-  readonly clock: Clock
-  readonly presence: Presence
-  readonly friends: Pick<Friends, 'reach'>
-  me(): ReplicaId
-  isThere(replica: ReplicaId): boolean
-  partition(topic: TopicName): Partition | undefined
-  remotes(): Remotes | undefined
-  /** Called when a partition gets a new leader, but only if this peer has no replica of the partition. */
-  onChange(topic: TopicName): void
-}
-
 export class Leaders {
-  readonly #options: LeadersOptions
+  readonly #logs: Logs
+  readonly #presence: Presence
   /** For each partition without a local replica, the last state that another peer reported. */
   readonly remoteViews = new Map<TopicName, PartitionView>()
   readonly views: Views
 
-  constructor(options: LeadersOptions) {
-    this.#options = options
-    this.views = new Views(options.clock, (topic) => this.ask(topic))
+  constructor(logs: Logs, presence: Presence) {
+    this.#logs = logs
+    this.#presence = presence
+    this.views = new Views(logs.clock, (topic) => this.ask(topic))
   }
 
   leaderOf(topic: TopicName): ReplicaId | undefined {
-    const partition = this.#options.partition(topic)
+    const partition = this.#logs.partition(topic)
     return partition === undefined ? this.remoteViews.get(topic)?.leader : partition.leader
   }
 
   async view(topic: TopicName): Promise<PartitionView | undefined> {
-    const partition = this.#options.partition(topic)
+    const partition = this.#logs.partition(topic)
     const here = partition && this.viewOf(partition)
-    if (here !== undefined && (here.leader === undefined || here.leader === this.#options.me())) return here
+    if (here !== undefined && (here.leader === undefined || here.leader === this.#logs.me)) return here
     return (await this.views.of(topic)) ?? here ?? this.remoteViews.get(topic)
   }
 
   missing(topic: TopicName): readonly PeerId[] {
-    const partition = this.#options.partition(topic)
+    const partition = this.#logs.partition(topic)
     const { missing = [] } = partition === undefined ? (this.remoteViews.get(topic) ?? {}) : this.viewOf(partition)
     return missing.map(peerOf)
   }
 
   viewOf({ term, leader, voters, copies, stored, isLeading, isOpeningCommitted }: Partition): PartitionView {
-    const missing = voters.filter((voter) => !this.#options.isThere(voter))
-    const present = copies.filter(({ replica }) => voters.includes(replica) || this.#options.isThere(replica))
+    const missing = voters.filter((voter) => !this.#logs.isThere(voter))
+    const present = copies.filter(({ replica }) => voters.includes(replica) || this.#logs.isThere(replica))
     const groups = groupsIn(stored.registers.committedNames()).slice(0, limits.logGroupsListedMax)
     const isOpening = isLeading && !isOpeningCommitted
     return { term, leader, voters, missing, isOpening, end: stored.chain.committedEnd, copies: present, groups }
@@ -65,45 +53,45 @@ export class Leaders {
    * partition.
    */
   ask(topic: TopicName): void {
-    const { presence, friends } = this.#options
+    const { friends } = this.#logs
     const leader = this.leaderOf(topic)
-    if (leader !== undefined && leader !== this.#options.me()) {
-      if (this.#options.isThere(leader) && this.#options.remotes()?.send(leader, topic, { type: 'ask' })) return
+    if (leader !== undefined && leader !== this.#logs.me) {
+      if (this.#logs.isThere(leader) && this.#logs.remotes?.send(leader, topic, { type: 'ask' })) return
       friends.reach(peerOf(leader))
     }
     // A peer can store a partition's batches without having a replica open, and such a peer does not respond. So ask
     // the last known voters too, and other carriers each time.
     const voters = (this.remoteViews.get(topic)?.voters ?? []).map(peerOf)
-    const carriers = presence.carriersOf(topic)
-    const first = Math.floor(this.#options.clock.now() / limits.logTickMs) % Math.max(1, carriers.length)
+    const carriers = this.#presence.carriersOf(topic)
+    const first = Math.floor(this.#logs.clock.now() / limits.logTickMs) % Math.max(1, carriers.length)
     const some = [...carriers.slice(first), ...carriers.slice(0, first)].slice(0, limits.carrierFriendsMin)
     for (const peer of new Set([...voters, ...some])) {
-      const replica = this.#options.remotes()?.replicaOf(peer)
-      if (replica === undefined || !this.#options.remotes()?.send(replica, topic, { type: 'ask' })) friends.reach(peer)
+      const replica = this.#logs.remotes?.replicaOf(peer)
+      if (replica === undefined || !this.#logs.remotes?.send(replica, topic, { type: 'ask' })) friends.reach(peer)
     }
   }
 
   /** Looks for a leader that this peer cannot reach. */
   seek(topic: TopicName): void {
-    const { partition, me, isThere, friends } = this.#options
-    const here = partition(topic)
+    const { me, friends } = this.#logs
+    const here = this.#logs.partition(topic)
     if (here === undefined) this.ask(topic)
     // A replica that does not vote can get its batches from other replicas, and may have no link to the leader.
     const leader = here?.isVoter === false ? here.stored.chain.newest?.leader : undefined
-    if (leader !== undefined && leader !== me() && !isThere(leader)) friends.reach(peerOf(leader))
+    if (leader !== undefined && leader !== me && !this.#logs.isThere(leader)) friends.reach(peerOf(leader))
   }
 
   sendView(to: ReplicaId, topic: TopicName): void {
-    const partition = this.#options.partition(topic)
+    const partition = this.#logs.partition(topic)
     if (partition === undefined) return
-    this.#options.remotes()?.send(to, topic, { type: 'leads', ...this.viewOf(partition) })
+    this.#logs.remotes?.send(to, topic, { type: 'leads', ...this.viewOf(partition) })
   }
 
   onLeader(topic: TopicName, from: ReplicaId, view: PartitionView): void {
     this.views.onView(topic, from, view)
-    if (this.#options.partition(topic) !== undefined) return
+    if (this.#logs.partition(topic) !== undefined) return
     const known = this.remoteViews.get(topic)
     this.remoteViews.set(topic, view)
-    if (view.leader !== undefined && view.leader !== known?.leader) this.#options.onChange(topic)
+    if (view.leader !== undefined && view.leader !== known?.leader) this.#logs.changed(topic)
   }
 }

@@ -8,17 +8,8 @@ import { Coordinator } from '../group/coordinator.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { Register } from '../state/registers.ts'
-import type { Leaders } from './leaders.ts'
 import type { LogMessage, RegisterRequest } from './message.ts'
 import { RegisterRequests } from './register-requests.ts'
-import type { Remotes } from './remotes.ts'
-
-export interface RegisterServiceOptions {
-  readonly leaders: Leaders
-  remotes(): Remotes | undefined
-  roundTripMs(topic: TopicName): number
-  lateError(topic: TopicName): Error
-}
 
 /**
  * A reserved request id, which tells a peer that a group's member list has changed. The leader sends this id in an
@@ -28,18 +19,16 @@ const membersChanged = 0
 
 export class RegisterService {
   readonly #logs: Logs
-  readonly #options: RegisterServiceOptions
   readonly requests: RegisterRequests
   readonly #coordinator: Coordinator
 
-  constructor(logs: Logs, options: RegisterServiceOptions) {
+  constructor(logs: Logs, lateError: (topic: TopicName) => Error) {
     this.#logs = logs
-    this.#options = options
     this.requests = new RegisterRequests({
       clock: logs.clock,
       send: (topic, id, request) => this.#sendRegister(topic, id, request),
-      roundTripMs: options.roundTripMs,
-      lateError: options.lateError,
+      roundTripMs: (topic) => logs.roundTripMs(logs.votersOf(topic)),
+      lateError,
     })
     this.#coordinator = new Coordinator({
       clock: logs.steady,
@@ -50,15 +39,12 @@ export class RegisterService {
       },
       partitionsOf: (topic) => this.#logs.entries.ofTopic(topic)?.partitions ?? 0,
       set: (topic, name, expect, value) => this.#logs.setRegister(topic, { name, expect, value }),
-      silentMs: (peer) => this.#options.remotes()?.silentMs(peer),
+      silentMs: (peer) => this.#logs.remotes?.silentMs(peer),
       onChanged: (topic, peers) => {
         for (const peer of peers) {
-          const replica = this.#options.remotes()?.replicaOf(peer)
+          const replica = this.#logs.remotes?.replicaOf(peer)
           if (replica === undefined) this.#onMembersChanged(topic)
-          else
-            this.#options
-              .remotes()
-              ?.send(replica, topic, { type: 'registered', id: membersChanged, register: undefined })
+          else this.#logs.remotes?.send(replica, topic, { type: 'registered', id: membersChanged, register: undefined })
         }
       },
     })
@@ -78,20 +64,19 @@ export class RegisterService {
     const { id, request } = message
     const partition = this.#logs.partition(topic)
     const answer = (register: Register | undefined) =>
-      void this.#options.remotes()?.send(from, topic, { type: 'registered', id, register })
+      void this.#logs.remotes?.send(from, topic, { type: 'registered', id, register })
     if (partition === undefined || !this.#onRegister(partition, request, answer))
-      this.#options.leaders.sendView(from, topic)
+      this.#logs.leaders.sendView(from, topic)
   }
 
   #sendRegister(topic: TopicName, id: number, request: RegisterRequest): void {
     const partition = this.#logs.partition(topic)
-    const leader = this.#options.leaders.leaderOf(topic)
+    const leader = this.#logs.leaders.leaderOf(topic)
     const answer = (register: Register | undefined) => this.requests.onAnswer(topic, id, register)
     if (partition?.isLeading) this.#onRegister(partition, request, answer)
     else if (leader === undefined || leader === this.#logs.me || !this.#logs.isThere(leader))
-      this.#options.leaders.ask(topic)
-    else if (!this.#options.remotes()?.send(leader, topic, { type: 'register', id, request }))
-      this.#options.leaders.ask(topic)
+      this.#logs.leaders.ask(topic)
+    else if (!this.#logs.remotes?.send(leader, topic, { type: 'register', id, request })) this.#logs.leaders.ask(topic)
   }
 
   /**

@@ -45,22 +45,7 @@ export interface TemporaryConsumer {
  * A message that has been delivered to a consumer. It can be settled once, and later calls do nothing. Until the
  * message is settled, it counts towards the memory budget of temporary queues.
  */
-export interface TemporaryRecord extends TemporaryMessage {
-  /** The number of times that the message has been delivered, starting at 1. */
-  readonly attempt: number
-  readonly redelivered: boolean
-  /** The object that has the methods `ack`, `nack` and `reject`. For a temporary queue, this is the record itself. */
-  readonly settlement: this
-  /**
-   * Always undefined, because temporary queues have no visibility timeout. For the same reason, `extend` does nothing.
-   */
-  readonly visibilityMs: undefined
-  readonly queueReceipt: undefined
-  /** Always true, because a temporary queue never takes a message away from its consumer. */
-  isHeld(): boolean
-  extend(): void
-  ack(): void
-  ackPatiently(): void
+export interface TemporaryRecord extends TemporaryMessage, BaseRecord {
   /** Requeues the message at its original position. */
   nack(): void
   /** Requeues a record that no application has seen. Unlike with `nack`, the delivery does not count as an attempt. */
@@ -71,6 +56,7 @@ export interface TemporaryRecord extends TemporaryMessage {
 
 /** The behaviour shared by the records of local and remote temporary queues. */
 export abstract class BaseRecord {
+  /** The number of times that the message has been delivered, starting at 1. */
   abstract readonly attempt: number
   abstract ack(): void
 
@@ -78,10 +64,14 @@ export abstract class BaseRecord {
     return this.attempt > 1
   }
 
+  /** The object that has the methods `ack`, `nack` and `reject`. For a temporary queue, this is the record itself. */
   get settlement(): this {
     return this
   }
 
+  /**
+   * Always undefined, because temporary queues have no visibility timeout. For the same reason, `extend` does nothing.
+   */
   get visibilityMs(): undefined {
     return undefined
   }
@@ -90,6 +80,7 @@ export abstract class BaseRecord {
     return undefined
   }
 
+  /** Always true, because a temporary queue never takes a message away from its consumer. */
   isHeld(): boolean {
     return true
   }

@@ -9,6 +9,7 @@ import type { Clock, Timer } from '../../../base/ports.ts'
 import { diskErrors, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, PublishOptions, Subscription, Topic, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { passingTopicOf } from '../../../base/wire/topic.ts'
 import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
 import { codecOf } from '../../topic/codec.ts'
@@ -123,11 +124,7 @@ export class QueueTransport {
   }
 
   #topicOf(peer: PeerId): Topic<Uint8Array> {
-    let topic = this.#topics.get(peer)
-    if (topic === undefined) {
-      topic = this.#options.topics.own<Uint8Array>(`${inboxes}${peer}` as TopicName, codecOf('bytes'))
-      this.#topics.set(peer, topic)
-    }
-    return topic
+    const open = () => this.#options.topics.own<Uint8Array>(`${inboxes}${peer}` as TopicName, codecOf('bytes'))
+    return getOrAdd(this.#topics, peer, open)
   }
 }

@@ -4,7 +4,6 @@
  * `node/network/friends` decides when to use each of them. See docs/architecture/internet.md.
  */
 import type { Connection } from '@libp2p/interface'
-import type { Multiaddr } from '@multiformats/multiaddr'
 import { within } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random, WideArea } from '../../../base/ports.ts'
@@ -27,8 +26,8 @@ export interface WideHostOptions {
 
 export class WideHost {
   readonly #options: WideHostOptions
-  readonly #circuits: Circuits
-  readonly #holePunch: HolePunch
+  readonly circuits: Circuits
+  readonly holePunch: HolePunch
   readonly #stopped = new AbortController()
   #webSockets: Promise<void> | undefined
   #observed: string | undefined
@@ -38,8 +37,8 @@ export class WideHost {
     const { components, transportManager, watch } = libp2p.services.parts
     this.#options = options
     const upgrader = watchUpgrader(components.upgrader, watch)
-    this.#circuits = new Circuits({ components, clock, upgrader, load: area.relayLibrary, directConnectionOf })
-    this.#holePunch = new HolePunch({
+    this.circuits = new Circuits({ components, clock, upgrader, load: area.relayLibrary, directConnectionOf })
+    this.holePunch = new HolePunch({
       clock,
       random,
       upgrader: components.upgrader,
@@ -47,15 +46,15 @@ export class WideHost {
       observed: () => this.#observed,
       stopped: this.#stopped.signal,
     })
-    libp2p.addEventListener('peer:disconnect', ({ detail }) => this.#circuits.onDisconnect(detail))
+    libp2p.addEventListener('peer:disconnect', ({ detail }) => this.circuits.onDisconnect(detail))
   }
 
   async start(): Promise<void> {
     const { libp2p, area, clock } = this.#options
-    const server = { clock, probe: area.probe, startRelay: () => this.#circuits.startServer() }
+    const server = { clock, probe: area.probe, startRelay: () => this.circuits.startServer() }
     const few = { maxInboundStreams: 2 }
     await libp2p.handle(dialBackProtocol, (stream, connection) => answerDialBack(server, stream, connection), few)
-    await libp2p.handle(holePunchProtocol, (stream, connection) => this.#holePunch.answer(stream, connection), few)
+    await libp2p.handle(holePunchProtocol, (stream, connection) => this.holePunch.answer(stream, connection), few)
   }
 
   /** The public IP address of this peer's router as a multiaddr, if a friend that cannot dial back has reported it. */
@@ -71,7 +70,7 @@ export class WideHost {
 
   /** False for a relayed or punched connection, whose remote address is not an address at which the peer listens. */
   hasOwnAddress(connection: Connection): boolean {
-    return !isRelayed(connection.remoteAddr.toString()) && !this.#holePunch.isPunched(connection)
+    return !isRelayed(connection.remoteAddr.toString()) && !this.holePunch.isPunched(connection)
   }
 
   /** Resolves with whether the friend at the other end can dial this peer. Rejects if the friend does not answer. */
@@ -88,22 +87,6 @@ export class WideHost {
     await within(this.#options.clock, limits.dialTimeoutMs, (signal) => askDialBack(connection, request, signal))
   }
 
-  reserve(relay: PeerId): Promise<void> {
-    return this.#circuits.reserve(relay)
-  }
-
-  isRelaying(peer: PeerId): boolean {
-    return this.#circuits.isInUse(peer)
-  }
-
-  dialRelayed(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
-    return this.#circuits.dial(address, signal)
-  }
-
-  punchHole(relayed: Connection): Promise<void> {
-    return this.#holePunch.start(relayed)
-  }
-
   loadWebSockets(): Promise<void> {
     const { components, transportManager, watch } = this.#options.libp2p.services.parts
     this.#webSockets ??= this.#options.area
@@ -114,6 +97,6 @@ export class WideHost {
 
   stop(): Promise<void> {
     this.#stopped.abort(new Error('the host has stopped'))
-    return this.#circuits.stop()
+    return this.circuits.stop()
   }
 }

@@ -1,0 +1,24 @@
+/** Returns the value of `key`. A missing value is created and stored first. */
+export function getOrAdd<K, V>(
+  map: { get(key: K): V | undefined; set(key: K, value: V): unknown },
+  key: K,
+  create: (key: K) => NoInfer<V>,
+): V {
+  const known = map.get(key)
+  if (known !== undefined) return known
+  const value = create(key)
+  map.set(key, value)
+  return value
+}
+
+/** Sets a value, and evicts the first key if the map then has more than `max` keys. */
+export function setBounded<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
+  map.set(key, value)
+  if (map.size > max) map.delete(map.keys().next().value as K)
+}
+
+/** Like `setBounded`, but moves a known key to the end, so the least recently set key is evicted. */
+export function setRecent<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
+  map.delete(key)
+  setBounded(map, key, value, max)
+}
