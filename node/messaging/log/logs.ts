@@ -163,23 +163,13 @@ export class Logs {
     this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.replicas.open(topic) })
     this.reads = new Reads(this)
     this.leaders = new Leaders(this, options.presence)
-    this.calls = new LeaderCalls({
-      clock: options.host.clock,
-      random,
-      me: () => this.me,
-      partition: (topic) => this.partition(topic),
-      findLeader: (topic) => this.#findLeader(topic),
-      send: (to, topic, message) => this.remotes?.send(to, topic, message) === true,
-      redirect: (to, topic) => this.leaders.sendView(to, topic),
-      lateError: (topic) => this.#noMajority(topic),
-      onFailed: options.onStorageError,
-    })
+    this.calls = new LeaderCalls(this, options)
     this.blocks = new Blocks(this)
     this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.tell))
     this.coordination = new Coordination(this)
     this.sharing = new Sharing(this)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
-    this.registers = new RegisterService(this, (topic) => this.#noMajority(topic))
+    this.registers = new RegisterService(this)
   }
 
   /** Starts the log protocol, and reopens every partition for which this peer has saved election state. */
@@ -377,7 +367,7 @@ export class Logs {
         return leader !== undefined && this.remotes?.isSending(leader) === true
       },
       roundTripMs: () => this.roundTripMs(this.votersOf(topic)),
-      noMajority: () => this.#noMajority(topic, log),
+      noMajority: () => this.noMajority(topic, log),
       onCommitted: (end) => this.reads.onCommitted(topic, end),
     })
     return appender
@@ -475,7 +465,7 @@ export class Logs {
       if (appender.pending === 0) this.appenders.delete(publisher)
       else appender.tick()
       // A peer without a replica learns of a new leader only by asking.
-      if (appender.hasSentAll) this.#findLeader(topic)
+      if (appender.hasSentAll) this.findLeader(topic)
     }
     this.registers.tick()
     this.calls.tick()
@@ -511,12 +501,12 @@ export class Logs {
     return this.#options.roundTrips.longestMs(replicas.map(peerOf))
   }
 
-  #noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
+  noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
     return noMajority(log, partitionOf(topic), [...this.leaders.missing(topic)], this.votersOf(topic).length)
   }
 
   /** Returns the partition's leader if it is reachable. Otherwise asks other peers for the leader. */
-  #findLeader(topic: TopicName): ReplicaId | undefined {
+  findLeader(topic: TopicName): ReplicaId | undefined {
     this.beginTicking()
     if (this.partition(topic)?.isLeading) return this.me
     const leader = this.leaders.leaderOf(topic)
@@ -531,7 +521,7 @@ export class Logs {
   #send(topic: TopicName, append: Append, appender: Appender): boolean {
     const partition = this.partition(topic)
     if (partition?.isLeading) return partition.append(append, (outcomes) => appender.onOutcomes(outcomes), this.me)
-    const leader = this.#findLeader(topic)
+    const leader = this.findLeader(topic)
     if (leader === undefined) return false
     const type = append.hasBlocks ? 'blocks' : 'append'
     if (this.remotes?.send(leader, topic, { type, request: requestOf(append) })) return true

@@ -4,12 +4,12 @@
  * can also have binary `data`.
  */
 import { closedError, GrapevineError } from '../../../base/errors.ts'
-import type { Clock, Random } from '../../../base/ports.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { buffer } from '../../../base/wire/bytes.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { jsonOf } from '../../../base/wire/json.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
+import type { Logs, LogsOptions } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LogMessage } from './message.ts'
 
@@ -19,19 +19,7 @@ export interface LeaderCall<Request, Answer> {
   readonly types?: [Request, Answer]
 }
 
-export interface LeaderCallsOptions {
-  readonly clock: Pick<Clock, 'now'>
-  readonly random: Random
-  me(): ReplicaId
-  partition(topic: TopicName): Partition | undefined
-  /** Returns the partition's leader if it is reachable. Otherwise starts to look for the leader. */
-  findLeader(topic: TopicName): ReplicaId | undefined
-  send(to: ReplicaId, topic: TopicName, message: LogMessage): boolean
-  /** Tells a caller which replica leads the partition. */
-  redirect(to: ReplicaId, topic: TopicName): void
-  lateError(topic: TopicName): Error
-  onFailed(topic: TopicName, error: unknown): void
-}
+type LeaderCallsOptions = Pick<LogsOptions, 'host' | 'onStorageError'>
 
 interface Answer {
   readonly data?: readonly Uint8Array[]
@@ -51,6 +39,7 @@ interface Pending {
 }
 
 export class LeaderCalls {
+  readonly #logs: Logs
   readonly #options: LeaderCallsOptions
   readonly #handlers = new Map<string, Handler<never, object>>()
   readonly #pending = new Map<number, Pending>()
@@ -60,7 +49,8 @@ export class LeaderCalls {
   #next: number | undefined
   #isClosed = false
 
-  constructor(options: LeaderCallsOptions) {
+  constructor(logs: Logs, options: LeaderCallsOptions) {
+    this.#logs = logs
     this.#options = options
   }
 
@@ -72,9 +62,9 @@ export class LeaderCalls {
   ask<R, A extends object>(topic: TopicName, { name }: LeaderCall<R, A>, request: R, timeoutMs: number): Promise<A> {
     if (this.#isClosed) return Promise.reject(closedError())
     const { promise, resolve, reject } = Promise.withResolvers<Answer>()
-    this.#next ??= Math.floor(this.#options.random.float() * 2 ** 48)
+    this.#next ??= Math.floor(this.#logs.random.float() * 2 ** 48)
     const id = this.#next++
-    const endsAt = this.#options.clock.now() + timeoutMs
+    const endsAt = this.#options.host.clock.now() + timeoutMs
     const pending = { topic, name, request, endsAt, sentTo: undefined, resolve, reject }
     this.#pending.set(id, pending)
     this.#send(id, pending)
@@ -83,11 +73,11 @@ export class LeaderCalls {
 
   /** Throws `WireError`. */
   onCall(from: ReplicaId, topic: TopicName, { id, name, json }: LogMessage & { type: 'call' }): void {
-    const { send, redirect } = this.#options
     this.#handle(topic, name, parsed(json), (answer) => {
-      if (answer === undefined) redirect(from, topic)
+      if (answer === undefined) this.#logs.leaders.sendView(from, topic)
       const { data, ...rest } = answer ?? {}
-      send(from, topic, { type: 'called', id, json: answer && JSON.stringify(rest), data: data && Buffer.concat(data) })
+      const response = { json: answer && JSON.stringify(rest), data: data && Buffer.concat(data) }
+      this.#logs.remotes?.send(from, topic, { type: 'called', id, ...response })
     })
   }
 
@@ -99,7 +89,7 @@ export class LeaderCalls {
 
   /** Call this when a partition has a new leader. */
   onLeader(topic: TopicName): void {
-    if (!this.#options.partition(topic)?.isLeading) for (const decline of this.#running.get(topic) ?? []) decline()
+    if (!this.#logs.partition(topic)?.isLeading) for (const decline of this.#running.get(topic) ?? []) decline()
     for (const [id, pending] of this.#pending) if (pending.topic === topic) this.#send(id, pending)
   }
 
@@ -110,10 +100,10 @@ export class LeaderCalls {
 
   /** Rejects the calls that have timed out, and retries the other calls. Call this every `limits.logTickMs`. */
   tick(): void {
-    const now = this.#options.clock.now()
+    const now = this.#options.host.clock.now()
     for (const [id, pending] of this.#pending) {
       if (now < pending.endsAt) this.#send(id, pending)
-      else this.#fail(id, this.#options.lateError(pending.topic))
+      else this.#fail(id, this.#logs.noMajority(pending.topic))
     }
   }
 
@@ -133,13 +123,16 @@ export class LeaderCalls {
   }
 
   #send(id: number, pending: Pending): void {
-    const { me, findLeader, send } = this.#options
+    const { me, remotes } = this.#logs
     const { topic, name, request } = pending
-    const leader = findLeader(topic)
+    const leader = this.#logs.findLeader(topic)
     if (leader === pending.sentTo) return
     pending.sentTo = leader
-    if (leader === me()) this.#handle(topic, name, request, (answer) => this.#onAnswer(leader, id, answer))
-    else if (leader !== undefined && !send(leader, topic, { type: 'call', id, name, json: JSON.stringify(request) }))
+    if (leader === me) this.#handle(topic, name, request, (answer) => this.#onAnswer(leader, id, answer))
+    else if (
+      leader !== undefined &&
+      !remotes?.send(leader, topic, { type: 'call', id, name, json: JSON.stringify(request) })
+    )
       pending.sentTo = undefined
   }
 
@@ -153,7 +146,7 @@ export class LeaderCalls {
   }
 
   #handle(topic: TopicName, name: string, request: unknown, respond: (answer: Answer | undefined) => void): void {
-    const partition = this.#options.partition(topic)
+    const partition = this.#logs.partition(topic)
     const handler = this.#handlers.get(name)
     if (!partition?.isLeading || handler === undefined) {
       respond(undefined)
@@ -169,7 +162,7 @@ export class LeaderCalls {
     this.#running.set(topic, running.add(decline))
     const run = async () => handler(partition, request as never)
     run().then(end, (error) => {
-      if (!(error instanceof GrapevineError)) this.#options.onFailed(topic, error)
+      if (!(error instanceof GrapevineError)) this.#options.onStorageError(topic, error)
       decline()
     })
   }

@@ -22,13 +22,13 @@ export class RegisterService {
   readonly requests: RegisterRequests
   readonly #coordinator: Coordinator
 
-  constructor(logs: Logs, lateError: (topic: TopicName) => Error) {
+  constructor(logs: Logs) {
     this.#logs = logs
     this.requests = new RegisterRequests({
       clock: logs.clock,
       send: (topic, id, request) => this.#sendRegister(topic, id, request),
       roundTripMs: (topic) => logs.roundTripMs(logs.votersOf(topic)),
-      lateError,
+      lateError: (topic) => logs.noMajority(topic),
     })
     this.#coordinator = new Coordinator({
       clock: logs.steady,
