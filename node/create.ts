@@ -13,14 +13,8 @@ import { DnsDiscovery } from './network/host/dns-discovery.ts'
 import type { Host } from './network/host/host.ts'
 import { MdnsDiscovery } from './network/host/mdns.ts'
 import { Rendezvous } from './network/host/rendezvous.ts'
-import {
-  stopwatch,
-  systemClock,
-  systemIsBusy,
-  systemNetwork,
-  systemRandom,
-  turnBetweenWrites,
-} from './network/host/system.ts'
+import { stopwatch, systemClock, systemIsBusy, systemRandom, turnBetweenWrites } from './network/host/system.ts'
+import { systemNetwork } from './network/host/system-network.ts'
 import { systemWideArea } from './network/host/wide/system.ts'
 import { Metrics } from './peer/metrics/metrics.ts'
 import { type CheckedOptions, checkPeerOptions, type PeerOptions } from './peer/options.ts'

@@ -1,6 +1,5 @@
 /** Sends HTTP requests and opens WebSockets to the local API, and converts their failures to `GrapevineError`s. */
-import http, { type IncomingMessage } from 'node:http'
-import https from 'node:https'
+import type { IncomingMessage } from 'node:http'
 import { basename } from 'node:path'
 import { PassThrough, type Readable } from 'node:stream'
 import { json, text } from 'node:stream/consumers'
@@ -153,7 +152,8 @@ async function ask(
   const end = signal ?? (body === undefined ? AbortSignal.timeout(readMsMax) : undefined)
   const options = { ...(body === undefined ? { headers } : post), ...(end && { signal: end }) }
   // Use `node:http`, because `fetch` gives up after five minutes and some responses take longer.
-  const { request } = endpoint.url.startsWith('https:') ? https : http
+  // An import of it would also load `fetch`, which slows the start of every command.
+  const { request } = process.getBuiltinModule(endpoint.url.startsWith('https:') ? 'node:https' : 'node:http')
   let response: IncomingMessage
   // Serialise before the first await, because the caller may modify `body` afterwards.
   const text = JSON.stringify(body)

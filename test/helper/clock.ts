@@ -11,7 +11,7 @@ export interface HandClock extends Clock {
 }
 
 /** Turns the unexpected error of a background task into an unhandled rejection. */
-export function failTest(task: string, cause: unknown): never {
+function failTest(task: string, cause: unknown): never {
   throw new Error(`cannot ${task}`, { cause })
 }
 

@@ -46,4 +46,10 @@ test('a peer that serves nothing loads neither the local API nor its client, nor
     assert.not(door.includes(unused), unused)
 })
 
+test('a client of the local API loads no transport of libp2p', () => {
+  const client = loadedBy(`await grapevine.connectPeer({ api: '127.0.0.1:0', token: '' }).catch(() => process.exit())`)
+  assert.ok(client.includes('node/client'))
+  for (const unused of ['@libp2p/tcp', '@libp2p/noise', 'sodium-native']) assert.not(client.includes(unused), unused)
+})
+
 test.run()

@@ -3,7 +3,8 @@ import type { PeerId, TopicName } from '../../../node/base/types.ts'
 import { signingKeyOf } from '../../../node/base/wire/key.ts'
 import { createFriends, type Friends } from '../../../node/network/friends/friends.ts'
 import { createHost, type Host } from '../../../node/network/host/host.ts'
-import { systemClock, systemNetwork, systemRandom } from '../../../node/network/host/system.ts'
+import { systemClock, systemRandom } from '../../../node/network/host/system.ts'
+import { systemNetwork } from '../../../node/network/host/system-network.ts'
 import { Presence } from '../../../node/network/presence/presence.ts'
 
 /** What the rooms tested here take of the ports. */
