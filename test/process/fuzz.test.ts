@@ -24,8 +24,8 @@ import { MessageWriter } from '../../node/base/wire/protobuf.ts'
 import { openRecords } from '../../node/base/wire/record.ts'
 import { parseTopic } from '../../node/base/wire/topic.ts'
 import { decodeInvite, encodeInvite } from '../../node/cluster/invite.ts'
+import { deliveryHead } from '../../node/gateway/http/delivery-frame.ts'
 import {
-  deliveryHead,
   openFrame,
   openOutgoing,
   packOutgoing,
