@@ -80,12 +80,12 @@ test("a topic's backlog quota without a limit replaces the quota of its namespac
   await admin(`PUT ${topic}/subscription/billing`)
   const unlimited = { limitSize: -1, limitTime: -1, policy: 'producer_request_hold' }
   assert.is(await admin(`POST ${topic}/backlogQuota`, unlimited), 204)
-  assert.equal(await enforced(), { action: 'hold' })
+  assert.is(await enforced(), undefined)
   const age = `${topic}/backlogQuota?backlogQuotaType=message_age`
   assert.is(await admin(`POST ${age}`, { limitTime: 60, policy: 'producer_exception' }), 204)
   assert.equal(await enforced(), { action: 'refuse', maxAgeMs: 60_000 })
   await admin(`DELETE ${age}`)
-  assert.equal(await enforced(), { action: 'hold' })
+  assert.is(await enforced(), undefined)
   assert.equal(await admin(`GET ${topic}/backlogQuotaMap`), { destination_storage: unlimited })
   await admin(`DELETE ${topic}/backlogQuota`)
   assert.equal(await enforced(), { action: 'evict', maxBytes: 10_000 })

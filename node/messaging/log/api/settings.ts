@@ -141,7 +141,7 @@ export function keepingOf(stored: StoredSettings): LogKeeping {
     ...(compact && { compact }),
     ...(compact && stored.expiresKeys && { expiresKeys: true }),
     ...(acknowledged && { acknowledged: { ...acknowledged } }),
-    ...(backlog && { backlog: { ...backlog } }),
+    ...(backlog && (backlog.maxBytes ?? backlog.maxAgeMs) !== undefined && { backlog: { ...backlog } }),
     ...(ttlMs !== undefined && { ttlMs }),
     ...(terminatedAt && { terminated: true }),
   }
