@@ -102,9 +102,11 @@ export class Destinations {
         }
     if (subject !== undefined) {
       requirePublishable(this.#guard, subject)
-      // Others may depend on the binding of a deleted user, so that binding passes everything.
-      const mayRead = (user: string) =>
-        this.#parts.users.accounts.find(user)?.may('read', namespace, subject.name) ?? true
+      // Others may depend on the binding of a user who has left the namespace, so that binding passes everything.
+      const mayRead = (name: string) => {
+        const user = this.#parts.users.accounts.find(name)
+        return !user?.mayEnter(namespace) || user.may('read', namespace, subject.name)
+      }
       const route = subjects.route(namespace, { subject, headers, expiresMs: envelope.expiresMs }, mayRead)
       const own = route.records.map(({ topic: name, key, headers }) => {
         return { name, key, headers, prefix: undefined, overhead: overheadOf(headers), mustAdmit: false }

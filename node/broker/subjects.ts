@@ -169,8 +169,10 @@ export class ScopeSubjects {
     const { user, namespace } = this.#guard
     const stored = this.storedNameOf(queue)
     this.requireReadable(filter.filter)
-    this.#guard.require('write', 'queue', queue)
-    await queues.rules.catalog.refresh()
+    // A reader may repeat a plain binding, so that it does not depend on another user's permissions.
+    const bound = await this.bindings(queue)
+    const isRepeat = bound.some((each) => each.filter === filter.filter && each.user && !each.selector && !each.notFrom)
+    if (!isRepeat || !this.#guard.may('read', queue)) this.#guard.require('write', 'queue', queue)
     if (!queues.rules.catalog.has(stored)) throw this.#guard.refusal('not-found', 'queue', queue)
     const isLimited = user.namespaces.length > 0 && /[+#]/.test(filter.filter)
     await subjects.bindings.change('bind', namespace, stored, { ...filter, user: isLimited ? user.name : undefined })

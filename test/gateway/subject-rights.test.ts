@@ -1,6 +1,12 @@
-/** A wildcard can match subjects that its user may not read. No path delivers those, and none takes them from others. */
+/** A wildcard can match subjects that its user may not read. Its subscriptions leave those to other users. */
+
+import rhea from 'rhea'
 import * as assert from 'uvu/assert'
+import { serveAmqp } from '../../node/amqp.ts'
+import { anybody } from '../../node/broker/permissions.ts'
+import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
+import { connectTo, eventOf } from './amqp10/client.ts'
 import { clusterOf, durable } from './mqtt/client.ts'
 import { StompClient, serverOf } from './stomp/client.ts'
 
@@ -59,6 +65,37 @@ test('a user cannot collect forbidden messages in a queue, and then read the que
     await publish(id)
     assert.equal(await stomp.texts(1), ['open'], queue)
   }
+})
+
+for (const [change, read, revoke] of [
+  ['loses all permissions', '^Consumer', (users) => users.clearRights('boss', '/')],
+  ['may read less', '.*', (users) => users.setRights('boss', '/', { configure: '', write: '', read: '^other' })],
+])
+  test(`a worker still receives from a virtual topic when the user who set it up ${change}`, async ({ use }) => {
+    const { publish, peer } = await plantOf(use)
+    await peer.users.setRights('ann', '/', { configure: '^$', write: '^$', read })
+    const server = await serverOf(use, { peer })
+    const subscribe = async (login) => {
+      const stomp = await StompClient.to(use, server, { login, passcode: 'secret' })
+      await stomp.ask('SUBSCRIBE', { id: 1, destination: '/queue/Consumer.A.VirtualTopic.>' })
+      return stomp
+    }
+    await (await subscribe('boss')).ask('DISCONNECT')
+    const worker = await subscribe('ann')
+    await revoke(peer.users)
+    await publish('VirtualTopic')
+    assert.equal(await worker.texts(2), ['secret', 'open'])
+  })
+
+test('the connections of one user share the binding of a global no-local subscription', async ({ use }) => {
+  const peer = await peerOf(use)
+  const server = use(await serveAmqp({ peer, listen: '127.0.0.1:0' }))
+  const filter = { 'no-local': rhea.types.wrap_described([], 'apache.org:no-local-filter:list') }
+  const source = { address: 'topic://news', durable: 2, capabilities: ['topic', 'shared', 'global'], filter }
+  for (const _ of [1, 2, 3])
+    await eventOf((await connectTo(use, server)).open_receiver({ name: 'all', source }), 'receiver_open')
+  const [{ queue }] = await peer.subjects().bindings()
+  assert.is((await use(peer.broker.enter(anybody, '/')).subjects.bindings(queue)).length, 1)
 })
 
 test.run()

@@ -84,7 +84,7 @@ export class Destinations {
     if (topic === undefined) return queue
     // A user's binding passes only what that user may read, so each user with the permissions adds one.
     const bindings = await this.#scope.subjects.bindings(name)
-    const mayBind = this.may('read', topic) && this.may('write', destination)
+    const mayBind = this.may('read', topic) && (this.may('write', destination) || this.may('read', destination))
     if (bindings.every(({ user }) => mayBind && user !== undefined))
       await this.#scope.subjects.bind(name, { filter: subjectOf(topic) })
     return queue

@@ -44,8 +44,9 @@ export class NamedSubscriptions {
     // `unusedMs` removes a subscription whose last consumer was on a peer that has died.
     const rules = named.isDurable ? {} : { autoDelete: true, unusedMs: limits.jmsSharedUnusedMs }
     const queue = await this.#destinations.declare(name, declarationOf(settings, rules))
-
-    for (const filter of filters) await subjects.bind(name, filter)
+    // Without a client id, `notFrom` differs for each connection, and each would add a binding.
+    const [first] = await subjects.bindings(name)
+    for (const filter of filters) await subjects.bind(name, { ...filter, notFrom: (first ?? filter).notFrom })
     return queue
   }
 
