@@ -61,7 +61,7 @@ export const storedRules = z.object({
   /** If true, only one consumer in the whole cluster receives messages. The other consumers stand by. */
   singleActive: flag,
 })
-export type Rules = Readonly<z.infer<typeof storedRules>>
+export interface Rules extends Readonly<z.infer<typeof storedRules>> {}
 export type DeadLetterRoute = Exclude<Rules['deadLetter'], 'drop' | undefined>
 
 export const noRules: Rules = {}
