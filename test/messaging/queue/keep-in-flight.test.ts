@@ -88,6 +88,8 @@ test('peers that are restarted one after the other, in order or not, repeat no w
       await open(world.peers[i % 3] as SimulatedPeer)
         .byReceipt(receipt)
         .ack()
+    // An acknowledgement waits for one other peer. It can still be on its way to the third.
+    await world.sleep(50)
     for (const peer of world.peers) assert.is((await open(peer).stats()).records, 0)
   }))
 
