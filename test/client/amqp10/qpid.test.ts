@@ -1,10 +1,10 @@
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { endpointOf } from '../../gateway/amqp091/endpoint.ts'
 import { acquainted, meshOf } from '../../helper/mesh.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
 import { run, works } from '../kafka/program.ts'
+import { classpathOf } from '../maven.ts'
 
 const test = suite('client')
 const name = 'Qpid JMS uses queues, topics, selectors and transactions through three peers'
@@ -17,20 +17,10 @@ const flags = [
 ]
 
 async function useJms(tools: TestTools): Promise<void> {
-  const file = join(tools.dir(), 'classpath')
-  await run(tools, [
-    'mvn',
-    '-q',
-    '-B',
-    '-f',
-    place('pom.xml'),
-    'dependency:build-classpath',
-    `-Dmdep.outputFile=${file}`,
-  ])
+  const classpath = await classpathOf(place('pom.xml'))
   const peers = await meshOf(tools.use, 3)
   await acquainted(peers)
   const urls = await Promise.all(peers.map(async (peer) => (await endpointOf(tools.use, peer)).server.endpoint))
-  const classpath = await readFile(file, 'utf8')
   assert.equal(await run(tools, ['java', ...flags, '-cp', classpath, place('Features.java'), ...urls]), [
     'bodies: [text, 3000000, c, 5, 7, null]',
     'selector: [9007199254740993, Long, 7, null]',

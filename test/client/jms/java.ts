@@ -1,8 +1,8 @@
 /** Compiles and runs Java programs with libraries that Maven downloads or has in its cache. */
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+
 import type { Suite, TestTools } from '../../helper/suite.ts'
 import { type Command, run, works } from '../kafka/program.ts'
+import { classpathOf } from '../maven.ts'
 
 type Tools = Pick<TestTools, 'use' | 'dir'>
 
@@ -14,9 +14,7 @@ const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx300m']
 
 export async function compiled(tools: Tools, pom: string, sources: readonly string[]): Promise<Java> {
   const classes = tools.dir()
-  const file = join(classes, 'classpath')
-  await run(tools, ['mvn', '-q', '-B', '-f', pom, 'dependency:build-classpath', `-Dmdep.outputFile=${file}`])
-  const path = `${classes}:${await readFile(file, 'utf8')}`
+  const path = `${classes}:${await classpathOf(pom)}`
   await run(tools, ['javac', ...flags.map((flag) => `-J${flag}`), '-proc:none', '-cp', path, '-d', classes, ...sources])
   return (...args) => ['java', ...flags, '-cp', path, ...args]
 }

@@ -1,8 +1,8 @@
 /** Declares tests that run Java programs with libraries, which Maven downloads or has in its cache. */
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+
 import type { Suite, TestTools } from '../../helper/suite.ts'
-import { type Command, place, run, works } from './program.ts'
+import { classpathOf } from '../maven.ts'
+import { type Command, place, works } from './program.ts'
 
 /** Returns the command for a main class or a source file, and its arguments. */
 export type Java = (...args: string[]) => Command
@@ -13,7 +13,6 @@ const flags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx400m']
 const logging = ['-Dorg.slf4j.simpleLogger.defaultLogLevel=warn', '-Dlog4j2.level=off']
 
 const missing = await whatIsMissing()
-const classpaths = new Map<string, string>()
 
 /** `pom` is the file that lists the libraries. */
 export function testWithJava(
@@ -28,19 +27,11 @@ export function testWithJava(
 }
 
 export async function javaOf(tools: Pick<TestTools, 'use' | 'dir'>, pom: string): Promise<Java> {
-  const path = classpaths.get(pom) ?? (await classpathOf(tools, pom))
-  classpaths.set(pom, path)
+  const path = await classpathOf(pom)
   return (...args) => ['java', ...flags, ...logging, `-Djava.io.tmpdir=${tools.dir()}`, '-cp', path, ...args]
 }
 
 async function whatIsMissing(): Promise<string | undefined> {
   if (process.env.GRAPEVINE_JAVA !== '1') return 'it downloads libraries for long: set GRAPEVINE_JAVA=1'
   return (await works(['mvn', '--version'])) ? undefined : 'Maven and Java are not here'
-}
-
-async function classpathOf(tools: Pick<TestTools, 'use' | 'dir'>, pom: string): Promise<string> {
-  const file = join(tools.dir(), 'classpath')
-  const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`]
-  await run(tools, ['mvn', '-q', '-B', '-f', pom, ...goal])
-  return readFile(file, 'utf8')
 }
