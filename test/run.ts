@@ -1,5 +1,5 @@
 /**
- * Runs the checks and test files that `tiers.ts` selects, each in a process of its own, three at a time or more.
+ * Runs the checks and test files that `tiers.ts` selects, in as many processes at a time as keep the CPUs busy.
  * `--save` records the durations. If GRAPEVINE_SKIPS is set, a skipped test fails unless its reason matches that pattern.
  * A file passes when it exits with 0 and each test it declared has passed, one at the least: exit codes alone are not
  * believed (see helper/suite.ts).
@@ -14,6 +14,8 @@ import type { TestReport } from './helper/suite.ts'
 import { saveDurations, select } from './tiers.ts'
 
 interface Outcome {
+  name: string
+  ms: number
   passed: number
   skipped: number
   /** A line for each failure. */
@@ -21,18 +23,22 @@ interface Outcome {
   output: string
 }
 
-interface Job {
-  name: string
-  run(): Promise<Outcome>
+interface Exit {
+  /** A number, or in words why there is none. */
+  code: number | string
+  output: string
+  ms: number
 }
+
+type Job = () => Promise<void>
 
 /** npm runs scripts in the package's folder; helper/suite.test.ts runs this in folders of its own. */
 const root = process.cwd()
-const atOnce = 3
+const atOnce = 2
 /** Many tests mostly wait. So more files start while processors idle, but no others: deadlines assume some processor. */
 const atOnceMax = 6
-const idleShareMin = 0.3
-/** Every test file is a process, and so is every peer of many tests: each would compile the same modules once more. */
+const idleShareMin = 0.2
+/** Without this cache, every test process and every peer would compile the same modules once more. */
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
 /** As `cli/main.ts` sets: processes of other flags take turns in throwing away what the others have compiled. */
 const flags = ['--heap-growing-percent=60', '--external-memory-accounted-in-global-limit']
@@ -51,7 +57,7 @@ async function bundlePackage(files: readonly string[]): Promise<void> {
   process.env.GRAPEVINE_TEST_PACKAGE = await writePackage(join(root, 'node_modules/.cache'))
 }
 
-const durations = new Map<string, number>()
+const ended: Outcome[] = []
 const children = new Set<ChildProcess>()
 
 const checks: Job[] = [
@@ -63,29 +69,31 @@ const checks: Job[] = [
 ]
 
 function check(name: string, script: string, args: string[]): Job {
-  return {
-    name,
-    async run() {
-      const { code, output } = await node([script, ...args])
-      return code === 0
-        ? { passed: 1, skipped: 0, failures: [], output: '' }
-        : { passed: 0, skipped: 0, failures: [`${name} (exit ${code})`], output }
-    },
+  return async () => {
+    const { code, output, ms } = await node([script, ...args])
+    const failures = code === 0 ? [] : [`${name} (exit ${code})`]
+    record({ name, ms, passed: 1 - failures.length, skipped: 0, failures, output })
   }
 }
 
-function testFile(path: string): Job {
-  return {
-    name: path,
-    async run() {
-      const report = join(reports, path.replaceAll('/', '-'))
-      const { code, output } = await node([...flags, path], report)
-      return judge(path, code, output, linesOf(report))
-    },
+/** Runs the files in one process. If that ends early, the remaining files get another. */
+async function testFiles(paths: string[]): Promise<void> {
+  const report = join(reports, paths[0].replaceAll('/', '-'))
+  const sharing = paths.length > 1 ? [join(import.meta.dirname, 'helper/share.ts')] : []
+  const exit = await node([...flags, ...sharing, ...paths], report)
+  const parts = [{ atMs: 0, lines: [] as TestReport[] }]
+  for (const line of linesOf(report))
+    if (line.type === 'file' && line.name !== paths[0]) parts.push({ atMs: line.atMs, lines: [] })
+    else parts.at(-1).lines.push(line)
+  for (const [at, { atMs, lines }] of parts.entries()) {
+    const next = parts[at + 1]
+    const end = next === undefined ? exit : { code: 0, output: '', ms: next.atMs }
+    record(judge(paths[at], { ...end, ms: end.ms - atMs }, lines))
   }
+  if (parts.length < paths.length) await testFiles(paths.slice(parts.length))
 }
 
-function judge(path: string, code: number | string, output: string, lines: TestReport[]): Outcome {
+function judge(path: string, { code, output, ms }: Exit, lines: TestReport[]): Outcome {
   const named = (type: TestReport['type']) => lines.filter((line) => line.type === type).map((line) => line.name)
   const declared = named('declared')
   const passed = named('passed')
@@ -104,7 +112,7 @@ function judge(path: string, code: number | string, output: string, lines: TestR
     if (line.type === 'skipped' && !expectedSkips.test(line.reason))
       failures.push(`${path} ${line.name} (skipped: ${line.reason})`)
   if (code !== 0 && failures.length === 0) failures.push(`${path}: exit ${code}`)
-  return { passed: passed.length, skipped: named('skipped').length, failures, output }
+  return { name: path, ms, passed: passed.length, skipped: named('skipped').length, failures, output }
 }
 
 function linesOf(report: string): TestReport[] {
@@ -118,8 +126,9 @@ function linesOf(report: string): TestReport[] {
   }
 }
 
-/** Runs this very Node; the code is a number, or in words why there is none. */
-function node(args: string[], report?: string): Promise<{ code: number | string; output: string }> {
+/** Runs this very Node. */
+function node(args: string[], report?: string): Promise<Exit> {
+  const start = performance.now()
   return new Promise((resolve) => {
     const child = spawn(process.execPath, args, {
       cwd: root,
@@ -136,12 +145,13 @@ function node(args: string[], report?: string): Promise<{ code: number | string;
     })
     child.stdout.on('data', (piece) => pieces.push(piece))
     child.stderr.on('data', (piece) => pieces.push(piece))
-    child.on('error', (error) => resolve({ code: error.message, output: '' }))
+    child.on('error', (error) => resolve({ code: error.message, output: '', ms: 0 }))
     child.on('exit', () => killGroup(child.pid))
     child.on('close', (code, signal) => {
       children.delete(child)
       clearInterval(timer)
-      resolve({ code: why || (code ?? String(signal)), output: Buffer.concat(pieces).toString() })
+      const output = Buffer.concat(pieces).toString()
+      resolve({ code: why || (code ?? String(signal)), output, ms: performance.now() - start })
     })
   })
 }
@@ -167,20 +177,14 @@ function killGroup(pid: number | undefined): void {
   }
 }
 
-async function worker(queue: Job[], ended: Outcome[]): Promise<void> {
-  for (let job = queue.shift(); job; job = queue.shift()) ended.push(await run(job))
-}
-
-async function fillProcessors(queue: Job[], ended: Outcome[]): Promise<void> {
+async function fillProcessors(jobs: Job[]): Promise<void> {
   const running = new Set<Promise<unknown>>()
-  while (queue.length > 0) {
-    const isIdle = (await idleShare(1_000)) >= idleShareMin
-    const job = isIdle && running.size < atOnceMax - atOnce ? queue.shift() : undefined
-    if (job === undefined) continue
-    const end = run(job).then((outcome) => {
-      ended.push(outcome)
-      running.delete(end)
-    })
+  for (const job of jobs) {
+    while (running.size >= atOnce) {
+      const idle = await Promise.race([idleShare(500), Promise.race(running).then(() => 0)])
+      if (idle >= idleShareMin && running.size < atOnceMax) break
+    }
+    const end = job().then(() => running.delete(end))
     running.add(end)
   }
   await Promise.all(running)
@@ -196,18 +200,13 @@ async function idleShare(ms: number): Promise<number> {
   return (sum(after, 0) - sum(before, 0)) / (sum(after, 1) - sum(before, 1))
 }
 
-async function run(job: Job): Promise<Outcome> {
-  const start = performance.now()
-  const outcome = await job.run()
-  const seconds = ((performance.now() - start) / 1000).toFixed(1)
-  if (files.includes(job.name) && outcome.passed > 0) durations.set(job.name, Number(seconds))
-  const counts = `${outcome.passed} passed${outcome.failures.length > 0 ? `, ${outcome.failures.length} FAILED` : ''}`
-  console.log(`${job.name.padEnd(44)} ${counts} in ${seconds} s`)
-  if (outcome.failures.length > 0) console.log(outcome.output.trimEnd())
-  for (const line of outcome.output.split('\n')) {
-    if (outcome.failures.length === 0 && line.startsWith('skipped  ')) console.log(line)
-  }
-  return outcome
+function record(outcome: Outcome): void {
+  const { name, ms, passed, failures, output } = outcome
+  ended.push(outcome)
+  const counts = `${passed} passed${failures.length > 0 ? `, ${failures.length} FAILED` : ''}`
+  console.log(`${name.padEnd(44)} ${counts} in ${(ms / 1000).toFixed(1)} s`)
+  if (failures.length > 0) console.log(output.trimEnd())
+  else for (const line of output.split('\n')) if (line.startsWith('skipped  ')) console.log(line)
 }
 
 const reports = mkdtempSync(join(tmpdir(), 'grapevine-run-'))
@@ -224,17 +223,14 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const)
 process.env.GRAPEVINE_TEST_SHARED = reports
 
 const args = process.argv.slice(2)
-const { files, alone, hasChecks } = select(
+const { files, alone, batches, hasChecks } = select(
   root,
   args.filter((arg) => arg !== '--save'),
 )
 await bundlePackage(files)
-const queue = [...(hasChecks ? checks : []), ...files.filter((path) => !alone.includes(path)).map(testFile)]
-const ended: Outcome[] = []
-await worker(alone.map(testFile), ended)
-const workers = Array.from({ length: atOnce }, () => worker(queue, ended))
-await Promise.all([...workers, fillProcessors(queue, ended)])
-if (args.includes('--save')) saveDurations(durations)
+for (const path of alone) await testFiles([path])
+await fillProcessors([...(hasChecks ? checks : []), ...batches.map((paths) => () => testFiles(paths))])
+if (args.includes('--save')) saveDurations(ended.filter(({ name, passed }) => files.includes(name) && passed > 0))
 
 const failures = ended.flatMap((outcome) => outcome.failures)
 const passed = ended.reduce((sum, outcome) => sum + outcome.passed, 0)

@@ -9,7 +9,11 @@ const root = join(import.meta.dirname, '..')
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const all = globSync('{node,cli,sim,test}/**/*.test.*', { cwd: root }).sort()
 const { scripts } = JSON.parse(read('package.json'))
-const filesOf = (command: string) => select(root, command.match(/--\w+/g) ?? []).files
+
+function filesOf(command: string): string[] {
+  const { alone, batches } = select(root, command.match(/--\w+/g) ?? [])
+  return [...alone, ...batches.flat()]
+}
 
 test('CI runs every test file once, and so does test:all', () => {
   const commands = read('.ci/run').match(/^npm (cit|test)\b.*/gm)

@@ -6,10 +6,11 @@ import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 
 export interface Selection {
-  /** The longest come first, so that the end of the run does not wait for them alone. */
   files: string[]
   /** The files that run with no other file beside them. */
   alone: string[]
+  /** The other files, by process. The longest come first, so that the end of the run does not wait for them alone. */
+  batches: string[][]
   /** Whether types, lint and unused code are checked too. */
   hasChecks: boolean
 }
@@ -17,8 +18,13 @@ export interface Selection {
 const table = join(import.meta.dirname, 'tiers.json')
 export const tiers: Record<string, Record<string, number>> = JSON.parse(readFileSync(table, 'utf8'))
 
-/** Nine processes with a fixed message rate fill two cores. Beside other files, they build up a growing backlog. */
-const saturating = ['test/process/activemq-hosts.test.ts', 'test/process/pulsar-hosts.test.ts']
+/** Their processes send without pause, and fill two cores. Beside other files, they build up a growing backlog. */
+const saturating = [
+  'test/process/activemq-hosts.test.ts',
+  'test/process/pulsar-hosts.test.ts',
+  'test/client/jms/java.test.ts',
+  'test/released/upgrade.test.ts',
+]
 
 const tierOf = (path: string) => Object.keys(tiers).find((tier) => path in tiers[tier]) ?? 'main'
 const secondsOf = (path: string) => tiers[tierOf(path)][path] ?? 0
@@ -32,15 +38,43 @@ const costly = [
   'node:child_process',
 ]
 
-function isQuick(root: string, path: string): boolean {
+/** Returns the file and all that it imports, directly or through files that match `isFollowed`. */
+function* importsOf(root: string, path: string, isFollowed: RegExp): Iterable<{ file: string; text: string }> {
   const reached = new Set([path])
   for (const file of reached) {
-    if (costly.includes(file)) return false
-    if (!file.endsWith('.ts')) continue
-    for (const [, to = ''] of readFileSync(join(root, file), 'utf8').matchAll(/^import (?!type )[^']*'([^']+)'/gm))
+    const text = isFollowed.test(file) ? readFileSync(join(root, file), 'utf8') : ''
+    yield { file, text }
+    for (const [, to = ''] of text.matchAll(/^import (?!type )[^']*'([^']+)'/gm))
       reached.add(to.startsWith('.') ? join(dirname(file), to) : to)
   }
-  return true
+}
+
+const isQuick = (root: string, path: string) =>
+  !importsOf(root, path, /\.ts$/).some(({ file }) => costly.includes(file))
+
+/** In these folders, loading and compiling the code takes about as long as the tests of a file. */
+const sharingFolder = /^test\/(base|storage|network|cluster|messaging|broker|gateway|peer|cli|sim)\//
+/** Code that measures the memory of its process, or changes that process for good. */
+const needsOwnProcess = /memoryUsage|setFlagsFromString|TracerProvider|^Object\.assign\(limits/m
+const batchSecondsMax = 90
+
+/** Neighbours in a folder share a process. The same selection always gives the same batches. */
+function batchesOf(root: string, files: readonly string[]): string[][] {
+  const seconds = (batch: string[]) => batch.reduce((sum, path) => sum + secondsOf(path), 0)
+  const keyOf = (path: string) => {
+    const [folder] = path.match(sharingFolder) ?? []
+    return folder && !importsOf(root, path, /^test\/.*\.ts$/).some(({ text }) => needsOwnProcess.test(text))
+      ? folder
+      : path
+  }
+  const batches: string[][] = []
+  for (const [first, ...others] of Map.groupBy(files, keyOf).values()) {
+    batches.push([first])
+    for (const path of others)
+      if (seconds([...batches.at(-1), path]) > batchSecondsMax) batches.push([path])
+      else batches.at(-1).push(path)
+  }
+  return batches.sort((a, b) => seconds(b) - seconds(a))
 }
 
 /** `args`: folders, files, tiers such as `--long`, `--all` or `--quick`. Throws if an argument selects no file. */
@@ -51,20 +85,23 @@ export function select(root: string, args: readonly string[]): Selection {
     if (arg === '--quick') return tierOf(path) === 'main' && isQuick(root, path)
     return ['--all', `--${tierOf(path)}`].includes(arg) || `${path}/`.startsWith(`${relative(root, resolve(arg))}/`)
   }
-  const files = args.flatMap((arg) => {
+  const named = args.flatMap((arg) => {
     const meant = all.filter((path) => isMeant(arg, path))
     if (meant.length === 0) throw new Error(`${arg} is neither a tier nor a path with tests: see docs/contributing.md`)
     return meant
   })
+  const files = [...new Set(named)].sort()
+  const others = files.filter((path) => !saturating.includes(path))
   return {
-    files: [...new Set(files)].sort((a, b) => secondsOf(b) - secondsOf(a)),
+    files,
+    batches: batchesOf(root, others),
     alone: saturating.filter((path) => files.includes(path)),
     hasChecks: args.some((arg) => ['--main', '--all', '--quick'].includes(arg)),
   }
 }
 
-export function saveDurations(seconds: ReadonlyMap<string, number>): void {
-  for (const [path, each] of seconds) tiers[tierOf(path)][path] = Math.ceil(each)
+export function saveDurations(durations: readonly { name: string; ms: number }[]): void {
+  for (const { name, ms } of durations) tiers[tierOf(name)][name] = Math.ceil(ms / 1000)
   const sorted = Object.entries(tiers).map(([tier, files]) => [tier, Object.fromEntries(Object.entries(files).sort())])
   writeFileSync(table, `${JSON.stringify(Object.fromEntries(sorted), undefined, 2)}\n`)
 }

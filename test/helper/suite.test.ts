@@ -9,12 +9,17 @@ import { until } from './until.ts'
 const test = suite('helper')
 const runner = join(import.meta.dirname, '../run.ts')
 
-/** Runs a test file with this body the way `npm test -- test/tried` does, and returns all that was printed. */
-function runFile(body: string, folder: string, env = process.env): { status: number | null; output: string } {
-  mkdirSync(join(folder, 'test/tried'), { recursive: true })
+/** Runs a test file for each body the way `npm test -- test/base` does, and returns all that was printed. */
+function runFile(
+  bodies: string | string[],
+  folder: string,
+  env = process.env,
+): { status: number | null; output: string } {
+  mkdirSync(join(folder, 'test/base'), { recursive: true })
   const head = `import { suite } from '${import.meta.dirname}/suite.ts'\nconst test = suite('tried')\n`
-  writeFileSync(join(folder, 'test/tried/one.test.ts'), head + body)
-  const child = spawnSync(process.execPath, [runner, 'test/tried'], { cwd: folder, env, encoding: 'utf8' })
+  for (const [at, body] of [bodies].flat().entries())
+    writeFileSync(join(folder, `test/base/${at}.test.ts`), head + body)
+  const child = spawnSync(process.execPath, [runner, 'test/base'], { cwd: folder, env, encoding: 'utf8' })
   return { status: child.status, output: child.stdout + child.stderr }
 }
 
@@ -70,6 +75,21 @@ for (const [title, body, says] of wrong) {
     assert.match(lastLine(output) ?? '', /^\d+ passed, [1-9]\d* failed$/)
   })
 }
+
+test(
+  'in a shared process, each wrong file fails, and its neighbours pass',
+  ({ dir }) => {
+    const bodies = [
+      ...wrong.map(([, body]) => body),
+      `test('a', () => { setInterval(() => {}, 1_000) })\ntest.run()`,
+      `import { limits } from '${import.meta.dirname}/../../node/base/limits.ts'\ntest('a', () => limits.logLeaseMs++)\ntest.run()`,
+    ].flatMap((body) => [`test('good', () => {})\ntest.run()`, body])
+    const { output } = runFile(bodies, dir())
+    for (const at of bodies.keys())
+      assert.match(output, new RegExp(`^test/base/${at}.test.ts +${at % 2 ? '.* FAILED' : '1 passed in'}`, 'm'), output)
+  },
+  { deadlineMs: 60_000 },
+)
 
 test('resources end in reverse order, after a failure too', ({ dir }) => {
   const body = `

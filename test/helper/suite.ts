@@ -45,6 +45,7 @@ export type TestReport =
   | { type: 'started'; name: string; deadlineMs: number }
   | { type: 'skipped'; name: string; reason: string }
   | { type: 'lingers'; name: string }
+  | { type: 'file'; name: string; atMs: number }
 
 const deadlineMsDefault = 20_000
 const teardownMs = 15_000
@@ -59,6 +60,14 @@ for (const name of ['GRAPEVINE_API', 'GRAPEVINE_DATA']) delete process.env[name]
 const { setTimeout, clearTimeout } = globalThis
 
 let unfinished = 0
+let stopWatching: (() => void) | undefined
+
+/** Separates the records of files that share a process. */
+export function beginFile(path: string): void {
+  stopWatching?.()
+  unfinished = 0
+  report({ type: 'file', name: path, atMs: performance.now() })
+}
 
 export function suite(room: string): Suite {
   const inner = uvuSuite(room)
@@ -159,7 +168,7 @@ function watchForLeaks(lastTest: string): void {
     report({ type: 'lingers', name: lastTest })
     process.exit(1)
   }
-  afterStretched(lingerMs, fail, { keepsAlive: false })
+  stopWatching = afterStretched(lingerMs, fail, { keepsAlive: false })
 }
 
 function report(line: TestReport): void {
