@@ -13,8 +13,9 @@ import {
 import { type Coverage, tally } from './coverage.ts'
 import { wasDeleted } from './deletions.ts'
 import { GroupDeliveries } from './group-delivery.ts'
+import { recordsOf } from './group-start.ts'
 import { isStopped } from './group-voters.ts'
-import { type Evidence, expected, isHonest, type Judge, present, some, type Violation } from './judge.ts'
+import { type Evidence, isHonest, type Judge, present, some, type Violation } from './judge.ts'
 import { dedupOf } from './queue-delivery.ts'
 import { takeovers } from './takeover.ts'
 
@@ -27,12 +28,11 @@ export class GroupWork implements Judge {
 
   coverage(): Coverage[] {
     return this.#groups().flatMap((group) => {
-      const due = [...(expected(this.#evidence).get(group.topic) ?? [])]
       const stopped = this.#isStopped(group) ? 'half of the voters lost their disks' : undefined
-      const excuse = group.from === 'latest' ? 'the start position is unknown' : stopped
+      const { due, whySkipped } = recordsOf(this.#evidence, group)
       return [
         new GroupDeliveries(this.#evidence, group).coverage(),
-        tally('G7', 'records of groups are finished', due, () => excuse),
+        tally('G7', 'records of groups are finished', due, (id) => stopped ?? whySkipped(id)),
       ]
     })
   }
@@ -100,11 +100,10 @@ export class GroupWork implements Judge {
   }
 
   #undone(group: GroupPlan): string[] {
-    // If a group starts at `latest`, only its members know the start position, so no record can be expected.
-    if (group.from === 'latest') return []
+    const { due, whySkipped } = recordsOf(this.#evidence, group)
     const done = this.#done(group)
     const isOver = this.#over(group, done)
-    const left = [...(expected(this.#evidence).get(group.topic) ?? [])].filter((id) => !done.has(id) && !isOver(id))
+    const left = due.filter((id) => !done.has(id) && !isOver(id) && whySkipped(id) === undefined)
     return some(
       left,
       (id) => `record ${id} of ${groupOf(group)} is neither done nor a dead letter: ${this.#last(group, id)}`,
