@@ -360,6 +360,27 @@ test('G7 expects nothing of a quorum group that has lost the majority of its vot
   }
 })
 
+test('G7: a group that starts at latest must finish what was published after its creation', () => {
+  const made = new Made()
+  made.publish()
+  made.now += 1_000
+  const [a] = made.share({ from: 'latest' })
+  made.history.groups.sessions.splice(1)
+  a.openedAt = made.now
+  made.publish()
+  made.now += 1_000
+  made.history.groups.onBatch('$groups.t.g', 'a', 'a')
+  made.now += 1_000
+  made.publish()
+  const undone = () => new GroupWork(made.evidence).pending().flatMap((text) => text.match(/^record \d/) ?? [])
+  assert.equal(undone(), ['record 2'])
+  // A member that joins the existing group does not move its start.
+  made.now += 1_000
+  made.history.groups.begin('a', 't/g')
+  made.history.groups.onBatch('$groups.t.g', 'a', 'a')
+  assert.equal(undone(), ['record 2'])
+})
+
 test('G7 does not count a drained member among the voters of a quorum group', () => {
   const isExcused = (drained: string[]) => {
     const { made, a } = begin({ quorum: true })
