@@ -138,13 +138,21 @@ export class Tasks {
   }
 }
 
-/** Returns a clock with a new owner of tasks. */
+/** Returns a clock with a new owner of tasks. No caller awaits a timer, so its errors are reported too. */
 export function withTasks(timers: Timers, onFailure: OnTaskFailure): Clock {
+  const tasks = new Tasks(timers, onFailure)
+  const reported = (act: () => void) => () => {
+    try {
+      act()
+    } catch (error) {
+      tasks.report('run a timer', error)
+    }
+  }
   return {
     now: () => timers.now(),
-    after: (ms, act) => timers.after(ms, act),
-    every: (ms, act) => timers.every(ms, act),
+    after: (ms, act) => timers.after(ms, reported(act)),
+    every: (ms, act) => timers.every(ms, reported(act)),
     breathe: () => timers.breathe(),
-    tasks: new Tasks(timers, onFailure),
+    tasks,
   }
 }

@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { closedError, GrapevineError } from '../../node/base/errors.ts'
 import { limits } from '../../node/base/limits.ts'
-import { expecting, Tasks } from '../../node/base/tasks.ts'
+import { expecting, Tasks, withTasks } from '../../node/base/tasks.ts'
 import { createPeer } from '../../node/index.ts'
 import { handClock } from '../helper/clock.ts'
 import { suite } from '../helper/suite.ts'
@@ -71,6 +71,18 @@ test('a peer reports a task that keeps failing once, and awaits its tasks when i
   tasks.run('sleep', tasks.sleep(60_000).finally(cleanUp))
   await peer.close()
   assert.ok(isDone)
+})
+
+test('the error of a timer is reported instead of ending the process', () => {
+  const [timers, failed] = [handClock(), []]
+  const clock = withTasks(timers, (_, error) => failed.push(error))
+  const fail = () => {
+    throw full
+  }
+  clock.after(1, fail)
+  clock.every(1, fail)
+  timers.pass(2)
+  assert.equal(failed, [full, full, full])
 })
 
 test.run()
