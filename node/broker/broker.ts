@@ -56,8 +56,11 @@ export class Broker {
   readonly serving: Set<() => ServedProtocol> = new Set()
   readonly #parts: BrokerParts
   readonly #shared: SharedCatalogState = { declaring: new Map(), making: new Set(), owners: new WeakMap() }
+  /** Called before the peer stops taking messages, so that clients move to another peer instead of being refused. */
+  readonly dismissals = new Set<() => void>()
 
   constructor(parts: BrokerParts) {
+    parts.subjects.onClose(() => this.dismissClients())
     this.clock = parts.clock
     this.intake = parts.queues.rules.intake
     this.catalog = parts.queues.rules.catalog
@@ -85,9 +88,9 @@ export class Broker {
     return this.#parts.events.watch()
   }
 
-  /** Calls `act` when the peer closes, before its queues do. Returns a function that removes the listener. */
-  onClose(act: () => void): () => void {
-    return this.#parts.subjects.onClose(act)
+  /** Tells the listeners to close their connections. */
+  dismissClients(): void {
+    for (const dismiss of this.dismissals) dismiss()
   }
 
   /** Reports a problem as an event, in the log and in `status()`. Call the returned function when the problem ends. */

@@ -428,7 +428,7 @@ class RunningPeer implements Peer {
     checkNames('drain', options)
     const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
     this.#draining = true
-    const { groups, logs, patternGroups, topics, presence, claims, subjects, earlySends } = this.#running
+    const { groups, logs, patternGroups, topics, presence, claims, subjects, earlySends, broker } = this.#running
     const late = Promise.withResolvers<void>()
     const timer = this.#assembly.ports.clock.after(timeoutMs, late.resolve)
     if (earlySends.pending !== undefined) await Promise.race([earlySends.pending, late.promise])
@@ -439,6 +439,7 @@ class RunningPeer implements Peer {
     const handingOver = Promise.all([logs.replicas.handOver(timeoutMs), claims.handOver(timeoutMs)]).catch(onFailed)
     const finishing = Promise.all([groups.drain(), logs.drain(), topics.readers.finish(), subjects.drain()])
     await Promise.race([finishing, late.promise])
+    broker.dismissClients()
     await topics.drain(late.promise)
     await Promise.race([handingOver, late.promise])
     timer.cancel()

@@ -1,5 +1,7 @@
 /** A peer that stops closes connections. It never says that a queue is gone, or clients would not resume elsewhere. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
 import { serveMqtt } from '../../node/mqtt.ts'
 import { servePulsar } from '../../node/pulsar.ts'
 import { serveStomp } from '../../node/stomp.ts'
@@ -61,5 +63,28 @@ for (const steps of [['drain', 'close'], ['close']])
       [],
     )
   })
+
+test('a drained peer closes the connection of a publisher, instead of refusing its messages', async ({ use }) => {
+  const { peer, server } = await endpointOf(use)
+  const heard = []
+  const amqp = (await connectTo(use, { server })).on('close', (error) => heard.push(error?.code))
+  const channel = (await amqp.createConfirmChannel()).on('nack', () => heard.push('nack'))
+  await channel.assertQueue('jobs')
+  const send = (error?: Error) => error ?? heard[0] ?? channel.sendToQueue('jobs', Buffer.from('job'), {}, send)
+  send()
+  await peer.drain()
+  await until(() => heard.length > 0)
+  assert.equal(heard, [320])
+})
+
+test('a peer with an exclusive queue survives the time between its drain and its close', async ({ use }) => {
+  const { peer, server } = await endpointOf(use)
+  const events = eventsOf(peer)
+  await (await (await connectTo(use, { server })).createChannel()).assertQueue('', { exclusive: true })
+  await peer.drain()
+  // The peer tries to read its inbox again after this time.
+  await sleep(limits.groupRetryMs + 100)
+  assert.not(events.some(({ type }) => type === 'task-failed'))
+})
 
 test.run()

@@ -49,8 +49,6 @@ export class Listener {
   readonly #disk: DiskAlarm
   readonly #renewal: Timer
   readonly #leaving: Pending
-  readonly #unwatch: () => void
-  #isDismissed = false
   #port: { server: Server; destroySockets(): void } | undefined
   #onEmpty: (() => void) | undefined
   #closing: Promise<void> | undefined
@@ -65,7 +63,7 @@ export class Listener {
     this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
     this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.renew(clock.now())))
     access.logins.onChange(() => this.#each((each) => each.checkLogin()))
-    this.#unwatch = broker.onClose(() => this.#dismiss())
+    broker.dismissals.add(this.#dismiss)
   }
 
   /** Opens the port. Closes the listener and throws `ListenFailed` if that fails. */
@@ -107,7 +105,7 @@ export class Listener {
     }
     const connection = new ClientConnection(parts, converse)
     this.#connections.add(connection)
-    if (this.#isDismissed) connection.destroy()
+    if (!broker.dismissals.has(this.#dismiss)) connection.destroy()
   }
 
   /** Notifies all clients, and waits briefly for them to disconnect. */
@@ -136,11 +134,8 @@ export class Listener {
     if (leaving !== undefined) await waitAtMost(clock, this.#options.leaveMs ?? limits.clientCloseMs, leaving)
   }
 
-  #dismiss(): void {
-    if (this.#isDismissed) return
-    this.#isDismissed = true
-    this.#unwatch()
-    this.#each((each) => each.force(closingReason))
+  readonly #dismiss = (): void => {
+    if (this.#options.broker.dismissals.delete(this.#dismiss)) this.#each((each) => each.force(closingReason))
   }
 
   #each(act: (connection: ClientConnection) => void): void {
