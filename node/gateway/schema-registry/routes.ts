@@ -30,6 +30,7 @@ export interface Request {
 }
 
 const formats = { AVRO: 'avro', JSON: 'json', PROTOBUF: 'protobuf' } as const
+const ownContext = /^:[*.]:/
 const modes = ['read-write', 'read-only', 'import'] as const
 const schemaBody = z.object({
   schema: z.string(),
@@ -44,7 +45,7 @@ export async function answer(schemas: ScopeSchemas, request: Request): Promise<u
   const { method, path, query, body } = request
   const isSetting = path[0] === 'config' || path[0] === 'mode'
   for (const [field, value] of Object.entries(Object(body)))
-    if (unsupportedField.test(field) && !isEmpty(value))
+    if (unsupportedField.test(field) && value !== '' && !isEmpty(value))
       fail(isSetting ? 42205 : 42201, `This registry does not support ${field}: send the request without it`)
   const result = await (isSetting ? answerForSettings : answerForSchemas)(schemas, request)
   if (method !== 'GET' || !Array.isArray(result)) return result
@@ -74,8 +75,8 @@ async function answerForSchemas(schemas: ScopeSchemas, { method, path, query, bo
     schema: query.get('format') === 'serialized' ? await schemas.serialized(found) : found.schema,
   })
   const live = async () => (await schemas.withId(Number(path[2]))).filter((each) => withDeleted || !each.isDeleted)
-  const listed = async () =>
-    (await schemas.subjects(withDeleted)).filter(([name]) => name.startsWith(query.get('subjectPrefix') ?? ''))
+  const prefix = query.get('subjectPrefix')?.replace(ownContext, '') ?? ''
+  const listed = async () => (await schemas.subjects(withDeleted)).filter(([name]) => name.startsWith(prefix))
   const shape = path.map((part, at) => (at % 2 === (isCheck || path[0] === 'schemas' ? 0 : 1) && at > 0 ? '*' : part))
   switch (`${method} ${shape.join('/')}`) {
     case 'GET ':
@@ -139,6 +140,8 @@ async function answerForSettings(schemas: ScopeSchemas, { method, path, query, b
       await schemas.configure(subject, { mode })
       return { mode: name }
     }
+    // Schemas are always compared in a normalized form.
+    if (given == null && Object(body).normalize === true) return { normalize: true }
     const compatibility = levels.find((each) => levelName(each) === name) ?? fail(42203, 'Invalid compatibility level')
     await schemas.configure(subject, { compatibility, isFrozen: undefined })
     return { compatibility: given }
@@ -158,7 +161,7 @@ function isSet(query: URLSearchParams, name: string): boolean {
 }
 
 function isEmpty(value: unknown): boolean {
-  return !value || (typeof value === 'object' && Object.values(value).every(isEmpty))
+  return value === null || (typeof value === 'object' && Object.values(value).every(isEmpty))
 }
 
 export function fail(code: number, message: string): never {

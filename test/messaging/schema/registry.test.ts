@@ -100,6 +100,8 @@ test("deleted schemas, pages and missing settings get Confluent's answers", asyn
     ['DELETE', 'subjects/gone', [1, 2]],
     ['DELETE', 'subjects/live/versions/1', 1],
     ['GET', 'subjects?deletedOnly=true', ['gone']],
+    ['GET', 'subjects?subjectPrefix=:*:', ['live']],
+    ['PUT', 'config/live', { normalize: true }, { normalize: true }],
     ['GET', 'subjects?deleted=true&limit=1', ['gone']],
     ['GET', 'subjects?deleted=true&offset=1&limit=-1', ['live']],
     ['GET', 'subjects/live/versions?deletedOnly=true&deleted=true', [1]],
@@ -126,7 +128,7 @@ test('rules and metadata are refused instead of dropped, unless they are empty',
   const ask = clientOf(endpoint)
   const register = (more: object) => ask('POST', 'subjects/a/versions', { schema: '"int"', ...more })
   const ruleSet = { domainRules: [{ name: 'hide', type: 'ENCRYPT' }] }
-  for (const more of [{ ruleSet }, { metadata: { tags: { a: ['PRIVATE'] } } }])
+  for (const more of [{ ruleSet }, { metadata: { tags: { a: ['PRIVATE'] } } }, { metadata: { properties: { a: '' } } }])
     assert.is((await register(more)).error_code, 42201)
   for (const more of [{ defaultRuleSet: ruleSet }, { alias: 'b' }])
     assert.is((await ask('PUT', 'config', { compatibility: 'NONE', ...more })).error_code, 42205)
