@@ -18,8 +18,10 @@ export function recordsOf(evidence: Evidence, group: GroupPlan): GroupRecords {
   const { groups, publications } = evidence.history
   const creators = groups.sessions.filter((each) => each.group === groupOf(group) && mayCreate(evidence, group, each))
   const first = Math.min(...creators.map(({ openedAt }) => openedAt))
-  // A member has chosen the start position by the time of its first control message.
-  const chosen = creators.map(({ peer, openedAt }) => groups.heardAt(group, peer, peer, openedAt))
+  // A member has chosen the start position by the time that its first control message reaches another peer.
+  const chosen = creators.map(({ peer, openedAt }) =>
+    Math.min(...evidence.plan.peers.map(({ name }) => groups.heardAt(group, name, peer, openedAt))),
+  )
   const last = Math.max(...chosen.filter(Number.isFinite))
   const timeOf = (id: number) => publications[id]?.at ?? 0
   return {
@@ -29,10 +31,12 @@ export function recordsOf(evidence: Evidence, group: GroupPlan): GroupRecords {
 }
 
 /** A member creates the group unless its peer stores control messages of the group. */
-function mayCreate({ history }: Evidence, group: GroupPlan, { peer, openedAt }: GroupSession): boolean {
+function mayCreate({ plan, history }: Evidence, group: GroupPlan, { peer, openedAt }: GroupSession): boolean {
   if (wasDeleted(history, { topic: group.topic, group: group.name }, 0, openedAt)) return true
   const loss = history.peerNotes.findLast(
     (note) => note.peer === peer && note.at <= openedAt && hits(note, controlTopicOf(group)),
   )
-  return !group.consumers.some((author) => history.groups.heardAt(group, peer, author.peer, loss?.at) < openedAt)
+  const hasHeard = (reader: string, author: string) =>
+    history.groups.heardAt(group, reader, author, loss?.at) < openedAt
+  return !plan.peers.some(({ name }) => hasHeard(peer, name) || hasHeard(name, peer))
 }

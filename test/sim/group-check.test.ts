@@ -369,7 +369,7 @@ test('G7: a group that starts at latest must finish what was published after its
   a.openedAt = made.now
   made.publish()
   made.now += 1_000
-  made.history.groups.onBatch('$groups.t.g', 'a', 'a')
+  made.history.groups.onBatch('$groups.t.g', 'b', 'a')
   made.now += 1_000
   made.publish()
   const undone = () => new GroupWork(made.evidence).pending().flatMap((text) => text.match(/^record \d/) ?? [])
@@ -377,7 +377,7 @@ test('G7: a group that starts at latest must finish what was published after its
   // A member that joins the existing group does not move its start.
   made.now += 1_000
   made.history.groups.begin('a', 't/g')
-  made.history.groups.onBatch('$groups.t.g', 'a', 'a')
+  made.history.groups.onBatch('$groups.t.g', 'b', 'a')
   assert.equal(undone(), ['record 2'])
 })
 
