@@ -46,15 +46,12 @@ export interface Settleable {
   reject(): Promise<void> | void
 }
 
-/** Leaves a message that a member of a shared subscription may not read to the other members. */
-export function passOn({ settlement, attempt }: Delivery): Promise<void> | void {
-  return settlement.nack({ delayMs: Math.min(50 * 2 ** attempt, limits.subjectForbiddenMsMax) })
-}
-
 /** The gateway's object that receives a consumer's messages. */
 export interface Sink {
   /** Whether the client can accept a message now. Call `Consumer.resume` when the result changes. */
   hasRoom(): boolean
+  /** For a durable queue: whether the user may read a message. The other messages wait for other consumers. */
+  mayRead?(headers: Headers): boolean
   /** Passes a message to the client. Must not throw. */
   onDelivery(delivery: Delivery): void
   /**

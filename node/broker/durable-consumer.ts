@@ -2,12 +2,12 @@
 
 import { Wakeup } from '../base/async.ts'
 import { limits } from '../base/limits.ts'
-import type { Clock } from '../base/ports.ts'
 import type { Consumer as RecordConsumer, Seat } from '../messaging/group/delivery/consumer.ts'
 import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
 import { type Consumer, Credit, type Sink } from './consumer.ts'
 import { brokerErrors } from './errors.ts'
+import type { BrokerParts } from './parts.ts'
 
 export interface DurableConsumerParts {
   queue: PublicQueue<Uint8Array>
@@ -16,10 +16,7 @@ export interface DurableConsumerParts {
   /** The text of the consumer's selector. */
   where: string | undefined
   sink: Sink
-  clock: Clock
   budget: LoadBudget
-  /** Whether the peer drains. That ends all consumers, although their queues live on. */
-  isDraining(): boolean
 }
 
 /**
@@ -33,11 +30,15 @@ export class DurableConsumer implements Consumer {
   readonly #sink: Sink
   readonly #credit: Credit
   readonly #seat: Seat
+  readonly #parts: BrokerParts
+  #unwatchRights: (() => void) | undefined
   #left: Promise<void> | undefined
   readonly #change = new Wakeup()
   #isClosed = false
 
-  constructor({ queue, seat, credit, where, sink, clock, budget, isDraining }: DurableConsumerParts) {
+  constructor({ queue, seat, credit, where, sink, budget }: DurableConsumerParts, parts: BrokerParts) {
+    const { clock, groups } = parts
+    this.#parts = parts
     this.#sink = sink
     this.#seat = seat
     // `consume` does not accept a concurrency of 0, so a credit of 0 is applied afterwards with `limit`.
@@ -55,7 +56,7 @@ export class DurableConsumer implements Consumer {
     // The pump fails if the queue is deleted on any peer, or if this peer closes. `#onEnded` then notifies the sink.
     this.#pump()
       .catch(clock.tasks.reporting('deliver to a client', brokerErrors))
-      .finally(() => this.#onEnded(isDraining()))
+      .finally(() => this.#onEnded(groups.isDraining))
   }
 
   grant(credit: number, isFirm?: boolean): void {
@@ -97,10 +98,19 @@ export class DurableConsumer implements Consumer {
     const { done, value } = await records.next()
     for (let record = value; record !== undefined; record = records.nextReady()) {
       if (!this.#sink.hasRoom()) await this.#awaitRoom(record.value.length)
-      if (this.#left === undefined && this.#sink.hasRoom()) this.#sink.onDelivery(record)
+      const isForbidden = this.#sink.mayRead?.(record.headers) === false
+      if (isForbidden && this.#unwatchRights === undefined) this.#selectReadable()
+      if (!isForbidden && this.#left === undefined && this.#sink.hasRoom()) this.#sink.onDelivery(record)
       else record.returnUnused()
     }
     return !done
+  }
+
+  /** A selector's results are kept under its text, so each change of permissions needs a new text. */
+  #selectReadable(): void {
+    const text = `readable ${this.#parts.random.float()}`
+    this.#unwatchRights ??= this.#parts.users.accounts.watch(() => this.#selectReadable())
+    this.#records.select({ text, equality: undefined, matches: ({ headers }) => this.#sink.mayRead?.(headers) ?? true })
   }
 
   /** Waits until the sink has room. Meanwhile, a large waiting record counts towards the client's memory budget. */
@@ -113,6 +123,7 @@ export class DurableConsumer implements Consumer {
 
   #onEnded(isDraining: boolean): void {
     this.#credit.close()
+    this.#unwatchRights?.()
     // A cancelled client would not consume again on another peer. So it only loses its connection, at the close.
     if (!this.#isClosed && !isDraining) this.#sink.onCancelled()
   }

@@ -57,13 +57,12 @@ export class DurableQueue implements QueueEngine {
   }
 
   async consume({ credit, isExclusive, selector }: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
-    const { queues, groups, clock } = this.#parts
-    const seat = queues.rules.seats.enter(this.#name, isExclusive)
+    const seat = this.#parts.queues.rules.seats.enter(this.#name, isExclusive)
     try {
       await seat.admitted
       const queue = await this.open()
-      const [budget, isDraining] = [this.#budget, () => groups.isDraining]
-      return new DurableConsumer({ queue, seat, credit, where: selector?.text, sink, clock, budget, isDraining })
+      const where = selector?.text
+      return new DurableConsumer({ queue, seat, credit, where, sink, budget: this.#budget }, this.#parts)
     } catch (error) {
       await seat.leave()
       if (isError(error, 'GroupInUse')) return undefined

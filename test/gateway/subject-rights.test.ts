@@ -13,11 +13,9 @@ import { StompClient, serverOf } from './stomp/client.ts'
 const test = suite('gateway')
 const share = '$share/g/plant/#'
 
-async function plantOf(use) {
-  const {
-    connect,
-    peers: [peer],
-  } = await clusterOf(use, 1)
+async function plantOf(use, count = 1) {
+  const { connect, peers } = await clusterOf(use, count)
+  const [peer] = peers
   for (const [name, read] of Object.entries({ boss: '.*', ann: '^(?!plant/secret|VirtualTopic/secret)' })) {
     await peer.users.add(name, { password: 'secret' })
     await peer.users.setRights(name, '/', { configure: '.*', write: '.*', read })
@@ -26,7 +24,7 @@ async function plantOf(use) {
   const publish = async (root = 'plant') => {
     for (const name of ['secret', 'open']) await subjects.publish(`${root}/${name}`, name)
   }
-  const as = (username, more = {}) => connect(0, { username, password: Buffer.from('secret'), ...more })
+  const as = (username, more = {}, at = 0) => connect(at, { username, password: Buffer.from('secret'), ...more })
   return { peer, subjects, publish, as }
 }
 
@@ -42,6 +40,32 @@ test('a forbidden message of a shared subscription waits for a member that may r
   assert.is((await subjects.bindings()).length, 1)
   await subjects.unbind(share, 'plant/#')
   assert.equal(await subjects.bindings(), [])
+})
+
+test(
+  'a member does not hold up its forbidden messages for a member on another peer',
+  async ({ use }) => {
+    const { as, subjects } = await plantOf(use, 2)
+    const [boss, ann] = [await as('boss'), await as('ann', {}, 1)]
+    for (const member of [ann, boss]) await member.subscribe(share)
+    await Promise.all(Array.from({ length: 200 }, (_, at) => subjects.publish('plant/secret', `${at}`)))
+    assert.is(new Set(await boss.take(200)).size, 200)
+    await boss.disconnect()
+    await subjects.publish('plant/open', 'open')
+    assert.equal(await ann.take(1), ['plant/open open'])
+  },
+  { deadlineMs: 40_000 },
+)
+
+test('a member gets the messages that it has skipped once it may read them', async ({ use }) => {
+  const { as, publish, peer } = await plantOf(use)
+  const [boss, ann] = [await as('boss', durable('boss')), await as('ann')]
+  for (const member of [boss, ann]) await member.subscribe(share)
+  await boss.disconnect()
+  await publish()
+  assert.equal(await ann.take(1), ['plant/open open'])
+  await peer.users.setRights('ann', '/', { configure: '.*', write: '.*', read: '.*' })
+  assert.equal(await ann.take(1), ['plant/secret secret'])
 })
 
 test("a resumed session does not repeat another user's forbidden message", async ({ use }) => {

@@ -36,6 +36,4 @@ export const subjectLimits = {
   sessionSaveMs: 1 * second,
   /** How long a subscription or a new session waits for a silent peer, before it goes on with what this peer has. */
   subjectAskMs: 2 * second,
-  /** The longest back-off of a shared message that keeps reaching members without the permission for it (guess). */
-  subjectForbiddenMsMax: 60_000,
 } as const

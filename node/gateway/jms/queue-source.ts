@@ -5,7 +5,7 @@ import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Headers } from '../../base/types.ts'
-import { type Consumer, passOn, type Sink } from '../../broker/consumer.ts'
+import type { Consumer, Sink } from '../../broker/consumer.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Timer } from '../contract.ts'
@@ -116,13 +116,11 @@ export class QueueSource implements Source {
     let consumer: Consumer | undefined
     const sink: Sink = {
       hasRoom: () => subscription.hasRoom() && consumer !== undefined && consumer === this.#consumer,
+      mayRead: (headers) => !this.#parts.isShared || destinationOf(headers) !== undefined,
       onDelivery: (record) => {
         const destination = destinationOf(record.headers)
         if (destination !== undefined) subscription.deliver(record, destination)
-        else
-          Promise.resolve(this.#parts.isShared ? passOn(record) : record.ackPatiently()).catch(
-            this.#reporting('skip a forbidden message'),
-          )
+        else Promise.resolve(record.ackPatiently()).catch(this.#reporting('skip a forbidden message'))
       },
       onCancelled: () => {
         if (consumer === this.#consumer) this.#consumer = undefined

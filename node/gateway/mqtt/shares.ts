@@ -4,8 +4,9 @@
  */
 import { createHash } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
+import type { Headers } from '../../base/types.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
-import { type Consumer, passOn, type Sink } from '../../broker/consumer.ts'
+import type { Consumer, Sink } from '../../broker/consumer.ts'
 import { brokerErrors } from '../../broker/errors.ts'
 import type { Qos } from '../../broker/subjects.ts'
 import type { Deliveries } from './deliveries.ts'
@@ -105,15 +106,14 @@ export class Shares {
     // Earlier releases declared the queue with the default limit on deliveries, but MQTT has no limit.
     await queue.addRules({}, { maxReceives: 0 })
     await scope.subjects.bind(name, { filter })
+    // A message that was sent directly to the queue has no subject.
+    const subjectOf = (headers: Headers) => headers[subjectHeaders.name] ?? filter
     const sink: Sink = {
       hasRoom: () => this.#deliveries.hasRoom(),
+      mayRead: (headers) => scope.subjects.mayRead(subjectOf(headers)),
       onDelivery: (delivery) => {
-        // A message that was sent directly to the queue has no subject.
-        const subject = delivery.headers[subjectHeaders.name] ?? filter
         const { qos, tag } = share
-        if (scope.subjects.mayRead(subject))
-          this.#deliveries.onShared(subject, delivery, delivery.settlement, { filter, qos, tag })
-        else passOn(delivery)?.catch(scope.clock.tasks.reporting('skip a forbidden message', brokerErrors))
+        this.#deliveries.onShared(subjectOf(delivery.headers), delivery, delivery.settlement, { filter, qos, tag })
       },
       // The queue can be deleted by an operator, or by a peer that had not yet heard of this subscription.
       onCancelled: () => {

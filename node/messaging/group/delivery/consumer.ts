@@ -53,7 +53,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
   readonly #codec: Codec
   readonly #borrower: Borrower
   readonly #seat: Seat | undefined
-  readonly #selector: Selector | undefined
+  #selector: Selector | undefined
   #joining: Promise<void> | undefined
   #picked: PickedRecords | undefined
   #prefetch: Prefetch
@@ -123,6 +123,14 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
       this.#borrower.returnUnread()
     }
     this.#dispatcher?.serve()
+    this.onOffer()
+  }
+
+  /** Replaces the selector. Records that the consumer has buffered already need not match the new one. */
+  select(selector: Selector): void {
+    this.#selector = selector
+    this.#picked?.end()
+    this.#picked = undefined
     this.onOffer()
   }
 
