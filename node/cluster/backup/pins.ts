@@ -4,6 +4,7 @@
  */
 import type { Disk, DiskFile } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 
 /** The files that one backup has not read yet. */
 export class Pins {
@@ -24,9 +25,7 @@ export class Pins {
     const files = this.#files.get(folderOf(path))
     // Refuse a path that is no longer pinned, because opening a removed file would create it again.
     if (!files?.has(path)) return Promise.reject(new Error(`${path} is not part of this backup`))
-    const file = files.get(path) ?? this.#disk.open(path)
-    files.set(path, file)
-    return file
+    return getOrAdd(files, path, () => this.#disk.open(path))
   }
 
   async release(path: string): Promise<void> {

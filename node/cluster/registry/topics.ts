@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { hasWildcard, isLogTopic, isTopicName, passingKindOf, passingTopicOf } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
@@ -136,9 +137,7 @@ export class TopicRegistry {
   settings(topic: TopicName): StoredSettings {
     const entry = this.#registry.get(`${topicEntries}${topic}`)
     if (entry === undefined || entry.time <= this.deletedAt(topic)) return unset
-    const known = this.#parsed.get(entry) ?? parseValue(storedSettings, entry.value) ?? unset
-    this.#parsed.set(entry, known)
-    return known
+    return getOrAdd(this.#parsed, entry, () => parseValue(storedSettings, entry.value) ?? unset)
   }
 
   async configure(topic: TopicName, settings: StoredSettings): Promise<void> {
@@ -149,9 +148,7 @@ export class TopicRegistry {
   safeCopies(topic: TopicName): SafeCopies {
     const entry = this.#registry.get(`${copyEntries}${topic}`)
     if (entry === undefined || entry.time <= this.deletedAt(topic)) return noCopies
-    const known = this.#copies.get(entry) ?? parseValue(safeCopies, entry.value) ?? noCopies
-    this.#copies.set(entry, known)
-    return known
+    return getOrAdd(this.#copies, entry, () => parseValue(safeCopies, entry.value) ?? noCopies)
   }
 
   async addSafeCopies(topic: TopicName, more: SafeCopies): Promise<void> {

@@ -6,6 +6,7 @@
  */
 
 import { limits } from '../../base/limits.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Received } from './message.ts'
 
@@ -17,9 +18,7 @@ export class Redeliveries {
   readonly #returns = new Map<string, number>()
 
   static of(broker: Broker): Redeliveries {
-    const known = byBroker.get(broker) ?? new Redeliveries(broker)
-    byBroker.set(broker, known)
-    return known
+    return getOrAdd(byBroker, broker, () => new Redeliveries(broker))
   }
 
   private constructor(broker: Broker) {

@@ -9,6 +9,7 @@
  * If a client is waiting for memory, the peer closes stalled connections. The one that uses most memory closes first.
  */
 import { limits } from '../../base/limits.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 
 /**
@@ -56,9 +57,7 @@ export class PeerBudget {
 
   /** Returns the budget that all protocols of a peer share. */
   static of(broker: Broker): PeerBudget {
-    const budget = byPeer.get(broker) ?? new PeerBudget(broker.clock)
-    byPeer.set(broker, budget)
-    return budget
+    return getOrAdd(byPeer, broker, () => new PeerBudget(broker.clock))
   }
 
   get bytes(): number {

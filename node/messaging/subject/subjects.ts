@@ -14,6 +14,7 @@ import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type { Headers, TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { SubjectBindings } from './bindings.ts'
@@ -161,9 +162,7 @@ export class Subjects {
   }
 
   #spaceWithId(id: string): Space {
-    const space = this.#byId.get(id) ?? new Space(this.#parts, id)
-    this.#byId.set(id, space)
-    return space
+    return getOrAdd(this.#byId, id, () => new Space(this.#parts, id))
   }
 
   /** Returns a text that sorts after the stamps of all retained values that this peer has seen. */

@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId } from '../../../base/types.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { type DoneRanges, markDone } from '../../topic/done-ranges.ts'
 
 /** For each feed, the sequence number up to which all of its messages are known. */
@@ -48,11 +49,7 @@ export class Coverage {
   }
 
   #mark(feed: FeedId, from: number, to: number): void {
-    let known = this.#known.get(feed)
-    if (known === undefined) {
-      known = { low: 1, ranges: [] }
-      this.#known.set(feed, known)
-    }
+    const known = getOrAdd(this.#known, feed, () => ({ low: 1, ranges: [] }))
     const before = Math.min(1, known.ranges.length)
     // `markDone` ignores the range if the feed already has too many gaps. The messages in the range then count as
     // unknown until a snapshot covers them.

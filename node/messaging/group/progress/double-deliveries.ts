@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId, PeerId } from '../../../base/types.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { Indexes } from './indexes.ts'
 
 interface RecentRun {
@@ -99,9 +100,7 @@ export class DoubleDeliveries {
   #youngOf(slot: number, feed: FeedId): RecentRun[] {
     const slots = this.#young.get(feed) ?? new Map<number, RecentRun[]>()
     this.#young.set(feed, slots)
-    const run = slots.get(slot) ?? []
-    slots.set(slot, run)
-    return run
+    return getOrAdd(slots, slot, () => [])
   }
 }
 

@@ -25,6 +25,7 @@ import type {
   TopicName,
 } from '../../../base/types.ts'
 import { checkSignal, invalidOption } from '../../../base/validate.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { rawRecordOf } from '../../../base/wire/raw-record.ts'
 import { logTopicOf, parseTopic } from '../../../base/wire/topic.ts'
 import { type Codec, codecOf } from '../../topic/codec.ts'
@@ -396,9 +397,7 @@ export class PublicLog<T> implements Log<T> {
 
   #appenderOf(entry: LogEntry, partition: number): Appender {
     const topic = logTopicOf(entry.id, partition)
-    const appender = this.#appenders.get(topic) ?? this.#logs.appender(entry.name, partition, topic)
-    this.#appenders.set(topic, appender)
-    return appender
+    return getOrAdd(this.#appenders, topic, () => this.#logs.appender(entry.name, partition, topic))
   }
 
   #copyOf(entry: LogEntry, number: number): Promise<Partition> {
