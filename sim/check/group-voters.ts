@@ -16,6 +16,9 @@ export function isStopped(
     sessions.some((session) => session.peer === peer && session.openedAt <= at),
   )
   const isMost = (lost: typeof gone, at: number) => {
+    // An exclusive group turns the other members away, so its consumer is its only lasting voter.
+    const last = sessions.findLast(({ peer, openedAt }) => peer === lost.at(-1)?.peer && openedAt <= at)
+    if (group.type === 'exclusive' && last?.failure === undefined && last?.drainedAt === undefined) return true
     // A member that joined less than one heartbeat interval earlier is not a voter yet.
     const listedBy = at - limits.groupBeatMs
     const listed = sessions.filter(({ openedAt }) => openedAt <= listedBy)

@@ -381,6 +381,19 @@ test('G7: a group that starts at latest must finish what was published after its
   assert.equal(undone(), ['record 2'])
 })
 
+test('G7 counts only the consumer among the voters of an exclusive quorum group', () => {
+  const isExcused = (peer: string) => {
+    const { made, b } = begin({ quorum: true, type: 'exclusive' })
+    b.failure = 'GroupInUse'
+    made.history.groups.sessions.push({ ...b, peer: 'c', number: 2 })
+    made.publish()
+    made.deliver(made.read({ fresh: true }), 0)
+    made.history.note(peer, 'lost', wiped)
+    return !new GroupWork(made.evidence).pending().some((text) => text.includes('neither done'))
+  }
+  assert.equal(['a', 'b'].map(isExcused), [true, false])
+})
+
 test('G7 does not count a drained member among the voters of a quorum group', () => {
   const isExcused = (drained: string[]) => {
     const { made, a } = begin({ quorum: true })
