@@ -25,7 +25,7 @@ export class Pins {
     const files = this.#files.get(folderOf(path))
     // Refuse a path that is no longer pinned, because opening a removed file would create it again.
     if (!files?.has(path)) return Promise.reject(new Error(`${path} is not part of this backup`))
-    return getOrAdd(files, path, () => this.#disk.open(path))
+    return getOrAdd<string, Promise<DiskFile>>(files, path, () => this.#disk.open(path))
   }
 
   async release(path: string): Promise<void> {
