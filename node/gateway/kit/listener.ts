@@ -30,6 +30,8 @@ export interface ListenerOptions {
   served?: Served
   /** How long `close` waits for `ClientConnection.leaving`. Default: `limits.clientCloseMs`. */
   leaveMs?: number
+  /** Whether the conversation refuses a new client of a draining peer. Otherwise the client is disconnected. */
+  refusesInDrain?: boolean
   converse(connection: ClientConnection): Conversation
   /** Puts a layer between each socket and its conversation. See `websocket.ts`. */
   wrap?(stream: ByteStream): ByteStream
@@ -85,7 +87,7 @@ export class Listener {
 
   /** Serves one client connection. A simulator calls this directly instead of `listen`. */
   accept(raw: ByteStream): void {
-    const { broker, converse, wrap } = this.#options
+    const { broker, converse, wrap, refusesInDrain } = this.#options
     const stream = wrap?.(raw) ?? raw
     const { clock } = broker
     const onClosed = () => {
@@ -105,7 +107,7 @@ export class Listener {
     }
     const connection = new ClientConnection(parts, converse)
     this.#connections.add(connection)
-    if (!broker.dismissals.has(this.#dismiss)) connection.destroy()
+    if (refusesInDrain ? this.#closing !== undefined : !broker.dismissals.has(this.#dismiss)) connection.destroy()
   }
 
   /** Notifies all clients, and waits briefly for them to disconnect. */

@@ -47,6 +47,7 @@ export async function openMqtt(options: MqttOptions): Promise<{ listener: Listen
   const parts = { broker, logins: access.logins }
   const subprotocols = ['mqtt', 'mqttv3.1']
   const listener = new Listener({
+    refusesInDrain: true,
     protocol: 'mqtt',
     leaveMs: limits.subjectAskMs,
     broker,
