@@ -1,4 +1,6 @@
 /** What `status()` says of the protocols that a peer serves, and of their clients. */
+
+import { basename } from 'node:path'
 import * as sqs from '@aws-sdk/client-sqs'
 import * as assert from 'uvu/assert'
 import { connectPeer, limits, startGateway, version } from '../../node/index.ts'
@@ -47,7 +49,7 @@ test('programs on the local API are shown with what they have, and those that on
   const records = jobs.consume()[Symbol.asyncIterator]()
   const { value: consumed } = await records.next()
   const [{ name, inFlight, waiting } = assert.unreachable()] = (await clients()) ?? []
-  assert.equal([name, inFlight, waiting], [`grapevine/${version} app/served.test.ts`, 2, 1])
+  assert.equal([name, inFlight, waiting], [`grapevine/${version} app/${basename(process.argv[1])}`, 2, 1])
   await received?.ack()
   await consumed?.ack()
   await records.return?.()
