@@ -128,13 +128,13 @@ export class Reader {
   }
 
   /**
-   * Reads the log again from the first unacknowledged batch, to find the records of newly acquired slots. If the
-   * backlog is full, the method first makes room by shrinking the backlog to half of its size limit.
+   * Reads the log again from the first unacknowledged batch, to find the records of newly acquired slots. A queue never
+   * skips ahead, because it needs the deduplication ids of acknowledged records. A full backlog is halved first.
    */
   restart(): void {
     if (!this.#limit.hasRoom) this.#options.backlog.shrink(limits.groupBacklogMax / 2)
     this.#options.duplicates.onTakeover(this.#options.clock.now())
-    this.#offset = this.#low.offset
+    if (this.#options.attributesOf === undefined || this.#low.offset < this.#offset) this.#offset = this.#low.offset
     this.#scans.clear()
     this.#isCatchingUp = true
     this.read()
