@@ -124,7 +124,7 @@ export class DurableConsumer implements Consumer {
   #onEnded(isDraining: boolean): void {
     this.#credit.close()
     this.#unwatchRights?.()
-    // A cancelled client would not consume again on another peer. So it only loses its connection, at the close.
+    // A cancelled client would not consume again on another peer. So it only loses its connection.
     if (!this.#isClosed && !isDraining) this.#sink.onCancelled()
   }
 }
