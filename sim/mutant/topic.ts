@@ -20,8 +20,8 @@ export const topicMutants: Mutant[] = [
   {
     name: 'publish-without-storing',
     file: 'node/messaging/topic/publisher.ts',
-    find: '      await log.append([batch], { isSynced })\n',
-    replace: '      void log.append([batch], { isSynced }).catch(() => undefined)\n',
+    find: '      await log.append([batch], { isSynced, after })\n',
+    replace: '      void log.append([batch], { isSynced, after }).catch(() => undefined)\n',
     breaks: 'G1',
     why: 'a record is announced and confirmed before it is on disk',
   },

@@ -9,6 +9,8 @@ export const commitLimits = {
   /** How often a peer checks the journal's unfinished commits, and how long it collects its own finished commits. */
   commitCheckMs: 200,
   commitRecordMs: 50,
+  /** How long the author waits for a friend to store a commit before it writes its own copy. A guess. */
+  commitFriendMs: 1 * second,
   /** Any peer acknowledges the messages of a commit that is this old. It must do so before a group's lease expires. */
   commitAckMs: 1 * second,
   /** How long a running author has to finish its commit, and how long each further peer then has. */

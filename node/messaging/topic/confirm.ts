@@ -43,7 +43,7 @@ interface Waiting extends ConfirmOptions {
   seq: number
   /** The batch's timestamp in ms. */
   time: number
-  timer: Timer | undefined
+  timer: Timer
   resolve(copies: number): void
   reject(error: GrapevineError): void
 }
@@ -96,19 +96,8 @@ export class Confirmations {
     if (this.#closed) return Promise.reject(this.#closedError())
     return new Promise((resolve, reject) => {
       const { confirm, timeoutMs, among, mayStayInZone } = confirmOptions
-      const waiting: Waiting = {
-        feed,
-        seq,
-        time,
-        confirm,
-        timeoutMs,
-        among,
-        mayStayInZone,
-        timer: undefined,
-        resolve,
-        reject,
-      }
-      waiting.timer = this.#clock.after(timeoutMs, () => this.#onTimeout(waiting))
+      const timer = this.#clock.after(timeoutMs, () => this.#onTimeout(waiting))
+      const waiting: Waiting = { feed, seq, time, confirm, timeoutMs, among, mayStayInZone, timer, resolve, reject }
       this.#waiting.add(waiting)
       if (this.#waiting.size === 1) this.#options.onWaits?.(true)
     })
@@ -190,7 +179,7 @@ export class Confirmations {
 
   #end(waiting: Waiting): void {
     this.ended++
-    waiting.timer?.cancel()
+    waiting.timer.cancel()
     if (this.#waiting.delete(waiting) && this.#waiting.size === 0) this.#options.onWaits?.(false)
   }
 }

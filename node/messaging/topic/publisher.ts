@@ -8,6 +8,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import type { Meter } from '../../base/ports.ts'
+import { expecting } from '../../base/tasks.ts'
 import type { FeedId, PeerId, Receipt } from '../../base/types.ts'
 import { BodyBuilder, type RecordInput, recordSize, sizeBehind } from '../../base/wire/body.ts'
 import type { Batch } from '../../base/wire/head.ts'
@@ -34,6 +35,8 @@ export interface Sink extends ConfirmOptions {
 
 export interface PublisherOptions {
   linger: BatchLinger | undefined
+  /** If true, a friend stores each batch first, so that a crash leaves no batch that appears only after a restart. */
+  writesLast?: boolean
   openLog(): TopicLog | Promise<TopicLog>
   isDeleted?(): boolean
   newWriter(): FeedWriter
@@ -247,8 +250,9 @@ export class Publisher {
       const isAwaited = runs.some(({ sink }) => sink.confirm !== 0)
       const isPatient = this.#options.linger?.onSealed(this.#sealed, batch.body.length, isAwaited) ?? false
       const sent = this.#options.send(batch, isPatient)
+      const after = this.#options.writesLast && isAwaited && sent.size > 0 ? this.#storedByOne(sent, batch) : undefined
       const isSynced = runs.some(({ sink }) => sink.onWritten === undefined)
-      await log.append([batch], { isSynced })
+      await log.append([batch], { isSynced, after })
       for (const { sink } of runs) sink.onWritten?.()
       this.#options.announce(batch, sent)
       this.#confirm(runs, batch)
@@ -258,6 +262,11 @@ export class Publisher {
       for (const { sink, count, bytes, from } of runs) sink.onFailed(count, bytes, error, from)
     }
     this.#room.wake()
+  }
+
+  #storedByOne(friends: ReadonlySet<PeerId>, { head: { feed, fields } }: Batch): Promise<unknown> {
+    const wait = { confirm: 1, among: [...friends], timeoutMs: limits.commitFriendMs }
+    return this.#options.confirmations.wait(feed, fields.seq, wait).catch(expecting('ConfirmTimeout', 'PeerClosed'))
   }
 
   #confirm(runs: readonly Run[], { head }: Batch): void {

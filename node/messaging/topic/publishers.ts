@@ -4,7 +4,7 @@ import type { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { FeedId, PeerId, Receipt, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
-import { isOwn, passingKindOf } from '../../base/wire/topic.ts'
+import { commitsTopic, isOwn, passingKindOf } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
 import { FeedWriter } from '../../storage/feed/writer.ts'
 import { Confirmations, type ConfirmOptions, type ZoneRule } from './confirm.ts'
@@ -119,7 +119,9 @@ export class Publishers {
     // Start a new feed after a group is deleted. Members wait for the earlier messages of each feed, and the deleted
     // messages would never arrive.
     const feedsEndedAt = () => (passingKindOf(topic) === '$groups.' ? registry.deletedAt(topic) : 0)
+    const writesLast = topic === commitsTopic
     const publisher = new Publisher({
+      writesLast,
       linger,
       feedsEndedAt,
       openLog: () => (registry.isDeleted(topic) ? undefined : placement.openedLog(topic)) ?? openLog(),
@@ -142,7 +144,8 @@ export class Publishers {
         // records would count as deleted.
         return { ...stamp, time: Math.max(stamp.time, registry.deletedAt(topic) + 1) }
       },
-      send: (batch, isPatient) => sync.sendToCarriers(batch, isPatient),
+      send: (batch, isPatient) =>
+        sync.sendToCarriers(batch, isPatient, writesLast ? { sure: sync.holders(topic) } : {}),
       announce: (batch, sent) => sync.announce(batch, sent),
       confirmations,
       meter,

@@ -49,7 +49,8 @@ export class Replicator {
     this.#options = options
     const { clock, holdings, pendingHeads, friends } = options
     const linkOf = (peer: PeerId) => friends.get(peer)?.link
-    const onFork = (log: TopicLog, proof: ForkProof) => this.#markForked(log, proof)
+    const onFork = (log: TopicLog, proof: ForkProof) =>
+      void this.#forks.mark(log, proof).catch((error: unknown) => options.onStorageError(log.topic, error))
     this.#ingest = new Ingest({
       onStored: options.onStored,
       onBad: options.onMisbehaved,
@@ -191,9 +192,5 @@ export class Replicator {
     const held = log.feeds.get(feed)?.last ?? 0
     this.fetch.input({ type: 'rewound', topic: log.topic, feed, held, ...(blame && { blame }) })
     if (blame !== undefined) this.#rejected.add(log.topic)
-  }
-
-  #markForked(log: TopicLog, proof: ForkProof): void {
-    this.#forks.mark(log, proof).catch((error: unknown) => this.#options.onStorageError(log.topic, error))
   }
 }

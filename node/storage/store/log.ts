@@ -148,7 +148,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return newest
   }
 
-  async append(batches: readonly Batch[], { isPatient = false, isSynced }: AppendOptions = {}): Promise<void> {
+  async append(batches: readonly Batch[], { isPatient = false, isSynced, after }: AppendOptions = {}): Promise<void> {
     this.#refuseClosed()
     const newest = new Map<FeedId, Batch>()
     for (const batch of batches) {
@@ -163,6 +163,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     if (batches.length === 0) return
     this.#newestPending ??= new Map()
     for (const [feed, batch] of newest) this.#newestPending.set(feed, batch)
+    if (after !== undefined) await after.then(() => this.#refuseClosed())
     const hidden = batches.filter((batch) => this.#isHidden(batch))
     if (hidden.length > 0) {
       const skipping = this.#skip(hidden)
@@ -228,7 +229,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   }
 
   get isWriting(): boolean {
-    return this.#commit.isBusy
+    return this.#commit.isBusy || Boolean(this.#newestPending?.size)
   }
 
   newestPending(feed: FeedId): Batch | undefined {

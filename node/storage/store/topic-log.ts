@@ -91,6 +91,8 @@ export interface AppendOptions {
   isPatient?: boolean | undefined
   /** If false, the append resolves as soon as the kernel has the data, as in `WriteOptions`. */
   isSynced?: boolean | undefined
+  /** Delays the write. The batches are pending meanwhile. It must not reject, and their feeds must get no other append. */
+  after?: Promise<unknown> | undefined
 }
 
 export interface TopicLog {

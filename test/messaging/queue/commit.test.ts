@@ -84,7 +84,7 @@ test('a commit that is refused has no effect', () =>
   }))
 
 /** Kills the committing peer `afterMs` into a commit, and returns whether the commit has happened. */
-function killDuringCommit(peers: number, afterMs: number, downMs: number | undefined): Promise<boolean> {
+function killDuringCommit(peers: number, afterMs: number, downMs: number | undefined, isCut = false): Promise<boolean> {
   return simulate({ peers, seed: afterMs, limitMs: 3_600_000 }, async (world) => {
     const a = world.peers[0] as SimulatedPeer
     const reader = world.peers.at(-1) as SimulatedPeer
@@ -98,6 +98,7 @@ function killDuringCommit(peers: number, afterMs: number, downMs: number | undef
       })
     if (reader !== a) watch()
     await world.sleep(3_000)
+    if (isCut) await world.partition([a], world.peers.slice(1))
     let isConfirmed = false
     a.commit({ send: ['left', 'right'].map((queue) => ({ queue, value: 'new' })), ack }).then(
       () => {
@@ -125,6 +126,7 @@ test(
     const outcomes = new Set<boolean>()
     for (const afterMs of [0, 10, 20, 30, 40, 50, 60, 80, 100, 150])
       outcomes.add(await killDuringCommit(3, afterMs, undefined))
+    outcomes.add(await killDuringCommit(3, 10, undefined, true))
     assert.is(outcomes.size, 2)
   },
   slow,
@@ -139,6 +141,39 @@ test(
   },
   slow,
 )
+
+for (const [when, disturb] of Object.entries({
+  'just after another peer has restarted': async (_, [, b]) => {
+    await b.crash()
+    await b.restart()
+  },
+  'before its last packets leave': (world, [a, ...others]) => world.partition([a], others),
+}))
+  test(
+    `a message is processed once if its peer is killed during the commit, ${when}, and returns`,
+    async () => {
+      for (const afterMs of [1, 4, 100])
+        await simulate({ peers: 3, seed: afterMs }, async (world) => {
+          const [a, , c] = world.peers
+          await a.commit({ send: ['left', 'right'].map((queue) => ({ queue, value: 'earlier' })) })
+          await a.queue('orders').send('order')
+          const ack = await a.queue('orders').receive({ waitMs: 5_000 })
+          const send = [{ queue: 'left', value: 'result' }]
+          await world.sleep(3_000)
+          await disturb(world, world.peers)
+          const committing = codeOf(a.commit({ send, ack }))
+          await world.sleep(afterMs)
+          await a.crash()
+          await committing
+          for (const again of await c.queue('orders').receive({ waitMs: 20_000 }))
+            await c.commit({ send, ack: [again] })
+          await world.heal()
+          await a.restart()
+          assert.equal(await drain(c, 'left', 20_000), ['earlier', 'result'], `after ${afterMs} ms`)
+        })
+    },
+    slow,
+  )
 
 test(
   'finished commits leave the disk, and a peer that was down does not repeat them',

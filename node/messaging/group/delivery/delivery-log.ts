@@ -105,12 +105,7 @@ export class DeliveryLog {
   }
 
   contributed(): Promise<void> {
-    return new Promise((resolve) => {
-      this.beforeNextWrite(() => {
-        resolve()
-        return undefined
-      })
-    })
+    return new Promise((resolve) => this.beforeNextWrite(() => void resolve()))
   }
 
   logAttempts(deliveries: readonly Delivery[]): LogWrite {
