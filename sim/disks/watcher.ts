@@ -10,6 +10,8 @@ interface Frame {
   readonly from: number
   readonly to: number
   readonly copy: Copy
+  /** Whether this frame and all frames before it are synced, so that later scans can skip them. */
+  isSettled?: boolean
 }
 
 /** The bytes of a segment file that a fault hits. */
@@ -101,8 +103,13 @@ export class DiskWatcher {
       this.#files.set(path, known)
       for (const { batch, from, to } of this.#framesIn(content, known.at(-1)?.to ?? 0))
         known.push({ from, to, copy: batch.copies.find((copy) => gone.delete(copy)) ?? this.#newCopy(batch) })
-      for (const { from, to, copy } of known)
+      let isSettled = true
+      for (const frame of known.slice(known.findLastIndex((each) => each.isSettled) + 1)) {
+        const { from, to, copy } = frame
         if (copy.syncedAt === never && content.isSynced(from, to)) copy.syncedAt = now
+        isSettled &&= copy.syncedAt !== never
+        frame.isSettled = isSettled
+      }
     }
     for (const copy of gone) copy.endedAt = now
     return [...gone]

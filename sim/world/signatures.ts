@@ -25,6 +25,7 @@ export function rememberVerdicts(): () => void {
 }
 
 interface Sodium {
+  crypto_sign_detached(signature: Uint8Array, data: Uint8Array, secretKey: Uint8Array): void
   crypto_sign_verify_detached(signature: Uint8Array, data: Uint8Array, key: Uint8Array): boolean
 }
 
@@ -36,13 +37,20 @@ function rememberInSodium(): () => void {
     // If sodium-native has no binary for this machine, peers verify with node:crypto instead.
     return () => undefined
   }
-  const real = sodium.crypto_sign_verify_detached
+  const { crypto_sign_verify_detached: verify, crypto_sign_detached: sign } = sodium
   const verdicts = new Map<string, boolean>()
   // The concatenation is unambiguous, because keys and signatures have fixed lengths.
+  const questionOf = (...parts: Uint8Array[]) => latin1(Buffer.concat(parts))
   sodium.crypto_sign_verify_detached = (signature, data, key) =>
-    cached(verdicts, `${latin1(key)}${latin1(signature)}${latin1(data)}`, () => real(signature, data, key))
+    cached(verdicts, questionOf(key, signature, data), () => verify(signature, data, key))
+  sodium.crypto_sign_detached = (signature, data, secretKey) => {
+    sign(signature, data, secretKey)
+    // A new signature is valid for the public key, which is the second half of libsodium's secret key.
+    cached(verdicts, questionOf(secretKey.subarray(32), signature, data), () => true)
+  }
   return () => {
-    sodium.crypto_sign_verify_detached = real
+    sodium.crypto_sign_verify_detached = verify
+    sodium.crypto_sign_detached = sign
   }
 }
 
