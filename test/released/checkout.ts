@@ -41,11 +41,14 @@ function temporaryFolder(): string {
   return path
 }
 
+/** Only the benchmarks of a release load these packages. */
+const unused = { '98695bed': ['node_modules/mqtt-packet'] }
+
 /** Uses our own `node_modules` as long as it has every package of the release in the same version. */
 function install(commit: Release, path: string): void {
   const ours = packagesOf(root)
   const isSame = Object.entries(packagesOf(path)).every(
-    ([name, { version }]) => !name || ours[name]?.version === version,
+    ([name, { version }]) => !name || unused[commit]?.includes(name) || ours[name]?.version === version,
   )
   if (isSame) {
     symlinkSync(join(root, 'node_modules'), join(path, 'node_modules'))
