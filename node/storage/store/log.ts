@@ -472,9 +472,10 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   }
 
   onFailed(): void {
-    this.#newestPending?.clear()
     this.#hasFailed = true
     const lost = this.#pending?.splice(0) ?? []
+    for (const { batch } of lost)
+      if (this.newestPending(batch.head.feed) === batch) this.#newestPending?.delete(batch.head.feed)
     for (const { onRollback } of this.#listeners) onRollback?.(lost)
   }
 

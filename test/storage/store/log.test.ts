@@ -215,6 +215,22 @@ for (const fault of ['failTruncate', 'failSync'] as const) {
   })
 }
 
+test('a delayed batch stays pending while another write fails, and is stored afterwards', async ({ use }) => {
+  const { disk, faults } = faultyDisk(memoryDisk())
+  const { log } = use(await folder(disk).open())
+  const delayed = feed(1).next()
+  const delay = Promise.withResolvers<void>()
+  const appending = log.append([delayed], { after: delay.promise })
+  faults.quota = 10
+  await rejectsWith(() => log.append([feed(2).next()]), 'StorageFull')
+  assert.is(log.newestPending(delayed.head.feed), delayed)
+  assert.equal([log.isWriting, await readAll(log)], [true, []])
+  faults.quota = Number.POSITIVE_INFINITY
+  delay.resolve()
+  await appending
+  assert.equal([log.isWriting, await readAll(log)], [false, namesOf([delayed])])
+})
+
 test('what waits behind a failing write fails with it, and nothing of it comes later', async ({ use }) => {
   const { disk, faults, gate } = faultyDisk(memoryDisk())
   const { log } = use(await folder(disk).open())
