@@ -44,17 +44,13 @@ export class Beating {
     if (rest.park(options.settings.quorum || !consumers.isActive)) return
     const now = clock.now()
     this.#suspendStalledConsumers(now)
-    const strangers = parts.topics.strangers(options.control)
+    const strangers = parts.topics.strangers(options.control).concat(this.#core.cofounder ?? [])
     // In a group on a topic, a member with more consumers gets more slots. Skip this for a queue, which is the only
     // kind of group that has `attributesOf`. A queue's number of consumers changes with each `receive()` call, and its
     // consumers can borrow records from other members.
     if (options.attributesOf === undefined) roster.setConsumers(consumers.active)
-    const { beat, effects } = roster.tick(
-      now,
-      (slot) => this.#core.opened?.dispatcher.isBusy(slot) === true,
-      strangers,
-      this.#core.isBehind,
-    )
+    const isBusy = (slot: number) => this.#core.opened?.dispatcher.isBusy(slot) === true
+    const { beat, effects } = roster.tick(now, isBusy, strangers, this.#core.isBehind)
     this.apply(effects)
     this.#core.opened?.deliveryLog.writeAcksNow()
     receiptLog.writeAcksNow()

@@ -142,6 +142,7 @@ export class ControlMessages {
   onOpening(opened: Authored<Opening>): void {
     const { parts, state } = this.#core
     const known = state.opening
+    if (known?.by === parts.me && opened.by !== parts.me && opened.settings.quorum) this.#core.cofounder = opened.by
     if (!state.onOpening(opened)) return
     // Compare settings only after all stored messages have been read, because one of them may be an earlier `open`
     // message with different settings.

@@ -133,6 +133,8 @@ export class MemberCore {
   /** Undefined until a consumer has a selector, or the queue has a record of a message group. */
   pickers: Pickers | undefined
   hasGroups = false
+  /** A peer that created this quorum group at the same time as we did. Its first heartbeats may still be in transit. */
+  cofounder: PeerId | undefined
   handedOverAt = Number.NEGATIVE_INFINITY
   arriving: Promise<unknown> | undefined
   isRead = false
