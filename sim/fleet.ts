@@ -5,6 +5,7 @@ import type { StoredBatch } from './disks/history.ts'
 import { DiskWatcher } from './disks/watcher.ts'
 import { type History, noDisk } from './history.ts'
 import type { Plan } from './plan.ts'
+import { controlTopicOf } from './workload/group/history.ts'
 import type { CrashKind, SimPeer } from './world/peer.ts'
 import type { World } from './world/world.ts'
 
@@ -24,6 +25,7 @@ export class Fleet {
     this.history = history
     const { amnesic = [], names, kafka } = workload
     const expectPeers = names?.expectsPeers || kafka ? peers.filter(({ role }) => role !== 'guest').length : 1
+    const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
     const batches = new Map<string, StoredBatch>()
     for (const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } of peers) {
       if (router) world.network.behindRouters.add(name)
@@ -44,7 +46,9 @@ export class Fleet {
         history.logNames.learn(name, entry)
         history.gateways.learn(name, entry)
       }
-      peer.onBatch = ({ head }) => {
+      peer.onBatch = (batch) => {
+        const { head } = batch
+        if (voting.has(head.fields.topic)) history.groups.onQuorumBatch(batch)
         history.deletions.onBatch(head)
         history.groups.onBatch(head.fields.topic, name, history.names.get(head.author))
       }

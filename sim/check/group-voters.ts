@@ -1,14 +1,12 @@
 import { limits } from '../../node/index.ts'
 import type { GroupPlan } from '../plan.ts'
-import { groupOf } from '../workload/group/history.ts'
+import { controlTopicOf, groupOf } from '../workload/group/history.ts'
 import { isHonest, type Recorded } from './judge.ts'
 
+type Losses = readonly { peer: string; at: number }[]
+
 /** Returns whether these losses of whole disks have left a quorum group without a majority of its voters for good. */
-export function isStopped(
-  { plan, history }: Recorded,
-  group: GroupPlan,
-  losses: readonly { peer: string; at: number }[],
-): boolean {
+export function isStopped({ plan, history }: Recorded, group: GroupPlan, losses: Losses): boolean {
   const sessions = history.groups.sessions.filter(
     ({ group: of, peer }) => of === groupOf(group) && isHonest(plan, peer),
   )
@@ -29,5 +27,25 @@ export function isStopped(
     const again = lost.filter(({ peer }, i) => lost.findIndex((other) => other.peer === peer) < i).length
     return lost.length >= Math.ceil((size + again) / 2)
   }
-  return group.quorum && gone.some(({ at }, i) => isMost(gone.slice(0, i + 1), at))
+  return (
+    group.quorum &&
+    (gone.some(({ at }, i) => isMost(gone.slice(0, i + 1), at)) || isHalfLost({ plan, history }, group, losses, 0))
+  )
+}
+
+/** Returns whether the group changed its voters before it could notice a loss, and thereby gave up its majority. */
+export function hasStoppedItself(recorded: Recorded, group: GroupPlan, losses: Losses): boolean {
+  return !isStopped(recorded, group, losses) && isHalfLost(recorded, group, losses, 2 * limits.groupBeatMs)
+}
+
+/** Looks at the voters that the group's heartbeats listed `afterMs` after each loss. Only simulated runs record them. */
+function isHalfLost({ history }: Recorded, group: GroupPlan, losses: Losses, afterMs: number): boolean {
+  const lists = history.groups.voters.get(controlTopicOf(group)) ?? []
+  const gone = new Set<string | undefined>()
+  return losses.some(({ peer, at }) => {
+    // Each loss ends one identity of the peer, from the oldest on.
+    gone.add([...history.names].find(([id, name]) => name === peer && !gone.has(id))?.[0])
+    const voters = lists.findLast((list) => list.at <= at + afterMs)?.peers ?? []
+    return voters.length > 0 && 2 * voters.filter((id) => gone.has(id)).length >= voters.length
+  })
 }

@@ -14,7 +14,7 @@ import { type Coverage, tally } from './coverage.ts'
 import { wasDeleted } from './deletions.ts'
 import { GroupDeliveries } from './group-delivery.ts'
 import { recordsOf } from './group-start.ts'
-import { isStopped } from './group-voters.ts'
+import { hasStoppedItself, isStopped } from './group-voters.ts'
 import { type Evidence, isHonest, type Judge, present, some, type Violation } from './judge.ts'
 import { dedupOf } from './queue-delivery.ts'
 import { takeovers } from './takeover.ts'
@@ -42,6 +42,7 @@ export class GroupWork implements Judge {
       ...new GroupDeliveries(this.#evidence, group).violations(),
       ...takeovers(this.#evidence, group),
       ...this.#failed(group),
+      ...this.#selfStopped(group),
     ])
   }
 
@@ -95,8 +96,17 @@ export class GroupWork implements Judge {
   }
 
   #isStopped(group: GroupPlan): boolean {
-    const losses = this.#evidence.history.peerNotes.filter(({ what, text }) => isAnother(what, text))
-    return isStopped(this.#evidence, group, losses)
+    return isStopped(this.#evidence, group, this.#losses()) || this.#selfStopped(group).length > 0
+  }
+
+  #selfStopped(group: GroupPlan): Violation[] {
+    if (!hasStoppedItself(this.#evidence, group, this.#losses())) return []
+    const text = `${groupOf(group)} changed its voters just after a disk was lost, and has no majority left`
+    return [{ promise: 'quorum', at: 0, text, ids: [] }]
+  }
+
+  #losses(): { peer: string; at: number }[] {
+    return this.#evidence.history.peerNotes.filter(({ what, text }) => isAnother(what, text))
   }
 
   #undone(group: GroupPlan): string[] {

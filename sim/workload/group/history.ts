@@ -1,5 +1,7 @@
 /** The history of consumer groups and queues in a run. */
+
 import type { FeedId, GroupEvent } from '../../../node/index.ts'
+import { openBatch } from '../../../node/streams.ts'
 import type { GroupPlan } from '../../plan.ts'
 import type { Effect } from './store.ts'
 
@@ -75,6 +77,8 @@ export class GroupHistory {
   readonly deliveries: GroupDelivery[] = []
   readonly dead: DeadLetter[] = []
   readonly reported: ReportedGroupEvent[] = []
+  /** The voters of quorum groups by control topic: each list of peer ids, and when it first reached another peer. */
+  readonly voters = new Map<string, { at: number; term: number; epoch: number; peers: string[] }[]>()
   /** When each peer stored control messages of each author, by control topic, peer and author. */
   readonly #heard = new Map<string, number[]>()
 
@@ -117,6 +121,18 @@ export class GroupHistory {
     const times = this.#heard.get(key) ?? []
     this.#heard.set(key, times)
     times.push(this.#now())
+  }
+
+  onQuorumBatch(batch: Parameters<typeof openBatch>[0]): void {
+    const { topic } = batch.head.fields
+    const lists = this.voters.get(topic) ?? []
+    this.voters.set(topic, lists)
+    const records = openBatch(batch)
+    for (let i = 0; records !== undefined && i < records.count; i++) {
+      const voters = JSON.parse(/"voters":(\{[^}]*\})/.exec(Buffer.from(records.value(i)).toString())?.[1] ?? 'null')
+      const { term, epoch } = lists.at(-1) ?? { term: 0, epoch: 0 }
+      if (voters && (voters.term - term || voters.epoch - epoch) > 0) lists.push({ at: this.#now(), ...voters })
+    }
   }
 
   /** Returns when `peer` first stored a control message of `author`, from the time `since` on. */
