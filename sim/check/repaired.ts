@@ -92,7 +92,10 @@ function reported(history: History, { peer, at, file, position = -1 }: PeerNote)
     const later = own
       .slice(i)
       .filter(({ at: since, event }) => since < at && 'topic' in event && event.topic === found.topic)
-    return position >= found.position && position < found.position + found.bytes && !areRepaired(later)
+    const isGivenUp = later.some(
+      ({ event }) => event.type === 'damage-lost' && event.file === file && event.bytes === found.bytes,
+    )
+    return position >= found.position && position < found.position + found.bytes && (isGivenUp || !areRepaired(later))
   })
 }
 

@@ -246,7 +246,7 @@ export class SimPeer {
     const { type, task, err, tasks } = Object(details)
     if (run.dead) return
     // An amnesic peer can reuse a feed id. Its own store then refuses the batch, and the publish is rejected.
-    if (this.options.amnesic && task === 'store records' && /batch 1 of feed .* does not follow/.test(err)) return
+    if (this.options.amnesic && /batch 1 of feed .* does not follow/.test(err)) return
     if (type === 'task-failed')
       this.world.fail(
         new Error(`${this.name} could not ${task}: ${err?.code ?? ''} ${err?.stack ?? err}`, { cause: err }),
