@@ -189,7 +189,9 @@ export class Requests {
     const replies = this.#topic(topic, '$replies.')
     try {
       const given = await handler(codec.decode(record.value) as never, { headers, publisher, time, attempt })
-      await replies.publish(codec.encode(given ?? null), { headers: about, confirm: 0 })
+      const replying = replies.publish(codec.encode(given ?? null), { headers: about, confirm: 0 })
+      // The handler has succeeded, so the requester must not get `RequestFailed`. It times out instead.
+      await replying.catch(expecting('StorageFull', 'StorageFailed'))
     } catch (error) {
       // A `PeerClosed` error during our own shutdown is not the fault of the request. Requeue the request, so that
       // another responder answers it.
