@@ -42,7 +42,12 @@ export class LogRemoval {
    */
   mayBeForgotten(ids: readonly (number | undefined)[], offset: number, by: number): boolean {
     const isOld = by - offset >= this.#maxRecords && this.#limitsKeys
-    return isOld || (this.#isCompacted && this.#appendAt(ids, offset)?.isRemoval !== false)
+    const append = this.#appendAt(ids, offset)
+    // An unconfirmed removal of the key may have been committed, and compacted away before any reader saw it.
+    const mayBeRemoved =
+      ids.slice(offset, by).includes(undefined) &&
+      this.#lost.some(({ key, isRemoval }) => isRemoval && key === append?.key)
+    return isOld || (this.#isCompacted && (append?.isRemoval !== false || mayBeRemoved))
   }
 
   /** Returns the offset after the last record whose append had started by `time`. */
