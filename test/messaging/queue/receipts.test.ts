@@ -159,6 +159,7 @@ test('a record in flight is settled by its receipt, though too many others made 
   const acked: unknown[] = []
   const nothing = async () => undefined
   const receipts = new Receipts({
+    movingDead: () => [],
     group: 'jobs',
     progress: { slotOf: () => undefined, attempts: () => 0, doneBeforeOf: () => 0, hasForgotten: true },
     logOf: () => ({ logAck: ({ slot }: { slot: number }) => ({ confirmed: Promise.resolve(acked.push(slot) > 0) }) }),

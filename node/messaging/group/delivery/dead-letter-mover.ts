@@ -29,7 +29,7 @@ export interface DeadLetterMoverOptions
 
 export class DeadLetterMover {
   readonly #options: DeadLetterMoverOptions
-  readonly #moving = new Set<Delivery>()
+  readonly moving = new Set<Delivery>()
   readonly #recipient: Recipient = {
     target: { concurrency: 0, push: () => undefined, onRevoked: () => undefined },
     count: 0,
@@ -41,12 +41,8 @@ export class DeadLetterMover {
     this.#options = options
   }
 
-  get isIdle(): boolean {
-    return this.#moving.size === 0
-  }
-
   isMoving(slot: number): boolean {
-    return [...this.#moving].some((delivery) => delivery.slot === slot)
+    return [...this.moving].some((delivery) => delivery.slot === slot)
   }
 
   /**
@@ -65,8 +61,8 @@ export class DeadLetterMover {
       dead.map((delivery) => {
         delivery.assignedTo = this.#recipient
         this.#recipient.count++
-        this.#moving.add(delivery)
-        return this.#loadAndMove(delivery).finally(() => this.#moving.delete(delivery))
+        this.moving.add(delivery)
+        return this.#loadAndMove(delivery).finally(() => this.moving.delete(delivery))
       }),
     )
   }
@@ -74,9 +70,9 @@ export class DeadLetterMover {
   async move(loaded: LoadedRecord, reason: DeadReason, attempts: number): Promise<void> {
     const { backlog, deliveryLog, ackTermOf, moveToDeadLetters, finish, requeue } = this.#options
     const { delivery } = loaded
-    this.#moving.add(delivery)
+    this.moving.add(delivery)
     try {
-      await moveToDeadLetters(loaded, reason, attempts).finally(() => this.#moving.delete(delivery))
+      await moveToDeadLetters(loaded, reason, attempts).finally(() => this.moving.delete(delivery))
       if (delivery.assignedTo !== undefined && ackTermOf(delivery.slot) === delivery.term) await finish(delivery)
       // We have lost the slot. Write the acknowledgement anyway, so that the new holder does not create a second dead
       // letter. But skip the write if a seek has happened since the delivery. An acknowledgement covers a range of

@@ -421,8 +421,8 @@ export class Dispatcher implements AckHandler {
     return backlog.deliveries().filter((delivery) => backlog.isInFlight(delivery) && isHere(delivery)).length
   }
 
-  get isMovingDead(): boolean {
-    return !this.#deadLetters.isIdle
+  get movingDead(): Delivery[] {
+    return [...this.#deadLetters.moving]
   }
 
   isBusy(slot: number): boolean {

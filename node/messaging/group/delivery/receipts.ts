@@ -24,6 +24,8 @@ export interface ReceiptsOptions {
   catchUp(): Promise<void>
   holderOf(slot: number): PeerId | undefined
   isInvisible: IsInvisible
+  /** The records that this member is moving to the dead letters. It is too late to settle them. */
+  movingDead(): readonly DeliveryId[]
   /**
    * Reads the record from the log to find its slot. Resolves with undefined if the record is acknowledged, or is not
    * stored on this peer.
@@ -95,9 +97,10 @@ export class Receipts implements Settler<DeliveryId> {
 
   /** Returns the record's slot. Rejects with `LeaseLost` if the record is acknowledged or has been delivered again. */
   async #slotOf(delivery: DeliveryId): Promise<number> {
-    const { group, progress, holderOf } = this.#options
+    const { group, progress, holderOf, movingDead } = this.#options
     const slot = await this.#openSlotOf(delivery)
-    if (slot === undefined) throw leaseLost(group, delivery, 'settled', undefined)
+    const isDead = movingDead().some(({ feed, index }) => feed === delivery.feed && index === delivery.index)
+    if (slot === undefined || isDead) throw leaseLost(group, delivery, 'settled', undefined)
     if (progress.attempts(slot, delivery.feed, delivery.index) > delivery.attempt)
       throw leaseLost(group, delivery, 'expired', holderOf(slot))
     return slot

@@ -19,7 +19,7 @@ export class Settlements {
 
   /** Resolves when all records that this member is moving to the dead letters have been stored there. */
   async deadLettersSent(): Promise<void> {
-    while (!this.#core.isClosed && (this.#deadLettersUnderWay > 0 || this.#core.opened?.dispatcher.isMovingDead))
+    while (!this.#core.isClosed && (this.#deadLettersUnderWay > 0 || this.#core.opened?.dispatcher.movingDead.length))
       await this.#core.pollDelay()
   }
 
@@ -97,6 +97,7 @@ export class Settlements {
       open: () => this.#core.member.open(),
       catchUp: () => this.#core.member.level(),
       isInvisible: this.#core.isInvisible,
+      movingDead: () => this.#core.opened?.dispatcher.movingDead ?? [],
       holderOf: (slot) => roster.holderOf(slot),
       openSlotOf: async (feed, index) => {
         const found = await this.#find(feed, index)
