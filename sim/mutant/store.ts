@@ -29,8 +29,8 @@ export const storeMutants: Mutant[] = [
   {
     name: 'remember-what-failed',
     file: 'node/storage/store/log.ts',
-    find: '    this.#newestPending?.clear()\n',
-    replace: '',
+    find: 'this.newestPending(batch.head.feed) === batch',
+    replace: 'false',
     breaks: 'G4',
     why: 'what a full disk refused counts as being written for ever, and can never be stored again',
   },
