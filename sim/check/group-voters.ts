@@ -38,7 +38,7 @@ export function hasStoppedItself(recorded: Recorded, group: GroupPlan, losses: L
   return !isStopped(recorded, group, losses) && isHalfLost(recorded, group, losses, 2 * limits.groupBeatMs)
 }
 
-/** Looks at the voters that the group's heartbeats listed `afterMs` after each loss. Only simulated runs record them. */
+/** Uses the voters that heartbeats listed `afterMs` after each loss. Only simulated runs record them. */
 function isHalfLost({ history }: Recorded, group: GroupPlan, losses: Losses, afterMs: number): boolean {
   const lists = history.groups.voters.get(controlTopicOf(group)) ?? []
   const gone = new Set<string | undefined>()

@@ -91,7 +91,7 @@ export interface AppendOptions {
   isPatient?: boolean | undefined
   /** If false, the append resolves as soon as the kernel has the data, as in `WriteOptions`. */
   isSynced?: boolean | undefined
-  /** Delays the write. The batches are pending meanwhile. It must not reject, and their feeds must get no other append. */
+  /** Delays the write, and must not reject. The batches are pending meanwhile, and their feeds take no others. */
   after?: Promise<unknown> | undefined
 }
 
