@@ -16,11 +16,19 @@ public class PulsarHost {
     System.out.println(line.formatted(type, topic, System.nanoTime() / 1000, fields));
   }
 
+  static String stateOf(Consumer<byte[]> consumer, Message<byte[]> message) {
+    var connection = ((MessageImpl<?>) ((TopicMessageImpl<?>) message).getMessage()).getCnx().ctx().channel();
+    var sinceMs = System.currentTimeMillis() - consumer.getLastDisconnectedTimestamp();
+    var state = ",\"state\":\"redelivery %d over %s, last disconnected %d ms ago\"";
+    return state.formatted(message.getRedeliveryCount(), connection, sinceMs);
+  }
+
   static void onMessage(String topic, Consumer<byte[]> consumer, Message<byte[]> message) {
     var about = ",\"message\":" + new String(message.getData());
     var id = (MessageIdAdv) message.getMessageId();
     var entry = id.getPartitionIndex() + ":" + id.getEntryId();
-    say("received", topic, about + ",\"entry\":\"" + entry + "\",\"time\":" + System.currentTimeMillis());
+    var place = ",\"entry\":\"" + entry + "\",\"time\":" + System.currentTimeMillis();
+    say("received", topic, about + place + stateOf(consumer, message));
     var random = ThreadLocalRandom.current();
     var isDelayed = !about.contains("\"due\": null");
     if (isDelayed && message.getRedeliveryCount() == 0 && random.nextDouble() < 0.3) {
@@ -33,7 +41,7 @@ public class PulsarHost {
       // After its connection is lost, a message may already be on its way to another consumer.
       var isOnlyCopy = connection.ctx().channel().isActive();
       consumer.acknowledgeAsync(message).thenRun(() -> {
-        if (isOnlyCopy) say("acknowledged", topic, about);
+        if (isOnlyCopy) say("acknowledged", topic, about + stateOf(consumer, message));
       });
     };
     timer.schedule(acknowledge, random.nextDouble() < 0.1 ? random.nextInt(6000) : 0, TimeUnit.MILLISECONDS);

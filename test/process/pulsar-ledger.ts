@@ -19,6 +19,8 @@ export interface Line {
   entry?: string
   /** When the message was received, on the wall clock. */
   time?: number
+  /** What the Java client knew about the delivery. It only helps to explain a violation. */
+  state?: string
 }
 
 type Event = Line & { host: string; id: string }
@@ -100,8 +102,15 @@ export class PulsarLedger {
     for (const event of this.#historyOf({ subscription })) {
       if (event.type === 'acknowledged') acknowledged.add(event.id)
       if (event.type === 'received' && acknowledged.has(event.id))
-        yield `${receiptOf(event)} after its acknowledgement was confirmed`
+        yield `${receiptOf(event)} after its acknowledgement was confirmed: ${this.#storyOf(event)}`
     }
+  }
+
+  #storyOf({ id, subscription, at, message }: Event): string {
+    const steps = this.#historyOf({ id, subscription }).map(
+      (each) => `${each.host} ${each.type} at ${Math.round((each.at - at) / 1_000)} ms ${each.state ?? ''}`,
+    )
+    return `${message.due === null ? '' : 'delayed, '}${steps.join(', ')}`
   }
 
   /**
