@@ -7,6 +7,7 @@ from queue import Queue
 from urllib.request import Request, urlopen
 
 import pulsar
+from ending import end
 from pulsar import CompressionType, ConsumerType, MessageId
 from pulsar.schema import Integer, JsonSchema, Record, String
 
@@ -109,3 +110,4 @@ show("required schema", [*(results.get(timeout=60) for _ in range(3)), *take(con
 
 for client in clients:
     client.close()
+end()

@@ -18,7 +18,7 @@ function testWithPython(name: string, act: (tools: TestTools) => Promise<void>):
 }
 
 function python(file: string, ...args: string[]): Command {
-  return ['python3', join(import.meta.dirname, file), ...args]
+  return ['python3', '-B', join(import.meta.dirname, file), ...args]
 }
 
 function tokenOf(sub: string, key: Buffer): string {

@@ -3,6 +3,7 @@ import logging
 import sys
 
 import pulsar
+from ending import end
 from pulsar import AuthenticationBasic, AuthenticationToken
 
 certificate, token, forged, first, second = sys.argv[1:]
@@ -32,3 +33,4 @@ reader.close()
 print("another topic:", refusal(writer, "salaries"))
 # As with a Pulsar broker, this client repeats a refused login until its operation times out.
 print("a forged token:", refusal(connect(first, AuthenticationToken(forged), seconds=2), "orders"))
+end()

@@ -5,6 +5,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pulsar
+from ending import end
 from pulsar import ConsumerType
 
 types = [ConsumerType.Exclusive, ConsumerType.Shared, ConsumerType.Failover, ConsumerType.KeyShared]
@@ -48,3 +49,4 @@ with ThreadPoolExecutor(len(types)) as threads:
     killed.set()
     print(*lines, sep="\n")
 client.close()
+end()
