@@ -1,4 +1,5 @@
-import type { NamespaceSummary } from '../../node/index.ts'
+import { Option } from 'commander'
+import type { NamespaceSummary, QueueEngineName } from '../../node/index.ts'
 import { mayDelete } from '../confirm.ts'
 import { noteCreated, reportDeleted, requireSameSettings } from '../existing.ts'
 import { type Limit, limitsOf } from '../keeping.ts'
@@ -30,8 +31,9 @@ export const namespace: Noun = {
     },
     set: {
       description:
-        'Change the quota of a namespace. The value `none` removes a limit, and limits that are left out stay as they are.',
-      define: (command) => addQuotaOptions(command.argument('<namespace>'), { takesNone: true }).action(set),
+        'Change the quota or the queue engine of a namespace. The value `none` removes a setting, and settings that are left out stay as they are.',
+      define: (command) =>
+        addQuotaOptions(command.argument('<namespace>'), { takesNone: true }).addOption(queueEngine()).action(set),
     },
     delete: {
       description:
@@ -43,6 +45,12 @@ export const namespace: Noun = {
           .action(remove),
     },
   },
+}
+
+function queueEngine(): Option {
+  const description =
+    'the engine of new durable queues. With `none`, AMQP quorum queues and SQS FIFO queues get a log if the cluster has three members, and other queues are classic'
+  return new Option('--queue-engine <name>', description).choices(['classic', 'log', 'none'])
 }
 
 async function list(options: PlaceOptions): Promise<void> {
@@ -71,8 +79,14 @@ async function create(name: string, options: PlaceOptions & QuotaOptions<number>
   })
 }
 
-async function set(name: string, options: PlaceOptions & QuotaOptions<Limit>): Promise<void> {
-  const change = limitsOf(quotaIn(options))
+async function set(
+  name: string,
+  options: PlaceOptions & QuotaOptions<Limit> & { queueEngine?: QueueEngineName | 'none' },
+): Promise<void> {
+  const change = {
+    ...limitsOf(quotaIn(options)),
+    queueEngine: options.queueEngine === 'none' ? null : options.queueEngine,
+  }
   await print(await withPeer(options, ({ peer }) => peer.namespaces.configure(name, change)), options)
 }
 
@@ -91,5 +105,6 @@ async function remove(name: string, options: PlaceOptions & { yes?: boolean }): 
 function print(summary: NamespaceSummary, { json }: PlaceOptions): Promise<void> {
   if (json) return writeJson(summary)
   const rows = [...quotaRows(summary.quota), ...contents.map((kind) => [kind, summary[kind].join(', ') || '-'])]
+  if (summary.queueEngine !== undefined) rows.push(['queue engine', summary.queueEngine])
   return write(table(['NAMESPACE', summary.name], rows))
 }

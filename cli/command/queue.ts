@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import { atLeastOne, count, header, period } from '../argument.ts'
 import { addConsumerOptions, execVariables, whereOption } from '../consume/options.ts'
 import type { Noun } from '../noun.ts'
-import { create, deleteExisting, set } from '../queue/change.ts'
+import { create, deleteExisting, migrate, pause, resume, set } from '../queue/change.ts'
 import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
 import { browse, purge, redrive } from '../queue/contents.ts'
@@ -32,7 +32,7 @@ export const queue: Noun = {
     },
     set: {
       description:
-        'Change the settings of a queue on all peers. Only --fifo and --quorum cannot change. Creates the queue if it does not exist.',
+        'Change the settings of a queue on all peers. Only --engine, --fifo and --quorum cannot change. Creates the queue if it does not exist.',
       mayCreateData: true,
       define: (command) => addAllSettings(command.argument('<queue>')).action(set),
     },
@@ -99,6 +99,20 @@ export const queue: Noun = {
           .option('--max <n>', 'move at most this many (default: all)', atLeastOne)
           .option('--to <queue>', 'move the dead letters to this queue instead', argumentOf)
           .action(redrive),
+    },
+    pause: {
+      description:
+        'Stop the deliveries of a queue on all peers. The queue still accepts messages, and keeps its consumers.',
+      define: (command) => command.argument('<queue>').action(pause),
+    },
+    resume: {
+      description: 'Let a paused queue deliver again.',
+      define: (command) => command.argument('<queue>').action(resume),
+    },
+    migrate: {
+      description:
+        'Move a classic queue to a log, with its messages. Sends and deliveries wait meanwhile. All members must be running. If the command is interrupted, the move goes on: run it again to see the progress.',
+      define: (command) => command.argument('<queue>').action(migrate),
     },
   },
 }

@@ -43,6 +43,7 @@ interface UpOptions extends PlaceOptions {
   carry?: string[]
   keep?: number
   expectPeers?: number
+  neverAlone?: boolean
   monitor?: string
   serve?: Serving
   user?: Record<string, string>
@@ -108,13 +109,18 @@ export function addUp(program: Command): void {
       atLeastOne,
     )
     .option(
+      '--never-alone',
+      'make every confirmation in the whole cluster wait for a copy on a second disk, once the cluster has or expects two members. The cluster keeps this setting',
+    )
+    .option('--no-never-alone', 'let a peer that is cut off confirm alone again (the default of a new cluster)')
+    .option(
       '--max-age <duration>',
-      'remove records older than this, such as 30d, from topics and queues, even if they are undelivered. Logs are not affected (default: keep all records)',
+      'remove records older than this, such as 30d, from topics and queues, even if they are undelivered. Logs, queues on logs and queues with `--overflow reject-publish` are not affected (default: keep all records)',
       age,
     )
     .option(
       '--max-bytes <size>',
-      'the size limit of each topic and each queue, such as 10GB. Above the limit, the oldest records are removed, even if they are undelivered, and even from a queue with `--overflow reject-publish`. Logs are not affected',
+      'the size limit of each topic and each queue, such as 10GB. Above the limit, the oldest records are removed, even if they are undelivered. A queue with `--overflow reject-publish` refuses messages instead. Logs and queues on logs are not affected',
       size,
     )
     .addOption(
@@ -260,6 +266,7 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     carry,
     keep,
     expectPeers,
+    neverAlone: options.neverAlone,
     name,
     zone: options.zone,
     announce: options.announce,

@@ -1,8 +1,8 @@
-/** `grapevine queue create`, `set` and `delete`. */
+/** `grapevine queue create`, `set`, `pause`, `resume`, `migrate` and `delete`. */
 import { mayDelete } from '../confirm.ts'
 import { noteCreated, reportDeleted, requireSameSettings } from '../existing.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
-import { countOf, table, write, writeJson } from '../output.ts'
+import { countOf, note, table, write, writeJson } from '../output.ts'
 import {
   type ByteQueue,
   openQueue,
@@ -22,7 +22,7 @@ export async function create(name: string, options: QueueCommandOptions & RuleOp
     const asked = optionsOf(options)
     const isNew = !(await peer.queues()).some((queue) => queue.name === name)
     const settings = await applyRules(await openQueue(peer, name, isNew ? asked : {}), isNew ? options : {})
-    const has = { ...unsetSettings, ...settings, fifo: settings.type === 'key-shared' }
+    const has = { engine: 'classic', ...unsetSettings, ...settings, fifo: settings.type === 'key-shared' }
     if (!isNew) requireSameSettings('queue', name, { ...asked, ...rulesChangeOf(options) }, has)
     if (options.json) await writeJson({ name, ...settings })
     else noteCreated('queue', name, isNew)
@@ -38,6 +38,32 @@ export async function set(name: string, options: QueueCommandOptions & RuleOptio
 async function applyRules(queue: ByteQueue, options: RuleOptions) {
   const rules = await changeRules(queue, options)
   return { ...(await queue.stats()).settings, ...rules }
+}
+
+export function pause(name: string, options: PlaceOptions): Promise<void> {
+  return setPaused(name, true, options)
+}
+
+export function resume(name: string, options: PlaceOptions): Promise<void> {
+  return setPaused(name, false, options)
+}
+
+async function setPaused(name: string, paused: boolean, options: PlaceOptions): Promise<void> {
+  await withExistingQueue(name, options, (queue) => queue.configure({ paused }))
+  if (options.json) await writeJson({ name, paused })
+  else note(`queue ${name} ${paused ? 'is paused' : 'delivers again'}`)
+}
+
+export function migrate(name: string, options: PlaceOptions): Promise<void> {
+  return withExistingQueue(name, options, async (queue, _, stop) => {
+    const onProgress = (moved: number) => {
+      stop.throwIfAborted()
+      if (!options.json) note(`the log of queue ${name} has ${countOf(moved, 'message')}`)
+    }
+    await queue.migrate({ onProgress })
+    if (options.json) await writeJson({ name, engine: 'log' })
+    else note(`queue ${name} is on a log`)
+  })
 }
 
 export function deleteExisting(name: string, options: DeleteOptions): Promise<void> {

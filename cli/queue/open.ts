@@ -15,6 +15,7 @@ export interface QueueCommandOptions extends PlaceOptions {
   visibility?: number
   maxReceives?: number
   deadLetter?: string
+  engine?: QueueOptions['engine']
   fifo?: boolean
   quorum?: boolean
   keepPlace?: boolean
@@ -99,7 +100,7 @@ export async function openQueue(peer: Peer, name: string, asked: QueueOptions): 
     await queue.browse({ max: 0 })
     return queue
   }
-  const changed = Object.keys(asked).filter((name) => name !== 'fifo' && name !== 'quorum')
+  const changed = Object.keys(asked).filter((name) => !['fifo', 'quorum', 'engine'].includes(name))
   const known = changed.length > 0 ? (await peer.queues()).find((queue) => queue.name === name) : undefined
   if (known !== undefined) {
     // A peer ignores a request that repeats its previous one. Requesting the current values first avoids that.
@@ -127,7 +128,7 @@ export const unsetSettings = {
 } as const
 
 export function optionsOf(given: QueueCommandOptions): QueueOptions {
-  const { visibility, maxReceives, deadLetter, fifo, quorum } = given
+  const { visibility, maxReceives, deadLetter, fifo, quorum, engine } = given
   const names = (Object.keys(unsetSettings) as (keyof typeof unsetSettings)[]).filter(
     (name) => given[name] !== undefined,
   )
@@ -136,6 +137,7 @@ export function optionsOf(given: QueueCommandOptions): QueueOptions {
     ...(maxReceives !== undefined && { maxReceives }),
     ...(deadLetter !== undefined && { deadLetter }),
     ...Object.fromEntries(names.map((name) => [name, given[name]])),
+    ...(engine && { engine }),
     ...(fifo && { fifo }),
     ...(quorum && { quorum }),
   }

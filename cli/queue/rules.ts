@@ -14,6 +14,8 @@ export interface RuleOptions {
   deleteUnused?: number | false
   autoDelete?: boolean
   singleActive?: boolean
+  backoff?: number | false
+  backoffMax?: number | false
 }
 
 export function addRuleOptions(command: Command): Command {
@@ -47,6 +49,14 @@ export function addRuleOptions(command: Command): Command {
       'deliver messages to only one consumer in the cluster, while the other consumers stand by',
     )
     .option('--no-single-active', 'deliver messages to all consumers (the default)')
+    .option(
+      '--backoff <duration>',
+      'wait up to this long before the second delivery of a message, and twice as long before each further delivery',
+      period,
+    )
+    .option('--no-backoff', 'deliver a returned message again at once (the default)')
+    .option('--backoff-max <duration>', 'the longest wait of --backoff (default: 15m)', period)
+    .option('--no-backoff-max', 'use the default for --backoff-max')
 }
 
 export function rulesChangeOf(options: RuleOptions): QueueRulesChange {
@@ -60,6 +70,8 @@ export function rulesChangeOf(options: RuleOptions): QueueRulesChange {
     unusedMs: whole(options.deleteUnused),
     autoDelete: options.autoDelete,
     singleActive: options.singleActive,
+    backoffMs: whole(options.backoff),
+    backoffMaxMs: whole(options.backoffMax),
   }
 }
 

@@ -16,11 +16,18 @@ export function addBasicSettings(command: Command, { isHidden = false } = {}): C
       'set how many times the queue delivers a message before it becomes a dead letter, or 0 for no limit (default for a new queue: 5)',
     ).argParser(count),
     new Option('--dead-letter <queue>', "set the queue's dead-letter queue (default for a new queue: QUEUE.dead)"),
-    new Option('--fifo', 'for a new queue: deliver the messages of each message group in order, one at a time'),
+    new Option(
+      '--fifo',
+      'for a new queue: deliver the messages of each message group in order, one at a time. Add `--engine log` to keep the order across peers and failures',
+    ),
     new Option(
       '--quorum',
-      'for a new queue: in a network partition, deliver messages only on the side with a majority of the peers that consume from the queue',
+      'for a new queue: in a network partition, deliver messages only on the side with a majority of the peers that consume from the queue. For a queue that also confirms only with a majority, use `--engine log` instead',
     ),
+    new Option(
+      '--engine <name>',
+      "for a new queue: `log` confirms and delivers only with a majority of the replicas, in one order. `classic` stays available in a network partition (default: the namespace's engine, or classic)",
+    ).choices(['classic', 'log']),
   ]
   for (const setting of settings) command.addOption(setting.hideHelp(isHidden))
   return command
@@ -47,7 +54,7 @@ export function addAllSettings(command: Command): Command {
     .option('--max-length <n>', 'the maximum number of waiting messages, or 0 for no limit (default: 0)', count)
     .option(
       '--max-bytes <size>',
-      'the maximum total size of the waiting messages, or 0 for no limit (default: 0). The size limit of `grapevine up --max-bytes` applies in addition, and always removes the oldest messages',
+      'the maximum total size of the waiting messages, or 0 for no limit (default: 0). The size limit of `grapevine up --max-bytes` applies in addition',
       sizeOrZero,
     )
     .addOption(new Option('--overflow <policy>', overflow).choices(['drop-head', 'reject-publish']))
@@ -69,7 +76,7 @@ export function settingRows(settings: GroupSettings & QueueRules): string[][] {
     ['visibility', `${visibilityMs / 1_000} s`],
     ['max receives', String(maxReceives)],
     ['dead letters', deadLetter],
-    ['quorum', quorum ? 'yes' : 'no'],
+    ['quorum', quorum || settings.engine === 'log' ? 'yes' : 'no'],
     ...Object.entries(others).map(([name, value]) => [
       // Shows `maxLength` as `max length`.
       name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),

@@ -81,6 +81,7 @@ const names = {
   redrive: ['max'],
   redriveQueue: ['max', 'to'],
   purge: ['keepInFlight'],
+  migrate: ['onProgress'],
   drain: ['timeoutMs'],
   mesh: ['timeoutMs'],
   nack: ['delayMs'],

@@ -83,8 +83,8 @@ export class Application {
     // A group of the wrong kind would have no effect, so refuse it as `send` does.
     for (const { queue, groupId, stickyGroup } of messages) {
       if (queue === undefined || (groupId ?? stickyGroup) === undefined || temporary.has(parseTopic(queue))) continue
-      const { member } = await queues.openWithCurrentSettings(parseTopic(queue))
-      checkSendOptions({ groupId, stickyGroup }, member.options.settings.type === 'key-shared')
+      const { backend } = await queues.openWithCurrentSettings(parseTopic(queue))
+      checkSendOptions({ groupId, stickyGroup }, backend.settings.type === 'key-shared')
     }
   }
 
@@ -92,7 +92,7 @@ export class Application {
     const { queues } = this.#parts
     const name = parseTopic(topic)
     if (!queues.rules.catalog.has(name)) await queues.rules.catalog.refresh()
-    const queue = queues.rules.catalog.has(name) ? (await queues.openWithCurrentSettings(name)).queue : undefined
+    const queue = queues.rules.catalog.has(name) ? await queues.openWithCurrentSettings(name) : undefined
     const latest = await queue?.latestDelivery(receipt)
     return {
       queueReceipt: { queue: name, receipt },

@@ -19,6 +19,7 @@ import type { PeerEvent, Schemas, ServedProtocol, TopicName } from '../base/type
 import { defaultNamespace, nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
+import type { Engines } from '../messaging/queue/engines.ts'
 import type { Intake } from '../messaging/queue/intake.ts'
 import type { Policy } from '../messaging/queue/policies.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
@@ -43,6 +44,8 @@ export class Broker {
   readonly intake: Pick<Intake, 'withRules' | 'isRefusing' | 'requireRoom'>
   /** Direct access to the queue catalog for the SQS gateway, which uses stored names and no scopes. */
   readonly catalog: Catalog
+  readonly engines: Engines
+  readonly secondDisk: BrokerParts['secondDisk']
   /** Stores the protocol-specific settings of queues, and shares them with all peers. */
   readonly queueRegistry: QueueRegistry
   readonly users: MeshUsers
@@ -64,6 +67,8 @@ export class Broker {
     this.clock = parts.clock
     this.intake = parts.queues.rules.intake
     this.catalog = parts.queues.rules.catalog
+    this.secondDisk = parts.secondDisk
+    this.engines = parts.queues.engines
     this.queueRegistry = parts.queueRegistry
     this.users = parts.users
     this.tenancy = parts.tenancy

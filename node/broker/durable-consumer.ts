@@ -2,16 +2,17 @@
 
 import { Wakeup } from '../base/async.ts'
 import { limits } from '../base/limits.ts'
-import type { Consumer as RecordConsumer, Seat } from '../messaging/group/delivery/consumer.ts'
 import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
+import type { QueueConsumer } from '../messaging/queue/consumer.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
+import type { QueueSeat } from '../messaging/queue/seats.ts'
 import { type Consumer, Credit, type Sink } from './consumer.ts'
 import { brokerErrors } from './errors.ts'
 import type { BrokerParts } from './parts.ts'
 
 export interface DurableConsumerParts {
   queue: PublicQueue<Uint8Array>
-  seat: Seat
+  seat: QueueSeat
   credit: number
   /** The text of the consumer's selector. */
   where: string | undefined
@@ -19,17 +20,12 @@ export interface DurableConsumerParts {
   budget: LoadBudget
 }
 
-/**
- * How many messages to borrow at once from another peer that consumes the same queue. A client accepts many messages at
- * a time, and borrowing them one by one would cost a round trip each.
- */
-const loanSize = 100
-
 export class DurableConsumer implements Consumer {
-  readonly #records: RecordConsumer<Uint8Array>
+  readonly #records: QueueConsumer<Uint8Array>
   readonly #sink: Sink
+  readonly #budget: LoadBudget
   readonly #credit: Credit
-  readonly #seat: Seat
+  readonly #seat: QueueSeat
   readonly #parts: BrokerParts
   #unwatchRights: (() => void) | undefined
   #left: Promise<void> | undefined
@@ -46,8 +42,8 @@ export class DurableConsumer implements Consumer {
       { concurrency: Math.max(1, concurrencyOf(credit)), where },
       { ...seat, leave: () => this.#leave() },
     )
-    this.#records.loanSize = loanSize
-    this.#records.budget = budget
+    this.#budget = budget
+    this.#records.serveClient(budget)
     if (credit === 0) this.#records.limit(0)
     this.#credit = new Credit(credit, clock, () => {
       this.#records.limit(concurrencyOf(this.#credit.value))
@@ -76,7 +72,8 @@ export class DurableConsumer implements Consumer {
     this.#credit.close()
     this.#change.wake()
     this.#records.endForNow()
-    return this.#leave()
+    const leaving = this.#leave()
+    return this.#records.left?.then(() => leaving) ?? leaving
   }
 
   #leave(): Promise<void> {
@@ -116,7 +113,7 @@ export class DurableConsumer implements Consumer {
   /** Waits until the sink has room. Meanwhile, a large waiting record counts towards the client's memory budget. */
   async #awaitRoom(bytes: number): Promise<void> {
     const records = this.#records
-    const endHold = bytes < limits.groupLargeRecordBytes ? undefined : records.budget.hold(bytes)
+    const endHold = bytes < limits.groupLargeRecordBytes ? undefined : this.#budget.hold(bytes)
     while (!this.#sink.hasRoom() && this.#left === undefined && !records.isOverLimit) await this.#change.next()
     endHold?.()
   }

@@ -49,10 +49,10 @@ export class DurableQueue implements QueueEngine {
   async take(): Promise<Delivery | undefined> {
     const { clock } = this.#parts
     const queue = await this.open()
-    queue.releasePrefetched()
+    queue.backend.releasePrefetched?.()
     for (const end = clock.now() + limits.queueTakeMs; ; ) {
       const [record] = await queue.receive()
-      if (record !== undefined || clock.now() >= end || !(await queue.hasReady())) return record
+      if (record !== undefined || clock.now() >= end || !(await queue.backend.hasReady?.())) return record
     }
   }
 
@@ -61,6 +61,7 @@ export class DurableQueue implements QueueEngine {
     try {
       await seat.admitted
       const queue = await this.open()
+      await queue.backend.admit?.(seat)
       const where = selector?.text
       return new DurableConsumer({ queue, seat, credit, where, sink, budget: this.#budget }, this.#parts)
     } catch (error) {
@@ -106,7 +107,7 @@ export class DurableQueue implements QueueEngine {
 
   async open(): Promise<PublicQueue<Uint8Array>> {
     this.#refuseGone()
-    return (await this.#parts.queues.openWithCurrentSettings(this.#name)).queue
+    return this.#parts.queues.openWithCurrentSettings(this.#name)
   }
 
   /** Throws if the queue was deleted, because opening or binding it would create it again. */

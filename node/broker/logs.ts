@@ -234,6 +234,16 @@ export class BrokerPartition {
     return this.#logs.blocks.append(this.#topic, block, timeoutMs)
   }
 
+  /** Whether fewer than `count` replicas are known to be running. */
+  lacksReplicas(count: number): boolean {
+    return this.#logs.copies.lacks(this.#topic, count)
+  }
+
+  /** Resolves with false if fewer than `count` replicas get the committed record in time. */
+  hasCopies(offset: number, count: number, timeoutMs: number): Promise<boolean> {
+    return this.#logs.copies.has(this.#topic, { end: offset + 1, count, timeoutMs })
+  }
+
   read(query: BlockQuery, options: Parameters<Blocks['read']>[2]): ReturnType<Blocks['read']> {
     this.#require('read')
     return this.#logs.blocks.read(this.#topic, query, options)

@@ -30,10 +30,11 @@ export function* storedSizes(
 ): Generator<{ namespace: string; bytes: number }> {
   const { placement, logs } = parts
   for (const [topic] of placement.held()) {
-    const name = isLogTopic(topic) ? logs.entries.ofTopic(topic)?.name : topic
+    const log = isLogTopic(topic) ? logs.entries.ofTopic(topic) : undefined
+    const name = log?.queue?.name ?? log?.name ?? topic
     // A partition's removed records do not count, although they stay on disk until their whole segment is removed.
     const bytes = logs.partition(topic)?.bytes ?? placement.openedLog(topic)?.bytes ?? 0
-    if (name !== undefined && !isOwn(name)) yield { namespace: namespaceOf(name), bytes }
+    if (!isOwn(name)) yield { namespace: namespaceOf(name), bytes }
   }
 }
 

@@ -4,6 +4,7 @@ import type { PeerEvents } from '../base/peer-events.ts'
 import type { Clock, Random } from '../base/ports.ts'
 import type { TopicName } from '../base/types.ts'
 import { namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
+import type { SecondDisk } from '../cluster/members/second-disk.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import type { Commits } from '../messaging/commit/commits.ts'
 import type { Groups } from '../messaging/group/groups.ts'
@@ -24,6 +25,7 @@ import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
 export interface BrokerParts {
+  readonly secondDisk: Pick<SecondDisk, 'isMissing'>
   readonly clock: Clock
   readonly random: Random
   readonly topics: Topics

@@ -5,7 +5,7 @@ import { sleep } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { awaitedElsewhere } from '../base/tasks.ts'
-import type { TopicName } from '../base/types.ts'
+import type { QueueEngineName, TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import { parseValue } from '../cluster/registry/kind.ts'
 import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
@@ -31,6 +31,9 @@ export interface Declaration {
   readonly settings: object
   /** Set this if the protocol, not the client, chooses where dead letters go. The client then needs no rights there. */
   readonly hasFixedDeadLetter?: boolean
+  /** Set this if the client expects the queue to confirm and deliver only with a majority. */
+  readonly isStrict?: boolean
+  readonly engine?: QueueEngineName
 }
 
 /** The state that all scopes of a peer share. */
@@ -260,8 +263,10 @@ export class QueueCatalog {
     }
   }
 
-  async #createDurable(stored: TopicName, { rules, protocol, settings }: Declaration): Promise<BrokerQueue> {
+  async #createDurable(stored: TopicName, declaration: Declaration): Promise<BrokerQueue> {
+    const { rules, protocol, settings } = declaration
     const { catalog, usage } = this.#parts.queues.rules
+    await this.#parts.queues.engines.prepare(stored, declaration)
     await catalog.declare(stored, rules, protocol, JSON.stringify(settings))
     usage.touch(stored)
     // Open the queue here, so that its first messages are dead-lettered on time when they expire. The queue's replicas

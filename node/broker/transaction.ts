@@ -76,7 +76,7 @@ async function admit(parts: BrokerParts, routed: readonly Routed[]): Promise<Wri
   for (const { destination, body } of routed)
     for (const target of destination.targets) {
       const { name: topic, key, headers = {} } = target
-      if (target.mustAdmit) {
+      if (target.mustAdmit || parts.queues.engines.logs.has(topic)) {
         const { count, bytes } = ahead.get(topic) ?? { count: 0, bytes: 0 }
         const letter = { value: body, headers: destination.headers }
         const admission = await intake.admit(topic, letter, destination.envelope.expiresMs, { count, bytes })

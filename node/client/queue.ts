@@ -9,6 +9,7 @@ import type {
   ConsumeOptions,
   GroupEvent,
   Message,
+  MigrateOptions,
   QueueOptions,
   QueueRules,
   QueueRulesChange,
@@ -31,7 +32,7 @@ import { queueGroup } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/queue/browse.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
-import { browseMax, copyOf, type QueuePart } from '../messaging/queue/queue.ts'
+import { browseMax, copyOf, followMigration, type MigrationStep, type QueuePart } from '../messaging/queue/queue.ts'
 import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import { bind } from './exchange.ts'
@@ -61,6 +62,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly #acks: ReceiptAcks
   /** Resolves when the latest check for room has ended. Responses can overtake each other, but sends must not. */
   #lastCheck: Promise<unknown> | undefined
+  #creating: Promise<unknown> | undefined
 
   constructor(parts: RemoteQueueParts<T>) {
     this.name = parts.name
@@ -84,13 +86,23 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const undelayed = options.delayMs === 0 && { [sendHeaders.notBefore]: noDelay }
     const sent = { ...headersToResend(headers ?? {}), ...headersOf(asked, Date.now()), ...undelayed }
     const settings = { headers: sent, key: groupId, confirm, timeoutMs }
-    if (own.overflow !== 'reject-publish') return topic.publish(value, settings)
+    if (own.overflow !== 'reject-publish' && own.engine !== 'log') return topic.publish(value, settings)
     const copy = copyOf(codec, value)
-    const checking = this.hasRoom()
+    const checking = own.engine === 'log' ? this.#create() : this.hasRoom()
     this.#lastCheck = Promise.allSettled([this.#lastCheck, checking]).then(() => undefined)
     await this.#lastCheck
     if (await checking) return topic.publish(copy, settings)
     throw tooLong(this.name)
+  }
+
+  /** Publishing to the topic would create a classic queue. The leader of a log checks the length itself. */
+  async #create(): Promise<true> {
+    this.#creating ??= this.#ask('POST /v1/queue/room', this.#ref).catch((error) => {
+      this.#creating = undefined
+      throw error
+    })
+    await this.#creating
+    return true
   }
 
   async hasRoom(): Promise<boolean> {
@@ -207,6 +219,14 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
 
   configure(change: QueueRulesChange = {}): Promise<QueueRules> {
     return this.#ask('POST /v1/queue/configure', { ...this.#ref, change })
+  }
+
+  migrate(options: MigrateOptions = {}): Promise<void> {
+    return followMigration(options, () => this.stepMigration())
+  }
+
+  stepMigration(): Promise<MigrationStep> {
+    return this.#ask('POST /v1/queue/migrate', this.#ref)
   }
 
   stats(): Promise<QueueStats> {

@@ -72,6 +72,12 @@ export interface PeerOptions {
    * know each other, so that peers that start together cannot form two separate clusters. Default: 1.
    */
   expectPeers?: number
+  /**
+   * Changes a setting of the whole cluster. If true, every confirmation waits until another peer has the record on its
+   * disk, as soon as the cluster has or expects two members with disks. If false, a peer that is cut off confirms alone.
+   * By default, the cluster keeps its setting, which is false at first.
+   */
+  neverAlone?: boolean
   /** Topics that this peer stores even without a subscription. */
   carry?: string[]
   /** The display name of this peer, up to 64 bytes. Default: the host name. */
@@ -105,7 +111,10 @@ export interface PeerOptions {
 }
 
 /** The validated options, with defaults applied. Each invite in `join` has been replaced by its addresses. */
-export interface CheckedOptions extends Credentials, Required<Omit<PeerOptions, 'mesh' | 'open' | 'name' | 'zone'>> {
+export interface CheckedOptions
+  extends Credentials,
+    Required<Omit<PeerOptions, 'mesh' | 'open' | 'name' | 'zone' | 'neverAlone'>> {
+  neverAlone?: boolean | undefined
   names: DnsName[]
   carry: TopicName[]
   name?: string | undefined
@@ -145,6 +154,7 @@ const shape = z.strictObject({
     .max(limits.cardsMax)
     .default(1)
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
+  neverAlone: z.boolean().optional().describe('takes true or false'),
   carry: list('topics'),
   name: label,
   zone: label,

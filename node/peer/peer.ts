@@ -204,7 +204,7 @@ class RunningPeer implements Peer {
   }
 
   async status(): Promise<PeerStatus> {
-    const { host, store, presence, friends, placement, broker } = this.#running
+    const { host, store, presence, friends, placement, broker, secondDisk } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     return {
       id: host.id,
@@ -218,6 +218,8 @@ class RunningPeer implements Peer {
       settings: { keep, role, discover, confirmTimeoutMs, syncEveryMs, retention },
       joins: [...friends.joins(), ...this.#assembly.discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],
       reachability: friends.reachability(),
+      neverAlone: secondDisk.isOn,
+      confirmedAlone: secondDisk.loneRecords,
       troubles: [...this.#assembly.events.troubles],
       peersKnown: [...presence.cards()].length,
       friends: friends.list().length,
@@ -441,6 +443,7 @@ class RunningPeer implements Peer {
     await Promise.race([finishing, late.promise])
     broker.dismissClients()
     await topics.drain(late.promise)
+    await Promise.race([logs.queues.flushed(), late.promise])
     await Promise.race([handingOver, late.promise])
     timer.cancel()
   }

@@ -157,6 +157,7 @@ export function queueProxy<T>(ask: CallInside, inside: Queue<T>): Queue<T> {
     browse: (options) => ask(() => inside.browse(options)),
     purge: (options) => ask(() => inside.purge(options)),
     redrive: (options) => ask(() => inside.redrive(options)),
+    migrate: (options) => ask(() => inside.migrate(options)),
     stats: () => ask(() => inside.stats()),
     configure: (change) => ask(() => inside.configure(change)),
     bind: (exchange, options) => ask(() => inside.bind(exchange, options)),

@@ -7,7 +7,10 @@ import { SimulatedWorld } from './world.ts'
 
 /** Options of one simulated peer and its machine. */
 export interface SimulatedPeerOptions
-  extends Pick<PeerOptions, 'keep' | 'expectPeers' | 'carry' | 'role' | 'retention' | 'confirmTimeoutMs'> {
+  extends Pick<
+    PeerOptions,
+    'keep' | 'expectPeers' | 'neverAlone' | 'carry' | 'role' | 'retention' | 'confirmTimeoutMs'
+  > {
   /** The peer's name. Default: `p0`, `p1`, … */
   name?: string
   /** If true, the peer keeps its data only in memory, so a crash loses all of it. */

@@ -97,6 +97,36 @@ export const queueLimits = {
    * To prevent starvation, one in this many deliveries is the longest-waiting message, whatever its priority (guess).
    */
   queueFairEvery: 10,
+  /** The limits of a queue on a log. At the first three, sends fail with `QueueTooLong`. A message takes 15 to 30 B. */
+  queueIndexedMax: 50_000_000,
+  /** The deduplication ids of five minutes, at 130 B each. This allows 10,000 sends a second. */
+  queueRecentIdsMax: 3_000_000,
+  /** The FIFO groups or sticky groups that have messages, at 200 B each. */
+  queueLanesMax: 3_000_000,
+  /** The messages that a consumer with unlimited concurrency holds. */
+  queueConsumerHeldMax: 130_000,
+  /** The settlements that wait for a leader on one peer. Further settlements fail with `QueueFull`. */
+  queueSettlementsMax: 200_000,
+  /** A leader adds no message to a response of this size. */
+  queueResponseBytes: 1 * MiB,
+  /** The longest wait of one request for messages. The consumer's peer then asks again. */
+  queuePollMs: 20 * second,
+  /** How long a message may take from the leader to the application. A later message is returned unseen (guess). */
+  queueFreshMs: 2 * second,
+  /** The pages of loans in one batch, at up to 100 KB each. */
+  queuePagesPerWriteMax: 64,
+  /** How many unused selectors keep their matches for `queueIdleMs`. */
+  queueSelectorsKept: 100,
+  /** The pause before a dead letter that no queue has taken is sent again. */
+  queueDeadRetryMs: 1 * second,
+  /** A queue with more records keeps its leader when a better one is available, because a new leader reads them all. */
+  queueMovableMax: 50_000,
+  /** How many bytes of finished messages may wait on disk behind an unfinished message. */
+  queueCompactBytesMin: 64 * MiB,
+  /** How long a migration waits for the messages in flight. The queue delivers the remaining messages again. */
+  queueMigrationWaitMs: 10 * second,
+  /** The default of the rule `backoffMaxMs`. */
+  queueBackoffMsMax: 900 * second,
   /** The memory for this peer's temporary queues and their messages. Above the limit, writes fail with `QueueFull`. */
   temporaryBytesMax: 256 * MiB,
   /**

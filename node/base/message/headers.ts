@@ -24,6 +24,9 @@ export const sendHeaders = {
 /** The prefix of the deduplication ids that an atomic commit gives to its messages. */
 export const commitDedupPrefix = 'grapevine-commit-'
 
+/** On a message that has moved from a classic queue to a log: its number of deliveries so far, or `finished`. */
+export const movedHeader = 'grapevine-moved'
+
 export const scheduleHeaders = {
   id: 'grapevine-schedule',
   /** The number of messages that the schedule has sent before this one. */

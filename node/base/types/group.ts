@@ -57,6 +57,7 @@ export interface GroupSettings {
   quorum: boolean
   where?: string | undefined
   /** This field and the following fields are described in `QueueOptions`. Each is undefined until it has been set. */
+  engine?: 'log'
   keepInFlight?: boolean
   keepPlace?: boolean
   dropDead?: boolean

@@ -5,6 +5,12 @@ import type { ConsumeOptions, GroupEvent, GroupRecord, GroupSettings, GroupSumma
 import type { Message, Receipt } from './topic.ts'
 
 /**
+ * A `classic` queue has no leader, and stays available on both sides of a network partition. A queue on a `log` has one
+ * order and exact counts, and confirms and delivers only with a majority of its three replicas.
+ */
+export type QueueEngineName = 'classic' | 'log'
+
+/**
  * The options of a queue. All options except `codec` are shared by the whole cluster. `fifo` and `quorum` are fixed
  * when the queue is first used. Opening the queue with a new value for any other option changes it for all peers.
  *
@@ -13,6 +19,8 @@ import type { Message, Receipt } from './topic.ts'
  */
 export interface QueueOptions<C extends CodecName = 'json'> {
   codec?: C
+  /** The engine of a new queue. Default: the default of its namespace, or else `classic`. See also `Queue.migrate`. */
+  engine?: QueueEngineName
   /**
    * The visibility timeout: how long a consumer has to acknowledge a message before the message is redelivered, in ms.
    * From 100 ms to 12 hours. Default: 30,000.
@@ -90,6 +98,14 @@ export interface QueueRules {
   autoDelete?: boolean | undefined
   /** If true, only one `consume()` in the cluster receives messages at a time. The other consumers stand by. */
   singleActive?: boolean | undefined
+  /**
+   * The delay before a message's second delivery, in ms. It doubles with each further delivery, up to `backoffMaxMs`
+   * (default: 15 minutes), and is shortened at random by up to half. A `nack` with its own delay overrides it.
+   */
+  backoffMs?: number | undefined
+  backoffMaxMs?: number | undefined
+  /** If true, the queue accepts messages but delivers none. Consumers stay, and can settle the messages they have. */
+  paused?: boolean | undefined
 }
 
 /** A change to the rules of a queue. Rules that you omit stay unchanged, and `null` removes a rule. */
@@ -184,6 +200,11 @@ export interface QueueRecord<T> extends GroupRecord<T>, Settling {
   readonly firstReceivedAt?: number | undefined
 }
 
+export interface MigrateOptions {
+  /** Called about once a second, with the number of messages that the log has so far. */
+  onProgress?: ((moved: number) => void) | undefined
+}
+
 export interface QueueStats {
   name: TopicName
   settings: GroupSettings
@@ -198,6 +219,8 @@ export interface QueueStats {
 
 /** The state of a queue as its consuming peers report it. A peer can read this summary without opening the queue. */
 export interface QueueSummary extends Pick<QueueStats, 'name' | 'settings' | 'inFlight' | 'delayed'> {
+  /** Set for a quorum queue or an SQS FIFO queue that is still classic, although the cluster has three members. */
+  shouldMigrate?: true
   /** The peers that receive or consume from the queue. See `GroupSummary.members`. */
   members: GroupSummary['members']
   /** `records` and `ready` are undefined if this peer does not store the queue. */
@@ -244,6 +267,11 @@ export interface Queue<T> {
   stats(): Promise<QueueStats>
   /** Changes the given rules on all peers, and resolves with all rules of the queue. Rejects with `InvalidOption`. */
   configure(change?: QueueRulesChange): Promise<QueueRules>
+  /**
+   * Moves a classic queue to a log, with its messages. Sends and deliveries wait meanwhile. The move goes on without the
+   * caller, and a second call waits for the same move. Rejects with `NoMajority` unless all members are running.
+   */
+  migrate(options?: MigrateOptions): Promise<void>
   /** Deletes the queue and its messages on all peers, like `Topic.delete`. The dead-letter queue remains. */
   delete(): Promise<void>
   /** Yields the queue's events from now on, until you end the iteration. See `Group.events`. */

@@ -106,6 +106,10 @@ export interface PeerStatus {
   joins: JoinStatus[]
   /** Missing if the peer runs one of the first two releases. */
   reachability?: Reachability
+  /** The cluster's setting `neverAlone`. This field and the next are missing before version 0.3.0. */
+  neverAlone?: boolean
+  /** How many records this peer has confirmed without a second copy since its start, in a cluster with other disks. */
+  confirmedAlone?: number
   /** The last 50 events that reported a problem since the peer started, oldest first. */
   troubles: PeerEvent[]
   peersKnown: number

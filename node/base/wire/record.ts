@@ -112,6 +112,12 @@ export class RecordBatch {
     return this.#part(this.#value - this.#area, this.#end - this.#value)
   }
 
+  /** Returns the whole encoded record, which another body can contain unchanged. */
+  encoded(index: number): Uint8Array {
+    const start = this.#startOf(index)
+    return this.#part(start, (this.#ends[index] as number) - start)
+  }
+
   key(index: number): string | undefined {
     if (this.#isBareAt(index)) return undefined
     this.#locate(index)

@@ -54,6 +54,13 @@ const logTopics = '$logs.'
 export const coordinatorLog = '$coordinator' as TopicName
 /** The name of a namespace's schema log is this prefix and the stored name of `log` in the namespace. */
 export const schemaLogPrefix = '$schemas.'
+/** The name of a queue's log is this prefix and a hash of the queue's name. */
+export const queueLogPrefix = '$queues.'
+
+/** The feed that stands for a queue's log consists of the log's id, twice. */
+export function isLogFeed(feed: string): boolean {
+  return feed.slice(0, 16) === feed.slice(16)
+}
 
 /** The journal of atomic commits, and the queue of scheduled messages. Retention does not apply to them. */
 export const commitsTopic = '$commits' as TopicName

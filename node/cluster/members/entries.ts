@@ -17,6 +17,8 @@ const memberRecord = z.object({
   zone: label.optional(),
   /** True if the peer shut down gracefully. It remains false after a crash. */
   isStopped: z.boolean(),
+  /** What the peer's version can do, beyond version 0.2.0. */
+  features: z.array(z.string()).optional(),
 })
 export type MemberRecord = z.infer<typeof memberRecord>
 
@@ -46,6 +48,7 @@ export class MemberEntries {
    */
   readonly #peers = new Set<PeerId>()
   readonly #removals = new Map<PeerId, Removal>()
+  #count: number | undefined
 
   /** `tell` sends an entry to the connected peers, and resolves when they have it. */
   constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
@@ -59,6 +62,16 @@ export class MemberEntries {
   peers(): PeerId[] {
     for (const peer of this.#peers) if (this.removalOf(peer) === 'done') this.#peers.delete(peer)
     return [...this.#peers].filter((peer) => this.recordOf(peer) !== undefined)
+  }
+
+  /** The length of `peers()`. It is cached, because each confirmation asks. */
+  get count(): number {
+    this.#count ??= this.peers().length
+    return this.#count
+  }
+
+  get hasRemovals(): boolean {
+    return this.#removals.size > 0
   }
 
   recordOf(peer: PeerId): MemberRecord | undefined {
@@ -82,6 +95,7 @@ export class MemberEntries {
 
   /** Call this for each new registry entry. If the entry is about a removal, returns the peer that is being removed. */
   onEntry({ name, value }: Entry): PeerId | undefined {
+    if (name.startsWith(memberEntries) || name.startsWith(removalEntries)) this.#count = undefined
     if (name.startsWith(memberEntries)) this.#peers.add(name.slice(memberEntries.length) as PeerId)
     if (!name.startsWith(removalEntries)) return undefined
     const peer = name.slice(removalEntries.length) as PeerId

@@ -20,6 +20,7 @@ export interface MembersOptions {
   me: PeerId
   presence: Presence
   entries: MemberEntries
+  expectPeers: number
   clock: Clock
   friends(): Pick<Friends, 'untried' | 'isUnreachable'>
   /**
@@ -49,6 +50,8 @@ interface Absence {
   readonly isMissed: boolean
 }
 
+const logQueues = 'log-queues'
+const features = [logQueues]
 const tickMs = 1_000
 const lookMs = 50
 
@@ -83,6 +86,10 @@ export class Members {
     await this.#describe(true)
   }
 
+  get me(): PeerId {
+    return this.#options.me
+  }
+
   cardOf(peer: PeerId): Card | undefined {
     const { me, presence } = this.#options
     return peer === me ? presence.self() : presence.card(peer)
@@ -97,6 +104,26 @@ export class Members {
     return [presence.self(), ...presence.cards()].filter(
       ({ peer, role }) => role === 'peer' || this.entries.removalOf(peer) === 'begun',
     )
+  }
+
+  /** How many members have a disk, whether they are running or not. A new cluster counts the members it expects. */
+  get expectedDisks(): number {
+    const { count, hasRemovals } = this.entries
+    return count === 0 || hasRemovals ? count : Math.max(count, this.#options.expectPeers)
+  }
+
+  /** Returns the members, present or absent, whose version has no queues on logs. */
+  outdated(): PeerId[] {
+    const registered = this.entries
+      .peers()
+      .filter((peer) => !this.entries.recordOf(peer)?.features?.includes(logQueues))
+    const running = this.cards().filter(({ version }) => /^0\.[12]\./.test(version))
+    return [...new Set([...registered, ...running.map(({ peer }) => peer)])]
+  }
+
+  /** The cards of version 0.1.0 do not say this, so only a peer that is known to run in memory has no disk. */
+  hasDisk(peer: PeerId): boolean {
+    return this.cardOf(peer)?.storage !== 'memory'
   }
 
   /** Returns the peer's zone. For an absent member, that is the zone of its last run. */
@@ -180,10 +207,10 @@ export class Members {
     const { peer, name, zone, role, storage } = this.#options.presence.self()
     const known = this.entries.recordOf(peer)
     const isKnown = known?.isStopped === isStopped && known.name === name && known.zone === zone
-    if (role !== 'peer' || storage !== 'disk' || isKnown) return
+    if (role !== 'peer' || storage !== 'disk' || (isKnown && known.features?.join() === features.join())) return
     // Ignore a failed write, because a peer must be able to start and stop on a full disk. The registry keeps the entry
     // in memory and saves it later.
-    await this.entries.describe(peer, { name, zone, isStopped }).catch(expecting(...operatingErrors))
+    await this.entries.describe(peer, { name, zone, isStopped, features }).catch(expecting(...operatingErrors))
   }
 
   #onCard(peer: PeerId): void {

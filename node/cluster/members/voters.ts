@@ -13,6 +13,8 @@ export type Departure = 'stopped' | 'removed'
 export interface VotersView<Id> extends SpreadView<Id> {
   /** The configured number of voters. */
   readonly replicas: number
+  /** If true, voters that have shut down gracefully keep their votes until candidates can replace them. */
+  readonly awaitsStopped?: boolean | undefined
   /** Whether a voter has been unreachable for so long that a candidate should replace it. */
   isGone(voter: Id): boolean
   /** Whether a voter should be replaced because it has no disk, and candidates with a disk are available. */
@@ -63,6 +65,7 @@ function withTooFew<Id>(view: VotersView<Id>, staying: readonly Id[]): readonly 
   // to be up to date.
   const isTolerable = asMany.length === voters.length && 2 * present > voters.length && remaining.length < 3
   if (remaining.length >= voters.length || isTolerable) return asMany
+  if (view.awaitsStopped && stopped.length > 0) return asMany.length === voters.length ? asMany : voters
   if (2 * present > remaining.length) return remaining.slice(0, oddUpTo(remaining.length))
   return voters
 }

@@ -134,9 +134,13 @@ export class Connection implements Session, Conversation {
     for (const channel of this.#channels.values()) channel.onRoom()
   }
 
-  onBlocked(isBlocked: boolean): void {
+  onAlone(isAlone: boolean): void {
+    this.onBlocked(isAlone, 'no other member can store a second copy')
+  }
+
+  onBlocked(isBlocked: boolean, reason = 'low on disk'): void {
     if (!this.#takesBlocked) return
-    if (isBlocked) this.outbox.method(0, 'connection.blocked', { reason: 'low on disk' })
+    if (isBlocked) this.outbox.method(0, 'connection.blocked', { reason })
     else this.outbox.method(0, 'connection.unblocked')
   }
 

@@ -66,6 +66,7 @@ function declarationOf({ namespace, clock }: Scope, settings: QueueSettings): De
     kind: settings.exclusive ? 'exclusive' : settings.durable ? 'durable' : 'temporary',
     rules: rulesOf(namespace, settings),
     protocol,
+    isStrict: settings.arguments['x-queue-type'] === 'quorum',
     // Peers of version 0.1.0 need `createdMs` to distinguish this queue from an earlier queue with the same name.
     settings: { ...JSON.parse(JSON.stringify(settings, withBigInts)), createdMs: Math.floor(clock.now()) },
   }
@@ -89,7 +90,8 @@ export function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost: strin
   if (has.autoDelete !== asked.autoDelete) throw refuse('auto_delete', asked.autoDelete, has.autoDelete)
   const defaults: QueueSettings['arguments'] = { 'x-queue-type': 'classic' }
   for (const argument of new Set([...Object.keys(has.arguments), ...Object.keys(asked.arguments)])) {
-    if (!isKnownArgument(argument)) continue
+    // Released versions ignored the strategy, so programs may declare one queue with and without it.
+    if (!isKnownArgument(argument) || argument === 'x-dead-letter-strategy') continue
     const [received, current] = [asked, has].map((settings) => settings.arguments[argument] ?? defaults[argument])
     if (received !== current) throw refuse(argument, received, current)
   }

@@ -101,6 +101,7 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
    * check. Publishing directly to the queue's topic does not include it.
    */
   hasRoom(): Promise<boolean>
+  stepMigration: PublicQueue<T>['stepMigration']
   /**
    * Like `stats`, but omits the number of dead letters, because counting them would open the dead-letter queue. This
    * method exists only if the peer runs in this process.

@@ -52,6 +52,7 @@ export const topicConfigs: Readonly<Record<string, Config>> = {
   'message.timestamp.type': oneOf('CreateTime', 'LogAppendTime'),
   'message.timestamp.after.max.ms': whole('long', 3_600_000),
   'message.timestamp.before.max.ms': whole('long', longMax),
+  'min.insync.replicas': whole('int', 1, 1),
   // The other configs are stored and shown, but have no effect.
   'compression.type': oneOf('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
   'compression.gzip.level': {
@@ -77,7 +78,6 @@ export const topicConfigs: Readonly<Record<string, Config>> = {
       return ratio <= 1 ? String(ratio).replace(/^\d$/, '$&.0') : undefined
     },
   },
-  'min.insync.replicas': whole('int', 1, 1),
   preallocate: oneOf('false', 'true'),
   'remote.log.copy.disable': oneOf('false', 'true'),
   'remote.log.delete.on.disable': oneOf('false', 'true'),

@@ -23,6 +23,8 @@ interface Checked {
   readonly header: BlockHeader
   /** -1 unless the topic replaces the producer's times. */
   readonly logAppendTimeMs: number
+  /** How many replicas must have the batch. */
+  readonly copiesMin: number
 }
 
 type Outcome = Checked | Failure
@@ -107,9 +109,12 @@ function checkedOf(
   if (!isAppendTime && now - timeMin > Number(propertyOf(settings, 'message.timestamp.before.max.ms')))
     fail('INVALID_TIMESTAMP', `the timestamp ${timeMin} is too far in the past`)
   if (settings.compact && !hasKeys) return missingKeysIn(block)
+  const copiesMin = acks === -1 ? Number(propertyOf(settings, 'min.insync.replicas')) : 1
+  if (copiesMin > 1 && partition.lacksReplicas(copiesMin))
+    fail('NOT_ENOUGH_REPLICAS', `min.insync.replicas is ${copiesMin}, and fewer replicas are running`)
   setBlockTime(block, isAppendTime ? now : timeMax, isAppendTime)
   const header = blockHeaderOf(block)
-  return { partition, block, header, logAppendTimeMs: isAppendTime ? now : -1 }
+  return { partition, block, header, copiesMin, logAppendTimeMs: isAppendTime ? now : -1 }
 }
 
 /** Names the records without a key, so that the producer can tell them from the valid records of the same batch. */
@@ -171,12 +176,13 @@ async function inTransaction(
 
 async function appendedOf(outcome: Outcome, timeoutMs: number): Promise<Partial<Failure> & { baseOffset: number }> {
   if (isFailure(outcome)) return { ...outcome, baseOffset: -1 }
-  const { partition, block, logAppendTimeMs } = outcome
-  const appended = await attempt(async () => ({
-    baseOffset: await partition.append(block, timeoutMs),
-    logAppendTimeMs,
-    logStartOffset: partition.start,
-  }))
+  const { partition, block, logAppendTimeMs, copiesMin } = outcome
+  const appended = await attempt(async () => {
+    const baseOffset = await partition.append(block, timeoutMs)
+    if (copiesMin > 1 && !(await partition.hasCopies(baseOffset, copiesMin, Math.min(timeoutMs, limits.logLeaseMs))))
+      fail('NOT_ENOUGH_REPLICAS_AFTER_APPEND', `min.insync.replicas is ${copiesMin}, and fewer replicas have the batch`)
+    return { baseOffset, logAppendTimeMs, logStartOffset: partition.start }
+  })
   if (!isFailure(appended)) return appended
   // Clients take an unknown error for a definite failure, but the batch may have been stored.
   const isUnknown = appended.errorCode === codes.UNKNOWN_SERVER_ERROR

@@ -26,6 +26,8 @@ export interface Conversation {
    * Called with false when the peer resumes reading.
    */
   onBlocked(isBlocked: boolean): void
+  /** Called when the client's messages begin or cease to wait for a second disk. The peer goes on reading. */
+  onAlone?(isAlone: boolean): void
   /** Called when this peer forces the connection to close. The conversation should send `reason` to the client. */
   onForced(reason: string): void
   onClosed(): void
@@ -51,7 +53,7 @@ export interface ConnectionParts {
   served: ServedConnection
   disk: { readonly isFull: boolean }
   leaving: Pending
-  broker: Pick<Broker, 'report' | 'connections' | 'usage' | 'checkConnectionQuota'>
+  broker: Pick<Broker, 'report' | 'connections' | 'usage' | 'secondDisk' | 'checkConnectionQuota'>
   onClosed(): void
 }
 
@@ -78,6 +80,8 @@ export class ClientConnection implements OpenConnection {
   #lastActivityAt: number
   #isPaused = false
   #isBlocked = false
+  #isAlone = false
+  #heldBytes = 0
   #isEnding = false
 
   constructor(parts: ConnectionParts, converse: (connection: ClientConnection) => Conversation) {
@@ -184,6 +188,9 @@ export class ClientConnection implements OpenConnection {
   /** Call this every `limits.clientRenewMs`. */
   renew(now: number): void {
     if (this.#login?.expiresAt !== undefined) this.checkLogin()
+    const isAlone = (this.#isAlone || this.#heldBytes >= 1) && this.#parts.broker.secondDisk.isMissing
+    if (isAlone !== this.#isAlone && !this.#isBlocked) this.conversation.onAlone?.(isAlone)
+    this.#isAlone = isAlone
     this.conversation.renew(now)
   }
 
@@ -193,6 +200,7 @@ export class ClientConnection implements OpenConnection {
    */
   hold(bytes: number): void {
     if (bytes > 0 && this.#parts.disk.isFull) this.#setBlocked(true)
+    this.#heldBytes += bytes
     this.budget.hold(bytes)
   }
 

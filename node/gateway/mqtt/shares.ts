@@ -102,7 +102,14 @@ export class Shares {
     const [name, filter] = [queueNameOf(topic), filterIn(topic)]
     const isWanted = () => !this.#isClosed && this.#shares.get(topic) === share
     const rules = { deadLetter: 'drop', keepPlace: true, maxReceives: 0 } as const
-    const { queue } = await scope.queues.declare(name, { kind: 'durable', rules, protocol: 'mqtt', settings: {} })
+    // Only the classic engine can pass over the messages that a subscriber may not read.
+    const { queue } = await scope.queues.declare(name, {
+      kind: 'durable',
+      engine: 'classic',
+      rules,
+      protocol: 'mqtt',
+      settings: {},
+    })
     // Earlier releases declared the queue with the default limit on deliveries, but MQTT has no limit.
     await queue.addRules({}, { maxReceives: 0 })
     await scope.subjects.bind(name, { filter })

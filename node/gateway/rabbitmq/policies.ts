@@ -22,6 +22,7 @@ const keys = [
   'overflow',
   'dead-letter-exchange',
   'dead-letter-routing-key',
+  'dead-letter-strategy',
   'delivery-limit',
 ]
 
@@ -41,10 +42,10 @@ export function policyOf({ vhost, name, ...source }: DefinedPolicy): { policy: P
   )
   checkArguments(given, `matching ${pattern}`, vhost)
   const all = rulesOf(vhost, { durable: true, exclusive: false, autoDelete: false, arguments: given })
-  const { expiresMs, maxLength, maxBytes, overflow, unusedMs } = all
+  const { expiresMs, maxLength, maxBytes, overflow, unusedMs, keepsDeadLetters } = all
   const maxReceives = all.maxReceives || undefined
   const deadLetter = all.deadLetter === 'drop' ? undefined : all.deadLetter
-  const rules = { expiresMs, maxLength, maxBytes, overflow, unusedMs, maxReceives, deadLetter }
+  const rules = { expiresMs, maxLength, maxBytes, overflow, unusedMs, maxReceives, deadLetter, keepsDeadLetters }
   return {
     policy: { namespace: vhost, name, pattern, priority, rules, source },
     lost: Object.keys(definition).filter((key) => !keys.includes(key)),

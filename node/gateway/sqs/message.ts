@@ -4,6 +4,7 @@ import { hash } from 'node:crypto'
 import { deadLetterHeaders } from '../../base/message/headers.ts'
 import { unpackContent } from '../../base/message/overflow.ts'
 import type { FeedId, Headers } from '../../base/types.ts'
+import { isLogFeed } from '../../base/wire/topic.ts'
 import type { PolledRecord } from '../contract.ts'
 import { attributesOf, isAllowed, md5Of } from './message-attributes.ts'
 import { arnOf, type Place } from './name.ts'
@@ -36,6 +37,17 @@ export function messageIdOf(feed: FeedId, index: number): string {
   const end = (Number.parseInt(feed.slice(20), 16) + index) % 2 ** 48
   const [a, b, c, d] = [feed.slice(0, 8), feed.slice(8, 12), feed.slice(13, 16), feed.slice(17, 20)]
   return `${a}-${b}-4${c}-8${d}-${end.toString(16).padStart(12, '0')}`
+}
+
+/**
+ * On a log, a message's sequence number follows from its offset, whichever peer took the message. The numbers begin
+ * above those of a classic queue, which come from the sender's clock.
+ */
+export function sequenceOf(
+  { feed, index }: { feed: FeedId; index: number },
+  sent: string | undefined,
+): string | undefined {
+  return sent !== undefined && isLogFeed(feed) ? `3${String(index).padStart(19, '0')}` : sent
 }
 
 export interface Received {
@@ -94,7 +106,7 @@ function systemAttributesOf(record: PolledRecord, headers: Headers, place: Place
     SentTimestamp: String(Math.floor(originOf(record).time)),
     ApproximateReceiveCount: String(receivedBefore + attempt),
     ApproximateFirstReceiveTimestamp: String(Math.floor(firstReceivedAt)),
-    SequenceNumber: headers[sqsHeaders.sequence],
+    SequenceNumber: sequenceOf(record, headers[sqsHeaders.sequence]),
     MessageDeduplicationId: headers[dedupHeader],
     MessageGroupId: headers[tenantHeader] ?? key,
     AWSTraceHeader: headers[sqsHeaders.trace],

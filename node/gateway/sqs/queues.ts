@@ -151,6 +151,8 @@ export class Queues {
     checkTogether({}, asked)
     await this.#checkPolicies(name, asked)
     this.#broker.checkQueueQuota(name as TopicName)
+    const isFifo = isFifoName(name)
+    await this.#broker.engines.prepare(name as TopicName, { isFifo, isStrict: isFifo })
     const attributes = withChanges({}, asked)
     const now = this.clock.now()
     await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked)

@@ -7,7 +7,7 @@ import { type Call, queueOf } from './call.ts'
 import { firstSent } from './duplicate.ts'
 import { invalid, missing, SqsError } from './error.ts'
 import { type Input, idIn, integerIn, neededText } from './input.ts'
-import { md5, messageIdOf, sqsHeaders } from './message.ts'
+import { md5, messageIdOf, sequenceOf, sqsHeaders } from './message.ts'
 import {
   attributesIn,
   checkCharacters,
@@ -127,7 +127,7 @@ async function send({ queues, trace: requestTrace }: Call, queue: SqsQueue, mess
   const [sum, systemSum] = [md5Of(attributes), md5Of(system)]
   const ids = {
     MessageId: messageIdOf(receipt.feed, receipt.index),
-    ...(sequence !== undefined && { SequenceNumber: sequence }),
+    ...(sequence !== undefined && { SequenceNumber: sequenceOf(receipt, sequence) }),
   }
   return {
     ...('dedupId' in options ? await firstSent(queues, queue, options, { receipt, ids }) : ids),

@@ -12,6 +12,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Random, Timer } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
+import type { TopicName } from '../../base/types.ts'
 import { checkTexts } from '../../base/validate.ts'
 import { recordSize } from '../../base/wire/body.ts'
 import { commitsTopic } from '../../base/wire/topic.ts'
@@ -42,6 +43,8 @@ export interface CommitAck {
 
 export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'effects' | 'isApplying' | 'onFinished'> {
   random: Random
+  /** Whether a message for this queue counts as confirmed only when another peer has it. */
+  needsCopy(queue: TopicName): boolean
 }
 
 export class Commits {
@@ -144,7 +147,10 @@ export class Commits {
     this.#applying.add(id.number)
     try {
       try {
-        await this.#effects.topic(commitsTopic).publishMany(partsOf(id, { writes, acks: receipts }))
+        const queues = [...writes.map(({ topic }) => topic), ...receipts.map(({ queue }) => queue)]
+        // Until the commit is applied, only the journal has its messages.
+        const wait = queues.some((queue) => this.#options.needsCopy(queue)) ? { confirm: 1 } : {}
+        await this.#effects.topic(commitsTopic).publishMany(partsOf(id, { writes, acks: receipts }), wait)
       } catch (error) {
         // A commit that reached our own disk will be finished, so its messages must not be redelivered.
         if (await this.#isStored(id)) await Promise.allSettled(acks.map(async (each) => each.ack()))

@@ -1,12 +1,9 @@
-/** Applies the writes and acknowledgements of a commit. Applying them again has no further effect. */
-import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
-import { parseReceipt } from '../group/delivery/delivered-record.ts'
-import type { Receipts } from '../group/delivery/receipts.ts'
+import type { QueueBackend } from '../queue/backend.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { PublicTopic } from '../topic/topic.ts'
 import type { Topics } from '../topic/topics.ts'
@@ -16,7 +13,8 @@ export interface EffectsOptions {
   topics: Topics
   registry: Pick<TopicRegistry, 'deletedAt'>
   /** Returns the object that settles the queue's receipts, or undefined if the queue no longer exists. */
-  openQueue(name: TopicName): Promise<Receipts | undefined>
+  openQueue(name: TopicName): Promise<Pick<QueueBackend, 'finish'> | undefined>
+  isOnLog(name: TopicName): boolean
 }
 
 export class Effects {
@@ -50,18 +48,8 @@ export class Effects {
   /** Acknowledges the messages, even if they have been requeued or redelivered in the meantime. */
   async acknowledge(acks: readonly QueueReceipt[]): Promise<void> {
     for (const [name, some] of Map.groupBy(acks, ({ queue }) => queue)) {
-      const receipts = await this.#options.openQueue(name)
-      await Promise.all(
-        some.map(async ({ receipt }) => {
-          try {
-            const delivery = parseReceipt(receipt)
-            const found = delivery && (await receipts?.latestOf(delivery))
-            if (found !== undefined) await receipts?.ack(found.latest)
-          } catch (error) {
-            if (!isError(error, 'LeaseLost') || error.data.reason !== 'settled') throw error
-          }
-        }),
-      )
+      const queue = await this.#options.openQueue(name)
+      await Promise.all(some.map(({ receipt }) => queue?.finish(receipt)))
     }
   }
 
@@ -75,7 +63,8 @@ export class Effects {
       if (this.#options.registry.deletedAt(topic) > since) continue
       const left = new Map(some.map((write) => [write.headers[sendHeaders.dedup], write]))
       // If a peer that stores the topic does not answer, a duplicate is better than an unfinished commit.
-      await this.#dropStored(topic, left, since).catch(expecting('ReadTimeout'))
+      // The leader of a log drops the duplicates itself.
+      if (!this.#options.isOnLog(topic)) await this.#dropStored(topic, left, since).catch(expecting('ReadTimeout'))
       for (const write of left.values()) missing.push(write)
     }
     return missing

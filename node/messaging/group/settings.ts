@@ -64,12 +64,22 @@ const fixedSettings = ['type', 'leaseMs', 'quorum', 'where'] as const
 export const groupNameMax = 100
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 
+/** The rules of a queue that hold deliveries back. */
+export interface Pacing {
+  /** A queue that has moved to a log is paused for good. */
+  isPaused(): boolean
+  hasMoved(): boolean
+  /** Returns the delay after the failure of this delivery attempt. */
+  backoffMs(attempt: number): number
+}
+
 export interface CheckedGroupOptions {
   /** The settings to use if the group is new. If the group already exists, only the settings in `asked` are changed. */
   settings: GroupSettings
   asked: GroupChange
   /** Where a new group starts. If this is a function, it is called only when the group is new. */
   from: GroupPosition | (() => Promise<GroupPosition>)
+  pacing?: Pacing
   /** Called when this peer has opened the group. */
   onOpened?(): void
 }

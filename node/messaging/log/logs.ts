@@ -20,6 +20,7 @@ import { isLogTopic, isOwn } from '../../base/wire/topic.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
+import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
 import type { StoredSettings, TopicRegistry } from '../../cluster/registry/topics.ts'
@@ -31,12 +32,14 @@ import type { Sync } from '../../network/sync/sync.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
 import type { Store } from '../../storage/store/store.ts'
 import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
+import type { QueueHost } from '../queue/backend.ts'
 import type { RedriveParts } from '../queue/redrive.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { Topics } from '../topic/topics.ts'
-import { Appender, noMajority } from './api/appender.ts'
+import { Appender, noMajority, queueHasNoMajority } from './api/appender.ts'
 import { Blocks } from './api/blocks.ts'
+import { Copies } from './api/copies.ts'
 import { PublicLog } from './api/log.ts'
 import { Reads } from './api/reads.ts'
 import { type CheckedLogOptions, changedKeeping, checkLogOptions, type LogChange } from './api/settings.ts'
@@ -53,7 +56,8 @@ import { folderIdOf, savedPartitions } from './consensus/replica-state.ts'
 import { Coordination } from './coordination/coordination.ts'
 import { GroupEvents } from './group/events.ts'
 import type { LogMember } from './group/member.ts'
-import type { Append } from './replica/lead.ts'
+import { LogQueues } from './queue/log-queues.ts'
+import type { Append, OnOutcomes } from './replica/lead.ts'
 import type { Partition } from './replica/partition.ts'
 import { Replicas } from './replica/replicas.ts'
 import { Backlogs } from './retention/backlogs.ts'
@@ -88,6 +92,8 @@ export interface LogsOptions {
   sync: Sync
   presence: Presence
   members: Members
+  secondDisk: SecondDisk
+  queueHost: QueueHost
   claims: Claims
   calls: Calls
   friends: Pick<Friends, 'reach' | 'keep' | 'isUnreachable'>
@@ -134,6 +140,10 @@ export class Logs {
   readonly backlogs: Backlogs
   readonly coordination: Coordination
   readonly sharing: Sharing
+  readonly queues: LogQueues
+  readonly copies: Copies
+  /** The start time of this process. */
+  readonly run: number
   readonly bindings: LogBindings
   /** The periodic timer. It starts on first use, so that a peer without logs runs no timer. */
   #ticking: Timer | undefined
@@ -168,6 +178,9 @@ export class Logs {
     this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.tell))
     this.coordination = new Coordination(this)
     this.sharing = new Sharing(this)
+    this.run = Math.floor(clock.now())
+    this.queues = new LogQueues(this, options)
+    this.copies = new Copies(this, options.members)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
     this.registers = new RegisterService(this)
   }
@@ -181,6 +194,7 @@ export class Logs {
       host,
       folder: this.#folder,
       hasDisk: !isMemory,
+      run: this.run,
       roundTrips,
       isUnreachable: (peer) => friends.isUnreachable(peer),
       onMessage: (from, topic, message) => dispatch(this, from, topic, message),
@@ -296,6 +310,17 @@ export class Logs {
     return replica === this.me || this.remotes?.isAlive(replica) === true
   }
 
+  /** Returns the start time of a peer's process, or undefined if the peer is not heard. */
+  runOf(peer: PeerId): number | undefined {
+    return peer === this.#options.host.id ? this.run : this.remotes?.runOf(peer)
+  }
+
+  /** Passes records to this peer's replica. Returns false unless the replica leads and has room. */
+  append(partition: Partition, append: Append, onOutcomes: OnOutcomes, source: ReplicaId): boolean {
+    if (!this.queues.catalog.byTopic.has(partition.topic)) return partition.append(append, onOutcomes, source)
+    return !append.hasBlocks && this.queues.leaderOf(partition)?.sends.append(append, onOutcomes, source) === true
+  }
+
   /** Returns a partition's state as its leader reports it. Without a leader, returns the locally known state. */
   async view(topic: TopicName): Promise<PartitionView | undefined> {
     if (this.isClosed) throw closedError()
@@ -348,7 +373,7 @@ export class Logs {
     return isMajority(voters, (voter) => voter === this.me || silentMs(voter) < withinMs)
   }
 
-  appender(log: string, partition: number, topic: TopicName, { hasBlocks = false } = {}): Appender {
+  appender(log: string, partition: number, topic: TopicName, { hasBlocks = false, isQueue = false } = {}): Appender {
     const { random, clock } = this.#options
     const publisher = Buffer.from(random.bytes(8)).toString('hex')
     const appender = new Appender({
@@ -356,6 +381,7 @@ export class Logs {
       partition,
       publisher,
       clock,
+      isQueue,
       send: (append) => {
         if (this.isClosed) appender.close(closedError())
         this.appenders.set(publisher, { topic, appender })
@@ -387,7 +413,7 @@ export class Logs {
   /** Makes all local group members hand over their partitions and leave their groups. */
   async drain(): Promise<void> {
     this.bindings.close()
-    await Promise.all([...this.members].map((member) => member.leave()))
+    await Promise.all([...[...this.members].map((member) => member.leave()), this.queues.drain()])
   }
 
   /** Returns the number of partitions in which this peer is a voter or the leader. */
@@ -402,6 +428,7 @@ export class Logs {
     const ref = this.entries.onEntry(registryEntry)
     if (ref === undefined) return
     const entry = this.entries.find(`${ref.name}@${ref.id}`)
+    this.queues.onLog(ref.id, entry)
     if (entry === undefined) {
       this.#onDeleted(ref)
       return
@@ -435,6 +462,7 @@ export class Logs {
   async close(): Promise<void> {
     for (const member of this.members) member.close()
     this.groupEvents.close()
+    this.queues.close()
     await this.waits.until(
       () => [...this.replicas.partitions.values()].every(({ isReplaceable }) => isReplaceable),
       closeGraceMs,
@@ -471,6 +499,7 @@ export class Logs {
     this.calls.tick()
     this.coordination.tick()
     this.sharing.tick()
+    this.queues.tick()
   }
 
   /**
@@ -486,6 +515,7 @@ export class Logs {
     this.#leads.set(topic, lead)
     const partition = this.partition(topic)
     if (partition !== undefined) this.replicas.pacing.onNews(partition)
+    this.queues.onChange(topic)
     if (isNew) this.registers.requests.onLeader(topic)
     if (isNew) this.calls.onLeader(topic)
     if (isNew || partition === undefined) this.sharing.onLeader(topic)
@@ -502,7 +532,10 @@ export class Logs {
   }
 
   noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
-    return noMajority(log, partitionOf(topic), [...this.leaders.missing(topic)], this.votersOf(topic).length)
+    const [missing, voters] = [[...this.leaders.missing(topic)], this.votersOf(topic).length]
+    const queue = this.queues.catalog.byTopic.get(topic)
+    if (queue !== undefined) return queueHasNoMajority(queue.name, queue.entry.name, missing, voters)
+    return noMajority(log, partitionOf(topic), missing, voters)
   }
 
   /** Returns the partition's leader if it is reachable. Otherwise asks other peers for the leader. */
@@ -520,7 +553,8 @@ export class Logs {
    */
   #send(topic: TopicName, append: Append, appender: Appender): boolean {
     const partition = this.partition(topic)
-    if (partition?.isLeading) return partition.append(append, (outcomes) => appender.onOutcomes(outcomes), this.me)
+    if (partition?.isLeading)
+      return this.append(partition, append, (outcomes) => appender.onOutcomes(outcomes), this.me)
     const leader = this.findLeader(topic)
     if (leader === undefined) return false
     const type = append.hasBlocks ? 'blocks' : 'append'

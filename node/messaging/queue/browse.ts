@@ -2,38 +2,24 @@
 import { GrapevineError } from '../../base/errors.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import type { Message, TopicName } from '../../base/types.ts'
-import type { RecordBatch } from '../../base/wire/record.ts'
 import type { Member } from '../group/member.ts'
 import type { Codec } from '../topic/codec.ts'
 import { DeliveredMessage, recordsOf } from '../topic/message.ts'
-
-export interface Browsing {
-  member: Member
-  codec: Codec
-  max: number
-  offset?: number
-  /**
-   * A soft limit on the total size of the values. The record that crosses the limit is still returned, so that the
-   * caller can tell that the result was cut short.
-   */
-  bytesMax?: number
-  selector?: Selector | undefined
-  isWanted?(records: RecordBatch, at: number): boolean
-}
+import type { Browsing } from './backend.ts'
 
 /**
  * Returns the queue's unacknowledged records. If there are none on this peer, fetches records from other peers and
  * looks again. Rejects with `ReadTimeout` if a peer that may have records does not answer.
  */
-export async function browse<T>(browsing: Browsing): Promise<Message<T>[]> {
-  const found = await browseHere<T>(browsing)
+export async function browse<T>(member: Member, browsing: Browsing): Promise<Message<T>[]> {
+  const found = await browseHere<T>(member, browsing)
   if (found.length > 0 || browsing.max === 0) return found
-  await browsing.member.fetchRecords()
-  return browseHere(browsing)
+  await member.fetchRecords()
+  return browseHere(member, browsing)
 }
 
-async function browseHere<T>(browsing: Browsing): Promise<Message<T>[]> {
-  const { member, codec, max, offset = 0, bytesMax = Number.POSITIVE_INFINITY, isWanted = () => true } = browsing
+async function browseHere<T>(member: Member, browsing: Browsing): Promise<Message<T>[]> {
+  const { codec, max, offset = 0, bytesMax = Number.POSITIVE_INFINITY, isWanted } = browsing
   const refuse = () => Promise.reject(notReceived(member.options.topic))
   const found: Message<T>[] = []
   let bytes = 0
@@ -44,7 +30,8 @@ async function browseHere<T>(browsing: Browsing): Promise<Message<T>[]> {
     const delivery = { head: at.batch.head, records, offset: at.offset, codec, ack: refuse }
     for (const i of open) {
       const message = new DeliveredMessage<T>(delivery, i)
-      if (!isWanted(records, i) || browsing.selector?.matches(message) === false) continue
+      if (isWanted?.(records.headers(i, 'grapevine-')) === false || browsing.selector?.matches(message) === false)
+        continue
       if (found.length >= max || (found.length > 1 && bytes > bytesMax)) return found
       found.push(message)
       bytes += records.value(i).byteLength

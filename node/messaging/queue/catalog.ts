@@ -12,9 +12,10 @@ import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { QueueRegistry, TopicKind } from '../../cluster/registry/queues.ts'
 import { placeOf } from '../group/control-topic.ts'
-import { queueGroup } from '../group/settings.ts'
+import { type GroupChange, queueGroup } from '../group/settings.ts'
 import type { RuleKeepingOptions } from './rule-keeping.ts'
 import { type Rules, storedRules } from './rules.ts'
+import { storedOptions } from './settings.ts'
 
 export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'firstSync'> {
   registry: QueueRegistry
@@ -27,12 +28,16 @@ export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'f
   /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
   met(): Promise<void>
   onRules(queue: TopicName): void
+  onResumed(queue: TopicName): void
 }
 
 /** Derives the rules of a queue from the protocol-specific settings that a gateway has stored for the queue. */
 export type RulesReader = (queue: TopicName, settings: string) => Rules
 
 const rulesEntry = 'rules'
+/** A queue on a log has no group that could store its options. */
+const optionsEntry = 'options'
+const pausedEntry = 'paused'
 /**
  * A queue counts as declared if it has any of these registry entries. Version 0.1.0 wrote only the `amqp` or `sqs`
  * entry.
@@ -49,12 +54,16 @@ export class Catalog {
   readonly #readers = new Map<string, RulesReader>()
   /** For each queue whose rules are being written, the write that is in progress. */
   readonly #writes = new Map<TopicName, Promise<void>>()
+  /** Saves a lookup for each delivery of all other queues. */
+  readonly #everPaused: Set<TopicName>
   #refreshing: Promise<void> | undefined
   #askedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: CatalogOptions) {
     this.#options = options
     options.registry.expect(rulesEntry, storedRules)
+    options.registry.expect(optionsEntry, storedOptions)
+    this.#everPaused = new Set(options.registry.names(pausedEntry))
   }
 
   /**
@@ -79,7 +88,7 @@ export class Catalog {
 
   has(queue: TopicName): boolean {
     const { registry, isOpened } = this.#options
-    if (this.isDeclared(queue) || registry.hasKind(queue, 'queue')) return true
+    if (this.isDeclared(queue) || registry.hasKind(queue, 'queue') || registry.entry(queue, optionsEntry)) return true
     return isOpened(queue) && !registry.isDeleted(queue)
   }
 
@@ -117,7 +126,7 @@ export class Catalog {
     const { registry, known } = this.#options
     const { topics, open } = known()
     const stored = registry.names('kind.queue').filter((name) => registry.hasKind(name, 'queue'))
-    const names = new Set([...open, ...stored, ...this.declared()])
+    const names = new Set([...open, ...stored, ...registry.names(optionsEntry), ...this.declared()])
     for (const topic of topics) {
       const place = placeOf(topic)
       if (place?.group === queueGroup) names.add(place.topic)
@@ -143,6 +152,24 @@ export class Catalog {
     if (entry === undefined) return undefined
     if (!this.#parsed.has(entry)) this.#parsed.set(entry, parseValue(storedRules, entry.value))
     return this.#parsed.get(entry)
+  }
+
+  optionsOf(queue: TopicName): GroupChange {
+    return JSON.parse(this.#options.registry.get(queue, optionsEntry) ?? '{}')
+  }
+
+  async changeOptions(queue: TopicName, change: GroupChange): Promise<void> {
+    const { registry } = this.#options
+    const text = JSON.stringify({ ...this.optionsOf(queue), ...change })
+    if (text !== registry.get(queue, optionsEntry)) await registry.set(queue, optionsEntry, text)
+  }
+
+  isPaused(queue: TopicName): boolean {
+    return this.#everPaused.has(queue) && this.#options.registry.get(queue, pausedEntry) === 'true'
+  }
+
+  setPaused(queue: TopicName, isPaused: boolean): Promise<void> {
+    return this.#options.registry.set(queue, pausedEntry, String(isPaused))
   }
 
   /**
@@ -197,6 +224,11 @@ export class Catalog {
 
   onSetting(queue: TopicName, about: string): void {
     this.changes++
+    if (about === pausedEntry) this.#everPaused.add(queue)
+    if (about === pausedEntry && !this.isPaused(queue)) {
+      this.#everPaused.delete(queue)
+      this.#options.onResumed(queue)
+    }
     if (about === rulesEntry) this.#options.onRules(queue)
     // Ignore a failure of `addRules`, because it is called again when the queue is next used.
     else if (this.#readers.has(about))

@@ -29,6 +29,7 @@ export class EarlySends {
   #heldBytes = 0
   #released: PromiseWithResolvers<void> | undefined
   #isOver = false
+  #isFetched = false
 
   constructor(options: EarlySendsOptions) {
     this.#options = options
@@ -37,6 +38,16 @@ export class EarlySends {
   /** Resolves when the held messages have been released. Undefined if no message is held. */
   get pending(): Promise<void> | undefined {
     return this.#released?.promise
+  }
+
+  /** Whether this peer may not yet know the queues of its cluster. */
+  get isFetching(): boolean {
+    return !this.#isOver && !this.#isFetched && this.#options.isNew()
+  }
+
+  async fetched(): Promise<void> {
+    await this.#options.met()
+    this.#isFetched = true
   }
 
   /** A send with `confirm: 0` waits for no other peer, unless it would overtake a held message. */

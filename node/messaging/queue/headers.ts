@@ -56,7 +56,11 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
  * deduplication id are ignored too. A dead letter expires only if it has the `expiresDead` header.
  */
 export function attributesOf(records: RecordBatch, at: number): SendAttributes {
-  const headers = records.headers(at, 'grapevine-')
+  return attributesIn(records.headers(at, 'grapevine-'))
+}
+
+/** `headers` must not be modified afterwards. */
+export function attributesIn(headers: Headers): SendAttributes {
   if (headers !== last.headers) last = { headers, attributes: readAttributes(headers) }
   return last.attributes
 }

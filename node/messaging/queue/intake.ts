@@ -26,6 +26,7 @@ export interface IntakeOptions {
    * queue open.
    */
   mayRefuse(queue: TopicName): boolean
+  isOnLog(queue: TopicName): boolean
   hasConsumers(queue: TopicName): Promise<boolean>
   onDead(queue: TopicName, rules: Rules, letter: Letter, reason: DeadReason): Promise<void>
 }
@@ -87,12 +88,19 @@ export class Intake {
   /** Whether the caller must call `admit` before storing each message. */
   mustAdmit(queue: TopicName, expiresMs: number | undefined): boolean {
     const rules = this.#options.catalog.rulesOf(queue) ?? noRules
+    if (this.#isLeftToLeader(queue, rules)) return isImmediate(rules, expiresMs)
     return isRefusing(rules) || isImmediate(rules, expiresMs) || this.#options.mayRefuse(queue)
   }
 
-  /** Whether the queue's rules make it reject new messages when it is full. */
+  /** Whether the sender must call `requireRoom`, because the queue's rules reject new messages when it is full. */
   isRefusing(queue: TopicName): boolean {
-    return isRefusing(this.#options.catalog.rulesOf(queue) ?? noRules)
+    const rules = this.#options.catalog.rulesOf(queue) ?? noRules
+    return isRefusing(rules) && !this.#isLeftToLeader(queue, rules)
+  }
+
+  /** The leader of a log checks the length as it appends, which is exact. */
+  #isLeftToLeader(queue: TopicName, rules: Rules): boolean {
+    return this.#options.isOnLog(queue) && rules.overflow !== 'reject-publish-dlx' && !hasNoRoom(rules)
   }
 
   /**
@@ -126,6 +134,7 @@ export class Intake {
   async requireRoom(queue: TopicName, letter: Letter): Promise<void> {
     const { catalog, hasRoom } = this.#options
     const rules = catalog.rulesOf(queue) ?? noRules
+    if (this.#isLeftToLeader(queue, rules)) return
     if (!(hasNoRoom(rules) && isRefusing(rules)) && (await hasRoom(queue, letter.value.length))) return
     await this.#onRefused(queue, letter)
     throw tooLong(queue)

@@ -26,6 +26,7 @@ const storedPolicy = z.object({
     maxReceives: true,
     deadLetter: true,
     unusedMs: true,
+    keepsDeadLetters: true,
   }),
   /** The original definition of the policy, in the format of the protocol that created it. */
   source: z.record(z.string(), z.json()),
@@ -121,6 +122,7 @@ function merged(own: Rules, policy: Policy['rules']): Rules {
     unusedMs: lower(own.unusedMs, policy.unusedMs),
     // A `maxReceives` of 0 means no limit, so leave 0 out when choosing the lower value.
     maxReceives: lower(own.maxReceives || undefined, policy.maxReceives) ?? own.maxReceives,
+    ...(policy.keepsDeadLetters && { keepsDeadLetters: own.keepsDeadLetters ?? true }),
     overflow: own.overflow ?? policy.overflow,
     deadLetter: deadLetterRouteOf(own) ?? policy.deadLetter ?? own.deadLetter,
   }

@@ -1,6 +1,6 @@
 /**
- * Implements the public `Queue` interface. A queue consists of a topic and one consumer group. Sending publishes to the
- * topic, and receiving goes through this peer's member of the group.
+ * Implements the public `Queue` interface. It validates options, and passes each call to the queue's engine. The engine
+ * can change from classic to log: by a migration, or when a new peer learns that the queue has a log.
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
@@ -12,9 +12,9 @@ import type {
   BrowseOptions,
   ConsumeOptions,
   GroupEvent,
-  GroupStatus,
   Headers,
   Message,
+  MigrateOptions,
   PeerId,
   Queue,
   QueueRules,
@@ -27,36 +27,49 @@ import type {
   Topic,
   TopicName,
 } from '../../base/types.ts'
-import { checkNames, confirmOptionsOf, invalidOption } from '../../base/validate.ts'
-import { parseTopic } from '../../base/wire/topic.ts'
-import { Consumer, type Seat } from '../group/delivery/consumer.ts'
-import { DeliveredRecord, decode, parseReceipt, Settlement } from '../group/delivery/delivered-record.ts'
-import type { Member } from '../group/member.ts'
+import {
+  checkConcurrency,
+  checkFunction,
+  checkNames,
+  checkSignal,
+  confirmOptionsOf,
+  invalidOption,
+} from '../../base/validate.ts'
+import { isLogFeed, parseTopic } from '../../base/wire/topic.ts'
+import { type DeliveredRecord, parseReceipt } from '../group/delivery/delivered-record.ts'
 import { queueGroup } from '../group/settings.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
-import { browse, browseAll } from './browse.ts'
+import type { Browsing, LatestDelivery, LogBackend, QueueBackend, SentRecord } from './backend.ts'
+import type { QueueCounts } from './classic.ts'
+import { QueueConsumer } from './consumer.ts'
+import type { Engines } from './engines.ts'
 import { headersOf, headersToResend } from './headers.ts'
 import { tooLong } from './intake.ts'
 import type { QueuesOptions } from './queues.ts'
-import { Receiver } from './receiver.ts'
 import { isFrom, placeOf, type RedriveParts, redrive, type Target } from './redrive.ts'
 import type { RuleKeeping } from './rule-keeping.ts'
 import { noRules } from './rules.ts'
 import { changedRules, publicRulesOf } from './rules-change.ts'
+import type { QueueSeat } from './seats.ts'
 import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from './settings.ts'
-
-export interface OpenQueue {
-  member: Member
-  receiver: Receiver
-}
 
 export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'earlySends'> {
   name: TopicName
   codec: Codec
-  open(): OpenQueue
+  engines: Pick<Engines, 'onMove' | 'pending' | 'migrate'>
+  isFifo: boolean
+  /** Whether `createLog` must be called before the queue is used. */
+  needsLog(): boolean
+  createLog(): Promise<void>
+  /** Returns undefined unless the queue is on a log. */
+  findLog(): LogBackend | undefined
+  /** Applies the caller's options to a queue on a log. Throws `GroupConflict`. */
+  adopt(backend: LogBackend): void
+  openClassic(): QueueBackend
   delete(): Promise<void>
-  dead(member: Member): Promise<RedriveParts['dead']>
-  deadCount(member: Member): Promise<number>
+  open(name: string): Promise<PublicQueue<Uint8Array>>
+  /** Counts the messages of a queue without creating it. */
+  countOf(name: string): Promise<number>
   original: RedriveParts['original']
   rules: Pick<RuleKeeping, 'catalog' | 'intake' | 'seats' | 'usage'>
 }
@@ -83,17 +96,6 @@ export interface QueuePart {
   bytesMax: number
 }
 
-export type SentRecord = Pick<Receipt, 'feed' | 'index'>
-
-export interface LatestDelivery {
-  /** False if the record has been delivered again since the receipt was issued. */
-  isSame: boolean
-  /** True if the visibility timeout of the latest delivery is known to have ended. */
-  isOver: boolean
-  /** Acknowledges or otherwise settles the latest delivery. This works even if the record is back in the queue. */
-  settling: Settling
-}
-
 export interface MoveOptions {
   max: number
   /**
@@ -107,16 +109,55 @@ export interface MoveOptions {
 
 export class PublicQueue<T> implements Queue<T> {
   readonly name: TopicName
-  #current: QueueParts & OpenQueue
+  readonly #parts: QueueParts
+  #classic: QueueBackend | undefined
+  #log: LogBackend | undefined
 
+  /** Throws `GroupConflict`. */
   constructor(parts: QueueParts) {
     this.name = parts.name
-    this.#current = { ...parts, ...parts.open() }
+    this.#parts = parts
+    if (!parts.needsLog()) this.#choose()
   }
 
-  get #parts(): QueueParts & OpenQueue {
-    if (this.#current.member.isReleased) this.#current = { ...this.#current, ...this.#current.open() }
-    return this.#current
+  get backend(): QueueBackend {
+    return this.#choose()
+  }
+
+  /** A queue that was on a log keeps that backend after its deletion, so that further calls fail. */
+  #choose(): QueueBackend {
+    const { findLog, adopt, openClassic } = this.#parts
+    const log = findLog() ?? this.#log
+    if (log !== undefined && log !== this.#log) adopt(log)
+    this.#log = log
+    if (log !== undefined) return log
+    this.#classic ??= openClassic()
+    return this.#classic
+  }
+
+  /** Resolves when the queue has its engine and its options. Undefined if there is nothing to wait for. */
+  #prepare({ mayRecreate = false } = {}): Promise<void> | undefined {
+    const { engines, needsLog, createLog } = this.#parts
+    const isMissing = (mayRecreate || this.#log === undefined) && needsLog()
+    if (!isMissing) this.#choose()
+    return (engines.pending(this.name) ?? (isMissing ? createLog() : undefined))?.then(() => this.#prepare())
+  }
+
+  /** Calls the engine. If the queue turns out to be on a log, the call is repeated there, unless its result is final. */
+  async #use<R>(act: (backend: QueueBackend) => Promise<R>, isFinal?: (result: R) => boolean): Promise<R> {
+    const preparing = this.#prepare()
+    if (preparing !== undefined) await preparing
+    const { backend } = this
+    if (backend !== this.#classic) return act(backend)
+    try {
+      const result = await act(backend)
+      if (isFinal?.(result)) return result
+      if (this.#parts.earlySends.isFetching) await this.#parts.earlySends.fetched()
+      if (this.#parts.findLog() === undefined) return result
+    } catch (error) {
+      if (this.#parts.findLog() === undefined) throw error
+    }
+    return this.#use(act)
   }
 
   send(value: T, options: SendOptions = {}): Promise<Receipt> {
@@ -124,10 +165,15 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async #send(value: T, options: SendOptions, heldMs: number): Promise<Receipt> {
-    const { member, codec, rules, earlySends } = this.#parts
-    const asked = checkSendOptions(options, member.options.settings.type === 'key-shared')
+    const { codec, rules, earlySends, isFifo } = this.#parts
+    const asked = checkSendOptions(options, isFifo)
     const { groupId, headers, confirm, timeoutMs } = asked
     if (earlySends.mustHold(options)) return this.#sendLater(value, options)
+    const preparing = this.#prepare({ mayRecreate: true })
+    if (preparing !== undefined) {
+      const [copy, own] = [copyOf(codec, value), { ...options, headers: { ...headers } }]
+      return preparing.then(() => this.#send(copy, own, heldMs))
+    }
     const settings = {
       // An application may resend a dead letter together with all of its headers. Remove the headers that apply only to
       // the earlier send, such as the dead-letter headers and the expiry.
@@ -142,7 +188,8 @@ export class PublicQueue<T> implements Queue<T> {
     const topic = this.#topic<T>(codec)
     // Check the rules too, because a member that is still opening has not applied the rules to its settings.
     const isRefusing = rules.intake.isRefusing(this.name)
-    if (!isRefusing && member.options.settings.overflow !== 'reject-publish') return topic.publish(value, settings)
+    const mayRefuse = this.#log === undefined && this.backend.settings.overflow === 'reject-publish'
+    if (!isRefusing && !mayRefuse) return topic.publish(value, settings)
     const copy = copyOf(codec, value)
     const letter = { value: codec.encode(copy), headers: settings.headers, key: groupId }
     if (isRefusing) await rules.intake.requireRoom(this.name, letter)
@@ -164,58 +211,65 @@ export class PublicQueue<T> implements Queue<T> {
    * Resolves with false if the queue is full, and therefore does not accept new records. `bytes` is the size of the
    * next `count` values, if it is known.
    */
-  async hasRoom(bytes = 0, count = 1): Promise<boolean> {
-    const { member, rules } = this.#parts
-    const countReady = async () => {
-      const { unsettled } = await rules.usage.survey(this.name, 'messages')
-      return (await this.currentCounts(unsettled)).ready
-    }
-    return member.options.settings.overflow !== 'reject-publish' || member.queue.hasRoom(bytes, countReady, count)
-  }
-
-  /**
-   * Requeues the prefetched records of each local consumer that is at its concurrency limit. Call this before a
-   * `receive()` that must get the oldest record.
-   */
-  releasePrefetched(): void {
-    this.#parts.member.queue.releasePrefetched()
+  hasRoom(bytes = 0, count = 1): Promise<boolean> {
+    return this.#use((backend) => backend.hasRoom(bytes, count), Boolean)
   }
 
   /** Receives records. `holder` identifies the calling client, so that we can count each client's records in flight. */
   async receive(options: ReceiveOptions = {}, holder?: object): Promise<DeliveredRecord<T>[]> {
     const checked = checkReceiveOptions(options)
+    checkWhere(checked.where)
     const endUse = this.#parts.rules.usage.addReceiver(this.name)
-    const records = this.#receive(checked, holder)
+    const records = this.#use(
+      (backend) => backend.receive<T>(checked, this.#parts.codec, holder),
+      ({ length }) => length > 0,
+    )
     return endUse === undefined ? records : records.finally(endUse)
-  }
-
-  async #receive(options: ReturnType<typeof checkReceiveOptions>, holder?: object): Promise<DeliveredRecord<T>[]> {
-    const { clock, receiver, codec } = this.#parts
-    const { max, waitMs, runs, signal } = options
-    const selector = checkWhere(options.where)
-    const end = clock.now() + waitMs
-    for (;;) {
-      const lent = await receiver.ask({ max, runs, selector }, Math.max(0, end - clock.now()), signal)
-      const records: DeliveredRecord<T>[] = []
-      for (const one of lent) {
-        const { loaded, settler } = one
-        const value = decode(codec, loaded)
-        if (value === undefined) settler.onUndecodable(loaded)
-        else receiver.remember(one, holder)
-        if (value !== undefined) records.push(new DeliveredRecord<T>(settler, loaded, value.value as T))
-      }
-      // Records that cannot be decoded become dead letters. If no other records arrived, receive again.
-      if (records.length > 0 || lent.length === 0) return records
-    }
   }
 
   byReceipt(receipt: string): Settling {
     checkReceipt(receipt)
-    const known = this.#parts.receiver.byReceipt(receipt)
+    const known = this.#mustLookUp(receipt) ? this.#settleLater(receipt) : this.#issuerOf(receipt).byReceipt(receipt)
     if (known !== undefined) return known
+    throw this.#notIssued(receipt)
+  }
+
+  /** Acknowledges a message for a commit, even if the message has been requeued or redelivered in the meantime. */
+  finish(receipt: string): Promise<void> {
+    return this.#issuerOf(receipt).finish(receipt)
+  }
+
+  /** A migration waits for the messages that the classic engine has delivered. */
+  #issuerOf(receipt: string): QueueBackend {
+    const { backend } = this
+    if (backend === this.#classic || isLogFeed(receipt.slice(0, 32)) || !parseReceipt(receipt)) return backend
+    this.#classic ??= this.#parts.openClassic()
+    return this.#classic
+  }
+
+  /** Whether the receipt is from a log of which this peer has not heard yet. */
+  #mustLookUp(receipt: string): boolean {
+    return isLogFeed(receipt.slice(0, 32)) && parseReceipt(receipt) !== undefined && this.#parts.findLog() === undefined
+  }
+
+  #settleLater(receipt: string): Settling {
+    const found = async () => {
+      await this.#parts.rules.catalog.refresh()
+      return this.#parts.findLog()?.byReceipt(receipt) ?? Promise.reject(this.#notIssued(receipt))
+    }
+    return {
+      ack: async () => (await found()).ack(),
+      nack: async (options) => (await found()).nack(options),
+      reject: async () => (await found()).reject(),
+      extend: async (ms) => (await found()).extend(ms),
+      release: async () => (await found()).release(),
+    }
+  }
+
+  #notIssued(receipt: string): GrapevineError {
     const text = receipt.slice(0, receiptChars)
     const sentence = `queue ${this.name} did not issue the receipt ${JSON.stringify(text)}: use the receipt of a received record`
-    throw new GrapevineError('LeaseLost', sentence, {
+    return new GrapevineError('LeaseLost', sentence, {
       group: this.name,
       record: text,
       reason: 'expired',
@@ -227,107 +281,64 @@ export class PublicQueue<T> implements Queue<T> {
    * Looks up the latest delivery of the record that `receipt` refers to. Resolves with undefined if the record is
    * already acknowledged, or if the text is not a receipt.
    */
-  async latestDelivery(receipt: string): Promise<LatestDelivery | undefined> {
-    const { receipts } = this.#parts.member
-    const delivery = parseReceipt(receipt)
-    const found = delivery && (await receipts.latestOf(delivery))
-    if (found === undefined) return undefined
-    const { latest, isOver } = found
-    return { isSame: latest.attempt === delivery?.attempt, isOver, settling: new Settlement(receipts, latest) }
+  latestDelivery(receipt: string): Promise<LatestDelivery | undefined> {
+    return this.#use(() => this.#issuerOf(receipt).latestDelivery(receipt), Boolean)
   }
 
   get inFlight(): number {
-    return this.#parts.member.queue.inFlight
+    return this.backend.inFlight
   }
 
   /**
    * Starts a consumer. Pass `seat` if the caller has already registered the consumer with the queue, by calling
    * `Seats.enter`.
    */
-  consume(options: ConsumeOptions = {}, seat?: Seat): Consumer<T> {
+  consume(options: ConsumeOptions = {}, seat?: QueueSeat): QueueConsumer<T> {
     checkNames('consume', options)
-    const { member, codec, rules } = this.#parts
-    return new Consumer<T>(member, codec, options, () => seat ?? rules.seats.enter(this.name, false))
+    checkConcurrency(options.concurrency === undefined ? 1 : options.concurrency, 'unlimited')
+    checkSignal(options.signal)
+    checkWhere(options.where)
+    const { codec, rules, engines, findLog } = this.#parts
+    const own = { ...options }
+    return new QueueConsumer<T>({
+      preparing: this.#prepare(),
+      takeSeat: () => seat ?? rules.seats.enter(this.name, false),
+      start: (its) => (findLog() ?? this.backend).consume<T>(codec, own, its),
+      onMove: (act) => engines.onMove(this.name, act),
+    })
   }
 
   async browse(options: BrowseOptions = {}): Promise<Message<T>[]> {
-    const { member, codec } = this.#parts
-    const max = checkMax('browseQueue', options, browseMax)
-    return browse<T>({ member, codec, max, selector: checkWhere(options.where) })
+    return this.#browse({ max: checkMax('browseQueue', options, browseMax), selector: checkWhere(options.where) })
   }
 
   async browsePart({ max, offset, bytesMax, where }: QueuePart): Promise<Message<T>[]> {
-    const { member, codec } = this.#parts
-    return browse<T>({
-      member,
-      codec,
-      max: checkMax('browse', { max }, browseMax),
-      offset,
-      bytesMax,
-      selector: checkWhere(where),
-    })
+    return this.#browse({ max: checkMax('browse', { max }, browseMax), offset, bytesMax, selector: checkWhere(where) })
+  }
+
+  #browse(browsing: Omit<Browsing, 'codec'>): Promise<Message<T>[]> {
+    return this.#use((backend) => backend.browse<T>({ ...browsing, codec: this.#parts.codec }))
   }
 
   /** Yields all unacknowledged records that match the selector, up to the current end of the queue. */
   browseAll(selector: Selector | undefined): AsyncIterable<Message<T>> {
-    const { member, codec } = this.#parts
-    return browseAll<T>(member, codec, selector)
+    return this.backend.browseAll<T>(this.#parts.codec, selector)
   }
 
   async purge(options: { keepInFlight?: boolean } = {}): Promise<number> {
     checkNames('purge', options)
-    const { member, clock } = this.#parts
-    const { removed, left, end } = await member.queue.purge(options.keepInFlight)
-    if (left === 0) return removed
-    // To remove the remaining records, we have to receive them. Use a temporary `Receiver`, because the queue's regular
-    // `Receiver` would stay in the group afterwards. It would take slots away from the application's consumers, which
-    // would then get their records out of order.
-    const receiver = new Receiver(member, clock)
-    const queue = new PublicQueue<T>({ ...this.#parts, open: () => ({ member, receiver }) })
-    return removed + (await queue.#removeReturned(left, end).finally(() => receiver.end()))
-  }
-
-  /**
-   * Finishes a purge that has the option `keepInFlight`. `left` is the number of records that the purge skipped because
-   * they seemed to be in flight on other members. Some of them may in fact have been requeued. To remove those, this
-   * method receives the ready records, and acknowledges each one whose offset is below `end`.
-   */
-  async #removeReturned(left: number, end: number): Promise<number> {
-    const { clock } = this.#parts
-    let removed = 0
-    for (let deadline = clock.now() + limits.queuePurgeMs; removed < left; ) {
-      const records = await this.receive({ max: Math.min(left - removed, limits.groupConcurrencyMax) })
-      const old = records.filter(({ offset }) => offset < end)
-      for (const record of records) if (record.offset >= end) record.returnUnused()
-      await Promise.all(old.map((record) => record.ack()))
-      removed += old.length
-      if (old.length > 0) deadline = clock.now() + limits.queuePurgeMs
-      else if (records.length > 0 || clock.now() >= deadline || !(await this.hasReady())) break
-    }
-    return removed
-  }
-
-  /**
-   * Whether the queue has ready records. Use this to decide whether to retry a `receive()` that returned nothing. The
-   * records may be on another member that has not offered them to us yet.
-   *
-   * Always false for a FIFO queue, where a record may be blocked by an earlier record with the same key.
-   */
-  async hasReady(): Promise<boolean> {
-    const { records, settings } = await this.counts()
-    if (records === 0 || settings.type !== 'shared') return false
-    const { unsettled } = await this.#parts.rules.usage.survey(this.name, 'messages')
-    return (await this.currentCounts(unsettled)).ready > 0
+    return this.#use((backend) => backend.purge(Boolean(options.keepInFlight)))
   }
 
   async redrive(options: { max?: number; to?: string } = {}): Promise<number> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
     const to = options.to === undefined ? this.name : parseTopic(options.to)
     const { name, topics, original } = this.#parts
-    const dead = await this.#parts.dead(this.#parts.member)
-    if (to === dead.member.options.topic)
+    // Open the queue first, because only then does it know which dead-letter queue its peers have agreed on.
+    await this.#use((backend) => backend.open())
+    const dead = await this.#parts.open(this.backend.settings.deadLetter)
+    if (to === dead.name)
       throw invalidOption('to', `is ${to}, which is the dead-letter queue itself: choose another queue`)
-    await topics.catchUp(dead.member.options.topic)
     const topic = topics.own<Uint8Array>(to, codecOf('bytes'))
     const target = { topic, group: queueGroup, headers: () => this.#parts.rules.intake.headersFor(to, {}) }
     const targetOf = (headers: Headers) => (isFrom({ name, group: queueGroup }, headers) ? target : undefined)
@@ -340,39 +351,26 @@ export class PublicQueue<T> implements Queue<T> {
    * - If it is not a duplicate, returns `own` with empty headers.
    * - If this peer cannot find the first record with that deduplication id, returns undefined.
    */
-  async duplicateOf(own: SentRecord, options: SendOptions): Promise<(SentRecord & { headers: Headers }) | undefined> {
-    const { name, member, original } = this.#parts
-    const { groupId, dedupId, dedupScope } = options
-    const first = member.queue.firstSent(groupId, { dedupId, isForAllKeys: dedupScope === 'queue' })
-    if (first === undefined) return undefined
-    if (first.feed === own.feed && first.index === own.index) return { ...first, headers: {} }
-    const record = await original({ name, group: queueGroup, ...first }, false)
-    return record && { ...first, headers: record.headers ?? {} }
+  duplicateOf(own: SentRecord, options: SendOptions): Promise<(SentRecord & { headers: Headers }) | undefined> {
+    return this.backend.duplicateOf(own, options)
   }
 
   async moveLetters({ max, to, expiryOf }: MoveOptions): Promise<number> {
-    const { name, topics, clock, original, member, receiver } = this.#parts
-    await topics.catchUp(name)
+    const { name, topics, clock, original, open } = this.#parts
     const targetOf = (headers: Headers): Target | undefined => {
       const place = to === undefined ? placeOf(headers) : { name: parseTopic(to), group: queueGroup }
       if (place === undefined) return undefined
       const topic = topics.own<Uint8Array>(place.name, codecOf('bytes'))
       return { topic, group: place.group, headers: () => headersOf(expiryOf(place.name), clock.now()) }
     }
-    const queue = new PublicQueue<Uint8Array>({
-      ...this.#parts,
-      codec: codecOf('bytes'),
-      open: () => ({ member, receiver }),
-    })
-    return redrive({ dead: { member, queue }, targetOf, original }, max)
+    return redrive({ dead: await open(name), targetOf, original }, max)
   }
 
   /** Returns the queue's message counts. The field `receivers` lists the peers that consume from the queue. */
   async counts(): Promise<QueueCounts & { receivers: PeerId[] }> {
-    const { member } = this.#parts
-    await member.caughtUp()
-    const status = await member.status()
-    return { ...(await countsOf(this.name, member, status)), receivers: status.members.map(({ peer }) => peer) }
+    const { records, ready, inFlight, delayed, members } = await this.#use((backend) => backend.counts())
+    const [{ name, backend }, receivers] = [this, members.map(({ peer }) => peer)]
+    return { name, settings: backend.settings, records, ready, inFlight, delayed, receivers }
   }
 
   /**
@@ -380,7 +378,7 @@ export class PublicQueue<T> implements Queue<T> {
    * queue, the number is approximate.
    */
   readyCount(): Promise<number> {
-    return this.#parts.receiver.readyCount.get(async () => (await this.counts()).ready)
+    return this.backend.readyCount()
   }
 
   /**
@@ -388,48 +386,62 @@ export class PublicQueue<T> implements Queue<T> {
    * from other peers. `unsettled` is the number of unacknowledged records that consumers currently hold, summed over
    * all peers. Pass undefined if that number is unknown.
    */
-  async currentCounts(unsettled: number | undefined): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
-    await this.#parts.member.level()
-    const counts = await this.counts()
-    // With `keepInFlight`, a record stays in flight after its consumer has left, until its visibility timeout ends.
-    // `unsettled` does not include such records, so it cannot be used in that case.
-    if (unsettled === undefined || counts.settings.keepInFlight) return counts
-    return sharesOf(counts.records, unsettled, counts.delayed)
+  currentCounts(unsettled: number | undefined): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
+    return this.backend.currentCounts(unsettled)
   }
 
   async stats(): Promise<QueueStats> {
-    const [{ receivers: _, ...counts }, dead] = await Promise.all([
-      this.counts(),
-      this.#parts.deadCount(this.#parts.member),
-    ])
-    return { ...counts, dead }
+    const { receivers: _, ...counts } = await this.counts()
+    return { ...counts, dead: await this.#parts.countOf(counts.settings.deadLetter) }
   }
 
   async configure(change: QueueRulesChange = {}): Promise<QueueRules> {
-    const { member, rules } = this.#parts
-    const { catalog } = rules
+    const { catalog } = this.#parts.rules
     // Open the queue first. Only a peer that has the queue open applies the new rules to the queue's group.
-    await Promise.all([member.open(), catalog.refresh()])
+    await Promise.all([this.#use((backend) => backend.open()), catalog.refresh()])
     await catalog.changeRules(this.name, (own = noRules) => changedRules(own, change))
-    return publicRulesOf(catalog.rulesOf(this.name) ?? noRules)
+    if (change.paused !== undefined) await catalog.setPaused(this.name, change.paused === true)
+    return publicRulesOf(catalog.rulesOf(this.name) ?? noRules, catalog.isPaused(this.name))
+  }
+
+  migrate(options: MigrateOptions = {}): Promise<void> {
+    return followMigration(options, () => this.stepMigration())
+  }
+
+  /** Starts the migration if necessary, and reports its progress within about a second. */
+  async stepMigration(): Promise<MigrationStep> {
+    const { engines, findLog, clock, openClassic } = this.#parts
+    if (findLog() === undefined) {
+      const classic = openClassic()
+      await classic.open()
+      if (findLog() === undefined) await engines.migrate(this.name, classic.settings)
+    }
+    await clock.tasks.sleep(limits.logGroupReportMs)
+    const { records, isMigrating } = await (this.backend as LogBackend).counts(limits.confirmTimeoutMs)
+    return { moved: records, isDone: !isMigrating }
   }
 
   delete(): Promise<void> {
-    return this.#current.delete()
+    return this.#parts.delete()
   }
 
   events(): AsyncIterable<GroupEvent> {
-    const { member } = this.#parts
-    // Ignore a failure to open the queue. The application gets that error when it calls `stats()`.
-    member.open().catch(() => undefined)
-    return member.events.listen()
+    const preparing = this.#prepare()
+    return preparing === undefined ? this.backend.events() : this.#eventsAfter(preparing)
   }
 
-  drain(): Promise<void> {
-    return this.#parts.member.drain()
+  async *#eventsAfter(preparing: Promise<void>): AsyncGenerator<GroupEvent> {
+    await preparing
+    yield* this.backend.events()
   }
 
-  bind(exchange: string, options?: BindOptions): Promise<void> {
+  async drain(): Promise<void> {
+    await Promise.all([this.#classic?.drain(), this.#parts.findLog()?.drain()])
+  }
+
+  async bind(exchange: string, options?: BindOptions): Promise<void> {
+    const preparing = this.#prepare()
+    if (preparing !== undefined) await preparing
     return this.#parts.bindings.bind(this.name, exchange, options)
   }
 
@@ -447,20 +459,18 @@ export function copyOf<T>(codec: Codec, value: T): T {
   return codec.decode(new Uint8Array(codec.encode(value))) as T
 }
 
-export type QueueCounts = Omit<QueueStats, 'dead'>
-
-export async function countsOf(name: TopicName, member: Member, status?: GroupStatus): Promise<QueueCounts> {
-  const { lag, settings } = status ?? (await member.status())
-  const { out, delayed } = member.queue.shares()
-  return { name, settings, records: lag, ...sharesOf(lag, out, delayed) }
+export interface MigrationStep {
+  moved: number
+  isDone: boolean
 }
 
-/**
- * Splits the total number of records, `records`, into ready, in-flight and delayed records. `out` is the number in
- * flight. `out` and `delayed` are capped at the total, because the members may have reported them before a purge.
- */
-export function sharesOf(records: number, out: number, delayed: number) {
-  const inFlight = Math.min(out, records)
-  const waiting = Math.min(delayed, records - inFlight)
-  return { ready: records - inFlight - waiting, inFlight, delayed: waiting }
+export async function followMigration(options: MigrateOptions, step: () => Promise<MigrationStep>): Promise<void> {
+  checkNames('migrate', options)
+  const { onProgress } = options
+  if (onProgress !== undefined) checkFunction('onProgress', onProgress)
+  for (;;) {
+    const { moved, isDone } = await step()
+    onProgress?.(moved)
+    if (isDone) return
+  }
 }

@@ -7,48 +7,60 @@ import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere, expecting, operatingErrors } from '../../base/tasks.ts'
 import type {
   CodecName,
-  GroupSettings,
   Headers,
   Queue,
+  QueueEngineName,
   QueueOptions,
   QueueSummary,
   TopicName,
 } from '../../base/types.ts'
-import { forwardingQueue } from '../../base/wire/namespace.ts'
-import type { RecordBatch } from '../../base/wire/record.ts'
-import { isTopicName, parseTopic } from '../../base/wire/topic.ts'
+import { invalidOption } from '../../base/validate.ts'
+import { parseTopic } from '../../base/wire/topic.ts'
 import { controlOf } from '../group/control-topic.ts'
 import type { DeadLetters, Member } from '../group/member.ts'
-import { type CheckedGroupOptions, type GroupChange, queueGroup } from '../group/settings.ts'
+import { type CheckedGroupOptions, conflictOf, type GroupChange, queueGroup } from '../group/settings.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import { findRecord } from '../topic/find.ts'
 import type { Topics } from '../topic/topics.ts'
 import { rulesWith } from './asked-rules.ts'
-import { browse } from './browse.ts'
+import type { LogBackend, LogEngine } from './backend.ts'
+import { ClassicQueue, countsOf, type OpenQueue, type QueueCounts, sharesOf } from './classic.ts'
 import type { EarlySends } from './early-sends.ts'
+import { Engines } from './engines.ts'
 import { attributesOf } from './headers.ts'
-import { type Bindings, browseMax, countsOf, type OpenQueue, PublicQueue, type QueueCounts, sharesOf } from './queue.ts'
+import { type Bindings, browseMax, PublicQueue } from './queue.ts'
 import { Receiver } from './receiver.ts'
 import { isFrom, type RedriveParts, redrive } from './redrive.ts'
 import { RuleKeeping, type RuleKeepingOptions } from './rule-keeping.ts'
-import { groupSettingsOf, noRules, type Rules } from './rules.ts'
-import { checkMax, checkQueueOptions } from './settings.ts'
+import { backoffMsOf, groupSettingsOf, noRules, type Rules } from './rules.ts'
+import { checkMax, checkQueueOptions, defaultSettingsOf } from './settings.ts'
 
 export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   topics: Topics
   bindings: Bindings
   earlySends: EarlySends
   isTemporary(name: string): boolean
+  logEngine(): LogEngine
+}
+
+interface Opening {
+  readonly engine?: QueueEngineName | undefined
+  /** Whether the settings come from an application, and are not simply those that the queue has. */
+  readonly isAsked?: boolean
 }
 
 export class Queues {
   readonly rules: RuleKeeping
+  readonly engines: Engines
   readonly #options: QueuesOptions
   readonly #open = new Map<TopicName, OpenQueue>()
   readonly #rules = new WeakMap<Member, Rules>()
+  /** The options that applications on this peer last gave to each queue on a log. Only a new value is a change. */
+  readonly #asked = new WeakMap<LogBackend, GroupChange>()
 
   constructor(options: QueuesOptions) {
     this.#options = options
+    this.engines = new Engines(this, options)
     this.rules = new RuleKeeping({ ...options, queues: this })
     options.groups.cleanQueues(attributesOf)
   }
@@ -88,10 +100,23 @@ export class Queues {
 
   queue<T>(text: string, options: QueueOptions<CodecName> = {}): Queue<T> {
     const name = parseTopic(text)
-    const { codec, ...checked } = checkQueueOptions(name, options)
+    const { codec, engine, ...checked } = checkQueueOptions(name, options)
     if (!this.rules.catalog.has(name) && this.#options.isTemporary(name)) throw inMemoryError(name)
-    const isNews = this.memberOf(name)?.isNews(checked.asked) ?? true
-    const queue = this.#queue<T>(name, checked, codecOf(codec))
+    if (engine === 'classic' && this.engines.logs.has(name))
+      throw invalidOption('engine', `is classic, but queue ${name} is on a log: leave the option out`)
+    return this.#queue<T>(name, checked, codecOf(codec), { engine, isAsked: true })
+  }
+
+  #openForCaller(name: TopicName, checked: CheckedGroupOptions, isAsked: boolean): ClassicQueue {
+    const isNews = isAsked && (this.memberOf(name)?.isNews(checked.asked) ?? true)
+    const open = () => this.#openQueue(name, checked)
+    const queue = new ClassicQueue({
+      name,
+      clock: this.#options.clock,
+      rules: this.rules,
+      original: this.#original,
+      open,
+    })
     // Ignore a failure to store the requested settings in the queue's rules. The settings still take effect, but only
     // until the next change to the rules.
     if (isNews)
@@ -99,6 +124,33 @@ export class Queues {
         this.#options.clock.tasks.reporting('store rules', operatingErrors),
       )
     return queue
+  }
+
+  /** Applies an application's options to a queue on a log. Such a queue always has a quorum. */
+  #adopt(name: TopicName, { settings, asked }: CheckedGroupOptions, backend: LogBackend): void {
+    const has = backend.settings
+    const conflict = conflictOf({ topic: name, group: queueGroup }, { ...settings, quorum: has.quorum }, has)
+    if (conflict !== undefined) throw conflict
+    const before = this.#asked.get(backend)
+    const all = { ...before, ...asked }
+    if (JSON.stringify(all) === JSON.stringify(before)) return
+    this.#asked.set(backend, all)
+    const store = async () => {
+      if (this.engines.logs.open(name) !== backend) return
+      if (Object.keys(asked).length > 0) await this.rules.catalog.changeOptions(name, asked)
+      await this.#mergeIntoRules(name, asked)
+    }
+    this.engines.inTurn(name, store).catch((error) => {
+      this.#asked.delete(backend)
+      this.#options.clock.tasks.report('store the options of a queue', error, operatingErrors)
+    })
+  }
+
+  /** Moves this peer's consumers to the queue's log. They can still settle the messages that they have. */
+  onMoved(name: TopicName): void {
+    this.engines.onMoved(name)
+    this.#open.get(name)?.receiver.end()
+    this.memberOf(name)?.drain().catch(this.#options.clock.tasks.reporting('leave a queue', operatingErrors))
   }
 
   async #mergeIntoRules(name: TopicName, asked: GroupChange): Promise<void> {
@@ -115,12 +167,16 @@ export class Queues {
     })
   }
 
-  /** Returns the message counts of each queue that is open on this peer. Dead letters are not counted. */
+  /** Returns the message counts of each queue that this peer has open or leads. Dead letters are not counted. */
   async counts(): Promise<QueueCounts[]> {
-    const open = [...this.#open].filter(([, { member }]) => member.isOpen)
-    const found = await Promise.all(
-      open.map(([name, { member }]) => countsOf(name, member).catch(expecting(...operatingErrors))),
-    )
+    const { logs } = this.engines
+    const open = [...this.#open].filter(([name, { member }]) => member.isOpen && !logs.has(name))
+    const led = logs.led().map(async (name) => {
+      const queue = logs.open(name)
+      return queue && { name, settings: queue.settings, ...(await queue.counts(limits.queueCountMs)) }
+    })
+    const all = [...open.map(([name, { member }]) => countsOf(name, member)), ...led]
+    const found = await Promise.all(all.map((counting) => counting.catch(expecting(...operatingErrors))))
     return found.filter((counts) => counts !== undefined)
   }
 
@@ -131,6 +187,7 @@ export class Queues {
   held(): Map<object, number> {
     const held = new Map<object, number>()
     for (const { receiver } of this.#open.values()) receiver.countHeld(held)
+    for (const queue of this.engines.logs.opened()) queue.countHeld(held)
     return held
   }
 
@@ -140,19 +197,25 @@ export class Queues {
    */
   async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
     const { groups } = this.#options
+    const { logs } = this.engines
     const opened = this.rules.catalog
       .names()
-      .filter((name) => known.has(controlOf(name, queueGroup)) || this.#open.has(name))
+      .filter((name) => known.has(controlOf(name, queueGroup)) || this.#open.has(name) || logs.has(name))
     const declared = new Set(this.rules.catalog.declared().filter((name) => !this.rules.isOpened(name)))
     const names = [...new Set([...opened, ...declared])].sort()
     const deadOf = async (text: string) => {
       const name = parseTopic(text)
+      if (logs.has(name)) return (await logs.open(name)?.counts(limits.queueCountMs))?.records
       return opened.includes(name)
         ? (await groups.summary(name, queueGroup, attributesOf))?.lag
         : this.#unopenedCount(name, known)
     }
-    const summaryOf = (name: TopicName) =>
-      declared.has(name) ? this.#declared(name, known) : this.#summary(name, deadOf)
+    const summaryOf = async (name: TopicName): Promise<QueueSummary | undefined> => {
+      const onLog = logs.open(name)
+      if (onLog !== undefined) return summaryOnLog(name, onLog, deadOf)
+      const summary = await (declared.has(name) ? this.#declared(name, known) : this.#summary(name, deadOf))
+      return summary && { ...summary, ...(this.engines.shouldMigrate(name) && { shouldMigrate: true }) }
+    }
     const found = await Promise.all(names.slice(0, limits.groupsListedMax).map(summaryOf))
     return found.filter((summary) => summary !== undefined)
   }
@@ -199,7 +262,14 @@ export class Queues {
     return here > 0 || placement.isCarried(name) || !known.has(name) ? here : undefined
   }
 
-  #queue<T>(name: TopicName, checked: CheckedGroupOptions, codec: Codec): PublicQueue<T> {
+  #queue<T>(
+    name: TopicName,
+    checked: CheckedGroupOptions,
+    codec: Codec,
+    { engine, isAsked = false }: Opening = {},
+  ): PublicQueue<T> {
+    const { engines } = this
+    const wanted = { engine, isFifo: checked.settings.type === 'key-shared' }
     const { groups, topics, clock, bindings } = this.#options
     return new PublicQueue<T>({
       name,
@@ -210,10 +280,16 @@ export class Queues {
       rules: this.rules,
       earlySends: this.#options.earlySends,
       original: this.#original,
-      open: () => this.#openQueue(name, checked),
+      engines,
+      isFifo: wanted.isFifo,
+      needsLog: () => isAsked && engines.needsLog(name, wanted),
+      createLog: () => engines.create(name, wanted, checked.asked),
+      findLog: () => engines.logs.open(name),
+      adopt: (backend) => isAsked && this.#adopt(name, checked, backend),
+      openClassic: () => this.#openForCaller(name, checked, isAsked),
       delete: () => groups.deleteQueue(name),
-      dead: (member) => this.#deadOf(member),
-      deadCount: (member) => this.#deadCount(member),
+      open: (other) => this.openWithCurrentSettings(parseTopic(other)),
+      countOf: (other) => this.#countOf(parseTopic(other)),
     })
   }
 
@@ -227,14 +303,12 @@ export class Queues {
     return {
       browse: async (codec, options) => {
         const max = checkMax('browse', options, browseMax)
-        const isWanted = (records: RecordBatch, at: number) =>
-          isFrom({ name, group }, records.headers(at, 'grapevine-'))
-        return browse({ member: (await this.#deadOf(member)).member, codec, max, isWanted })
+        const isWanted = (headers: Headers) => isFrom({ name, group }, headers)
+        return (await this.#deadOf(member)).backend.browse({ codec, max, isWanted })
       },
       redrive: async (options) => {
         const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
         const dead = await this.#deadOf(member)
-        await topics.catchUp(dead.member.options.topic)
         const topic = topics.own<Uint8Array>(name, codecOf('bytes'))
         const targetOf = (headers: Headers) => (isFrom({ name, group }, headers) ? { topic, group } : undefined)
         return redrive({ dead, targetOf, original: this.#original }, max)
@@ -248,17 +322,9 @@ export class Queues {
     return this.openWithCurrentSettings(parseTopic(member.options.settings.deadLetter))
   }
 
-  /**
-   * Returns the number of dead letters. The dead-letter queue is opened only if it exists, because counting must not
-   * create it.
-   */
-  async #deadCount(member: Member): Promise<number> {
-    await member.caughtUp()
-    const name = parseTopic(member.options.settings.deadLetter)
-    if (!this.#open.has(name) && !this.#options.placement.known().has(name)) return 0
-    const { member: dead } = await this.#deadOf(member)
-    await dead.caughtUp()
-    return (await dead.status()).lag
+  async #countOf(name: TopicName): Promise<number> {
+    if (!this.#open.has(name) && !this.engines.logs.has(name) && !this.#options.placement.known().has(name)) return 0
+    return (await (await this.openWithCurrentSettings(name)).counts()).records
   }
 
   readonly #original: RedriveParts['original'] = async ({ name, feed, index }, isNeeded) => {
@@ -277,7 +343,14 @@ export class Queues {
       ? { ...checked.settings, ...this.#settingsByRules(name), ...checked.asked }
       : checked.settings
     const onOpened = () => this.rules.catalog.addKind(name, 'queue')
-    const member = groups.member(name, queueGroup, { ...checked, settings, onOpened }, attributesOf)
+    const hasMoved = () => this.engines.logs.has(name)
+    const pacing = {
+      hasMoved,
+      isPaused: () => this.rules.catalog.isPaused(name) || hasMoved(),
+      backoffMs: (attempt: number) =>
+        backoffMsOf(this.rules.catalog.rulesOf(name) ?? noRules, attempt, this.#options.random),
+    }
+    const member = groups.member(name, queueGroup, { ...checked, settings, onOpened, pacing }, attributesOf)
     if (rules !== undefined) this.#rules.set(member, rules)
     if (asOf !== undefined) member.open(asOf).catch(awaitedElsewhere)
     member.queue.attend()
@@ -292,9 +365,15 @@ export class Queues {
   }
 
   /** Opens a queue with its existing settings, or with the defaults if it is new. */
-  async openWithCurrentSettings(name: TopicName): Promise<{ member: Member; queue: PublicQueue<Uint8Array> }> {
+  async openWithCurrentSettings(name: TopicName): Promise<PublicQueue<Uint8Array>> {
+    const { settings } = this.engines.logs.open(name) ?? (await this.openClassic(name)).options
+    return this.#queue<Uint8Array>(name, { settings, asked: {}, from: 'earliest' }, codecOf('bytes'))
+  }
+
+  async openClassic(name: TopicName): Promise<Member> {
     const known = this.#open.get(name)
-    let settings = known?.member.options.settings ?? defaultSettingsOf(name)
+    const { type = 'shared' } = this.engines.logs.open(name)?.settings ?? {}
+    let settings = known?.member.options.settings ?? { ...defaultSettingsOf(name), type }
     for (;;) {
       const checked: CheckedGroupOptions = { settings, asked: {}, from: 'earliest' }
       try {
@@ -302,7 +381,7 @@ export class Queues {
         // `open()` then fails instead of recreating the queue.
         const { member } = this.#openQueue(name, checked, this.rules.catalog.declaredAt(name))
         await member.open()
-        return { member, queue: this.#queue<Uint8Array>(name, checked, codecOf('bytes')) }
+        return member
       } catch (error) {
         if (!isError(error, 'GroupConflict')) throw error
         settings = error.data.has
@@ -325,12 +404,17 @@ const settingsWithoutRules: GroupChange = {
   overflow: 'drop-head',
 }
 
-/**
- * Returns a queue's default settings. The dead-letter queue is `NAME.dead`. If that name would be too long, dead
- * letters go to the forwarding queue, `amqp-dead-letters`.
- */
-function defaultSettingsOf(name: TopicName): GroupSettings {
-  return checkQueueOptions(name, isTopicName(`${name}.dead`) ? {} : { deadLetter: forwardingQueue }).settings
+/** Without a leader, the counts are unknown. */
+async function summaryOnLog(
+  name: TopicName,
+  queue: LogBackend,
+  deadOf: (name: string) => Promise<number | undefined>,
+): Promise<QueueSummary> {
+  const { settings } = queue
+  const counts = await queue.counts(limits.queueCountMs).catch(expecting(...operatingErrors))
+  const { members = [], records, ready, inFlight = 0, delayed = 0 } = counts ?? {}
+  const dead = await deadOf(settings.deadLetter).catch(expecting(...operatingErrors, 'InvalidTopic'))
+  return { name, settings, members, records, ready, inFlight, delayed, dead }
 }
 
 function inMemoryError(topic: TopicName): GrapevineError<'InvalidTopic'> {

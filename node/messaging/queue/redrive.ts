@@ -7,11 +7,11 @@ import { limits } from '../../base/limits.ts'
 import { deadLetterHeaders } from '../../base/message/headers.ts'
 import type { FeedId, Headers, ReceiveOptions, Topic, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
+import { isLogFeed } from '../../base/wire/topic.ts'
 import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
-import type { Member } from '../group/member.ts'
 import { queueGroup } from '../group/settings.ts'
-import { recordsOf } from '../topic/message.ts'
 import { recipientHeader } from '../topic/recipient.ts'
+import type { QueueBackend } from './backend.ts'
 import { headersBeforeDeath, headersWithoutTimes } from './headers.ts'
 
 /** The maximum number of dead letters that a redrive receives at a time. */
@@ -24,7 +24,7 @@ const foreignMax = 10_000
 const redriveWaitMs = 100
 
 export interface RedriveParts {
-  dead: { member: Member; queue: { receive(options: ReceiveOptions): Promise<Letter[]> } }
+  dead: { name: TopicName; backend: QueueBackend; receive(options: ReceiveOptions): Promise<Letter[]> }
   /** Returns the destination of a dead letter, or undefined if this redrive must leave the dead letter alone. */
   targetOf(headers: Headers): Target | Resend | undefined
   /** Builds the error for dead letters that cannot be resent because their original records were removed. */
@@ -62,10 +62,12 @@ export async function redrive(parts: RedriveParts, max: number): Promise<number>
    */
   const foreign: Letter[] = []
   const lost: Letter[] = []
+  const isOurs = (headers: Headers) => parts.targetOf(headers) !== undefined
   let moved = 0
+  await dead.backend.catchUp?.()
   try {
-    while (moved < max && foreign.length < foreignMax && (await hasLetters(parts))) {
-      const letters = await dead.queue.receive({ max: Math.min(redriveMax, max - moved), waitMs: redriveWaitMs })
+    while (moved < max && foreign.length < foreignMax && (await dead.backend.has(isOurs))) {
+      const letters = await dead.receive({ max: Math.min(redriveMax, max - moved), waitMs: redriveWaitMs })
       if (letters.length === 0) break
       const ours: Letter[] = []
       const sending: Promise<boolean>[] = []
@@ -89,14 +91,6 @@ export async function redrive(parts: RedriveParts, max: number): Promise<number>
   }
   if (lost.length > 0 && moved < max) throw parts.lostError?.(lost, moved) ?? valuesLost(parts, lost, moved)
   return moved
-}
-
-async function hasLetters({ dead, targetOf }: RedriveParts): Promise<boolean> {
-  for await (const { at, open } of dead.member.openRecords()) {
-    const records = recordsOf(at.batch)
-    if (records !== undefined && open.some((i) => targetOf(records.headers(i, 'grapevine-')) !== undefined)) return true
-  }
-  return false
 }
 
 /** Returns the source of a dead letter, or undefined for a record that was sent directly to the dead-letter queue. */
@@ -156,7 +150,8 @@ async function recordIn({ original }: RedriveParts, { value, key, headers }: Let
   const letter = { value, key, headers: headersBeforeDeath(headers) }
   const place = placeOf(headers)
   const feed = headers[deadLetterHeaders.feed] as FeedId | undefined
-  if (place === undefined || feed === undefined || Object.keys(letter.headers).length > 0) return letter
+  if (place === undefined || feed === undefined || isLogFeed(feed) || Object.keys(letter.headers).length > 0)
+    return letter
   const isNeeded = value.length === 0 && headers[deadLetterHeaders.isEmpty] === undefined
   const found = await original({ ...place, feed, index: Number(headers[deadLetterHeaders.index]) }, isNeeded)
   if (found === undefined) return isNeeded ? undefined : letter
@@ -164,7 +159,7 @@ async function recordIn({ original }: RedriveParts, { value, key, headers }: Let
 }
 
 function valuesLost({ dead }: RedriveParts, lost: readonly Letter[], moved: number): GrapevineError<'RecordTooLarge'> {
-  const { topic } = dead.member.options
+  const topic = dead.name
   const sentence = `${lost.length} dead letters of ${lost[0]?.headers[deadLetterHeaders.topic]} have no value: an earlier version dropped the values because they were too large, and the original records are removed. ${moved} others were sent again. Remove the remaining dead letters from the queue ${topic}`
   const limitBytes = limits.recordBytesMax
   return new GrapevineError('RecordTooLarge', sentence, { bytes: limitBytes, limitBytes })

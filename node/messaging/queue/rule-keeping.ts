@@ -76,6 +76,7 @@ export class RuleKeeping {
     this.#options = options
     const { queues, groups, placement, steady } = options
     const rulesOf = (queue: TopicName) => catalog.rulesOf(queue)
+    const isOnLog = (queue: TopicName) => queues.engines.logs.has(queue)
     const catalog: Catalog = new Catalog({
       ...options,
       registry: options.queueRegistry,
@@ -83,6 +84,7 @@ export class RuleKeeping {
       isOpened: (queue) => this.isOpened(queue),
       known: () => ({ topics: placement.known(), open: queues.openNames() }),
       onRules: (queue) => this.#onRules(queue),
+      onResumed: (queue) => queues.memberOf(queue)?.queue.onResumed(),
     })
     const usage = new Usage({
       ...options,
@@ -96,11 +98,12 @@ export class RuleKeeping {
     })
     this.catalog = catalog
     this.usage = usage
-    this.seats = new Seats({ ...options, usage, rulesOf })
+    this.seats = new Seats({ ...options, usage, rulesOf, isOnLog })
     this.intake = new Intake({
       ...options,
       catalog,
-      hasRoom: async (queue, ...more) => (await queues.openWithCurrentSettings(queue)).queue.hasRoom(...more),
+      hasRoom: async (queue, ...more) => (await queues.openWithCurrentSettings(queue)).hasRoom(...more),
+      isOnLog,
       mayRefuse: (queue) => {
         const member = queues.memberOf(queue)
         return member?.isOpen ? member.options.settings.overflow === 'reject-publish' : !catalog.isDeclared(queue)
@@ -176,6 +179,7 @@ export class RuleKeeping {
   }
 
   #onRules(queue: TopicName): void {
+    this.#options.queues.engines.onChanged(queue)
     this.#options.queues.onRules(queue)
     this.#duties.onRules(queue)
   }
@@ -183,9 +187,11 @@ export class RuleKeeping {
   onEntry(entry: Entry): void {
     this.seats.sole.onEntry(entry)
     const setting = queueSettingOf(entry)
+    if (setting !== undefined) this.#options.queues.engines.onChanged(setting.queue)
     if (setting !== undefined) this.catalog.onSetting(setting.queue, setting.about)
     const deletion = deletionOf(entry)
     if (deletion === undefined || deletion.subscription !== undefined) return
+    this.#options.queues.engines.onChanged(deletion.topic)
     if (this.catalog.rulesOf(deletion.topic) !== undefined) return
     this.usage.onDeleted(deletion.topic)
     this.#duties.onRules(deletion.topic)
@@ -206,6 +212,7 @@ export class RuleKeeping {
     const { queues, placement, onForwarding } = this.#options
     const isKeptHere = (queue: TopicName) =>
       (placement.openedLog(queue)?.records ?? 0) > 0 &&
+      !queues.engines.logs.has(queue) &&
       (placement.isCarried(queue) || placement.carriers(queue).length === 0)
     // Ignore a failure to open a queue, because the next sweep tries again.
     for (const queue of attended)
@@ -215,6 +222,8 @@ export class RuleKeeping {
   }
 
   async #hasExpired(queue: TopicName): Promise<boolean> {
+    const onLog = this.#options.queues.engines.logs.open(queue)
+    if (onLog !== undefined) return (await onLog.counts()).dying > 0
     const member = await this.#memberOf(queue)
     await member.caughtUp()
     const now = this.#options.clock.now()
@@ -226,6 +235,6 @@ export class RuleKeeping {
   }
 
   async #memberOf(queue: TopicName): Promise<Member> {
-    return (await this.#options.queues.openWithCurrentSettings(queue)).member
+    return this.#options.queues.openClassic(queue)
   }
 }

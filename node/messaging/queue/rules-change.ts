@@ -11,6 +11,12 @@ import { deadLetterRouteOf, type Rules } from './rules.ts'
 
 const yearMs = 31_536_000_000
 const flag = z.boolean().nullish().describe('takes true, false or null')
+const backoff = z
+  .int()
+  .positive()
+  .max(limits.groupExtendMsMax)
+  .nullish()
+  .describe('takes whole milliseconds above 0, up to 12 hours, or null')
 const shape = z.strictObject({
   expiresMs: z.int().min(0).nullish().describe('takes whole milliseconds from 0, or null'),
   delayMs: z.int().min(0).max(yearMs).nullish().describe('takes whole milliseconds from 0 to a year, or null'),
@@ -23,6 +29,9 @@ const shape = z.strictObject({
   unusedMs: z.int().positive().nullish().describe('takes whole milliseconds above 0, or null'),
   autoDelete: flag,
   singleActive: flag,
+  backoffMs: backoff,
+  backoffMaxMs: backoff,
+  paused: flag,
 })
 
 /**
@@ -30,7 +39,9 @@ const shape = z.strictObject({
  */
 export function changedRules(rules: Rules, change: QueueRulesChange): Rules | undefined {
   checkObject('options', change)
-  const checked = Object.entries(checkOptions(shape, change)).filter(([, value]) => value !== undefined)
+  // A pause has a registry entry of its own, so that a concurrent change of the rules cannot undo it.
+  const { paused: _, ...given } = checkOptions(shape, change)
+  const checked = Object.entries(given).filter(([, value]) => value !== undefined)
   if (checked.length === 0) return undefined
   const { deadLetterExchange, deadLetterRoute, ...others }: QueueRules = Object.fromEntries(
     checked.map(([name, value]) => [name, value ?? undefined]),
@@ -49,9 +60,20 @@ export function changedRules(rules: Rules, change: QueueRulesChange): Rules | un
 }
 
 /** Returns the rules in their public form, omitting rules that are not set. */
-export function publicRulesOf(rules: Rules): QueueRules {
-  const { expiresMs, delayMs, unusedMs, autoDelete, singleActive } = rules
+export function publicRulesOf(rules: Rules, paused = false): QueueRules {
+  const { expiresMs, delayMs, unusedMs, autoDelete, singleActive, backoffMs, backoffMaxMs } = rules
   const { exchange: deadLetterExchange, route: deadLetterRoute } = deadLetterRouteOf(rules) ?? {}
-  const all = { expiresMs, delayMs, deadLetterExchange, deadLetterRoute, unusedMs, autoDelete, singleActive }
+  const all = {
+    expiresMs,
+    delayMs,
+    deadLetterExchange,
+    deadLetterRoute,
+    unusedMs,
+    autoDelete,
+    singleActive,
+    backoffMs,
+    backoffMaxMs,
+    paused,
+  }
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined && value !== false))
 }

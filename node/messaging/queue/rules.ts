@@ -4,6 +4,7 @@
  */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
+import type { Random } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
 import { forwardingQueue, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
@@ -60,6 +61,11 @@ export const storedRules = z.object({
   autoDelete: flag,
   /** If true, only one consumer in the whole cluster receives messages. The other consumers stand by. */
   singleActive: flag,
+  /** If true, a dead letter stays in its queue until a destination has taken it. */
+  keepsDeadLetters: flag,
+  /** See `QueueRules.backoffMs`. */
+  backoffMs: count,
+  backoffMaxMs: count,
 })
 export interface Rules extends Readonly<z.infer<typeof storedRules>> {}
 export type DeadLetterRoute = Exclude<Rules['deadLetter'], 'drop' | undefined>
@@ -81,6 +87,13 @@ export function isImmediate(rules: Rules, expiresMs: number | undefined): boolea
 
 export function hasNoRoom({ maxLength, maxBytes }: Rules): boolean {
   return maxLength === 0 || maxBytes === 0
+}
+
+/** Returns the delay after the failure of a delivery attempt. */
+export function backoffMsOf({ backoffMs, backoffMaxMs }: Rules, attempt: number, random: Random): number {
+  if (!backoffMs) return 0
+  const fullMs = Math.min(backoffMs * 2 ** (attempt - 1), backoffMaxMs ?? Math.max(backoffMs, limits.queueBackoffMsMax))
+  return Math.ceil((fullMs * (1 + random.float())) / 2)
 }
 
 export interface Wishes extends RequestedAttributes {

@@ -14,10 +14,15 @@ import type { Usage } from './usage.ts'
 
 export interface SeatsOptions extends Omit<SoleConsumersOptions, 'onLost' | 'onFree'> {
   usage: Usage
+  /** The leader of such a queue enforces both rules itself. */
+  isOnLog(queue: TopicName): boolean
   rulesOf(queue: TopicName): Rules | undefined
 }
 
 export interface QueueSeat extends Seat {
+  /** Unique within this process. */
+  readonly id: number
+  readonly isExclusive: boolean
   /**
    * Resolves when the consumer is admitted, or rejects with `GroupInUse` if it conflicts with an exclusive consumer.
    * Undefined if the consumer was admitted immediately.
@@ -45,6 +50,7 @@ export class Seats {
    */
   readonly #candidates = new Map<TopicName, Candidate[]>()
   readonly #acquiring = new Set<TopicName>()
+  #entered = 0
 
   constructor(options: SeatsOptions) {
     this.#options = options
@@ -57,6 +63,7 @@ export class Seats {
 
   enter(queue: TopicName, isExclusive: boolean): QueueSeat {
     const { usage, rulesOf } = this.#options
+    const isOnLog = this.#options.isOnLog(queue)
     const isSingleActive = rulesOf(queue)?.singleActive === true
     let endCount: (() => Promise<void>) | undefined
     let hasLeft = false
@@ -76,13 +83,13 @@ export class Seats {
     }
     const admit = async () => {
       await usage.decided(queue)
-      if (isSingleActive ? isExclusive : this.#isTaken(queue)) throw this.#inUse(queue)
-      if (isExclusive) return this.#admitExclusive(queue, candidate, count)
+      if (isSingleActive ? isExclusive : !isOnLog && this.#isTaken(queue)) throw this.#inUse(queue)
+      if (isExclusive && !isOnLog) return this.#admitExclusive(queue, candidate, count)
       // Wait while any peer is deciding whether to delete the queue. Check in a loop, because a peer may start a new
       // decision during each `await`.
       for (let deciding = usage.decided(queue); deciding; deciding = usage.decided(queue)) await deciding
       count()
-      if (!isSingleActive || hasLeft) return
+      if (!isSingleActive || isOnLog || hasLeft) return
       this.#candidates.set(queue, [...(this.#candidates.get(queue) ?? []), candidate])
       this.#advance(queue)
     }
@@ -93,6 +100,8 @@ export class Seats {
     // Avoid an unhandled rejection if the caller awaits only `admitted`.
     active?.catch(() => undefined)
     return {
+      id: ++this.#entered,
+      isExclusive,
       admitted,
       active,
       leave,

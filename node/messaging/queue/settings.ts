@@ -5,6 +5,7 @@ import type {
   CodecName,
   GroupSettings,
   Headers,
+  QueueEngineName,
   QueueOptions,
   ReceiveOptions,
   SendOptions,
@@ -12,10 +13,19 @@ import type {
 } from '../../base/types.ts'
 import { checkNames, checkObject, checkOptions, checkTexts, invalidOption } from '../../base/validate.ts'
 import { shown, shownWhole } from '../../base/wire/given.ts'
-import { type CheckedGroupOptions, checkDeadLetter, commonShape, requestedChanges } from '../group/settings.ts'
+import { forwardingQueue } from '../../base/wire/namespace.ts'
+import { isTopicName } from '../../base/wire/topic.ts'
+import {
+  type CheckedGroupOptions,
+  checkDeadLetter,
+  commonShape,
+  type GroupChange,
+  requestedChanges,
+} from '../group/settings.ts'
 
 const queueShape = z.strictObject({
   codec: z.enum(['json', 'text', 'bytes']).default('json').describe('takes one of json, text, bytes'),
+  engine: z.enum(['classic', 'log']).optional().describe('takes one of classic, log'),
   visibilityMs: z
     .number()
     .min(limits.queueVisibilityMsMin)
@@ -85,11 +95,14 @@ const receiveShape = z.strictObject({
   signal: z.instanceof(AbortSignal).optional().describe('takes an AbortSignal'),
 })
 
-export type CheckedQueueOptions = CheckedGroupOptions & { codec: 'json' | 'text' | 'bytes' }
+export type CheckedQueueOptions = CheckedGroupOptions & { codec: CodecName; engine?: QueueEngineName }
 
 export function checkQueueOptions(topic: TopicName, options: QueueOptions<CodecName>): CheckedQueueOptions {
   checkObject('options', options)
-  const { codec, visibilityMs, fifo, maxReceives, deadLetter, quorum, ...later } = checkOptions(queueShape, options)
+  const { codec, engine, visibilityMs, fifo, maxReceives, deadLetter, quorum, ...later } = checkOptions(
+    queueShape,
+    options,
+  )
   const settings: GroupSettings = {
     type: fifo ? 'key-shared' : 'shared',
     leaseMs: limits.groupLeaseMs,
@@ -100,8 +113,19 @@ export function checkQueueOptions(topic: TopicName, options: QueueOptions<CodecN
     ...Object.fromEntries(Object.entries(later).filter(([, value]) => value !== undefined)),
   }
   // Start from the earliest record, so that the queue includes records sent before the first receiver joined.
-  return { codec, settings, asked: requestedChanges(options, settings), from: 'earliest' }
+  return { codec, ...(engine && { engine }), settings, asked: requestedChanges(options, settings), from: 'earliest' }
 }
+
+/**
+ * Returns a queue's default settings. The dead-letter queue is `NAME.dead`. If that name would be too long, dead
+ * letters go to the forwarding queue, `amqp-dead-letters`.
+ */
+export function defaultSettingsOf(name: TopicName): GroupSettings {
+  return checkQueueOptions(name, isTopicName(`${name}.dead`) ? {} : { deadLetter: forwardingQueue }).settings
+}
+
+/** The options of a queue on a log, as the registry stores them. */
+export const storedOptions = z.custom<GroupChange>((options) => queueShape.loose().safeParse(options).success)
 
 export function checkSendOptions(options: SendOptions, fifo: boolean): z.output<typeof sendShape> {
   checkObject('options', options)

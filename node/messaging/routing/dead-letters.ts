@@ -4,20 +4,20 @@
  * peer runs no gateway. See docs/architecture/queue-rules.md, "Dead letters".
  */
 
+import { GrapevineError } from '../../base/errors.ts'
 import { isCycle, withDeath } from '../../base/message/deaths.ts'
 import { deadLetterHeaders, deathsHeader, jmsHeaders, routingHeaders, sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
 import { operatingErrors, sendErrors } from '../../base/tasks.ts'
-import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
+import type { DeadReason, GroupSettings, Headers, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { forwardingQueue, nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
-import type { Member } from '../group/member.ts'
 import { headersWithoutTimes } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
 import type { Queues } from '../queue/queues.ts'
-import { deadLetterQueueOf, deadLetterRouteOf, hasNoRoom, type Rules } from '../queue/rules.ts'
+import { deadLetterQueueOf, deadLetterRouteOf, hasNoRoom, isRefusing, type Rules } from '../queue/rules.ts'
 import type { Topics } from '../topic/topics.ts'
 import type { Routing } from './routing.ts'
 
@@ -26,6 +26,12 @@ export interface DeadLettersOptions {
   queues: Queues
   routing: Routing
   clock: Clock
+}
+
+interface Source {
+  readonly topic: TopicName
+  readonly settings: GroupSettings
+  readonly rules: Rules | undefined
 }
 
 const forwardedAtOnce = 100
@@ -41,9 +47,11 @@ export class DeadLetters {
   }
 
   /** Forwards a dead letter of a consumer group or a durable queue. Rejects if the dead letter could not be stored. */
-  sendOfGroup(member: Member, { value, key, headers = {} }: RecordInput, reason: DeadReason): Promise<void> {
-    const { topic, settings } = member.options
-    const rules = this.#options.queues.rulesOf(member)
+  sendOf(
+    { topic, settings, rules }: Source,
+    { value, key, headers = {} }: RecordInput,
+    reason: DeadReason,
+  ): Promise<void> {
     // Use the dead-letter exchange only if no application has set a different `deadLetter` queue in the meantime.
     const isRouted =
       rules !== undefined &&
@@ -62,7 +70,11 @@ export class DeadLetters {
     const history = hasHistory && {
       [deathsHeader]: this.#historyOf(rules?.name ?? nameOf(topic), headers, reason),
     }
-    return this.#append(settings.deadLetter as TopicName, { value, key, headers: { ...headers, ...history } })
+    return this.#append(
+      settings.deadLetter as TopicName,
+      { value, key, headers: { ...headers, ...history } },
+      { isReplicated: settings.engine === 'log' },
+    )
   }
 
   /**
@@ -92,7 +104,15 @@ export class DeadLetters {
       found.sendToOthers?.(new Uint8Array(letter.value), { headers })?.filter((sent) => sent !== 'stored') ?? [],
     )
     const targets = [...found.queues].filter((target) => !isCycle(headers, queues.rules.catalog.nameOf(target)))
-    await Promise.all([others, ...targets.map((target) => this.#append(target, { ...letter, headers }))])
+    const isReplicated = queues.engines.logs.has(queue as TopicName)
+    // As in RabbitMQ, the rule applies only to a quorum queue that refuses messages when it is full.
+    const mustArrive = rules.keepsDeadLetters === true && isRefusing(rules)
+    if (mustArrive && targets.length === 0 && found.sendToOthers === undefined) {
+      const message = `no queue takes the dead letters of ${name}, so they stay there`
+      throw new GrapevineError('NoExchange', message, { exchange: exchange ?? '' })
+    }
+    const how = { isReplicated, isForced: !mustArrive }
+    await Promise.all([others, ...targets.map((target) => this.#append(target, { ...letter, headers }, how))])
   }
 
   /** Starts to route the dead letters that peers of version 0.1.0 put into the queue `amqp-dead-letters`. */
@@ -127,10 +147,10 @@ export class DeadLetters {
     return true
   }
 
-  async #append(queue: TopicName, letter: Letter): Promise<void> {
+  async #append(queue: TopicName, letter: Letter, how: Parameters<typeof appendDeadLetter>[3]): Promise<void> {
     const { topics, queues } = this.#options
     const headers = queues.rules.intake.headersOfDead(queue, letter.headers)
-    await appendDeadLetter(topics, queue, { value: letter.value, key: letter.key, headers })
+    await appendDeadLetter(topics, queue, { value: letter.value, key: letter.key, headers }, how)
     queues.rules.catalog.addKind(queue, 'dead-letters')
   }
 

@@ -340,7 +340,7 @@ export class Routing {
     const wishes = { ...sending, delayMs: options.delayMs }
     const sent = Array.from(found.queues, (queue) => {
       const all = { ...settings, headers: { ...common, ...intake.headersFor(queue, wishes) } }
-      if (!refuseWhenFull) return this.#sendToQueue(queue, bytes, all)
+      if (!refuseWhenFull) return this.#sendToQueue(queue, bytes, all, { isForced: true })
       // Copy the bytes, because the application may reuse its buffer while we wait for the length check.
       const letter = { value: new Uint8Array(bytes), headers: all.headers, key: groupId }
       return {
@@ -390,9 +390,9 @@ export class Routing {
     await (gate.guards(name) ? gate.pass(name, value.length, () => gate.check([name], value, headers), store) : store())
   }
 
-  #sendToQueue(queue: TopicName, value: Uint8Array, options: PublishOptions): Sent {
+  #sendToQueue(queue: TopicName, value: Uint8Array, options: PublishOptions, how = { isForced: false }): Sent {
     const topic = this.#options.topics.own<Uint8Array>(queue, codecOf('bytes'))
-    return { queue, copies: topic.publish(value, options).then(({ copies }) => copies) }
+    return { queue, copies: topic.publishWith(value, options, how).then(({ copies }) => copies) }
   }
 
   *#sendToTemporary(

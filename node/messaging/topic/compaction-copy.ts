@@ -2,11 +2,12 @@
  * Compaction republishes old records as copies. A header in each copy identifies the original, so that readers treat
  * the two as the same record. See docs/architecture/topics.md, "Compaction".
  */
+
+import { movedHeader } from '../../base/message/headers.ts'
 import type { FeedId, Headers, Message, PeerId } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
-import type { SignedHead } from '../../base/wire/head.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
-import type { Opened } from './message.ts'
+import type { Opened, OpenedHead } from './message.ts'
 
 const copyHeader = 'grapevine-copy-of'
 const shape = /^([0-9a-f]{32})\/(\d{1,15})\/(\d{1,15})\/(\d{1,15})\/(\w{1,100})$/
@@ -15,7 +16,10 @@ export type Original = Pick<Message<unknown>, 'feed' | 'index' | 'seq' | 'time' 
 
 /** Returns the identity of the original if the record at `at` is a copy, and undefined otherwise. */
 export function originalOf(records: RecordBatch, at: number): Original | undefined {
-  const text = records.headers(at, copyHeader)[copyHeader]
+  return originalIn(records.headers(at, copyHeader))
+}
+
+export function originalIn({ [copyHeader]: text }: Headers): Original | undefined {
   if (text === undefined) return undefined
   const [, feed, index, seq, time, publisher] = shape.exec(text) ?? []
   if (feed === undefined) return undefined
@@ -28,7 +32,7 @@ export function originalOf(records: RecordBatch, at: number): Original | undefin
   }
 }
 
-export function copyOf({ author, feed, fields: head }: SignedHead, records: RecordBatch, at: number): RecordInput {
+export function copyOf({ author, feed, fields: head }: OpenedHead, records: RecordBatch, at: number): RecordInput {
   const original = originalOf(records, at) ?? {
     feed,
     index: head.firstIndex + at,
@@ -52,6 +56,6 @@ export function asOriginal<O extends Opened>(opened: O, at: number, original = o
 
 export function withoutCopyHeader(headers: Headers): Headers {
   if (!(copyHeader in headers)) return headers
-  const { [copyHeader]: _, ...others } = headers
+  const { [copyHeader]: _copy, [movedHeader]: _moved, ...others } = headers
   return others
 }

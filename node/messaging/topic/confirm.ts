@@ -15,6 +15,10 @@ export interface ConfirmOptions {
   readonly among?: readonly PeerId[] | undefined
   /** If set, a copy in another zone is awaited only while a friend in another zone carries the topic. */
   readonly mayStayInZone?: true | undefined
+  /** If set, the wait needs a second disk whenever the cluster has three members. */
+  readonly isReplicated?: boolean | undefined
+  /** If set, a queue on a log takes the record even above its length limit. */
+  readonly isForced?: boolean | undefined
   /** If set, the record is dropped when its topic has been deleted. By default, publishing recreates the topic. */
   readonly needsTopic?: true
   /**
@@ -24,16 +28,18 @@ export interface ConfirmOptions {
   readonly onWritten?: () => void
 }
 
-/** Makes one of the copies be outside the publisher's zone. */
-export interface ZoneRule {
+/** Requires a copy on a certain kind of peer, such as a peer in another zone. */
+export interface CopyRule {
+  /** The start of the sentence that explains a timeout. */
+  readonly lack: string
   isNeeded(options: ConfirmOptions): boolean
-  isElsewhere(peer: PeerId): boolean
+  isMetBy(peer: PeerId): boolean
 }
 
 export interface ConfirmationsOptions {
   /** True if this peer loses its records when it stops. */
   readonly isMemory?: boolean
-  readonly zoneRule?: ZoneRule
+  readonly copyRules?: readonly CopyRule[]
   /** Called when the first wait begins and when the last wait ends. */
   readonly onWaits?: (isWaiting: boolean) => void
 }
@@ -69,6 +75,10 @@ export class Confirmations {
     return this.#waiting.size
   }
 
+  get isReplicated(): boolean {
+    return this.#waiting.values().some(({ isReplicated }) => isReplicated)
+  }
+
   get wanted(): number {
     let wanted = 0
     for (const { confirm } of this.#waiting) wanted = Math.max(wanted, this.#need(confirm))
@@ -91,13 +101,25 @@ export class Confirmations {
     // The topic was deleted while the batch was being written.
     if (this.#deleted !== undefined && time <= this.#deleted.time) return Promise.reject(this.#deleted.error)
     const copies = this.copies(feed, seq, confirmOptions.among)
-    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))
+    if (copies >= this.#need(confirmOptions.confirm) && !this.#unmetRule(feed, seq, confirmOptions))
       return Promise.resolve(copies)
     if (this.#closed) return Promise.reject(this.#closedError())
     return new Promise((resolve, reject) => {
-      const { confirm, timeoutMs, among, mayStayInZone } = confirmOptions
+      const { confirm, timeoutMs, among, mayStayInZone, isReplicated } = confirmOptions
       const timer = this.#clock.after(timeoutMs, () => this.#onTimeout(waiting))
-      const waiting: Waiting = { feed, seq, time, confirm, timeoutMs, among, mayStayInZone, timer, resolve, reject }
+      const waiting: Waiting = {
+        feed,
+        seq,
+        time,
+        confirm,
+        timeoutMs,
+        among,
+        mayStayInZone,
+        isReplicated,
+        timer,
+        resolve,
+        reject,
+      }
       this.#waiting.add(waiting)
       if (this.#waiting.size === 1) this.#options.onWaits?.(true)
     })
@@ -114,7 +136,7 @@ export class Confirmations {
   recheck(): void {
     for (const waiting of this.#waiting) {
       const copies = this.copies(waiting.feed, waiting.seq, waiting.among)
-      if (copies < this.#need(waiting.confirm) || this.#lacksZone(waiting.feed, waiting.seq, waiting)) continue
+      if (copies < this.#need(waiting.confirm) || this.#unmetRule(waiting.feed, waiting.seq, waiting)) continue
       this.#end(waiting)
       waiting.resolve(copies)
     }
@@ -152,12 +174,13 @@ export class Confirmations {
     return confirm === 'auto' ? this.#autoNeed() : confirm
   }
 
-  /** A wait for certain peers (`among`) is a vote, in which zones do not matter. */
-  #lacksZone(feed: FeedId, seq: number, wait: ConfirmOptions): boolean {
-    const { zoneRule } = this.#options
-    if (wait.confirm === 0 || wait.among !== undefined || !zoneRule?.isNeeded(wait)) return false
-    for (const [peer, have] of this.#have.get(feed) ?? []) if (have >= seq && zoneRule.isElsewhere(peer)) return false
-    return true
+  /** A wait for certain peers (`among`) is a vote, to which no rule applies. */
+  #unmetRule(feed: FeedId, seq: number, wait: ConfirmOptions): CopyRule | undefined {
+    if (wait.confirm === 0 || wait.among !== undefined) return undefined
+    return this.#options.copyRules?.find((rule) => {
+      for (const [peer, have] of this.#have.get(feed) ?? []) if (have >= seq && rule.isMetBy(peer)) return false
+      return rule.isNeeded(wait)
+    })
   }
 
   #onTimeout(waiting: Waiting): void {
@@ -165,7 +188,8 @@ export class Confirmations {
     const wanted = this.#need(waiting.confirm)
     const copies = this.copies(feed, seq, among)
     this.#end(waiting)
-    const found = copies < wanted ? `${copies} of ${wanted} other peers have` : 'no peer in another zone has'
+    const lack = copies < wanted ? undefined : this.#unmetRule(feed, seq, waiting)?.lack
+    const found = lack ?? `${copies} of ${wanted} other peers have`
     const message = `${found} the record on disk after ${timeoutMs} ms. It is stored here and stays on its way to other peers. Run \`grapevine status\` and \`grapevine topic list\` to see which peers store the topic`
     waiting.reject(new GrapevineError('ConfirmTimeout', message, { wanted, copies, timeoutMs, feed, seq }))
   }

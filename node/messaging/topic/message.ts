@@ -10,8 +10,13 @@ import type { Codec } from './codec.ts'
 import { withoutCopyHeader } from './compaction-copy.ts'
 import { jsonOf, shownOf } from './plain.ts'
 
+/** The facts about a batch that its records show. */
+export interface OpenedHead extends Pick<SignedHead, 'feed' | 'author'> {
+  readonly fields: Pick<SignedHead['fields'], 'topic' | 'time' | 'seq' | 'firstIndex'>
+}
+
 export interface Opened {
-  readonly head: SignedHead
+  readonly head: OpenedHead
   readonly records: RecordBatch
   readonly offset: number
 }

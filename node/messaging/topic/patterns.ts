@@ -19,7 +19,8 @@ import { type DeliveredPoint, type InternalSubscribeOptions, PublicTopic, type T
 import { TopicWatch } from './topic-watch.ts'
 import type { TopicsOptions } from './topics.ts'
 
-export interface PatternsOptions extends Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'clock'> {
+export interface PatternsOptions
+  extends Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'clock' | 'logQueueNames'> {
   registry: Pick<TopicRegistry, 'deleteSubscription'>
   start: SubscriptionStart
   /** Returns the cursors of the named subscriptions that are open on this peer. */

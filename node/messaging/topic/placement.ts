@@ -18,13 +18,13 @@ import type { Store } from '../../storage/store/store.ts'
 import type { RetentionRule, TopicLog } from '../../storage/store/topic-log.ts'
 import { Keepers } from './keepers.ts'
 import { forgetOpened } from './message.ts'
-import { Retention } from './retention.ts'
+import { Retention, type RetentionOptions } from './retention.ts'
 import type { OnLimit } from './stall-alerts.ts'
 import type { ZoneCopy } from './zone-copy.ts'
 
 export type CarryReason = TopicStatus['because'][number]
 
-export interface ReplicaPlacementOptions {
+export interface ReplicaPlacementOptions extends Pick<RetentionOptions, 'isRefusing'> {
   me: PeerId
   store: Store
   sync: Sync
@@ -104,6 +104,7 @@ export class ReplicaPlacement {
     this.#retention = new Retention({
       rule: options.retention,
       settings: (topic) => registry.settings(topic),
+      isRefusing: options.isRefusing,
       totalBytesMax: options.bytesMax,
       logs: () => this.#logs(),
       clock,
@@ -258,6 +259,11 @@ export class ReplicaPlacement {
   newestTime(topic: TopicName): number {
     const own = [...this.#held.values()].filter(({ log }) => log.topic === topic || parentOf(log.topic) === topic)
     return Math.max(0, ...own.map(({ log }) => log.newestTime))
+  }
+
+  /** This peer's size limit for each topic. */
+  get topicBytesMax(): number | undefined {
+    return this.#options.retention.maxBytes
   }
 
   endOffset(topic: TopicName): number {

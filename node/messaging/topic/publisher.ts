@@ -9,7 +9,7 @@ import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import type { Meter } from '../../base/ports.ts'
 import { expecting } from '../../base/tasks.ts'
-import type { FeedId, PeerId, Receipt } from '../../base/types.ts'
+import type { FeedId, Headers, PeerId, Receipt } from '../../base/types.ts'
 import { BodyBuilder, type RecordInput, recordSize, sizeBehind } from '../../base/wire/body.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import type { FeedWriter } from '../../storage/feed/writer.ts'
@@ -33,6 +33,15 @@ export interface Sink extends ConfirmOptions {
   onFailed(count: number, bytes: number, error: unknown, from: number): void
 }
 
+/** The one way to store a record, whoever sends it. A queue on a log has a writer of its own. See `Publisher`. */
+export interface RecordWriter {
+  readonly hasRoom: boolean
+  room(): Promise<void>
+  enqueue(record: Omit<RecordInput, 'time'>, sink: Sink): number
+  enqueueValue(prefix: Uint8Array, value: Uint8Array, sink: Sink, headers: Headers): void
+  enqueueTogether(records: readonly RecordInput[], sink: Sink): boolean
+}
+
 export interface PublisherOptions {
   linger: BatchLinger | undefined
   /** If true, a friend stores each batch first, so that a crash leaves no batch that appears only after a restart. */
@@ -52,6 +61,8 @@ export interface PublisherOptions {
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void
   confirmations: Confirmations
   meter: Meter | undefined
+  /** Called when `auto` has confirmed records that no other peer has. */
+  onAlone?: ((count: number) => void) | undefined
   onFailed(error: unknown): void
   seekCarriers(need: number): void
 }
@@ -109,7 +120,7 @@ class OpenBatch {
   }
 }
 
-export class Publisher {
+export class Publisher implements RecordWriter {
   readonly #options: PublisherOptions
   #queue: OpenBatch[] = []
   #queuedBytes = 0
@@ -293,6 +304,7 @@ export class Publisher {
               each.sink.onDone({ feed, seq, index: index + at, copies }, each.count, each.bytes, each.from)
               at += each.count
             }
+            if (copies === 0 && sink.confirm === 'auto') this.#options.onAlone?.(at)
           },
           (error) => {
             for (const each of alike) each.sink.onFailed(each.count, each.bytes, error, each.from)
@@ -310,6 +322,10 @@ export class Publisher {
 function sameConfirm(a: Sink, b: Sink): boolean {
   if (a === b) return true
   return (
-    a.confirm === b.confirm && a.timeoutMs === b.timeoutMs && a.among === b.among && a.mayStayInZone === b.mayStayInZone
+    a.confirm === b.confirm &&
+    a.timeoutMs === b.timeoutMs &&
+    a.among === b.among &&
+    a.mayStayInZone === b.mayStayInZone &&
+    a.isReplicated === b.isReplicated
   )
 }

@@ -7,10 +7,10 @@ import type { RecordInput } from '../../base/wire/body.ts'
 import { commitsTopic, isOwn, passingKindOf } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
 import { FeedWriter } from '../../storage/feed/writer.ts'
-import { Confirmations, type ConfirmOptions, type ZoneRule } from './confirm.ts'
+import { Confirmations, type ConfirmOptions, type CopyRule } from './confirm.ts'
 import { autoNeed, needsOtherZone, type Surroundings } from './confirm-policy.ts'
 import { BatchLinger } from './linger.ts'
-import { Publisher } from './publisher.ts'
+import { Publisher, type RecordWriter } from './publisher.ts'
 import { publishStall, type Stall } from './stall-alerts.ts'
 import type { OwnFeeds } from './subscription-start.ts'
 import type { TopicsOptions } from './topics.ts'
@@ -45,10 +45,11 @@ export class Publishers {
     this.#options = options
   }
 
-  write(topic: TopicName, record: RecordInput, confirmOptions: ConfirmOptions): Promise<Receipt> {
+  write(topic: TopicName, record: RecordInput, wait: ConfirmOptions, writer?: RecordWriter): Promise<Receipt> {
     return new Promise((resolve, reject) => {
       const onFailed = (_count: number, _bytes: number, error: unknown) => reject(error)
-      this.of(topic).publisher.enqueue(record, { ...confirmOptions, onDone: resolve, onFailed })
+      const chosen = writer ?? this.of(topic).publisher
+      chosen.enqueue(record, { ...wait, onDone: resolve, onFailed })
     })
   }
 
@@ -67,6 +68,7 @@ export class Publishers {
     for (const [confirmations, topic] of this.#waiting) {
       confirmations.recheck()
       if (confirmations.wanted > 0) this.#options.placement.seekCarriers(topic, confirmations.wanted)
+      if (confirmations.isReplicated || (confirmations.wanted > 0 && this.#needsDisk(topic))) this.#seekDisk(topic)
     }
   }
 
@@ -104,11 +106,12 @@ export class Publishers {
       if (isWaiting) this.#waiting.set(confirmations, topic)
       else this.#waiting.delete(confirmations)
     }
-    const zoneRule: ZoneRule = {
-      isNeeded: (wait) => needsOtherZone(this.#around(topic), wait),
-      isElsewhere: (peer) => placement.zoneCopy.isElsewhere(peer),
-    }
-    const confirmations = new Confirmations(clock, () => autoNeed(this.#around(topic)), { isMemory, onWaits, zoneRule })
+    const copyRules = this.#copyRules(topic)
+    const confirmations = new Confirmations(clock, () => autoNeed(this.#around(topic)), {
+      isMemory,
+      onWaits,
+      copyRules,
+    })
     const linger = isOwn(topic) ? undefined : new BatchLinger(clock)
     const openLog = async () => {
       // A group's control topic is marked as used when a member opens the group, not when it publishes. Otherwise a
@@ -149,6 +152,7 @@ export class Publishers {
       announce: (batch, sent) => sync.announce(batch, sent),
       confirmations,
       meter,
+      onAlone: passingKindOf(topic) ? undefined : (count) => this.#options.secondDisk.onConfirmedAlone(count),
       onFailed: (error) => this.#options.onStorageError(topic, error),
       seekCarriers: (need) => placement.seekCarriers(topic, need),
     })
@@ -156,6 +160,38 @@ export class Publishers {
     this.#publishers.set(topic, publishing)
     this.#options.onTopic(topic)
     return publishing
+  }
+
+  #copyRules(topic: TopicName): CopyRule[] {
+    const { placement, members } = this.#options
+    return [
+      {
+        lack: 'no peer in another zone has',
+        isNeeded: (wait) => needsOtherZone(this.#around(topic), wait),
+        isMetBy: (peer) => placement.zoneCopy.isElsewhere(peer),
+      },
+      {
+        lack: 'the confirmation needs a second disk, but no other peer has',
+        isNeeded: ({ isReplicated }) => this.#needsDisk(topic) || (isReplicated === true && members.expectedDisks >= 3),
+        isMetBy: (peer) => members.hasDisk(peer),
+      },
+    ]
+  }
+
+  /** Heartbeats, acknowledgements and requests confirm no message, so they never wait for a disk. */
+  #needsDisk(topic: TopicName): boolean {
+    const { secondDisk, isStrictQueue } = this.#options
+    return passingKindOf(topic) === undefined && (secondDisk.isNeeded || isStrictQueue(topic))
+  }
+
+  /** All keepers of a topic may run in memory. */
+  #seekDisk(topic: TopicName): void {
+    const { me, members, placement, friends } = this.#options
+    if (placement.carriers(topic).some((peer) => members.hasDisk(peer))) return
+    const best = members
+      .ranked(topic)
+      .find((peer) => peer !== me && members.hasDisk(peer) && !members.isUnreachable(peer))
+    if (best !== undefined) friends.requestCarry(best, topic, !placement.keepersOf(topic).includes(best))
   }
 
   #around(topic: TopicName): Surroundings {

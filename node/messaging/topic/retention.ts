@@ -18,6 +18,8 @@ export interface RetentionOptions {
   rule: RetentionRule
   /** Returns the topic's cluster-wide settings. */
   settings(topic: TopicName): StoredSettings
+  /** Whether the topic stores a queue that refuses messages when it is full, and must therefore drop none. */
+  isRefusing?(topic: TopicName): boolean
   totalBytesMax: number | undefined
   logs(): Iterable<TopicLog>
   clock: Clock
@@ -57,12 +59,19 @@ export class Retention {
     const settings = this.#options.settings(topic)
     // `topic/compaction` shortens compacted topics, and applies the retention rules to their records without a key.
     if (settings.compact) return { segmentBytesMax: compactSegmentBytes(log) }
-    if (kind === undefined) return stricter(this.#options.rule, settings)
+    if (kind === undefined) return stricter(this.#peerRuleOf(topic), settings)
     // `group/journal/compaction` and `topic/cursor-compaction` shorten control topics.
     if (isSummed(kind)) return {}
     // On an in-memory peer, this allowance comes on top of `totalBytesMax`.
     const share = Math.max(limits.passingBytesMin, (this.#options.totalBytesMax ?? Number.POSITIVE_INFINITY) / 16)
     return { maxBytes: Math.min(limits.passingBytesMax, share), maxAgeMs: passingMaxAgeMs }
+  }
+
+  /** A refusing queue frees its acknowledged messages by segments, so those must be small enough for the limit. */
+  #peerRuleOf(topic: TopicName): RetentionRule {
+    const { rule, isRefusing } = this.#options
+    if ((rule.maxAgeMs ?? rule.maxBytes) === undefined || !isRefusing?.(topic)) return rule
+    return rule.maxBytes === undefined ? {} : { segmentBytesMax: Math.max(limits.segmentBytesMin, rule.maxBytes / 8) }
   }
 
   /**

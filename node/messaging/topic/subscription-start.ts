@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { limits } from '../../base/limits.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, PeerId, StartPosition, TopicName } from '../../base/types.ts'
 import { passingTopicOf } from '../../base/wire/topic.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -14,7 +15,7 @@ import type { ReadSource } from './subscription.ts'
 import type { TopicsOptions } from './topics.ts'
 
 export interface SubscriptionStartOptions
-  extends Pick<TopicsOptions, 'sync' | 'presence' | 'placement' | 'clock' | 'onLimit'> {
+  extends Pick<TopicsOptions, 'sync' | 'presence' | 'placement' | 'clock' | 'onLimit' | 'logQueueOf'> {
   ownFeeds(topic: TopicName): OwnFeeds
   /** Whether this peer looks for other peers. If so, subscriptions wait for a first friend until `endJoining`. */
   discovers: boolean
@@ -172,11 +173,18 @@ export class SubscriptionStart {
     const subscribedAt = clock.now()
     const { tip, begun } = ownFeeds(topic)
     const before = new Set(begun)
+    const queue = this.#options.logQueueOf(topic)
+    const announced = queue?.announceReader(false)
+    // If the start does not depend on the answer, the announcement is simply repeated later.
+    announced?.catch(clock.tasks.reporting('announce a reader', operatingErrors))
     return async (log, cursor) => {
       await this.meet(topic, 'heard', ended)
       const begunSince = new Set(ownFeeds(topic).begun.filter((feed) => !before.has(feed)))
       // A feed that no friend reported may be starting right now, on a peer whose clock is behind ours.
       cursor.starts = { [clock.now()]: subscribedAt - limits.clockAheadMsMax }
+      const current = queue ?? this.#options.logQueueOf(topic)
+      if (current !== undefined)
+        return void cursor.skip(current.feed, await (announced ?? current.announceReader(false)))
       for (const [feed, seq] of sync.targets(log.topic)) cursor.skip(feed, seq)
       for (const [feed, { last }] of log.feeds) {
         if (feed === tip?.feed) cursor.skip(feed, tip.seq)

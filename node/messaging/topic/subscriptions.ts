@@ -126,10 +126,12 @@ export class Subscriptions {
       const source = await this.#start.open({ topic, from, cursor, currentCursor, carry, ended, keepsOffsets, pattern })
       source.selector = selector
       source.copies = {
-        areMade: () => this.#options.registry.settings(topic).compact !== undefined,
+        areMade: () =>
+          this.#options.registry.settings(topic).compact !== undefined || this.#options.logQueueOf(topic) !== undefined,
         deletedAt: () => this.#options.registry.deletedAt(topic),
       }
       if (options.marksEnd !== true) return source
+      await this.#options.logQueueOf(topic)?.announceReader(true)
       await this.#topics.fill({ log: source.log, wasCarried, ended })
       return { ...source, end: source.log.endOffset }
     }

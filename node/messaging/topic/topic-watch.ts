@@ -6,7 +6,7 @@
 import type { TopicName } from '../../base/types.ts'
 import type { TopicsOptions } from './topics.ts'
 
-type TopicWatchOptions = Pick<TopicsOptions, 'presence' | 'placement' | 'sync'>
+type TopicWatchOptions = Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'logQueueNames'>
 
 type OnTopic = (topic: TopicName) => void
 
@@ -26,7 +26,7 @@ export class TopicWatch {
     this.#off ??= presence.onChange((peer) => {
       for (const topic of presence.card(peer)?.topics ?? []) this.onTopic(topic)
     })
-    for (const topic of new Set([...placement.known(), ...sync.topicsOfFriends()]))
+    for (const topic of new Set([...placement.known(), ...sync.topicsOfFriends(), ...this.#options.logQueueNames()]))
       if (!placement.isDeleted(topic)) act(topic)
     return () => {
       this.#listeners.delete(act)

@@ -41,7 +41,7 @@ import { parseTopic } from '../../base/wire/topic.ts'
 import type { Codec } from './codec.ts'
 import { isRemoval } from './compaction-scan.ts'
 import type { Confirm, ConfirmOptions } from './confirm.ts'
-import type { Publisher, Sink } from './publisher.ts'
+import type { RecordWriter, Sink } from './publisher.ts'
 import type { SchemaGate } from './schema-gate.ts'
 import { openTable } from './table.ts'
 
@@ -67,7 +67,7 @@ export type DeliveredPoint = Pick<Message<unknown>, 'topic' | 'feed' | 'index' |
 export interface TopicParts {
   name: TopicName
   codec: Codec
-  publisher(): Publisher
+  publisher(): RecordWriter
   /** Undefined for Grapevine's own records, which no schema may refuse. */
   gate?: SchemaGate | undefined
   confirmTimeoutMs: number
@@ -88,6 +88,7 @@ const bulkBytes = 4 * limits.batchBytesMax
 const turnRecords = 1_000
 
 const none: PublishOptions = {}
+const unforced = { isForced: false }
 
 export class PublicTopic<T> implements Topic<T> {
   readonly name: TopicName
@@ -99,10 +100,16 @@ export class PublicTopic<T> implements Topic<T> {
   }
 
   publish(value: T, options: PublishOptions = none): Promise<Receipt> {
+    return this.publishWith(value, options, unforced)
+  }
+
+  /** Like `publish`, with the options that applications cannot set. */
+  publishWith(value: T, options: PublishOptions, { isForced }: Pick<Sink, 'isForced'>): Promise<Receipt> {
     return new Promise((resolve, reject) => {
       if (options !== none) checkNames('publish', options)
       const { key, headers } = options
       const sink = new Single(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), resolve, reject)
+      sink.isForced = isForced
       const record = this.#recordOf(value, key, headers)
       if (this.#isGuarded) this.#enqueueIfFits(record, sink).catch(reject)
       else this.#enqueue(record, sink)
@@ -151,7 +158,7 @@ export class PublicTopic<T> implements Topic<T> {
     for (let at = 0; at < values.length; at++) {
       try {
         this.#parts.assertOpen()
-        publisher.enqueueValue(prefix, values[at] as Uint8Array, sink)
+        publisher.enqueueValue(prefix, values[at] as Uint8Array, sink, headers)
         sink.next++
       } catch (error) {
         outcomes.onFailed(at, 1, error)
@@ -343,6 +350,7 @@ function withOwnDate<O extends SubscribeOptions | GroupOptions>(options: O): O {
 }
 
 class Single implements Sink {
+  isForced: boolean | undefined = false
   readonly confirm: Confirm
   readonly timeoutMs: number
   readonly #resolve: (receipt: Receipt) => void
@@ -388,6 +396,8 @@ class Each implements Sink {
 
 /** The sink of `publishMany`. It keeps counters instead of a promise per record. */
 class Bulk implements Sink {
+  /** `publishMany` has never checked the length of a queue, and nothing may refuse the writes of a commit. */
+  readonly isForced = true
   readonly confirm: Confirm
   readonly timeoutMs: number
   readonly #onProgress: ((progress: PublishManyResult) => void) | undefined

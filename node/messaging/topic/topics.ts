@@ -10,6 +10,7 @@ import type { Clock, Meter, Random, StateDb } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type {
   CodecName,
+  FeedId,
   Group,
   GroupOptions,
   PeerId,
@@ -25,7 +26,10 @@ import type {
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
+import type { Members } from '../../cluster/members/members.ts'
+import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import { type Deletion, parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
+import type { Friends } from '../../network/friends/friends.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
@@ -39,6 +43,7 @@ import { type SubscriptionSummary, subscriptionsOf } from './cursor-overview.ts'
 import { patternIn } from './pattern.ts'
 import type { Patterns } from './patterns.ts'
 import type { ReplicaPlacement } from './placement.ts'
+import type { RecordWriter } from './publisher.ts'
 import { Publishers } from './publishers.ts'
 import type { SchemaGate } from './schema-gate.ts'
 import { changed, settingsOf } from './settings.ts'
@@ -47,6 +52,15 @@ import { joinMs, SubscriptionStart } from './subscription-start.ts'
 import { checkName, drainingError, Subscriptions } from './subscriptions.ts'
 import { type FillRequest, TopicFill } from './table-fill.ts'
 import { PublicTopic } from './topic.ts'
+
+/** Records for the topic go to the queue's log. The log's leader copies them to the topic while it has readers. */
+export interface TopicOfLogQueue {
+  readonly writer: RecordWriter
+  /** The feed that the copies name as their origin. */
+  readonly feed: FeedId
+  /** Resolves with the number of that feed's newest batch. */
+  announceReader(awaitsCopies: boolean): Promise<number>
+}
 
 export interface TopicsOptions {
   me: PeerId
@@ -58,6 +72,14 @@ export interface TopicsOptions {
   placement: ReplicaPlacement
   registry: TopicRegistry
   gate: SchemaGate
+  members: Members
+  friends: Pick<Friends, 'requestCarry'>
+  secondDisk: SecondDisk
+  /** Whether the topic stores a queue whose clients expect a second copy of each confirmed message. */
+  isStrictQueue(topic: TopicName): boolean
+  /** Returns undefined unless the topic has the name of a queue that is on a log. */
+  logQueueOf(topic: TopicName): TopicOfLogQueue | undefined
+  logQueueNames(): TopicName[]
   clock: Clock
   random: Random
   hybrid: HybridClock
@@ -172,7 +194,7 @@ export class Topics {
       gate,
       name: topic,
       codec,
-      publisher: () => this.publishers.of(topic).publisher,
+      publisher: () => this.writerOf(topic),
       subscribe: (options, its) => this.readers.subscribe(topic, options, its),
       respond: (handler, options) => this.#options.respond(topic, codec, handler, options),
       configure: (change, its) => this.#configure(topic, change, its),
@@ -183,6 +205,10 @@ export class Topics {
         return this.#options.registry.deleteSubscription(topic, name)
       },
     })
+  }
+
+  writerOf(topic: TopicName): RecordWriter {
+    return this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
   }
 
   #partsOf(topic: TopicName) {
@@ -211,7 +237,7 @@ export class Topics {
   /** Publishes an encoded record. Unlike `publish`, it also works while the peer drains. */
   append(topic: TopicName, record: RecordInput, confirmOptions: ConfirmOptions): Promise<Receipt> {
     if (this.state === 'closing' || this.state === 'closed') return Promise.reject(closedError())
-    return this.publishers.write(topic, record, confirmOptions)
+    return this.publishers.write(topic, record, confirmOptions, this.writerOf(topic))
   }
 
   latest(topic: TopicName, ended?: Promise<void>): ReturnType<SubscriptionStart['latest']> {

@@ -1,4 +1,4 @@
-import { expecting } from '../../base/tasks.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { schedulesTopic } from '../../base/wire/topic.ts'
 import { Application } from '../../broker/application.ts'
@@ -110,6 +110,8 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   for (const [topic] of placement.held()) rooms.subjects.onHeld(topic)
   await logs.start()
   await members.join()
+  // On a full disk, the setting still takes effect, and is saved later.
+  if (options.neverAlone !== undefined) await rooms.secondDisk.set(options.neverAlone).catch(expecting(...diskErrors))
   membership.departure.look()
   // Finish any deletion of a topic that a crash interrupted.
   await placement.onDeleted()

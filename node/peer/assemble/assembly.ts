@@ -13,6 +13,7 @@ import type { PinningDisk } from '../../cluster/backup/pins.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
+import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import type { QueueRegistry } from '../../cluster/registry/queues.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
@@ -104,6 +105,7 @@ export interface MessagingRooms {
   temporary: TemporaryQueues
   queues: Queues
   earlySends: EarlySends
+  secondDisk: SecondDisk
   requests: Requests
   logs: Logs
   subjects: Subjects

@@ -2,11 +2,13 @@ import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../../base/wire/topic.ts'
 import { MeshSchemas } from '../../broker/schemas.ts'
+import { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { Commits } from '../../messaging/commit/commits.ts'
 import { Groups } from '../../messaging/group/groups.ts'
 import { PatternGroups } from '../../messaging/group/pattern/pattern-groups.ts'
 import { Logs } from '../../messaging/log/logs.ts'
+import { finishIn } from '../../messaging/queue/classic.ts'
 import { EarlySends } from '../../messaging/queue/early-sends.ts'
 import { NameRace } from '../../messaging/queue/name-race.ts'
 import { Policies } from '../../messaging/queue/policies.ts'
@@ -21,6 +23,7 @@ import { SchemaGate } from '../../messaging/topic/schema-gate.ts'
 import { Topics } from '../../messaging/topic/topics.ts'
 import { ZoneCopy } from '../../messaging/topic/zone-copy.ts'
 import { type Assembly, type MessagingRooms, type NetworkRooms, roomsOf } from './assembly.ts'
+import { queueHostOf } from './queue-host.ts'
 
 export function assembleMessaging(assembly: Assembly, network: NetworkRooms): MessagingRooms {
   const { options, ports, events, onClose } = assembly
@@ -28,8 +31,10 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   const { store, host, presence, absences, entries, exchange, members, claims, friends } = network
   const isHere = (peer: PeerId) => absences.isHere(peer)
   const tell = (entry: Entry) => exchange.publish(entry)
+  const secondDisk = new SecondDisk(entries, members, tell)
   const base = {
     ...network,
+    secondDisk,
     me: host.id,
     topicRegistry: network.registry,
     clock,
@@ -48,6 +53,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     bytesMax: ports.disk.bytesMax,
     keep: options.keep,
     retention: options.retention,
+    isRefusing: (topic) => queues.rules.intake.isRefusing(topic),
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
       else if (topic === commitsTopic) commits.onStored()
@@ -69,6 +75,9 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   const topics: Topics = new Topics({
     ...base,
     gate,
+    isStrictQueue: (topic) => queues.engines.shouldMigrate(topic),
+    logQueueOf: (topic) => logs.queues.open(topic),
+    logQueueNames: () => logs.queues.names(),
     state: store.state,
     placement,
     meter,
@@ -88,7 +97,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     ...shared,
     deadLettersOf: (member) => queues.deadOf(member),
     recovery: () => commits.recovery,
-    sendDeadLetter: (...dead) => deadLetters.sendOfGroup(...dead),
+    sendDeadLetter: (member, ...dead) =>
+      deadLetters.sendOf({ ...member.options, rules: queues.rulesOf(member) }, ...dead),
   })
   onClose(() => groups.close())
   const patternGroups = new PatternGroups({ ...shared, groups, deadLettersOf: (member) => queues.deadOf(member) })
@@ -131,6 +141,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   const queues: Queues = new Queues({
     ...shared,
     earlySends,
+    logEngine: () => logs.queues,
     groups,
     registry: entries,
     race,
@@ -148,8 +159,9 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   const deadLetters: DeadLetters = new DeadLetters({ topics, queues, routing, clock })
   const requests = new Requests({ ...shared, groups })
   onClose(() => requests.close())
-  const logs = new Logs({
+  const logs: Logs = new Logs({
     ...shared,
+    queueHost: queueHostOf({ ...shared, queues, groups, deadLetters }),
     registry: entries,
     onDeadLetter: (to) => queues.rules.catalog.addKind(to, 'dead-letters'),
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
@@ -177,14 +189,17 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     clock: host.clock,
     wallTime: () => clock.now(),
     isHere: (peer) => !members.isUnreachable(peer) && isHere(peer),
+    isOnLog: (name) => logs.queues.has(name),
+    needsCopy: (name) => (logs.queues.has(name) ? members.expectedDisks >= 3 : queues.engines.shouldMigrate(name)),
     openQueue: async (name) => {
       const { catalog } = queues.rules
-      if (name === schedulesTopic) return roomsOf(assembly).scheduler.member().receipts
+      if (name === schedulesTopic)
+        return { finish: (receipt) => finishIn(roomsOf(assembly).scheduler.member(), receipt) }
       if (!catalog.has(name)) await catalog.refresh()
-      return catalog.has(name) ? (await queues.openWithCurrentSettings(name)).member.receipts : undefined
+      return catalog.has(name) ? queues.openWithCurrentSettings(name) : undefined
     },
   })
   onClose(() => commits.close())
   const rooms = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...rooms, earlySends, subjects, schemas, commits }
+  return { ...rooms, earlySends, subjects, schemas, commits, secondDisk }
 }

@@ -13,6 +13,7 @@ import { Claims } from '../../cluster/claim/claims.ts'
 import { Calls } from '../../cluster/members/calls.ts'
 import { MemberEntries, memberKinds } from '../../cluster/members/entries.ts'
 import { Members } from '../../cluster/members/members.ts'
+import { clusterSettingKind } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import { QueueRegistry, queueKind } from '../../cluster/registry/queues.ts'
@@ -23,6 +24,7 @@ import { Pulses } from '../../messaging/group/membership/pulses.ts'
 import { logBindingKind } from '../../messaging/log/binding/entries.ts'
 import { growthKind, logKind } from '../../messaging/log/catalog/entries.ts'
 import { logDefaultsKind } from '../../messaging/log/catalog/namespace-defaults.ts'
+import { queueEngineKind } from '../../messaging/queue/engines.ts'
 import { policyKind } from '../../messaging/queue/policies.ts'
 import { soleConsumerKind } from '../../messaging/queue/sole-consumers.ts'
 import { Absences } from '../../messaging/queue/temporary/absences.ts'
@@ -133,6 +135,8 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       queueKind,
       soleConsumerKind,
       policyKind,
+      queueEngineKind,
+      clusterSettingKind,
       quotaKind,
       namespaceKind,
       tenantKind,
@@ -181,7 +185,12 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
   const registry = new TopicRegistry(
     entries,
     (entry) => exchange.publish(entry),
-    (topic) => Math.max(later().placement.newestTime(topic), later().routing.newestTime(topic)),
+    (topic) =>
+      Math.max(
+        later().placement.newestTime(topic),
+        later().routing.newestTime(topic),
+        later().logs.queues.catalog.find(topic)?.since ?? 0,
+      ),
   )
   const queueRegistry = new QueueRegistry(entries, registry, (entry) => exchange.publish(entry))
   const tell = (entry: Entry) => exchange.publish(entry)
@@ -190,6 +199,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     me: host.id,
     presence,
     entries: new MemberEntries(entries, tell),
+    expectPeers: assembly.options.expectPeers,
     clock,
     friends: () => friends,
     searched: async () => {

@@ -42,6 +42,7 @@ export class Exposition {
     const stored = gauge('stored_bytes', 'Bytes stored on disk, or in memory for a peer without a data directory')
     const sent = counter('network_sent_bytes_total', 'Bytes sent to other peers')
     const received = counter('network_received_bytes_total', 'Bytes received from other peers')
+    const alone = counter('confirmed_alone_records_total', 'Records confirmed without a copy on another member')
     const ofTopic = {
       records: gauge('topic_records', 'Records of a topic stored on this peer', 'topic'),
       batches: gauge('topic_batches', 'Batches of a topic stored on this peer', 'topic'),
@@ -68,7 +69,12 @@ export class Exposition {
     const requests = counter('client_requests_total', 'Requests that a client has made', ...ofClient)
     const waiting = gauge('client_waiting', 'Requests and consumers of a client that wait for messages', ...ofClient)
     const inFlight = gauge('client_in_flight_records', 'Unacknowledged messages of a client', ...ofClient)
-    const queue = gauge('queue_records', 'Messages of a queue that is open on this peer, by state', 'queue', 'state')
+    const queue = gauge(
+      'queue_records',
+      'Messages of a queue that this peer has open or leads, by state',
+      'queue',
+      'state',
+    )
 
     return (snapshot, events) => {
       const { status } = snapshot
@@ -80,6 +86,7 @@ export class Exposition {
       for (const kind of ['topic', 'log', 'council'])
         lacking.set({ kind }, snapshot.shortfalls.filter((each) => each.kind === kind).length)
       stored.set(status.bytes.stored)
+      setTotal(alone, {}, status.confirmedAlone ?? 0)
       setTotal(sent, {}, status.bytes.sent)
       setTotal(received, {}, status.bytes.received)
       for (const each of [roundTrip, ...Object.values(ofTopic), appended, lag, logLag, members, slots, queue])

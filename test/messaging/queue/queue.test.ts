@@ -13,7 +13,9 @@ import { type DeliveredRecord, receiptOf } from '../../../node/messaging/group/d
 import type { AckHandler, LoadedRecord } from '../../../node/messaging/group/delivery/delivery.ts'
 import type { Member } from '../../../node/messaging/group/member.ts'
 import { Slots } from '../../../node/messaging/group/membership/slots.ts'
-import { PublicQueue, type QueueParts, sharesOf } from '../../../node/messaging/queue/queue.ts'
+import { sharesOf } from '../../../node/messaging/queue/classic.ts'
+import type { PublicQueue } from '../../../node/messaging/queue/queue.ts'
+import { redrive } from '../../../node/messaging/queue/redrive.ts'
 import { Receiver } from '../../../node/messaging/queue/receiver.ts'
 import { checkReceiveOptions, checkSendOptions } from '../../../node/messaging/queue/settings.ts'
 import { FeedWriter } from '../../../node/storage/feed/writer.ts'
@@ -1375,25 +1377,18 @@ test('a peer that is new to a queue counts, shows and purges all that is in it',
 /** A queue with these dead letters, and one of another queue. */
 function redriven(values: string[], publish: (value: string) => Promise<void>) {
   const headers = { 'grapevine-dead-topic': 'jobs', 'grapevine-dead-group': '_queue' }
-  const writer = new FeedWriter(signingKeyOf(new Uint8Array(32)), 'jobs.dead' as TopicName, 1, new Uint8Array(8))
-  const batch = seal(writer, [{ value: new Uint8Array(0), headers }], { time: 1, tick: 0 })
   const dead = new Set(values)
-  const openRecords = async function* () {
-    if (dead.size > 0) yield { at: { batch }, open: [0] }
-  }
   const extend = async () => {}
   const returnUnused = () => {}
   const receive = async () => [
     ...[...dead].map((value) => ({ value, headers, extend, returnUnused, ack: async () => dead.delete(value) })),
     { headers: {}, returnUnused },
   ]
-  const queue = new PublicQueue({
-    name: 'jobs',
-    open: () => ({ member: {} }),
-    topics: { catchUp: async () => {}, own: () => ({ publish }) },
-    rules: { intake: { headersFor: () => ({}) } },
-    dead: async () => ({ member: { openRecords, options: {} }, queue: { receive } }),
-  } as unknown as QueueParts)
+  const parts = {
+    dead: { name: 'jobs.dead', receive, backend: { has: async () => dead.size > 0 } },
+    targetOf: (its) => (its === headers ? { topic: { publish }, group: '_queue' } : undefined),
+  }
+  const queue = { redrive: () => redrive(parts, Number.POSITIVE_INFINITY) }
   return { queue, dead }
 }
 

@@ -68,8 +68,8 @@ export const accessApi = {
     answers: answer<NamespaceSummary>('NamespaceSummary'),
   },
   'POST /v1/namespace/configure': {
-    summary: 'Changes the given limits of a namespace. `null` removes a limit.',
-    body: named.extend(changedLimits),
+    summary: 'Changes the given limits of a namespace, or the engine of its new queues. `null` removes a setting.',
+    body: named.extend({ ...changedLimits, queueEngine: z.enum(['classic', 'log']).nullish() }),
     answers: answer<NamespaceSummary>('NamespaceSummary'),
   },
   'POST /v1/namespace/delete': {

@@ -111,6 +111,11 @@ export const queueApi = {
     body: queueRef.extend({ change: given<QueueRulesChange>().default({}) }),
     answers: answer<QueueRules>('QueueRules'),
   },
+  'POST /v1/queue/migrate': {
+    summary: 'Starts to move a classic queue to a log. Repeat the request until `isDone` is true.',
+    body: queueRef,
+    answers: answer<{ moved: number; isDone: boolean }>('{ moved, isDone }'),
+  },
   'POST /v1/queue/room': {
     summary: 'Reports whether a queue with a length limit and `reject-publish` accepts another message.',
     body: queueRef,

@@ -71,6 +71,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }),
     }),
     'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
+    'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
     'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>

@@ -40,12 +40,12 @@ export interface Seat {
   onEvicted(act: (error: unknown) => void): void
 }
 
+/** Borrowing records one by one would cost a round trip each. */
+const clientLoanSize = 100
+
 export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements LocalConsumer {
-  /**
-   * How many records the consumer may borrow at once. A gateway raises this number, because its clients accept many
-   * records at a time.
-   */
-  loanSize = 1
+  /** How many records the consumer may borrow at once. */
+  #loanSize = 1
   /** The memory budget for large records. Gateways replace it with a budget that all consumers of one client share. */
   budget: LoadBudget
   #concurrency: number
@@ -126,6 +126,12 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     this.onOffer()
   }
 
+  /** Prepares the consumer for a gateway's client, which accepts many records at a time. */
+  serveClient(budget: LoadBudget): void {
+    this.#loanSize = clientLoanSize
+    this.budget = budget
+  }
+
   /** Replaces the selector. Records that the consumer has buffered already need not match the new one. */
   select(selector: Selector): void {
     this.#selector = selector
@@ -182,7 +188,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
       const free = this.concurrency - (this.#dispatcher?.assignedCount(this) ?? this.#concurrency)
       // Borrow at most `loanSize` records for each waiting `next()` call, so that other consumers can have the rest.
       const loanSize = Math.min(
-        this.loanSize,
+        this.#loanSize,
         Math.ceil(limits.groupLoadedBytesMax / this.#member.queue.recordBytesMax),
       )
       this.#borrower.ask(Math.min(free, this.#room, this.waiting * loanSize))

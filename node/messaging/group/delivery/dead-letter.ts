@@ -80,7 +80,19 @@ export async function moveToDeadLetters(
  * Publishes a dead letter to the topic `to`. Resolves when the dead letter is on our disk, and also on another peer if
  * one is available. Rejects with the same errors as `publish`.
  */
-export async function appendDeadLetter(topics: Topics, to: string, record: RecordInput): Promise<void> {
-  // A timeout is not a failure: the dead letter is on our disk and will be replicated later.
-  await topics.append(parseTopic(to), record, { confirm: 'auto', timeoutMs: 5_000 }).catch(expecting('ConfirmTimeout'))
+export async function appendDeadLetter(
+  topics: Topics,
+  to: string,
+  record: RecordInput,
+  { isReplicated = false, isForced = true } = {},
+): Promise<void> {
+  // After a timeout that names a feed, the dead letter is on our disk and will be replicated later.
+  const isStoredHere = (error: unknown) => !isReplicated && isError(error, 'ConfirmTimeout') && error.data.feed !== ''
+  const wait = {
+    confirm: 'auto',
+    timeoutMs: isReplicated ? limits.confirmTimeoutMs : 5_000,
+    isReplicated,
+    isForced,
+  } as const
+  await topics.append(parseTopic(to), record, wait).catch(expecting(isStoredHere))
 }

@@ -6,7 +6,7 @@ import type { Codec } from '../../topic/codec.ts'
 import { asOriginal } from '../../topic/compaction-copy.ts'
 import { OpenedRecord } from '../../topic/message.ts'
 import { checkNackOptions } from '../settings.ts'
-import type { AckHandler, Delivery, DeliveryId, LoadedRecord, Settler } from './delivery.ts'
+import type { DeliveryId, LoadedRecord, RecordHandler, Settler } from './delivery.ts'
 
 export function receiptOf({ feed, index, attempt, term }: DeliveryId): string {
   return `${feed}/${index}/${attempt}/${term}`
@@ -21,7 +21,10 @@ export function parseReceipt(receipt: string): DeliveryId | undefined {
   return { feed: feed as FeedId, index: Number(index), attempt: Number(attempt), term: Number(term) }
 }
 
-export function decode(codec: Codec, { batch: { records }, at }: LoadedRecord): { value: unknown } | undefined {
+export function decode(
+  codec: Codec,
+  { batch: { records }, at }: LoadedRecord<DeliveryId>,
+): { value: unknown } | undefined {
   try {
     return { value: codec.decode(records.value(at)) }
   } catch (error) {
@@ -68,11 +71,11 @@ export class Settlement<D extends DeliveryId> implements Settling {
 }
 
 /** Settles a record that was delivered on this peer. */
-export class LocalSettlement extends Settlement<Delivery> {
-  readonly #handler: AckHandler
-  readonly #delivery: Delivery
+export class LocalSettlement extends Settlement<DeliveryId> {
+  readonly #handler: RecordHandler
+  readonly #delivery: DeliveryId
 
-  constructor(handler: AckHandler, delivery: Delivery) {
+  constructor(handler: RecordHandler, delivery: DeliveryId) {
     super(handler, delivery)
     this.#delivery = delivery
     this.#handler = handler
@@ -102,11 +105,11 @@ export class LocalSettlement extends Settlement<Delivery> {
 export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
   readonly value: T
   readonly firstReceivedAt: number | undefined
-  readonly #handler: AckHandler
-  readonly #delivery: Delivery
+  readonly #handler: RecordHandler
+  readonly #delivery: DeliveryId
   readonly #settlement: LocalSettlement
 
-  constructor(handler: AckHandler, { delivery, batch, at }: LoadedRecord, value: T) {
+  constructor(handler: RecordHandler, { delivery, batch, at }: LoadedRecord<DeliveryId>, value: T) {
     super(asOriginal(batch, at), at)
     this.value = value
     this.#handler = handler

@@ -66,8 +66,8 @@ export type DeliveryId = Pick<Delivery, 'feed' | 'index' | 'attempt' | 'term'>
 export type UnusedAttempt = Pick<Delivery, 'slot' | 'feed' | 'index' | 'attempt'> &
   Partial<Pick<Delivery, 'announcedAttempt'>>
 
-export interface LoadedRecord {
-  delivery: Delivery
+export interface LoadedRecord<D extends DeliveryId = Delivery> {
+  delivery: D
   batch: Opened
   at: number
 }
@@ -134,19 +134,23 @@ export interface Settler<D> {
   extend(delivery: D, ms: number): void | Promise<void>
 }
 
-export interface AckHandler extends Settler<Delivery> {
+/** What a record needs from the engine that delivered it. */
+export interface RecordHandler<D extends DeliveryId = DeliveryId> extends Settler<D> {
   readonly topic: TopicName
   readonly visibilityMs: number
   /** Whether the application can still settle the delivery. */
-  maySettle(delivery: Delivery): boolean
+  maySettle(delivery: D): boolean
   /**
    * Returns the wall-clock time of the record's first delivery. Undefined if that is unknown or the record is
    * acknowledged.
    */
-  firstAttemptAt(delivery: Delivery): number | undefined
+  firstAttemptAt(delivery: D): number | undefined
   /**
    * Gives the record back for redelivery without counting the attempt. Does nothing if the delivery has already ended.
    */
-  returnUnused(delivery: Delivery): void
+  returnUnused(delivery: D): void
+}
+
+export interface AckHandler extends RecordHandler<Delivery> {
   onUndecodable(loaded: LoadedRecord): void
 }

@@ -10,7 +10,7 @@ import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../..
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import type { FeedDeliveries } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
-import { receivesMaxOf } from '../settings.ts'
+import { type Pacing, receivesMaxOf } from '../settings.ts'
 import type { AdmitLarge, RecordId, ReturnReason } from './backlog.ts'
 import { DeadLetterMover } from './dead-letter-mover.ts'
 import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, UnusedAttempt } from './delivery.ts'
@@ -33,6 +33,7 @@ export interface DispatcherOptions extends DuplicateCheckOptions {
   >
   /** If true, an acknowledgement succeeds only when a majority of the voters has stored it. */
   quorum: boolean
+  pacing?: Pacing | undefined
   /** Returns the term of our lease on the slot, or undefined if we must not deliver the slot's records now. */
   termOf(slot: number, now?: number): number | undefined
   /** Returns the term of our lease on the slot, or undefined if we must not settle the slot's records now. */
@@ -159,6 +160,7 @@ export class Dispatcher implements AckHandler {
     const { backlog, clock, termOf } = this.#options
     const recipient = this.#recipients.get(target)
     if (recipient === undefined || this.#closed || clock.now() < this.#pausedUntil) return
+    if (this.#options.pacing?.isPaused()) return
     const taken = backlog.takeNamed(records, max, termOf, this.#attemptsOf)
     for (const delivery of taken) delivery.assignedTo = recipient
     recipient.count += taken.length
@@ -210,7 +212,8 @@ export class Dispatcher implements AckHandler {
       return false
     }
     const hasDuplicateInFlight = isOurs && this.#check.isDuplicateInFlight(delivery)
-    if (!isOurs || hasDuplicateInFlight || !this.#options.backlog.markInFlight(delivery, until)) {
+    const isHeldBack = hasDuplicateInFlight || this.#options.pacing?.isPaused()
+    if (!isOurs || isHeldBack || !this.#options.backlog.markInFlight(delivery, until)) {
       this.requeue(delivery, hasDuplicateInFlight ? limits.groupRetryMs : 0)
       return false
     }
@@ -258,12 +261,18 @@ export class Dispatcher implements AckHandler {
     this.#requeue(delivery, delayMs, reason)?.catch(this.#tasks.reporting('requeue a record'))
   }
 
+  #backoffMs({ attempt }: Delivery): number {
+    const { pacing, settings } = this.#options
+    return attempt < receivesMaxOf(settings) ? (pacing?.backoffMs(attempt) ?? 0) : 0
+  }
+
   #announceDelay(delivery: Delivery, ms: number): void {
     this.#options.onDelayed(delivery, ms)?.catch(this.#tasks.reporting('announce a delay'))
   }
 
-  #requeue(delivery: Delivery, delayMs: number, reason: ReturnReason): Promise<unknown> | undefined {
+  #requeue(delivery: Delivery, askedMs: number, reason: ReturnReason): Promise<unknown> | undefined {
     const { backlog, clock, settings, onDelayed } = this.#options
+    const delayMs = askedMs || (reason === 'refused' ? this.#backoffMs(delivery) : 0)
     const isLast = reason === 'refused' && delivery.attempt >= receivesMaxOf(settings)
     const at = delayMs > 0 && !isLast ? clock.now() + delayMs : 0
     if (!backlog.requeue(delivery, at, reason === 'refused' && settings.keepPlace ? 'gone' : reason)) return undefined
@@ -439,7 +448,7 @@ export class Dispatcher implements AckHandler {
     backlog.markExpired(this.#options.wallTime())
     if (backlog.nextExpiry !== undefined) this.#timer.wakeAt(clock.of(backlog.nextExpiry))
     this.#deadLetters.moveDead()?.catch(clock.tasks.reporting('move dead letters'))
-    if (this.#options.awaitsUrgent?.()) return undefined
+    if (this.#options.awaitsUrgent?.() || this.#options.pacing?.isPaused()) return undefined
     const termOf = (slot: number) => this.#options.termOf(slot, now)
     for (const { recipient, sharers, isLate } of this.#recipients.turns(now)) {
       const share = Math.ceil(backlog.ready / sharers)
@@ -616,6 +625,9 @@ export class Dispatcher implements AckHandler {
     const { backlog, clock } = this.#options
     const lateUntil = clock.now() + Math.min(this.#options.settings.visibilityMs, limits.queueVisibilityMs)
     for (const delivery of backlog.expire(clock.now())) {
+      const delayMs = this.#backoffMs(delivery)
+      if (delayMs > 0) backlog.postpone(delivery.feed, delivery.index, clock.now() + delayMs)
+      if (delayMs > 0) this.#announceDelay(delivery, delayMs)
       setLate(delivery, lateUntil)
       release(delivery)
       this.#requeueBehind(delivery)

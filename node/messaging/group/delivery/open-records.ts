@@ -8,6 +8,7 @@ import type { Clock } from '../../../base/ports.ts'
 import type { FeedId, PeerId } from '../../../base/types.ts'
 import type { Batch, SignedHead } from '../../../base/wire/head.ts'
 import type { RecordBatch } from '../../../base/wire/record.ts'
+import { isLogFeed } from '../../../base/wire/topic.ts'
 import type { StoredBatch, TopicLog } from '../../../storage/store/topic-log.ts'
 import { originalOf } from '../../topic/compaction-copy.ts'
 import { OpenedRecord, recordsOf } from '../../topic/message.ts'
@@ -16,6 +17,7 @@ import type { Start } from '../journal/message.ts'
 import type { Slots } from '../membership/slots.ts'
 import { wantedSince } from '../progress/position.ts'
 import type { Progress } from '../progress/progress.ts'
+import { queueGroup } from '../settings.ts'
 import { DuplicateFilter, type DuplicateFilterOptions } from './duplicate-filter.ts'
 import { scopedId } from './duplicates.ts'
 import type { AttributesOf } from './send-attributes.ts'
@@ -150,6 +152,8 @@ export class OpenRecords {
     if (original === undefined) return false
     const { slots, progress, start, latestBy } = this.#options
     const { feed, index, seq, time, publisher } = original
+    // The leader of a queue's log has delivered the message itself, and has copied it only for other readers.
+    if (this.#options.group === queueGroup && isLogFeed(feed)) return true
     if (progress.isDone(slots.of(feed, index, key, undefined), feed, index)) return true
     return time < wantedSince(start(), { feed, seq }, (since) => latestBy(publisher, since))
   }

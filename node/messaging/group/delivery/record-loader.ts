@@ -20,7 +20,8 @@ export class RecordLoader {
     if (batch === undefined) return undefined
     const { feed, fields: head } = batch.head
     const at = delivery.offset - batch.offset
-    const isHere = at >= 0 && at < head.count && delivery.feed === feed && delivery.index === head.firstIndex + at
+    const isHere =
+      at >= 0 && at < batch.records.count && delivery.feed === feed && delivery.index === head.firstIndex + at
     return isHere ? { delivery, batch, at } : undefined
   }
 

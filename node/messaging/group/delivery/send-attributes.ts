@@ -19,7 +19,7 @@ export type AttributesOf = (records: RecordBatch, at: number) => SendAttributes
  * If a sender's clock seems to be at least this far behind ours, we correct the delay and expiry times of the sender's
  * records. A smaller difference may just be network latency. The threshold is an estimate.
  */
-const behindMsMin = 1_000
+export const behindMsMin = 1_000
 
 export interface SenderClockOptions {
   clock: Clock

@@ -9,7 +9,7 @@ import { Reader, type ReaderOptions, type SlotRecord } from '../delivery/reader.
 import { EmptyCheck } from '../lending/empty-check.ts'
 import { Slots } from '../membership/slots.ts'
 import { startAt } from '../progress/position.ts'
-
+import { queueGroup } from '../settings.ts'
 import type { MemberCore, MemberOptions } from './core.ts'
 
 /** How long the first consumer waits for this peer to fetch the records that its friends have. */
@@ -28,7 +28,7 @@ export class Opener {
     const { topic, control, from } = options
     // Note the current end of the topic before the first `await`. A new group that starts at `latest` then receives
     // every record that this peer publishes from now on.
-    const latest = topics.latest(topic)
+    const latest = options.group === queueGroup ? undefined : topics.latest(topic)
     const log = await this.#carry(topic)
     const messages = await this.#carry(control)
     // Fetch the existing records from friends before delivery starts. Otherwise we could deliver a record ahead of one
@@ -46,7 +46,7 @@ export class Opener {
       // then wait forever for the deleted messages that precede that heartbeat. `coverAll` prevents that wait.
       if (messages.isEmpty || registry.deletedAt(control) > 0) controlLog.coverAll()
       const position = typeof from === 'function' ? await from() : from
-      const start = await startAt(position, (cursor) => latest(log, cursor))
+      const start = await startAt(position, async (cursor) => latest?.(log, cursor))
       const opening = { settings: sharedSettings.initial(), start, created: clock.now() }
       this.#core.control.onOpening({ ...opening, by: parts.me })
       if (!this.#core.isClosed) await controlLog.replicate({ type: 'open', ...opening })
@@ -120,6 +120,7 @@ export class Opener {
       clock,
       settings: options.settings,
       log,
+      diskBytesMax: this.#core.parts.placement.topicBytesMax,
       waiting: (onOut) => reader.waiting((record) => isWaiting(record, onOut)),
       drop: (records) => {
         for (const { feed, index } of records) backlog.drop(feed, index)
@@ -145,6 +146,7 @@ export class Opener {
       progress: state.progress,
       settings,
       quorum: settings.quorum,
+      pacing: options.pacing,
       isForAllKeys: (dedupId) => settings.type === 'key-shared' && dedupId.startsWith(forAllKeys),
       termOf: (slot, now = clock.now()) => roster.termOf(slot, now),
       ackTermOf: (slot, now = clock.now()) => roster.ackTermOf(slot, now),

@@ -1,3 +1,4 @@
+import { closedError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'
 import type { LoadedRecord } from '../delivery/delivery.ts'
@@ -7,9 +8,9 @@ import type { SlotRecord } from '../delivery/reader.ts'
 import type { SendAttributes } from '../delivery/send-attributes.ts'
 import type { BorrowedRecords } from '../lending/borrowed-records.ts'
 import type { Counts } from '../lending/work-sharing.ts'
-
 import type { RecordPlace } from '../member.ts'
 import type { MemberCore } from './core.ts'
+import { Remains } from './remains.ts'
 
 /** The estimated time from when a member takes over a slot until it offers the slot's records for lending. */
 const handOverMs = 4 * limits.groupStockMs
@@ -136,7 +137,7 @@ export class QueueMember {
 
   borrow(max: number, runs = false): Promise<LoadedRecord[]> | undefined {
     const { options, clock, roster, sharing } = this.#core
-    if (options.attributesOf === undefined || !this.#core.isHeard) return undefined
+    if (options.attributesOf === undefined || !this.#core.isHeard || options.pacing?.isPaused()) return undefined
     const borrowing = sharing.borrow(max, roster.active(clock.now()), runs)
     if (!this.#isAttended) return borrowing
     return borrowing?.then((lent) => {
@@ -205,7 +206,19 @@ export class QueueMember {
 
   get #isAttended(): boolean {
     const { keepDropped, maxLength, maxBytes } = this.#core.options.settings
-    return Boolean(keepDropped || maxLength || maxBytes)
+    return Boolean(keepDropped || maxLength || maxBytes) && !this.#core.options.pacing?.hasMoved()
+  }
+
+  onResumed(): void {
+    this.#core.opened?.dispatcher.serve()
+    this.#core.consumers.onOffer()
+  }
+
+  /** Returns the messages from the offset `from` on. Throws `DamageError` or `PeerClosed`. */
+  remains(from: number): Remains {
+    const { opened, isClosed, failure } = this.#core
+    if (opened === undefined || isClosed) throw failure ?? closedError()
+    return new Remains(this.#core, opened, from)
   }
 
   /** Resolves when all records that this member is moving to the dead letters have been stored there. */

@@ -29,6 +29,8 @@ export interface AppenderOptions {
   /** The publisher's random id, 16 hex digits. */
   readonly publisher: string
   readonly clock: Pick<Clock, 'now'>
+  /** A queue's records wait for a leader until their timeout. Other records fail when a failover takes too long. */
+  readonly isQueue?: boolean
   /** Sends records to the leader. Returns false if no leader is reachable or the leader's write queue is full. */
   send(append: Append): boolean
   /** Whether records are still being transmitted to the leader. */
@@ -50,6 +52,7 @@ interface Pending {
    * the record's own sequence number.
    */
   readonly last: number
+  readonly isForced: boolean
   readonly endsAt: number
   readonly timeoutMs: number
   /** How often the record was sent. After the first time, a leader may have appended it. */
@@ -113,7 +116,21 @@ export class Appender {
     await Promise.all(records.map((record) => this.#enqueue(record, record.expect, last, timeoutMs)))
   }
 
-  #enqueue(record: Omit<RecordInput, 'time'>, expect: Expect, last: number, timeoutMs: number): Promise<number> {
+  /** Appends messages of a queue atomically, and resolves with the first offset. The caller enforces the limits. */
+  send(records: readonly RecordInput[], timeoutMs: number, isForced: boolean): Promise<number> {
+    const last = this.#next + records.length - 1
+    if (records.length === 1) return this.#enqueue(records[0] as RecordInput, undefined, last, timeoutMs, isForced)
+    const all = records.map((record) => this.#enqueue(record, undefined, last, timeoutMs, isForced))
+    return Promise.all(all).then(([first]) => first as number)
+  }
+
+  #enqueue(
+    record: Omit<RecordInput, 'time'>,
+    expect: Expect,
+    last: number,
+    timeoutMs: number,
+    isForced = false,
+  ): Promise<number> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure.error)
     const now = this.#options.clock.now()
     if (this.#pending.size === 0) this.#answeredAt = now
@@ -121,7 +138,7 @@ export class Appender {
     const before = this.#pending.get(this.#next - 1)
     const endsAt = before?.last === last ? before.endsAt : now + timeoutMs
     return new Promise((resolve, reject) => {
-      this.#pending.set(this.#next++, { record, expect, last, endsAt, timeoutMs, sends: 0, resolve, reject })
+      this.#pending.set(this.#next++, { record, expect, last, isForced, endsAt, timeoutMs, sends: 0, resolve, reject })
       this.#flushSoon()
     })
   }
@@ -182,7 +199,7 @@ export class Appender {
       this.#pending.delete(number)
       pending.reject(pending.sends > 0 ? this.#timeout(pending) : this.#options.noMajority())
     }
-    if (this.#isLeaderless(now)) {
+    if (!this.#options.isQueue && this.#isLeaderless(now)) {
       for (const [number, pending] of this.#pending) {
         if (pending.sends > 0) continue
         this.#pending.delete(number)
@@ -243,10 +260,11 @@ export class Appender {
   #nextPart(): Append['items'] {
     const items: Append['items'][number][] = []
     let bytes = 0
-    for (let number = this.#unsent, last = 0; number < this.#next; number++) {
+    const first = Math.max(this.#unsent, this.#pending.keys().next().value ?? this.#next)
+    for (let number = first, last = 0; number < this.#next; number++) {
       const pending = this.#pending.get(number)
       if (pending === undefined) continue
-      const { record, expect } = pending
+      const { record, expect, isForced } = pending
       bytes += recordSize(record)
       const together = number > last ? pending.last - number + 1 : 0
       const isFull = bytes > limits.batchBytesMax || items.length >= partMax
@@ -254,7 +272,13 @@ export class Appender {
       // yet whether it would fit into the current request.
       if (items.length > 0 && (together > 1 || (together === 1 && isFull))) break
       last = pending.last
-      items.push({ number, record, ...(expect !== undefined && { expect }), ...(together > 1 && { together }) })
+      items.push({
+        number,
+        record,
+        ...(expect !== undefined && { expect }),
+        ...(together > 1 && { together }),
+        ...(isForced && { isForced }),
+      })
     }
     return items
   }
@@ -308,8 +332,9 @@ export class Appender {
     { timeoutMs }: Pending,
     reason = `did not commit the record within ${timeoutMs} ms`,
   ): GrapevineError<'ConfirmTimeout'> {
-    const { log, partition } = this.#options
-    const message = `partition ${partition} of log ${log} ${reason}. The record may still be committed later`
+    const { log, partition, isQueue } = this.#options
+    const what = isQueue ? `the majority of the replicas of queue ${log}` : `partition ${partition} of log ${log}`
+    const message = `${what} ${reason}. The record may still be committed later`
     return new GrapevineError('ConfirmTimeout', message, { wanted: 0, copies: 0, timeoutMs, feed: '', seq: 0 })
   }
 }
@@ -323,4 +348,14 @@ export function noMajority(log: string, partition: number, missing: PeerId[], vo
     : `no leader has been elected${missing.length > 0 ? `, and ${unreachable}` : ''}. Reads still work`
   const message = `cannot append to partition ${partition} of log ${log} without a majority of its voters: ${why}`
   return new GrapevineError('NoMajority', message, { log, partition, missing })
+}
+
+export function queueHasNoMajority(queue: string, log: string, missing: PeerId[], voters: number): Error {
+  const why = missing.length > 0 ? `${missing.join(', ')} cannot be reached` : 'no leader has answered'
+  const isMajorityMissing = missing.length > 0 && 2 * missing.length >= voters
+  const advice = isMajorityMissing
+    ? `If they are permanently lost, run \`grapevine log recover '${log}'\``
+    : 'Try again'
+  const message = `queue ${queue} needs a majority of its replicas, but ${why}. ${advice}`
+  return new GrapevineError('NoMajority', message, { log, partition: 0, missing })
 }

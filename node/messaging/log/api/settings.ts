@@ -16,7 +16,7 @@ import type {
   RecoverOptions,
 } from '../../../base/types.ts'
 import { checkObject, checkOptions, checkTexts, invalidOption } from '../../../base/validate.ts'
-import { coordinatorLog, parseTopic, schemaLogPrefix } from '../../../base/wire/topic.ts'
+import { coordinatorLog, parseTopic, queueLogPrefix, schemaLogPrefix } from '../../../base/wire/topic.ts'
 import type { StoredSettings } from '../../../cluster/registry/topics.ts'
 import { changed, settingsOf } from '../../topic/settings.ts'
 
@@ -108,7 +108,9 @@ export interface CheckedLogOptions {
 /** Throws `InvalidTopic` if the name is invalid, and `InvalidOption` if an option is invalid. */
 export function checkLogOptions(name: string, options: object): CheckedLogOptions {
   const [base = ''] = String(name).split('@')
-  parseTopic(base, { own: base === coordinatorLog || base.startsWith(schemaLogPrefix) })
+  parseTopic(base, {
+    own: base === coordinatorLog || [schemaLogPrefix, queueLogPrefix].some((prefix) => base.startsWith(prefix)),
+  })
   const { partitions, replicas }: LogOptions = options
   const isGiven = partitions !== undefined || replicas !== undefined
   const { codec, retention, compact, acknowledged, backlog, ttlMs, ...settings } = checkOptions(logOptions, options)

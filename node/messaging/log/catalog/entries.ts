@@ -22,6 +22,8 @@ export interface LogEntry extends Readonly<LogSettings> {
   readonly created: number
   /** Set if a deleted log had the same name. */
   readonly isRecreated?: true | undefined
+  /** Set if the log stores a queue. See `queue/catalog.ts`. */
+  readonly queue?: z.infer<typeof stored>['queue']
   /** For partitions that were added later: the replica that writes the first feed of the partitions from `from` on. */
   readonly founders?: readonly { readonly from: number; readonly creator: ReplicaId }[]
 }
@@ -35,6 +37,14 @@ const stored = z.object({
   isRecreated: z.literal(true).optional(),
   keyHash: z.enum(['crc32', 'murmur2']).optional(),
   keyIndex: z.boolean().optional(),
+  queue: z
+    .object({
+      name: z.custom<TopicName>((name) => isTopicName(name as string)),
+      since: z.number(),
+      isFifo: z.boolean(),
+      wasClassic: z.boolean(),
+    })
+    .optional(),
 })
 
 const growthEntries = 'log-partitions/'

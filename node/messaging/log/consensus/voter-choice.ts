@@ -12,7 +12,7 @@ import type { Remotes } from '../transport/remotes.ts'
 import { isMajority } from './majority.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
 
-export interface VoterChoiceOptions extends Pick<LogsOptions, 'members' | 'presence' | 'clock'> {
+export interface VoterChoiceOptions extends Pick<LogsOptions, 'members' | 'presence' | 'clock' | 'secondDisk'> {
   readonly hasDisk: boolean
   me(): ReplicaId
   remotes(): Remotes | undefined
@@ -25,6 +25,8 @@ interface Needs {
   readonly replicas: number
   /** If true, peers that cannot store blocks are not candidates. */
   readonly hasBlocks?: boolean | undefined
+  /** Set if the log stores a queue. */
+  readonly queue?: object | undefined
 }
 
 export class VoterChoice {
@@ -36,7 +38,11 @@ export class VoterChoice {
   }
 
   /** Returns the voters that the partition should have, given its current `voters`. */
-  desiredVoters(topic: TopicName, voters: readonly ReplicaId[], { replicas, hasBlocks }: Needs): readonly ReplicaId[] {
+  desiredVoters(
+    topic: TopicName,
+    voters: readonly ReplicaId[],
+    { replicas, hasBlocks, queue }: Needs,
+  ): readonly ReplicaId[] {
     const { hasDisk, members, presence, me, remotes, isThere } = this.#options
     const all = [{ replica: me(), hasDisk }, ...(remotes()?.candidates() ?? [])]
     const staying = all.filter(({ replica }) => members.departureOf(peerOf(replica)) === undefined)
@@ -46,12 +52,14 @@ export class VoterChoice {
       .map(({ replica }) => replica)
       .filter((replica) => members.cardOf(peerOf(replica))?.role === 'peer')
       .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
+      .filter((replica) => !queue || replica === me() || remotes()?.runOf(peerOf(replica)) !== undefined)
     const ranks = presence.ranked(topic, candidates.map(peerOf))
     candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
     const desired = chooseVoters({
       voters,
       replicas,
       candidates,
+      awaitsStopped: queue !== undefined,
       isThere,
       zoneOf: (voter) => members.zoneOf(peerOf(voter)),
       isGone: (voter) => this.#isGone(voter),
@@ -65,11 +73,20 @@ export class VoterChoice {
   }
 
   /**
-   * Returns the witnesses, which are the connected replicas in other zones. With three or more zones, a sole voter
-   * commits a batch only when a witness has the batch, so that the batch survives the loss of the voter's zone.
-   * Returns undefined if the voter may commit alone.
+   * Returns the witnesses. A sole voter commits a batch only when a witness has the batch too. Returns undefined if the
+   * voter may commit alone.
    */
-  witnesses({ replicas }: Needs): readonly ReplicaId[] | undefined {
+  witnesses({ replicas, queue }: Needs): readonly ReplicaId[] | undefined {
+    const { members, remotes, secondDisk } = this.#options
+    const inOtherZones = this.#inOtherZones(replicas)
+    const needsDisk = replicas > 1 && (secondDisk.isNeeded || (queue !== undefined && members.expectedDisks >= 3))
+    if (!needsDisk) return inOtherZones
+    const withDisk = (remotes()?.candidates() ?? []).flatMap(({ replica, hasDisk }) => (hasDisk ? replica : []))
+    return withDisk.filter((replica) => inOtherZones?.includes(replica) ?? true)
+  }
+
+  /** With three or more zones, each batch must survive the loss of the voter's zone. */
+  #inOtherZones(replicas: number): readonly ReplicaId[] | undefined {
     const { members, me, remotes } = this.#options
     const own = members.zoneOf(peerOf(me()))
     if (replicas === 1 || own === undefined) return undefined
@@ -116,8 +133,8 @@ export class VoterChoice {
    * Returns the first voters of a new partition, which are the highest-ranked peers. In a cluster of one or two peers,
    * and in a log with one partition and one replica, the founder starts alone.
    */
-  foundingVoters(topic: TopicName, { replicas, partitions }: LogSettings): readonly ReplicaId[] {
-    const ranked = this.desiredVoters(topic, [], { replicas })
+  foundingVoters(topic: TopicName, { replicas, partitions, queue }: LogSettings & Needs): readonly ReplicaId[] {
+    const ranked = this.desiredVoters(topic, [], { replicas, queue })
     const isSpread = replicas === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
     return isSpread ? ranked : [this.#options.me()]
   }

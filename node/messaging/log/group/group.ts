@@ -18,10 +18,8 @@ import type {
 } from '../../../base/types.ts'
 import { invalidOption } from '../../../base/validate.ts'
 import type { RecordInput } from '../../../base/wire/body.ts'
-import type { RecordBatch } from '../../../base/wire/record.ts'
 import { logTopicOf } from '../../../base/wire/topic.ts'
 import { moveToDeadLetters } from '../../group/delivery/dead-letter.ts'
-import { browse } from '../../queue/browse.ts'
 import { browseMax } from '../../queue/queue.ts'
 import { redrive } from '../../queue/redrive.ts'
 import { checkMax } from '../../queue/settings.ts'
@@ -207,9 +205,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
 
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
     const max = checkMax('browse', options, browseMax)
-    const isWanted = (records: RecordBatch, at: number) => this.#isOurs(records.headers(at, 'grapevine-'))
-    const { member } = await this.#parts.logs.deadLettersIn(this.#settings.deadLetter)
-    return browse<T>({ member, codec: this.#parts.codec, max, isWanted })
+    const dead = await this.#parts.logs.deadLettersIn(this.#settings.deadLetter)
+    return dead.backend.browse<T>({ codec: this.#parts.codec, max, isWanted: (headers) => this.#isOurs(headers) })
   }
 
   async redrive(options: { max?: number } = {}): Promise<number> {
@@ -218,7 +215,6 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     const { deadLetter } = this.#settings
     const redriver = new Redriver({ logs, log: this.log, group: this.name, topics: topicsOf(await find()), deadLetter })
     const dead = await logs.deadLettersIn(deadLetter)
-    await logs.topics.catchUp(deadLetter)
     const targetOf = (headers: Headers) => (this.#isOurs(headers) ? redriver.send : undefined)
     return redrive({ dead, targetOf, original: async () => undefined, lostError: redriver.lostError }, max)
   }

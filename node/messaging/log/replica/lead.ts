@@ -43,6 +43,14 @@ export interface Append {
   /** If true, the value of each record is a block (see `wire/block.ts`). */
   readonly hasBlocks?: boolean | undefined
   readonly items: readonly (AppendItem & { readonly record: Omit<RecordInput, 'time'> })[]
+  readonly screen?: Screen
+}
+
+/** Lets a queue decide about each new record. It replaces the `expect` conditions. */
+export interface Screen {
+  /** Returns the offset of the original if the record is a duplicate, and undefined to append the record. */
+  judge(item: Item): number | 'full' | undefined
+  onAdded(offset: number, record: RecordInput): void
 }
 
 type Item = Append['items'][number]
@@ -83,7 +91,7 @@ class OpenBatch {
 
   hasRoom(bytes: number, count: number): boolean {
     return (
-      this.count + count < limits.batchRecordsMax && (this.count === 0 || this.bytes + bytes <= limits.batchBytesMax)
+      this.count + count < limits.batchRecordsMax && (this.bytes === 0 || this.bytes + bytes <= limits.batchBytesMax)
     )
   }
 
@@ -236,11 +244,36 @@ export class Lead {
     const { items } = append
     for (let from = 0, to = 0; from < items.length; from = to) {
       to = from + (items[from]?.together ?? 1)
+      if (append.screen !== undefined) {
+        this.#addScreened(append, from, to, onOutcomes)
+        continue
+      }
       // Skip records that the publisher has sent before, then check the `expect` conditions of the remaining records.
       // Both checks also take uncommitted records into account (rule 8 in logs.md).
       let first = from
       while (first < to && this.#answerIfKnown(append, items[first] as Item, onOutcomes)) first++
       if (first < to && !this.#rejectIfConflict(items, first, to, onOutcomes)) this.#add(append, first, to, onOutcomes)
+    }
+  }
+
+  #addScreened(append: Append, from: number, to: number, onOutcomes: OnOutcomes): void {
+    const { items, screen } = append
+    const { contents } = this.#options.stored
+    // Start a batch with room for the whole group, so that the group is committed atomically.
+    if (to - from > 1) this.#batchFor(sizeOf(items, from, to), to - from, 'records')
+    for (let at = from; at < to; at++) {
+      const item = items[at] as Item
+      if (this.#answerIfKnown(append, item, onOutcomes)) continue
+      const [{ number, record }, verdict] = [item, screen?.judge(item)]
+      if (verdict === undefined) {
+        this.#add(append, at, at + 1, onOutcomes)
+        screen?.onAdded(contents.end - 1, record)
+      }
+      // Both verdicts may rest on uncommitted records, or on the outdated log of a leader that has been replaced.
+      else
+        this.confirm(() =>
+          onOutcomes([verdict === 'full' ? { number, closure: 'backlog' } : { number, offset: verdict }]),
+        )
     }
   }
 
@@ -323,8 +356,7 @@ export class Lead {
   /** Adds the records to a single batch, so that they are committed atomically. */
   #add(append: Append, from: number, to: number, onOutcomes: OnOutcomes): void {
     const { contents, hasKeyIndex } = this.#options.stored
-    let total = 0
-    for (let at = from; at < to; at++) total += recordSize((append.items[at] as Item).record)
+    const total = sizeOf(append.items, from, to)
     const batch = this.#batchFor(total, to - from, 'records')
     this.#queuedBytes += total
     for (let at = from; at < to; at++) {
@@ -590,4 +622,10 @@ export class Lead {
     const voters = this.#quickVoters as QuickVoters
     return { first: voters.choose(head.fields.seq, isUrgent, this.#options.clock.now()), sure: voters.peers }
   }
+}
+
+function sizeOf(items: Append['items'], from: number, to: number): number {
+  let total = 0
+  for (let at = from; at < to; at++) total += recordSize((items[at] as Item).record)
+  return total
 }

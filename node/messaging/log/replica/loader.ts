@@ -37,10 +37,10 @@ export class Loader {
   constructor(options: PartitionOptions, events: LoaderEvents) {
     this.#options = options
     this.#events = events
-    const { topic, log, creator, clock, baseFiles: files, hasKeyIndex, send, others } = options
+    const { topic, log, creator, clock, baseFiles: files, hasKeyIndex, send, others, finishedIn } = options
     this.stored = this.#storedFrom(undefined)
     const onTaken = (base: Base) => this.#beginAt(base)
-    this.bases = new BaseKeeper({ topic, creator, hasKeyIndex, files, log, clock, send, others, onTaken })
+    this.bases = new BaseKeeper({ topic, creator, hasKeyIndex, files, log, clock, send, others, onTaken, finishedIn })
     this.#checkpoints = new CheckpointKeeper(files)
   }
 

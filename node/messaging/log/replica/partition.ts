@@ -20,6 +20,7 @@ import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { PartitionSizes } from '../retention/backlogs.ts'
 import { bytesFrom, type LogRule, type Release, removalBy } from '../retention/removal.ts'
 import { Backlog, type BacklogSources } from '../retention/unacknowledged.ts'
+import type { Finished } from '../snapshot/base-move.ts'
 import type { BaseFiles } from '../snapshot/stored-base.ts'
 import { nothingRemoved, removesMore } from '../state/batch-notes.ts'
 import { partOfRecords } from '../state/block-part.ts'
@@ -42,6 +43,8 @@ export interface PartitionOptions {
   readonly hasKeyIndex: boolean
   /** Whether a deleted log had the same name. */
   readonly isRecreated?: boolean
+  /** Set for the log of a queue, whose compaction keeps the unfinished records, whatever their keys. */
+  readonly finishedIn?: ((stored: StoredChain) => Finished) | undefined
   readonly key: SigningKey
   readonly log: PartitionLog
   readonly clock: Clock
@@ -325,6 +328,14 @@ export class Partition {
     if (offset > newestRemoval.start) this.#lead?.remove({ ...newestRemoval, start: offset })
   }
 
+  /** Compacts the records before `offset`, if their uncompacted batches take at least `bytesMin` on disk. */
+  compactBefore(offset: number, bytesMin: number): void {
+    const { newestRemoval } = this.stored.contents
+    const bytesAt = (from: number) => bytesFrom(this.stored, this.#options.log, from)
+    if (bytesAt(Math.max(newestRemoval.start, newestRemoval.compacted)) - bytesAt(offset) >= bytesMin)
+      this.#lead?.remove({ ...newestRemoval, compacted: offset })
+  }
+
   /**
    * Reads the next committed records from `offset`, unless `offset` has reached `end`. Markers and aborted records are
    * left out. Returns undefined if the records are damaged or have not arrived yet.
@@ -423,7 +434,10 @@ export class Partition {
     if (clock.now() - this.#retainedAt < limits.logRetainMs) return
     this.#retainedAt = clock.now()
     const { rule: asked, now } = retention()
-    const rule = asked.compact ? { ...asked, segmentBytesMax: Math.max(limits.segmentBytesMin, log.bytes / 32) } : asked
+    const rule =
+      asked.compact || this.#options.finishedIn
+        ? { ...asked, segmentBytesMax: Math.max(limits.segmentBytesMin, log.bytes / 32) }
+        : asked
     const lead = this.#lead
     const remove = (release?: Release) => {
       if (lead !== this.#lead || !lead?.isOpeningCommitted || lead.isPaused) return
@@ -438,7 +452,7 @@ export class Partition {
         .review(rules)
         .then((release) => release && remove(release))
         .catch(this.#onBackgroundError)
-    const isAsked = Object.values(rule).some((limit) => limit !== undefined)
+    const isAsked = Object.values(asked).some((limit) => limit !== undefined)
     if (isAsked || this.stored.contents.removal !== nothingRemoved)
       this.#loader.bases.removeFrom(this.stored, rule, now)
   }

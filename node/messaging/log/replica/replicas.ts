@@ -6,12 +6,15 @@ import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import { coordinatorLog } from '../../../base/wire/topic.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
+import { queueGroup } from '../../group/settings.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
 import { founderOf, type LogEntry, partitionOf } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import { baseFilesOf, readPromise, removeState, savePromise } from '../consensus/replica-state.ts'
 import { VoterChoice, type VoterChoiceOptions } from '../consensus/voter-choice.ts'
+import { Progress } from '../group/progress.ts'
 import type { Logs, LogsOptions } from '../logs.ts'
+import { committedProgress } from '../sharing/ledger.ts'
 import type { Waits } from '../waits.ts'
 import { Pacing } from './pacing.ts'
 import { Partition } from './partition.ts'
@@ -101,7 +104,7 @@ export class Replicas {
 
   tick(): void {
     const { friends, members } = this.#options
-    if (this.partitions.size > 0) this.#logs.remotes?.tick()
+    if (this.partitions.size > 0 || this.#logs.queues.isInUse) this.#logs.remotes?.tick()
     const cluster = [this.#logs.me, ...(this.#logs.remotes?.alive() ?? [])].map(
       (each) => `${each} ${members.departureOf(peerOf(each))}`,
     )
@@ -131,6 +134,9 @@ export class Replicas {
       me: this.#logs.me,
       creator: founderOf(entry, topic),
       hasKeyIndex: entry.keyIndex !== false,
+      ...(entry.queue && {
+        finishedIn: ({ registers }) => committedProgress(registers, queueGroup) ?? new Progress({ offset: 0 }),
+      }),
       isRecreated: entry.isRecreated === true,
       key,
       log,
@@ -161,7 +167,8 @@ export class Replicas {
       readsBlocks: (replica) => this.#logs.remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
       // Moving the coordinator gains nothing, and repeats the requests that are in progress.
-      mayTransfer: () => entry.name !== coordinatorLog && this.pacing.mayTransfer(),
+      mayTransfer: () =>
+        entry.name !== coordinatorLog && this.#logs.queues.mayTransfer(topic) && this.pacing.mayTransfer(),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
       ranked: (replicas) => {
         const peers = presence.ranked(topic, replicas.map(peerOf))
@@ -207,9 +214,9 @@ export class Replicas {
   }
 
   desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
-    const { replicas = 1 } = this.#logs.entries.ofTopic(topic) ?? {}
+    const { replicas = 1, queue } = this.#logs.entries.ofTopic(topic) ?? {}
     const hasBlocks = this.partitions.get(topic)?.stored.hasBlocks
-    return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks })
+    return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks, queue })
   }
 
   /** Fetches missing batches from friends. Resolves when that is done, or after a short timeout. */

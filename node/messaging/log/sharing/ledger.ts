@@ -8,6 +8,7 @@ import type { OffsetRange } from '../group/offset-set.ts'
 import { Progress, progressPrefix, type SharedState } from '../group/progress.ts'
 import { decodeRedriveList, Redriven, redrivenAfter, redrivenPrefix } from '../group/redriven.ts'
 import type { Partition } from '../replica/partition.ts'
+import type { Registers } from '../state/registers.ts'
 import { refuse, type SharingRefusal } from './calls.ts'
 import { decodePage, encodePage, pageNameOf, pageOf, pagesIn } from './pages.ts'
 
@@ -21,7 +22,27 @@ const pagesPerWriteMax = 100
 type Waiter = PromiseWithResolvers<SharingRefusal | undefined>
 type StoredMembers = Omit<MemberList, 'version'>
 
+/** Further registers, which are committed together with the progress. Their owner limits their number. */
+export interface Attachment {
+  beforeWrite(): void
+  changes(): (readonly [name: string, value: Uint8Array])[]
+  /** Called when the result of `changes` is in the leader's write queue. */
+  onWritten(): { hasMore: boolean }
+}
+
+/** Returns a group's progress without the changes that a new leader could still discard. */
+export function committedProgress(registers: Registers, group: string): Progress | undefined {
+  const register = registers.committed(progressPrefix + group)
+  const progress = register && Progress.decode(register)
+  for (const page of pagesIn(registers.committedNames(), group).sort((a, b) => a - b)) {
+    const bytes = registers.committed(pageNameOf(group, page))?.value ?? nothing
+    for (const [from, to] of decodePage(bytes, page, progress?.shared?.generation ?? 0)) progress?.finishAll(from, to)
+  }
+  return progress
+}
+
 export class Ledger {
+  attachment: Attachment | undefined
   readonly progress: Progress
   readonly #partition: Partition
   readonly #group: string
@@ -40,7 +61,7 @@ export class Ledger {
     this.#partition = partition
     this.#group = group
     this.progress = progress
-    this.#pages = new Set(pagesIn(partition.stored.registers.committedNames(), group))
+    this.#pages = new Set(pagesIn(partition.stored.registers.names(), group))
   }
 
   /** Returns undefined if the group does not exist. Throws `SharingRefused` if the group is not a shared group. */
@@ -153,11 +174,13 @@ export class Ledger {
     const partition = this.#partition
     if (this.#isWriting || !this.#isChanged || this.#isClosed) return
     const { registers } = partition.stored
+    this.attachment?.beforeWrite()
     const pages = [...this.#changedPages].sort((a, b) => a - b).slice(0, pagesPerWriteMax)
     const isStored = (name: string) => registers.get(name) !== undefined
-    const changes = this.#changes(pages).filter(([name, value]) => value.length > 0 || isStored(name))
+    const all = [...this.#changes(pages), ...(this.attachment?.changes() ?? [])]
+    const changes = all.filter(([name, value]) => value.length > 0 || isStored(name))
     const added = changes.filter(([name]) => !isStored(name)).length
-    if (added > 0 && registers.size + added > limits.logRegistersMax)
+    if (added > 0 && this.attachment === undefined && registers.size + added > limits.logRegistersMax)
       for (const { resolve } of this.#waiters.splice(0)) resolve('full')
     else if (partition.setRegisters(new Map(changes))) this.#awaitCommit(pages)
   }
@@ -170,7 +193,7 @@ export class Ledger {
       else this.#pages.add(page)
     }
     this.#members = undefined
-    this.#isChanged = this.#changedPages.size > 0
+    this.#isChanged = this.attachment?.onWritten().hasMore === true || this.#changedPages.size > 0
     this.#isWriting = true
     const waiters = this.#isChanged ? [] : this.#waiters.splice(0)
     this.#partition.confirm(() => {

@@ -20,7 +20,10 @@ import { BaseMove } from './base-move.ts'
 import { type BaseFiles, type BaseWriter, StoredBase } from './stored-base.ts'
 
 export interface BaseKeeperOptions
-  extends Pick<PartitionOptions, 'topic' | 'creator' | 'hasKeyIndex' | 'log' | 'clock' | 'send' | 'others'> {
+  extends Pick<
+    PartitionOptions,
+    'topic' | 'creator' | 'hasKeyIndex' | 'log' | 'clock' | 'send' | 'others' | 'finishedIn'
+  > {
   readonly files: BaseFiles
   /** Called after a downloaded snapshot has been written to disk. The snapshot is ahead of the local log. */
   onTaken(base: Base): void
@@ -148,7 +151,8 @@ export class BaseKeeper {
     const { chain, contents, producers } = stored
     const { removal } = contents
     const breathe = () => clock.breathe()
-    const move = new BaseMove({ topic, base: this.#base, chain, producers, log, removal, to, breathe })
+    const finished = this.#options.finishedIn?.(stored)
+    const move = new BaseMove({ finished, topic, base: this.#base, chain, producers, log, removal, to, breathe })
     const state = await move.state()
     if (state === undefined) return
     const writer = await this.#stored.write()

@@ -18,7 +18,13 @@ import { StorageTimes } from '../state/storage-times.ts'
 import { describe, type PartitionLog, placed } from '../state/stored-chain.ts'
 import { type BaseState, withOpening } from './base.ts'
 
+export interface Finished {
+  isDone(offset: number): boolean
+}
+
 export interface BaseMoveOptions {
+  /** For a queue. Replicas may know of different acknowledgements, but all of them keep every unfinished record. */
+  readonly finished?: Finished | undefined
   readonly topic: TopicName
   readonly base: BaseState | undefined
   readonly chain: Chain
@@ -82,7 +88,8 @@ export class BaseMove {
       const { notes, blocks } = described
       this.#endTime = Math.max(this.#endTime, batch.head.fields.time)
       this.#hasBlocks ||= blocks !== undefined
-      if (removal.compacted > 0) for (const part of this.#partsOf(batch, contents.end)) this.#noteKeys(part)
+      if (removal.compacted > 0 && !this.#options.finished)
+        for (const part of this.#partsOf(batch, contents.end)) this.#noteKeys(part)
       for (const { header, offset } of placed(blocks, contents.end)) producers.commit(header, offset)
       contents.addBatch({ offset: contents.end, runs: notes.runs, keys: undefined, blocks })
       contents.settle(contents.end)
@@ -166,9 +173,12 @@ export class BaseMove {
 
   /** Yields the indexes of the records that compaction keeps. */
   *#survivorsOf(part: KeptPart): Generator<number> {
-    const { start, keylessStart } = this.#options.removal
+    const { finished, removal } = this.#options
+    const { start, keylessStart } = removal
     for (let at = part.indexFrom(start); at < part.count; at++) {
       const [offset, key] = [part.offsetOf(at), part.records.key(at)]
+      if (finished?.isDone(offset) === false) yield at
+      if (finished !== undefined) continue
       if (key === undefined ? offset < keylessStart : (this.#newest.get(key) ?? offset) > offset) continue
       const isTombstone = part.exact ? part.exact[at]?.value === null : isRemoval(part.records.value(at), this.#codec)
       const isOver = this.#hasBlocks

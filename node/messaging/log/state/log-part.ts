@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { Headers, PeerId } from '../../../base/types.ts'
+import { bisect } from '../../../base/wire/bisect.ts'
 import { type BlockHeader, blockHeaderOf, encodeBlock, recordsOfBlock } from '../../../base/wire/block.ts'
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
 import { BodyBuilder, recordSize } from '../../../base/wire/body.ts'
@@ -198,10 +199,6 @@ export function keptPartOf(piece: Uint8Array, next: number): KeptPart | undefine
     seq: 0,
     offsetOf,
     timeOf: (at) => time + records.timeDelta(at),
-    indexFrom: (from) => {
-      let at = 0
-      while (at < count && offsetOf(at) < from) at++
-      return at
-    },
+    indexFrom: (from) => bisect(0, count, (at) => offsetOf(at) < from),
   }
 }

@@ -32,7 +32,7 @@ export function dispatch(logs: Logs, from: ReplicaId, topic: TopicName, message:
       const { publisher } = append
       const answer = (outcomes: AppendOutcome[]) =>
         void logs.remotes?.send(from, topic, { type: 'appended', publisher, outcomes })
-      const isTaken = partition?.append(append, answer, from)
+      const isTaken = partition !== undefined && logs.append(partition, append, answer, from)
       if (!isTaken) logs.leaders.sendView(from, topic)
       return
     }

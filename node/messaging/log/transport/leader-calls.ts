@@ -58,8 +58,16 @@ export class LeaderCalls {
     this.#handlers.set(name, handler)
   }
 
-  /** Rejects with `NoMajority` if no leader responds in time. The call may then still have taken effect. */
-  ask<R, A extends object>(topic: TopicName, { name }: LeaderCall<R, A>, request: R, timeoutMs: number): Promise<A> {
+  /**
+   * Rejects with `NoMajority` if no leader responds in time. The call may then still have taken effect. If `request` is
+   * a function, it is called each time that the request is sent.
+   */
+  ask<R, A extends object>(
+    topic: TopicName,
+    { name }: LeaderCall<R, A>,
+    request: R | (() => R),
+    timeoutMs: number,
+  ): Promise<A> {
     if (this.#isClosed) return Promise.reject(closedError())
     const { promise, resolve, reject } = Promise.withResolvers<Answer>()
     this.#next ??= Math.floor(this.#logs.random.float() * 2 ** 48)
@@ -124,15 +132,14 @@ export class LeaderCalls {
 
   #send(id: number, pending: Pending): void {
     const { me, remotes } = this.#logs
-    const { topic, name, request } = pending
+    const { topic, name } = pending
     const leader = this.#logs.findLeader(topic)
     if (leader === pending.sentTo) return
     pending.sentTo = leader
+    if (leader === undefined) return
+    const request = typeof pending.request === 'function' ? pending.request() : pending.request
     if (leader === me) this.#handle(topic, name, request, (answer) => this.#onAnswer(leader, id, answer))
-    else if (
-      leader !== undefined &&
-      !remotes?.send(leader, topic, { type: 'call', id, name, json: JSON.stringify(request) })
-    )
+    else if (!remotes?.send(leader, topic, { type: 'call', id, name, json: JSON.stringify(request) }))
       pending.sentTo = undefined
   }
 

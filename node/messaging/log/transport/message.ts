@@ -40,6 +40,8 @@ export interface AppendItem {
    * ignore the field.
    */
   readonly together?: number
+  /** If set, a queue takes the record even above its length limit. */
+  readonly isForced?: boolean
 }
 
 /**
@@ -116,6 +118,8 @@ export interface Beat {
   readonly hasDisk: boolean
   /** Whether the sender's version stores blocks and answers calls. */
   readonly readsBlocks?: boolean
+  /** The start time of the sender's process. Only a version that has queues on logs sends it. */
+  readonly run?: number
 }
 
 /** One part of a split message. A message is split if it is too large for one frame. */
@@ -160,6 +164,7 @@ export function encodeLogFrame(frame: Exclude<LogFrame, Piece>): Uint8Array {
   if (frame.type === 'beat') {
     const beat = new MessageWriter().text(1, frame.folder).bool(2, frame.hasDisk)
     if (frame.readsBlocks) beat.bool(3, true)
+    if (frame.run !== undefined) beat.int(4, frame.run)
     return new MessageWriter().bytes(kinds.beat, beat.finish()).finish()
   }
   const { partition, message } = frame
@@ -239,7 +244,13 @@ export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
     const beat = new MessageReader(frame.bytes(kinds.beat))
     const folder = beat.text(1)
     if (!/^[0-9a-f]{16}$/.test(folder)) throw new WireError('invalid data directory id')
-    return { type: 'beat', folder, hasDisk: beat.bool(2), ...(beat.bool(3) && { readsBlocks: true }) }
+    return {
+      type: 'beat',
+      folder,
+      hasDisk: beat.bool(2),
+      ...(beat.bool(3) && { readsBlocks: true }),
+      ...(beat.has(4) && { run: beat.int(4) }),
+    }
   }
   if (frame.has(pieceField)) {
     const piece = new MessageReader(frame.bytes(pieceField))
@@ -358,9 +369,10 @@ const [anything, nothing, firstOffset] = [0, 1, 2]
 
 function encodeRequest({ publisher, floor, body, items }: AppendRequest): Uint8Array {
   const out = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex')).int(2, floor)
-  for (const { number, expect, together } of items) {
+  for (const { number, expect, together, isForced } of items) {
     const code = expect === undefined ? anything : expect === null ? nothing : expect + firstOffset
     const item = new MessageWriter().int(1, number).int(2, code)
+    if (isForced) item.bool(4, true)
     out.bytes(3, (together === undefined ? item : item.int(3, together)).finish())
   }
   return out.bytes(4, body).finish()
@@ -371,7 +383,8 @@ function decodeRequest(m: MessageReader): AppendRequest {
     const item = new MessageReader(each)
     const [number, code] = [item.int(1), item.int(2)]
     const read = code === anything ? { number } : { number, expect: code === nothing ? null : code - firstOffset }
-    return item.has(3) ? { ...read, together: item.int(3) } : read
+    const grouped = item.has(3) ? { ...read, together: item.int(3) } : read
+    return item.bool(4) ? { ...grouped, isForced: true } : grouped
   })
   return { publisher: readPublisher(m), floor: m.int(2), body: m.bytes(4), items }
 }

@@ -19,6 +19,7 @@ export interface RemotesOptions {
   host: Host
   folder: string
   hasDisk: boolean
+  run: number
   roundTrips: RoundTrips
   /** Whether the last attempt to dial the peer has failed. */
   isUnreachable(peer: PeerId): boolean
@@ -166,6 +167,12 @@ export class Remotes {
     return beat !== undefined && beat.readsBlocks !== true
   }
 
+  /** Returns the start time of a peer that is alive, and whose version has queues on logs. */
+  runOf(peer: PeerId): number | undefined {
+    const { replica, beat } = this.#identified(peer) ?? {}
+    return replica !== undefined && this.isAlive(replica) ? beat?.run : undefined
+  }
+
   /** Lists the replicas that are alive. */
   alive(): ReplicaId[] {
     return [...this.#remotes.values()].flatMap(({ replica }) => replica ?? []).filter((each) => this.isAlive(each))
@@ -180,8 +187,8 @@ export class Remotes {
   }
 
   #sendHeartbeat(link: Link): void {
-    const { folder, hasDisk } = this.#options
-    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, readsBlocks: true }))
+    const { folder, hasDisk, run } = this.#options
+    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, readsBlocks: true, run }))
   }
 
   #onOpen(link: Link): void {

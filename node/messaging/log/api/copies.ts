@@ -1,0 +1,70 @@
+/** Waits until more replicas have a record than its commit needed. */
+import { GrapevineError } from '../../../base/errors.ts'
+import { limits } from '../../../base/limits.ts'
+import { expecting } from '../../../base/tasks.ts'
+import type { TopicName } from '../../../base/types.ts'
+import type { Members } from '../../../cluster/members/members.ts'
+import type { Logs } from '../logs.ts'
+import type { LeaderCall } from '../transport/leader-calls.ts'
+
+/** `count` replicas, including the leader, must be running and have the records before `end`. */
+interface Wanted {
+  readonly end: number
+  readonly count: number
+  readonly timeoutMs: number
+}
+
+const copiesCall: LeaderCall<Wanted, { count: number }> = { name: 'copies' }
+
+export class Copies {
+  readonly #logs: Logs
+  readonly #members: Members
+
+  constructor(logs: Logs, members: Members) {
+    this.#members = members
+    this.#logs = logs
+    logs.calls.serve(copiesCall, async (partition, { end, count, timeoutMs }) => {
+      const found = () => partition.copies.filter((copy) => copy.end >= end && logs.isThere(copy.replica)).length
+      await logs.waits.until(() => !partition.isLeading || found() >= count, timeoutMs)
+      return { count: found() }
+    })
+  }
+
+  /** Only a voter has links to all other replicas, so any other peer cannot tell before the append. */
+  lacks(topic: TopicName, count: number): boolean {
+    const logs = this.#logs
+    const partition = logs.partition(topic)
+    if (!partition?.isVoter) return false
+    const replicas = new Set([...partition.voters, ...partition.copies.map(({ replica }) => replica)])
+    return [...replicas].filter((replica) => logs.isThere(replica)).length < this.#possible(topic, count)
+  }
+
+  /** Like `reach`, but asks for no more copies than the partition can have. Rejects with `NoMajority`. */
+  async has(topic: TopicName, wanted: Wanted): Promise<boolean> {
+    const logs = this.#logs
+    const count = this.#possible(topic, wanted.count)
+    const partition = logs.partition(topic)
+    if (count <= 1 + (partition?.isLeading ? partition.voters.length >> 1 : 0)) return true
+    // A leader of an earlier version does not answer the call. Its commit needed a majority.
+    const leader = logs.leaderOf(topic)
+    if (leader !== undefined && logs.runOf(leader) === undefined) return true
+    return (await this.reach(topic, { ...wanted, count }).then(() => true, expecting('ConfirmTimeout'))) === true
+  }
+
+  /** Kafka also caps `min.insync.replicas` at the number of replicas. */
+  #possible(topic: TopicName, count: number): number {
+    const { replicas = 1 } = this.#logs.entries.ofTopic(topic) ?? {}
+    const members = Math.max(this.#members.expectedDisks, this.#logs.votersOf(topic).length)
+    return Math.min(count, replicas, members === 4 ? 3 : members)
+  }
+
+  /** Rejects with `ConfirmTimeout` or `NoMajority`. */
+  async reach(topic: TopicName, wanted: Wanted): Promise<void> {
+    const { timeoutMs } = wanted
+    const { count } = await this.#logs.calls.ask(topic, copiesCall, wanted, timeoutMs + limits.logLeaseMs)
+    if (count >= wanted.count) return
+    const message = `${count} of ${wanted.count} replicas have the record after ${timeoutMs} ms. The record is committed`
+    const data = { wanted: wanted.count - 1, copies: count - 1, timeoutMs, feed: '', seq: 0 }
+    throw new GrapevineError('ConfirmTimeout', message, data)
+  }
+}

@@ -1,0 +1,95 @@
+/** The consumers of a queue, as its leader knows them. Only the exclusive or single active consumer is stored. */
+import { limits } from '../../../../base/limits.ts'
+import type { PeerId } from '../../../../base/types.ts'
+import { getOrAdd } from '../../../../base/wire/maps.ts'
+import type { Lane } from '../../../group/index/page.ts'
+import { type Holder, processOf } from '../calls.ts'
+import type { QueueLeader } from './leader.ts'
+
+export interface Seat {
+  /** The credit that the consumer has not used. It counts until `roomUntil`, by when the consumer should ask again. */
+  room: number
+  roomUntil: number
+  /** The sticky groups whose messages the consumer has in flight. */
+  readonly lanes: Set<Lane>
+}
+
+export class Seats {
+  /** In the order of arrival. */
+  readonly all = new Map<Holder, Seat>()
+  readonly #leader: QueueLeader
+  #absentSince = new Map<PeerId, number>()
+
+  constructor(leader: QueueLeader) {
+    this.#leader = leader
+  }
+
+  /** Seats a consumer, or returns the consumer with which it conflicts. */
+  enter(holder: Holder, isExclusive: boolean): Seat | Holder {
+    const { book, isFifo } = this.#leader
+    const known = this.all.get(holder)
+    if (known !== undefined) return known
+    const { sole } = book.facts
+    const other = sole?.holder ?? this.all.keys().next().value
+    if (other !== undefined && other !== holder && (isExclusive || sole?.isExclusive)) return other
+    if (isExclusive && sole === undefined) book.learn({ sole: { holder, isExclusive } })
+    const lanes = [...((!isFifo && book.held.get(holder)) || [])].flatMap((offset) => book.index.laneOf(offset) ?? [])
+    return getOrAdd(this.all, holder, () => ({ room: 0, roomUntil: 0, lanes: new Set(lanes) }))
+  }
+
+  leave(holder: Holder): void {
+    const { book, takers } = this.#leader
+    this.all.delete(holder)
+    takers.dismiss(holder)
+    if (book.facts.sole?.holder === holder) book.learn({ sole: undefined })
+  }
+
+  isActive(holder: Holder): boolean {
+    return (this.#leader.book.facts.sole?.holder ?? holder) === holder
+  }
+
+  /** Applies the rule `singleActive`. */
+  chooseActive(): void {
+    const { book, rules } = this.#leader
+    const { sole } = book.facts
+    if (sole?.isExclusive || (sole !== undefined) === (rules.singleActive === true)) return
+    const [holder] = this.all.keys()
+    if (sole !== undefined) book.learn({ sole: undefined })
+    else if (holder !== undefined) book.learn({ sole: { holder, isExclusive: false } })
+  }
+
+  /**
+   * Ends the consumers of processes that are gone, and takes back their messages. A wrong guess is safe, because such a
+   * consumer gets messages only from the leader, and cannot settle a message that was delivered again.
+   */
+  dropAbsent(): void {
+    const { book, settings, loans, takers } = this.#leader
+    const { sole } = book.facts
+    const lent = settings.keepInFlight ? [] : book.held.keys()
+    const holders = new Set([...this.all.keys(), ...takers.holders, ...lent, ...(sole ? [sole.holder] : [])])
+    const absentSince = new Map<PeerId, number>()
+    for (const some of Map.groupBy(holders, (holder) => holder.slice(0, holder.lastIndexOf('/'))).values()) {
+      if (!this.#isGone(some[0] as Holder, absentSince)) continue
+      for (const holder of some) {
+        this.leave(holder)
+        if (!settings.keepInFlight) for (const offset of book.held.get(holder) ?? []) loans.takeBack(offset, 'lapsed')
+      }
+    }
+    this.#absentSince = absentSince
+  }
+
+  #isGone(holder: Holder, absentSince: Map<PeerId, number>): boolean {
+    const { logs, steadyNow } = this.#leader
+    const { peer, run } = processOf(holder)
+    const current = logs.runOf(peer)
+    if (current !== undefined) {
+      logs.friends.keep(peer)
+      return current !== run
+    }
+    // A new leader may simply have no connection to the peer yet.
+    logs.friends.reach(peer)
+    const since = this.#absentSince.get(peer) ?? steadyNow
+    absentSince.set(peer, since)
+    return logs.friends.isUnreachable(peer) || steadyNow - since >= limits.logHeardMs
+  }
+}

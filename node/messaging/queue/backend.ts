@@ -1,0 +1,137 @@
+/** The interfaces between a queue and its engine. `classic.ts` is one engine, and `log/queue/` is the other. */
+import type { Selector } from '../../base/message/selector/selector.ts'
+import type { PullIterator } from '../../base/pull-iterator.ts'
+import type {
+  ConsumeOptions,
+  DeadReason,
+  FeedId,
+  GroupEvent,
+  GroupSettings,
+  Headers,
+  Message,
+  QueueStats,
+  QueueSummary,
+  Receipt,
+  SendOptions,
+  Settling,
+  TopicName,
+} from '../../base/types.ts'
+import type { RecordInput } from '../../base/wire/body.ts'
+import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
+import type { LoadBudget } from '../group/delivery/load-budget.ts'
+import type { Member } from '../group/member.ts'
+import type { Codec } from '../topic/codec.ts'
+import type { Rules } from './rules.ts'
+import type { QueueSeat } from './seats.ts'
+import type { checkReceiveOptions } from './settings.ts'
+
+export type SentRecord = Pick<Receipt, 'feed' | 'index'>
+export type Receiving = ReturnType<typeof checkReceiveOptions>
+export type Counts = Pick<QueueStats, 'records' | 'ready' | 'inFlight' | 'delayed'>
+
+export interface LatestDelivery {
+  /** False if the record has been delivered again since the receipt was issued. */
+  isSame: boolean
+  /** True if the visibility timeout of the latest delivery is known to have ended. */
+  isOver: boolean
+  /** Acknowledges or otherwise settles the latest delivery. This works even if the record is back in the queue. */
+  settling: Settling
+}
+
+export interface Browsing {
+  codec: Codec
+  max: number
+  offset?: number
+  /**
+   * A soft limit on the total size of the values. The record that crosses the limit is still returned, so that the
+   * caller can tell that the result was cut short.
+   */
+  bytesMax?: number
+  selector?: Selector | undefined
+  /** Gets at least the headers that Grapevine itself writes. */
+  isWanted?(headers: Headers): boolean
+}
+
+/** `group/delivery/consumer.ts` describes the methods. */
+export interface EngineConsumer<T> extends PullIterator<DeliveredRecord<T>> {
+  readonly isOverLimit: boolean
+  /** Once the consumer has ended, resolves when its engine knows that. */
+  readonly left?: Promise<void> | undefined
+  serveClient(budget: LoadBudget): void
+  limit(concurrency: number): void
+  select(selector: Selector): void
+  offered(isOver: () => boolean): Promise<void>
+  endForNow(): void
+}
+
+/** Everything but sending, which reaches both engines through `Topics.writerOf`. `PublicQueue` describes the methods. */
+export interface QueueBackend {
+  readonly settings: GroupSettings
+  readonly inFlight: number
+  open(): Promise<void>
+  receive<T>(asked: Receiving, codec: Codec, holder?: object): Promise<DeliveredRecord<T>[]>
+  /** Rejects with `GroupInUse` if the consumer conflicts with another, because one of them is exclusive. */
+  admit?(seat: QueueSeat): Promise<void>
+  consume<T>(codec: Codec, options: ConsumeOptions, seat: QueueSeat): EngineConsumer<T>
+  /** Returns undefined if this engine cannot have issued the receipt. */
+  byReceipt(receipt: string): Settling | undefined
+  latestDelivery(receipt: string): Promise<LatestDelivery | undefined>
+  finish(receipt: string): Promise<void>
+  duplicateOf(own: SentRecord, options: SendOptions): Promise<(SentRecord & { headers: Headers }) | undefined>
+  hasRoom(bytes: number, count: number): Promise<boolean>
+  browse<T>(browsing: Browsing): Promise<Message<T>[]>
+  browseAll<T>(codec: Codec, selector: Selector | undefined): AsyncIterable<Message<T>>
+  /** Whether any unacknowledged message is wanted. */
+  has(isWanted: NonNullable<Browsing['isWanted']>): Promise<boolean>
+  purge(keepInFlight: boolean): Promise<number>
+  counts(): Promise<Counts & { members: readonly Pick<QueueSummary['members'][number], 'peer'>[] }>
+  currentCounts(unsettled: number | undefined): Promise<Pick<Counts, 'ready' | 'inFlight'>>
+  readyCount(): Promise<number>
+  events(): AsyncIterable<GroupEvent>
+  drain(): Promise<void>
+  /** An engine without a leader needs these three to find the messages that other consumers or peers have. */
+  catchUp?(): Promise<void>
+  releasePrefetched?(): void
+  hasReady?(): Promise<boolean>
+}
+
+export interface LogCounts extends Counts, Pick<QueueSummary, 'members'> {
+  /** The dead letters that no destination has taken yet. They count as delayed. */
+  dying: number
+  isMigrating: boolean
+}
+
+export interface LogBackend extends QueueBackend {
+  readonly feed: FeedId
+  counts(timeoutMs?: number): Promise<LogCounts>
+  countHeld(into: Map<object, number>): void
+}
+
+export interface LogEngine {
+  has(name: TopicName): boolean
+  /** Returns undefined unless the queue is on a log. */
+  open(name: TopicName): LogBackend | undefined
+  opened(): Iterable<LogBackend>
+  /** Returns the queues that this peer leads. */
+  led(): TopicName[]
+  create(name: TopicName, kind: { isFifo: boolean; wasClassic: boolean }): Promise<void>
+}
+
+/** What the log engine needs from the rest of the peer. */
+export interface QueueHost {
+  settingsOf(name: TopicName, isFifo: boolean): GroupSettings
+  rulesOf(name: TopicName): Rules
+  isPaused(name: TopicName): boolean
+  isDraining(): boolean
+  /** Resolves when the destination has confirmed the dead letter. */
+  sendDeadLetter(from: TopicName, letter: RecordInput, reason: DeadReason): Promise<void>
+  /** Called when this peer has learned that the queue is on a log. */
+  onMoved(name: TopicName): void
+  /** Returns the end of the queue's topic on this peer, or -1 if only other peers have the topic. */
+  topicEndOf(name: TopicName): number | undefined
+  openClassic(name: TopicName): Promise<Member>
+  /** Returns the topics that have an open subscription on this peer. */
+  subscribed(): ReadonlySet<TopicName>
+  /** Whether a consumer group or a named subscription reads the queue's topic. */
+  hasDurableReaders(name: TopicName): boolean
+}

@@ -1,0 +1,165 @@
+/** What every durable queue promises, on either engine. Each step uses another of three peers. */
+import { isDeepStrictEqual } from 'node:util'
+import * as assert from 'uvu/assert'
+import { refusal } from '../../helper/refusal.ts'
+import { suite } from '../../helper/suite.ts'
+import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
+
+const test = suite('queue')
+
+function both(name, options, story) {
+  for (const engine of ['classic', 'log'])
+    test(`${engine}: ${name}`, () => withQueue({ engine, ...options }, (...given) => story(...given, engine)))
+}
+
+both('a message keeps its id and headers, and is settled by receipt', {}, async ([a, b, c], _, engine) => {
+  assert.is((await c.stats()).settings.engine ?? 'classic', engine)
+  const sent = await a.send({ n: 1 }, { headers: { trace: '7' } })
+  assert.equal(valuesOf(await c.browse()), [{ n: 1 }])
+  const got = await takeOne(b)
+  assert.equal([got.value, got.headers, got.attempt], [{ n: 1 }, { trace: '7' }, 1])
+  assert.equal([got.topic, got.feed, got.index], ['jobs', sent.feed, sent.index])
+  await c.byReceipt(got.receipt).ack()
+  assert.equal(await a.receive({ waitMs: 35_000 }), [])
+})
+
+both('priority, delay, expiry and deduplication apply', {}, async ([a, b], world) => {
+  await a.send('late', { delayMs: 8_000 })
+  await a.send('plain', { dedupId: 'x' })
+  await a.send('again', { dedupId: 'x' })
+  await a.send('gone', { expiresMs: 200 })
+  await a.send('urgent', { priority: 9 })
+  await world.sleep(500)
+  assert.equal(valuesOf(await takeAll(b, { waitMs: 2_500 })), ['urgent', 'plain'])
+  assert.is((await takeOne(b)).value, 'late')
+})
+
+both('a failing message dies and is redriven', { visibilityMs: 1_000, maxReceives: 2 }, async ([a, b, c], world) => {
+  await a.send('one', { headers: { trace: '7' } })
+  const [first, second] = [await takeOne(b), await takeOne(b)]
+  assert.is(second.attempt, 2)
+  assert.is((await refusal(first.ack())).code, 'LeaseLost')
+  await second.nack()
+  await world.until(async () => isDeepStrictEqual(await countsOf(c), { ready: 0, inFlight: 0, delayed: 0, dead: 1 }))
+  assert.is(await c.redrive(), 1)
+  const again = await takeOne(b)
+  assert.equal([again.value, again.attempt, again.headers.trace], ['one', 1, '7'])
+})
+
+both('a FIFO group waits for its message in flight', { fifo: true }, async ([a, b, c]) => {
+  for (const n of range(3)) await a.send(n, { groupId: 'g' })
+  const first = await takeOne(b)
+  assert.equal(await c.receive({ waitMs: 3_000 }), [])
+  await first.nack()
+  assert.equal(valuesOf(await takeAll(c, { runs: true })), [0, 1, 2])
+})
+
+both('a selector passes over other messages, and a purge removes them', {}, async ([a, b, c], world) => {
+  for (const n of range(6)) await a.send(n, { headers: { n: String(n) } })
+  assert.equal(valuesOf(await takeAll(b, { where: 'n > 3' })), [4, 5])
+  assert.is(await c.purge(), 4)
+  await world.sleep(500)
+  assert.equal(await b.receive(), [])
+})
+
+both('a full queue refuses', { maxLength: 2, overflow: 'reject-publish' }, async ([a, b]) => {
+  for (const n of range(2)) await a.send(n)
+  assert.is((await refusal(a.send(2))).code, 'QueueTooLong')
+  assert.equal(valuesOf(await takeAll(b)), [0, 1])
+  await a.send(3)
+})
+
+both('a full queue drops its head', { maxLength: 2, keepDropped: true }, async ([a, b], world) => {
+  for (const n of range(5)) await a.send(n)
+  await world.until(async () => (await b.stats()).dead === 3)
+  assert.equal(sorted(valuesOf(await takeAll(b))), [3, 4])
+})
+
+both('consumers share messages from every kind of sender', {}, async ([a], world) => {
+  const [sender, ...workers] = world.peers
+  const got = workers.map(() => [])
+  for (const [i, worker] of workers.entries())
+    worker.run(async (peer) => {
+      for await (const job of peer.queue('jobs').consume({ concurrency: 5 })) {
+        got[i].push(job.value)
+        await job.ack()
+      }
+    })
+  const exchange = await sender.exchange('all', { type: 'fanout' })
+  await a.bind('all')
+  await world.sleep(4_000)
+  await Promise.all(range(20).map((n) => a.send(n)))
+  await sender.topic('jobs').publishMany(range(20, 20).map((value) => ({ value })))
+  await sender.publish('jobs', 40)
+  await exchange.publish(41)
+  await world.until(() => got.flat().length >= 42)
+  assert.equal(sorted(got.flat()), range(42))
+  assert.ok(got.every(({ length }) => length > 0))
+})
+
+both('a pause survives a power cut of all peers', {}, async ([a, b], world) => {
+  await a.send(0)
+  const held = await takeOne(b)
+  assert.equal(await a.configure({ paused: true }), { paused: true })
+  await a.send(1)
+  await held.ack()
+  assert.equal(await b.receive({ waitMs: 3_000 }), [])
+  for (const peer of world.peers) await peer.crash('power')
+  for (const peer of world.peers) await peer.restart()
+  const [first, second] = world.peers.map((peer) => peer.queue('jobs'))
+  assert.equal(await first.receive({ waitMs: 15_000 }), [])
+  const waiting = takeOne(first)
+  await second.configure({ paused: false })
+  assert.is((await waiting).value, 1)
+})
+
+both('the back-off doubles up to its limit', { maxReceives: 0 }, async ([a, b], world) => {
+  await a.configure({ backoffMs: 1_000, backoffMaxMs: 4_000 })
+  await a.send(0)
+  let message = await takeOne(b)
+  for (const fullMs of [1_000, 2_000, 4_000, 4_000, 4_000]) {
+    const start = world.now
+    await message.nack()
+    message = await takeOne(b)
+    const ms = world.now - start
+    assert.ok(ms >= fullMs / 2 && ms < fullMs + 500, `waited ${ms} of ${fullMs} ms`)
+  }
+})
+
+both('the topic of the queue shows its messages', {}, async ([a, b], world) => {
+  const [, , reader] = world.peers
+  const sent = await a.send(0)
+  const [old, live] = [[], []]
+  for (const [from, into] of Object.entries({ earliest: old, latest: live }))
+    reader.run(async (peer) => {
+      for await (const message of peer.topic('jobs').subscribe({ from })) into.push(message)
+    })
+  await world.sleep(2_000)
+  await a.send(1)
+  assert.equal(valuesOf(await takeAll(b)), [0, 1])
+  assert.equal([valuesOf(old), valuesOf(live)], [[0, 1], [1]])
+  assert.equal([old[0].feed, old[0].index], [sent.feed, sent.index])
+})
+
+both('a commit acknowledges and sends', {}, async ([a, b], world, engine) => {
+  const results = world.peers[2].queue('results', { engine })
+  await results.stats()
+  await a.send(1)
+  await world.peers[1].commit({ ack: [await takeOne(b)], send: [{ queue: 'results', value: 2 }] })
+  assert.equal(valuesOf(await takeAll(results)), [2])
+  assert.is((await a.stats()).records, 0)
+})
+
+both('a deleted queue starts empty', {}, async ([a, b], world, engine) => {
+  const [, , peer] = world.peers
+  const names = async () => (await peer.queues()).map(({ name }) => name)
+  await a.send('old')
+  assert.equal([await names(), await peer.logs()], [['jobs'], []])
+  await b.delete()
+  await world.until(async () => (await names()).length === 0)
+  const again = peer.queue('jobs', { engine })
+  await again.send('new')
+  assert.equal(valuesOf(await takeAll(again)), ['new'])
+})
+
+test.run()

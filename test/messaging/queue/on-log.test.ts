@@ -1,0 +1,156 @@
+/** What only a queue on a log promises. Faults hit each peer in turn, so that they also hit the leader. */
+import * as assert from 'uvu/assert'
+import { refusal } from '../../helper/refusal.ts'
+import { suite } from '../../helper/suite.ts'
+import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
+
+const test = suite('queue')
+const log = { engine: 'log' }
+const unconfirmed = /^(ConfirmTimeout|NoMajority)$/
+
+test('a peer that is cut off neither confirms nor delivers', () =>
+  withQueue(log, async (queues, world) => {
+    for (const [i, peer] of world.peers.entries()) {
+      const [alone, other] = [queues[i], queues[(i + 1) % 3]]
+      await alone.send(i)
+      await world.partition([peer])
+      const refused = [refusal(alone.receive()), refusal(alone.send('unknown', { timeoutMs: 25_000 }))]
+      for (const { code } of await Promise.all(refused)) assert.match(code, unconfirmed)
+      assert.equal(valuesOf(await takeAll(other)), [i])
+      await world.heal()
+      await alone.send('back')
+      assert.is((await takeAll(alone)).at(-1).value, 'back')
+    }
+  }))
+
+test('after two orderly stops, the third peer confirms nothing', () =>
+  withQueue(log, async ([, , queue], world) => {
+    const [a, b] = world.peers
+    await a.close()
+    await queue.send(1)
+    await world.sleep(20_000)
+    await b.close()
+    assert.match((await refusal(queue.send(2))).code, unconfirmed)
+    await a.restart()
+    assert.is((await takeOne(queue, 30_000)).value, 1)
+  }))
+
+test('order, deduplication ids and receipts survive each crash', () => {
+  const options = { ...log, fifo: true, keepInFlight: true, visibilityMs: 600_000 }
+  return withQueue(options, async ([a], world) => {
+    const send = (queue, n) => queue.send(n, { groupId: 'g', dedupId: `id${n}` })
+    const first = await send(a, 0)
+    const { receipt } = await takeOne(a)
+    for (const [i, peer] of world.peers.entries()) {
+      await peer.crash('power')
+      const queue = world.peers[(i + 1) % 3].queue('jobs', options)
+      await send(queue, i + 1)
+      assert.is((await send(queue, 0)).index, first.index)
+      assert.equal(await queue.receive({ waitMs: 4_000 }), [])
+      await peer.restart()
+      await world.sleep(3_000)
+    }
+    const queue = world.peers[2].queue('jobs', options)
+    await queue.byReceipt(receipt).ack()
+    assert.equal(valuesOf(await takeAll(queue)), [1, 2, 3])
+  })
+})
+
+test('the length limit is exact for concurrent senders', () =>
+  withQueue({ ...log, maxLength: 10, overflow: 'reject-publish' }, async (queues) => {
+    const outcomes = await Promise.allSettled(range(30).map((n) => queues[n % 3].send(n)))
+    assert.is(outcomes.filter(({ reason }) => reason?.code === 'QueueTooLong').length, 20)
+    for (const queue of queues) assert.equal(await countsOf(queue), { ready: 10, inFlight: 0, delayed: 0, dead: 0 })
+  }))
+
+test('an urgent message overtakes the whole backlog', () =>
+  withQueue(log, async ([a, b], world) => {
+    await world.peers[0].topic('jobs').publishMany(range(12_000).map((value) => ({ value })))
+    await a.send('urgent', { priority: 9 })
+    assert.equal(valuesOf(await b.receive({ max: 3 })), ['urgent', 0, 1])
+  }))
+
+test('a standby consumer takes over within three seconds of a crash', () =>
+  withQueue({ ...log, maxReceives: 0 }, async ([a], world) => {
+    await a.configure({ singleActive: true })
+    const holders = []
+    for (const peer of world.peers)
+      peer.run(async (inside) => {
+        for await (const _ of inside.queue('jobs').consume()) holders.push(peer)
+      })
+    for (const n of range(3)) await a.send(n)
+    for (const round of range(4, 1)) {
+      await world.sleep(5_000)
+      assert.is(holders.length, round)
+      const active = holders.at(-1)
+      await active.crash()
+      await world.until(() => holders.length > round, { withinMs: 3_000 })
+      await active.restart()
+    }
+  }))
+
+test('one delayed message does not keep the acknowledged messages on disk', () =>
+  withQueue({ ...log, codec: 'bytes' }, async ([a, b], world) => {
+    const body = Uint8Array.from({ length: 900_000 }, () => world.random() * 256)
+    await a.send(Uint8Array.of(7), { delayMs: 200_000 })
+    for (const _ of range(80)) {
+      await a.send(body)
+      await (await takeOne(b)).ack()
+    }
+    for (const peer of world.peers)
+      await world.until(async () => (await peer.status()).bytes.stored < 20e6, { withinMs: 120_000 })
+    for (const peer of world.peers) await peer.crash('power')
+    for (const peer of world.peers) await peer.restart()
+    const queue = world.peers[2].queue('jobs', { codec: 'bytes' })
+    assert.equal([...(await takeOne(queue, 200_000)).value], [7])
+    assert.is((await queue.stats()).records, 1)
+  }), { deadlineMs: 120_000 })
+
+for (const victim of range(3))
+  test(`a migration survives the crash of peer ${victim}`, () =>
+    withQueue({ fifo: true }, async ([a, b, c], world) => {
+      const send = (queue, n) => queue.send(n, { groupId: 'g', dedupId: `id${n}` })
+      const sent = []
+      for (const n of range(60)) sent.push(await send([a, b, c][Math.floor(n / 20)], n))
+      await (await takeOne(b)).ack()
+      await (await takeOne(b)).nack()
+      const other = [a, b, c][(victim + 1) % 3]
+      const migrating = other.migrate()
+      await world.sleep(1_050)
+      await world.peers[victim].crash()
+      await world.peers[victim].restart()
+      await send(other, 60)
+      await migrating
+      await send(other, 0)
+      assert.is((await other.stats()).settings.engine, 'log')
+      const got = await takeAll(other, { runs: true })
+      assert.equal(valuesOf(got), range(60, 1))
+      assert.equal([got[0].attempt, got[0].feed, got[0].index], [2, sent[1].feed, sent[1].index])
+    }))
+
+test('senders and consumers go on through a migration', () =>
+  withQueue({}, async ([a, , c], world) => {
+    const got = []
+    world.peers[1].run(async (peer) => {
+      for await (const job of peer.queue('jobs').consume()) {
+        got.push(job.value)
+        await job.ack()
+      }
+    })
+    const migrating = world.sleep(3_000).then(() => c.migrate())
+    for (const n of range(100)) await Promise.all([a.send(n), world.sleep(50)])
+    await migrating
+    await world.sleep(10_000)
+    assert.equal(sorted(got), range(100))
+  }))
+
+test('a namespace chooses the engine of its new queues only', () =>
+  withQueue({}, async ([old], world) => {
+    const [a, b] = world.peers
+    await a.namespaces.configure('/', { queueEngine: 'log' })
+    assert.is((await b.queue('new').stats()).settings.engine, 'log')
+    assert.is((await old.stats()).settings.engine, undefined)
+    assert.match((await refusal(b.queue('jobs', log).send(1))).message, 'grapevine queue migrate jobs')
+  }))
+
+test.run()
