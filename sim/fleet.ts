@@ -23,8 +23,9 @@ export class Fleet {
   constructor(world: World, history: History, { peers, workload }: Pick<Plan, 'peers' | 'workload'>) {
     this.world = world
     this.history = history
-    const { amnesic = [], names, kafka } = workload
-    const expectPeers = names?.expectsPeers || kafka ? peers.filter(({ role }) => role !== 'guest').length : 1
+    const { amnesic = [], names, kafka, gateways } = workload
+    const needsMajority = kafka || gateways?.queues.some(({ kind }) => kind === 'quorum' || kind === 'fifo')
+    const expectPeers = names?.expectsPeers || needsMajority ? peers.filter(({ role }) => role !== 'guest').length : 1
     const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
     const batches = new Map<string, StoredBatch>()
     for (const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } of peers) {

@@ -1,6 +1,6 @@
 /**
  * Checks the order and the duplicates that AMQP and SQS consumers see. A deviation in a calm cluster breaks G7. Near a
- * fault, it is excused in a classic queue, and is a known fault in a quorum or FIFO queue.
+ * fault, it is excused in a classic queue, but never in a quorum or FIFO queue.
  */
 import type { GatewayQueuePlan } from '../plan.ts'
 import { fifoGroupOf, type SentMessage } from '../workload/gateway/history.ts'

@@ -15,7 +15,7 @@ import { confirmationOf, excuseOfLoss } from './durability.ts'
 /**
  * The guarantee that a violation breaks. Besides G1 to G9, there are these:
  *
- * - `quorum`, `fifo`: such a queue keeps the promises of RabbitMQ or Amazon SQS under faults. These are known faults.
+ * - `quorum`, `fifo`: such a queue keeps the promises of RabbitMQ or Amazon SQS under faults.
  * - `deletion`: deleted data stays deleted.
  * - `crash`: no error goes uncaught.
  * - `expected`: the expectations in a scenario file are met.
@@ -41,6 +41,8 @@ export interface Violation {
   at: number
   text: string
   ids: (number | string)[]
+  /** Set for a fault that `sim/known-faults.json` lists. */
+  isKnown?: true
 }
 
 export interface PeerView {

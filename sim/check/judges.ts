@@ -40,9 +40,6 @@ export interface HealedMesh {
   readDead(peer: string, topic: string): void
 }
 
-/** The promises that today's queues are known to break. `sim/known-faults.json` has plans that show it. */
-const knownFaults: readonly PromiseName[] = ['quorum', 'fifo']
-
 const lookMs = 500
 /** The liveness phase ends after this many consecutive checks in which no judge has a pending condition. */
 const quietLooks = 3
@@ -119,7 +116,7 @@ export class Judges {
 
   conclude(): void {
     for (const violation of this.#judges.flatMap(([, judge]) => judge.verdict())) {
-      const list = knownFaults.includes(violation.promise) ? this.knownFaults : this.violations
+      const list = violation.isKnown ? this.knownFaults : this.violations
       list.push(violation)
     }
   }

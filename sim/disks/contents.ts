@@ -26,8 +26,8 @@ export function noteBatch(history: History, batch: Batch): StoredBatch {
   return stored
 }
 
-/** The last record of a log's batch has the leader's notes. The marks have the id of the log. */
-function noteInLog({ disks, partitions, now }: History, batch: StoredBatch, records: Records): StoredBatch {
+/** The last record of a log's batch has the leader's notes. The marks have the log's id, or its queue's name. */
+function noteInLog({ disks, partitions, gateways, now }: History, batch: StoredBatch, records: Records): StoredBatch {
   const { term, committed, opening, hasBlocks } = decodeNotes(records.value(records.count - 1))
   const stored = { ...batch, term }
   const partition = partitions.get(batch.topic) ?? new StoredPartition()
@@ -41,7 +41,7 @@ function noteInLog({ disks, partitions, now }: History, batch: StoredBatch, reco
     const ids = hasBlocks
       ? Array.from(recordsOfBlock(Buffer.from(records.value(at))), ({ value }) => idIn(value))
       : [Number(records.headers(at).id ?? idIn(records.value(at)))]
-    for (const id of ids) if (id >= 0) disks.mark(markOf(log, id), stored)
+    for (const id of ids) if (id >= 0) disks.mark(markOf(gateways.queuesOnLogs.get(log) ?? log, id), stored)
   }
   return stored
 }

@@ -1,4 +1,4 @@
-/** Plans in which quorum and FIFO queues break their promise. When a fault is fixed, move its plan to the regressions. */
+/** Plans in which Grapevine breaks a promise. When a fault is fixed, move its plan to the regressions. */
 import { readFileSync } from 'node:fs'
 import * as assert from 'uvu/assert'
 import { suite } from '../helper/suite.ts'

@@ -281,14 +281,20 @@ export function openRecordsOf(
   })
 }
 
+/** A long queue keeps its count, so that the next query reads only what has changed. */
+const queueLags = new WeakMap<GroupState, LogReading & { log: TopicLog; lag: Lag }>()
+
 async function lagOf(
   log: TopicLog,
   parts: Pick<MemberParts, 'clock' | 'topics'>,
   state: GroupState,
   reading: LogReading,
 ): Promise<{ lag: number; delayed: number }> {
-  const open = openRecordsOf(log, parts, state, reading)
-  const lag = new Lag({ log, clock: parts.clock, slots: new Slots(reading.type) }, open)
+  const [{ clock }, { attributesOf, type, duplicates }, known] = [parts, reading, queueLags.get(state)]
+  const options = { log, clock, attributesOf, slots: new Slots(type), progress: state.progress, wallTime: () => clock.now() }
+  const isSame = known?.log === log && known.type === type && known.duplicates === duplicates
+  const lag = isSame ? known.lag : new Lag(options, openRecordsOf(log, parts, state, reading))
+  if (attributesOf !== undefined && log.records > limits.groupBacklogMax) queueLags.set(state, { ...reading, log, lag })
   const lags = await lag.bySlot(log.startOffset)
   return { lag: lags.reduce((sum, lag) => sum + lag, 0), delayed: lag.delayed }
 }

@@ -46,6 +46,17 @@ export function countDone({ low, ranges }: Readonly<DoneRanges>): number {
   return ranges.reduce((sum, [from, to]) => sum + to - from, low)
 }
 
+/** Counts the done indexes in [from, to). */
+export function countDoneIn({ low, ranges }: Readonly<DoneRanges>, from: number, to: number): number {
+  let count = Math.max(0, Math.min(low, to) - from)
+  for (let at = ranges.length > 0 ? countUpTo(ranges, to - 1) - 1 : -1; at >= 0; at--) {
+    const range = ranges[at] as Range
+    if (range[1] <= from) break
+    count += Math.min(range[1], to) - Math.max(range[0], from)
+  }
+  return count
+}
+
 /** Adds [from, to) and merges adjacent ranges. Returns false if a new range would exceed `rangesMax`. */
 function insert(ranges: [number, number][], from: number, to: number, rangesMax: number): boolean {
   let at = countUpTo(ranges, from)

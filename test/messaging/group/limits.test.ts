@@ -22,19 +22,19 @@ const reachedBy = (peer: SimulatedPeer) =>
   peer.history.flatMap((event: PeerEvent) => (event.type === 'limit-reached' ? [event] : []))
 const limitsOf = (peer: SimulatedPeer) => reachedBy(peer).map(({ limit }) => limit)
 
-test('a queue with too many delayed jobs reports that ready ones wait behind them', () =>
+test('a FIFO queue with too many delayed jobs reports that ready ones wait behind them', () =>
   simulate({ peers: 1 }, async (world) => {
     const [a] = world.peers
-    const queue = a.queue<number>('jobs')
+    const queue = a.queue<number>('jobs', { fifo: true })
     // The same as `send`, which would take longer.
     const headers = headersOf({ delayMs: hourMs }, Date.now())
-    await a.topic('jobs').publishMany(Array.from({ length: limits.queueDelayedMax + 1 }, () => ({ value: 0, headers })))
+    await a.topic('jobs').publishMany(Array.from({ length: limits.queueDelayedMax + 1 }, () => ({ value: 0, key: 'later', headers })))
     a.run(async () => {
       for await (const record of queue.consume({ concurrency: 10 })) await record.ack()
     })
     await world.sleep(30_000)
     assert.equal(limitsOf(a), [], 'all of them are for later')
-    await queue.send(1)
+    await queue.send(1, { groupId: 'now' })
     await world.until(() => limitsOf(a).length > 0)
     const [told] = reachedBy(a)
     assert.is(told?.limit, 'queueDelayedMax')

@@ -1,6 +1,8 @@
 /** What every durable queue promises, on either engine. Each step uses another of three peers. */
 import { isDeepStrictEqual } from 'node:util'
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import { headersOf } from '../../../node/messaging/queue/headers.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
@@ -32,6 +34,74 @@ both('priority, delay, expiry and deduplication apply', {}, async ([a, b], world
   await world.sleep(500)
   assert.equal(valuesOf(await takeAll(b, { waitMs: 2_500 })), ['urgent', 'plain'])
   assert.is((await takeOne(b)).value, 'late')
+})
+
+/** Sends messages in batches of 1,000, because a batch is always read whole. */
+async function fill(world, count, options = {}) {
+  const headers = headersOf(options, Date.now())
+  for (let from = 0; from < count; from += 1_000)
+    await world.peers[0].topic('jobs').publishMany(range(1_000, from).map((value) => ({ value, headers })))
+}
+
+both('urgent messages overtake a long backlog', { strictPriority: true }, async ([a, b], world) => {
+  await fill(world, 8_000)
+  await fill(world, 4_000, { priority: 6 })
+  await a.send('urgent', { priority: 9 })
+  assert.equal(valuesOf(await takeAll(b)), ['urgent', ...range(4_000), ...range(8_000)])
+})
+
+both('many delayed messages hold up no other message', {}, async ([a, b], world) => {
+  const delayed = limits.queueDelayedMax + 2_000
+  await fill(world, delayed, { delayMs: 3_600_000 })
+  await a.send('sooner', { delayMs: 70_000 })
+  await a.send('now')
+  assert.equal(valuesOf(await takeAll(b)), ['now'])
+  assert.equal(await countsOf(b), { ready: 0, inFlight: 0, delayed: delayed + 1, dead: 0 })
+  assert.is((await takeOne(b, 70_000)).value, 'sooner')
+})
+
+both('the counts of a long queue follow each change', { keepInFlight: true }, async ([a], world) => {
+  const expect = async (ready, inFlight, delayed) => {
+    assert.equal(await countsOf(a), { ready, inFlight, delayed, dead: 0 })
+    assert.is((await world.peers[0].queues())[0].records, ready + inFlight + delayed)
+  }
+  await fill(world, 5_000)
+  await a.send('urgent', { priority: 9, headers: { kind: 'urgent' } })
+  await fill(world, 5_000, { expiresMs: 20_000 })
+  await fill(world, 5_000, { delayMs: 10_000 })
+  await expect(10_001, 0, 5_000)
+  const [urgent] = await a.receive({ where: "kind = 'urgent'", waitMs: 5_000 })
+  await expect(10_000, 1, 5_000)
+  await urgent.ack()
+  await expect(10_000, 0, 5_000)
+  await world.sleep(10_000)
+  await expect(15_000, 0, 0)
+  await world.sleep(10_000)
+  await expect(10_000, 0, 0)
+  await a.purge()
+  await expect(0, 0, 0)
+})
+
+both('old jobs do not wait for a busy worker on another peer', { visibilityMs: 600_000 }, async ([a, b], world) => {
+  const [busy, free] = world.peers
+  const done = []
+  busy.run(async (peer) => {
+    for await (const _ of peer.queue('jobs').consume());
+  })
+  await a.send('long')
+  await world.sleep(3_000)
+  free.run(async (peer) => {
+    for await (const job of peer.queue('jobs').consume()) {
+      await world.sleep(50)
+      done.push(job.value)
+      await job.ack()
+    }
+  })
+  await world.sleep(5_000)
+  await Promise.all(range(60).map(() => a.send('old')))
+  await Promise.all(range(400).map(() => b.send('new')))
+  await world.until(() => done.length >= 90)
+  assert.is(done.filter((value) => value === 'old').length, 60)
 })
 
 both('a failing message dies and is redriven', { visibilityMs: 1_000, maxReceives: 2 }, async ([a, b, c], world) => {

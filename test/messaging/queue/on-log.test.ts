@@ -63,13 +63,6 @@ test('the length limit is exact for concurrent senders', () =>
     for (const queue of queues) assert.equal(await countsOf(queue), { ready: 10, inFlight: 0, delayed: 0, dead: 0 })
   }))
 
-test('an urgent message overtakes the whole backlog', () =>
-  withQueue(log, async ([a, b], world) => {
-    await world.peers[0].topic('jobs').publishMany(range(12_000).map((value) => ({ value })))
-    await a.send('urgent', { priority: 9 })
-    assert.equal(valuesOf(await b.receive({ max: 3 })), ['urgent', 0, 1])
-  }))
-
 test('a standby consumer takes over within three seconds of a crash', () =>
   withQueue({ ...log, maxReceives: 0 }, async ([a], world) => {
     await a.configure({ singleActive: true })

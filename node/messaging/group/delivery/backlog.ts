@@ -88,6 +88,17 @@ export class Backlog {
     return this.#nextExpiry
   }
 
+  /** The ready record that has the next turn. */
+  get next(): BacklogEntry | undefined {
+    const [lane] = this.#order.inOrder()
+    return lane && firstOf(lane)?.entry
+  }
+
+  /** Counts the ready records that have at least this priority. */
+  readyFrom(priority: number): number {
+    return this.#order.readyFrom(priority)
+  }
+
   hasAny(slot: number): boolean {
     return this.#index.hasAny(slot)
   }

@@ -43,6 +43,10 @@ export class DeliveryOrder {
     return this.#ready.crowded
   }
 
+  readyFrom(priority: number): number {
+    return this.#ready.sizeFrom(priority)
+  }
+
   hasLane(key: string): boolean {
     return this.#lanes.has(key)
   }

@@ -57,6 +57,8 @@ export interface DispatcherOptions extends DuplicateCheckOptions {
    * dispatcher assigns no records. Call `serve` when it becomes false.
    */
   awaitsUrgent?(): boolean
+  /** Whether the local consumers must borrow older records from another member first. If so, they are told to. */
+  defersToOthers?(): boolean
   onRoom(): void
   onIdle(): void
   /**
@@ -84,6 +86,8 @@ export interface PostponedRecord {
 }
 
 export class Dispatcher implements AckHandler {
+  /** When a local consumer last got records. */
+  assignedHereAt = Number.NEGATIVE_INFINITY
   readonly #tasks: Tasks
   readonly #options: DispatcherOptions
   readonly #recipients = new Recipients()
@@ -451,6 +455,8 @@ export class Dispatcher implements AckHandler {
     if (this.#options.awaitsUrgent?.() || this.#options.pacing?.isPaused()) return undefined
     const termOf = (slot: number) => this.#options.termOf(slot, now)
     for (const { recipient, sharers, isLate } of this.#recipients.turns(now)) {
+      const isLocal = recipient.target.to === undefined
+      if (isLocal && this.#options.defersToOthers?.()) continue
       const share = Math.ceil(backlog.ready / sharers)
       const room = roomOf(recipient)
       const runMax = recipient.target.takesRuns ? room : 0
@@ -463,6 +469,7 @@ export class Dispatcher implements AckHandler {
         this.#admission(recipient.target),
       )
       if (taken.length === 0) continue
+      if (isLocal) this.assignedHereAt = now
       this.#recipients.moveToEnd(recipient)
       for (const delivery of taken) delivery.assignedTo = recipient
       recipient.count += taken.length

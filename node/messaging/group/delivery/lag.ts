@@ -1,11 +1,13 @@
 /**
  * Computes a group's lag, which is the number of unacknowledged records in the log. Expired records and duplicates are
- * not counted.
+ * not counted. A queue's log is counted in spans, and a span is read again only when its count can have changed.
  */
 import type { FeedId } from '../../../base/types.ts'
-import type { OpenRecords, OpenRecordsOptions } from './open-records.ts'
+import type { SignedHead } from '../../../base/wire/head.ts'
+import type { OpenRecord, OpenRecords, OpenRecordsOptions } from './open-records.ts'
 
-export interface LagOptions extends Pick<OpenRecordsOptions, 'log' | 'clock' | 'slots'> {
+export interface LagOptions
+  extends Pick<OpenRecordsOptions, 'log' | 'clock' | 'slots' | 'progress' | 'attributesOf' | 'wallTime'> {
   /**
    * Whether the record was delivered and its visibility timeout is still running. Undefined if this peer cannot know.
    */
@@ -22,6 +24,21 @@ export interface Tally {
 
 export const emptyTally: Readonly<Tally> = { delayed: 0, delayedDuplicates: 0, inFlight: 0, perhapsInFlight: 0 }
 
+/** The count of consecutive batches. A span ends with the first batch that reaches a multiple of `spanRecords`. */
+interface Span {
+  readonly from: number
+  to: number
+  readonly lags: number[]
+  readonly tally: Tally
+  /** The indexes of each feed, and `Progress.markOf` for them. */
+  readonly feeds: Map<FeedId, { from: number; to: number; mark: number }>
+  /** When the first delay ends, and when the first record expires. */
+  dueAt: number
+  expiresAt: number
+}
+
+const spanRecords = 4_096
+
 export class Lag {
   readonly #options: LagOptions
   readonly #open: OpenRecords
@@ -31,6 +48,8 @@ export class Lag {
    */
   #countedTo = 0
   #tally = emptyTally
+  /** The complete spans of the last count, by their first offsets. They hold while the log has the same `shape`. */
+  #known: { shape: string; spans: Map<number, Span> } | undefined
 
   constructor(options: LagOptions, open: OpenRecords) {
     this.#options = options
@@ -50,35 +69,72 @@ export class Lag {
   }
 
   async bySlot(low: number): Promise<number[]> {
-    const { log, clock, slots, isInFlight } = this.#options
-    const lags = new Array<number>(slots.count).fill(0)
+    const { log, clock, attributesOf } = this.#options
     const { rewinds } = this.#open
-    const filter = this.#open.newFilter()
-    const tally = { ...emptyTally }
-    let isDone = true
-    for (let offset = Math.max(low, this.#countedTo, await this.#open.firstOffset()); ; ) {
+    const shape = attributesOf && `${rewinds} ${log.endOffset - log.records} ${log.holes().length}`
+    const known = shape === this.#known?.shape ? this.#known?.spans : undefined
+    const [filter, spans] = [this.#open.newFilter(), new Map<number, Span>()]
+    let span = this.#spanAt(Math.max(low, this.#countedTo, known ? 0 : await this.#open.firstOffset()))
+    for (let isDone = true; ; ) {
       const pause = clock.breathe()
       if (pause !== undefined) await pause
-      const at = await log.at(offset)
-      if (at === undefined) {
-        this.#tally = tally
-        return lags
+      const counted = span.to === span.from ? known?.get(span.from) : undefined
+      if (counted !== undefined && this.#holds(counted)) {
+        span = counted
+        isDone = false
+      } else {
+        const at = await log.at(span.to)
+        if (at === undefined) break
+        span.to = at.nextOffset
+        const open = 'damaged' in at ? undefined : this.#open.of(at.batch, filter)
+        isDone &&= open?.length === 0 && this.#open.rewinds === rewinds
+        if (isDone) this.#countedTo = span.to
+        if (!('damaged' in at)) this.#add(span, at.batch.head, open ?? [])
       }
-      offset = at.nextOffset
-      const open = 'damaged' in at ? undefined : this.#open.of(at.batch, filter)
-      isDone &&= open?.length === 0 && this.#open.rewinds === rewinds
-      if (isDone) this.#countedTo = offset
-      if ('damaged' in at) continue
-      const { feed, fields: head } = at.batch.head
-      for (const { slot, i, isDelayed, isExpired, isDuplicate } of open ?? []) {
-        if (isDuplicate && isDelayed) tally.delayedDuplicates++
-        if (isExpired || isDuplicate) continue
-        lags[slot] = (lags[slot] ?? 0) + 1
-        const isOut = !isDelayed && isInFlight !== undefined && isInFlight(slot, feed, head.firstIndex + i)
-        if (isDelayed) tally.delayed++
-        else if (isOut) tally.inFlight++
-        else if (isOut === undefined) tally.perhapsInFlight++
-      }
+      if (shape === undefined || Math.floor(span.to / spanRecords) === Math.floor(span.from / spanRecords)) continue
+      spans.set(span.from, span)
+      span = this.#spanAt(span.to)
+    }
+    this.#known = shape !== undefined && spans.size > 0 ? { shape, spans } : undefined
+    for (const { lags, tally } of spans.values()) {
+      for (let slot = 0; slot < lags.length; slot++) span.lags[slot] = (span.lags[slot] ?? 0) + (lags[slot] ?? 0)
+      for (const name of Object.keys(tally) as (keyof Tally)[]) span.tally[name] += tally[name]
+    }
+    this.#tally = span.tally
+    return span.lags
+  }
+
+  #spanAt(from: number): Span {
+    const [lags, never] = [new Array<number>(this.#options.slots.count).fill(0), Number.POSITIVE_INFINITY]
+    return { from, to: from, lags, tally: { ...emptyTally }, feeds: new Map(), dueAt: never, expiresAt: never }
+  }
+
+  #holds({ feeds, dueAt, expiresAt }: Span): boolean {
+    const { clock, wallTime, progress } = this.#options
+    if (clock.now() >= dueAt || wallTime() >= expiresAt) return false
+    return feeds.entries().every(([feed, { from, to, mark }]) => progress.markOf(feed, from, to) === mark)
+  }
+
+  #add(span: Span, { feed, fields: { firstIndex, count } }: SignedHead, open: readonly OpenRecord[]): void {
+    const { isInFlight, progress, attributesOf } = this.#options
+    const { lags, tally, feeds } = span
+    if (attributesOf !== undefined) {
+      const { from, to, mark } = feeds.get(feed) ?? { from: firstIndex, to: firstIndex, mark: 0 }
+      const end = firstIndex + count
+      feeds.set(feed, { from, to: end, mark: to > firstIndex ? Number.NaN : mark + progress.markOf(feed, to, end) })
+    }
+    for (const { slot, i, isDelayed, isExpired, isDuplicate, hasId, notBefore, expires } of open) {
+      // Whether a record is a duplicate depends on other spans.
+      if (hasId) span.dueAt = Number.NEGATIVE_INFINITY
+      if (isDuplicate && isDelayed) tally.delayedDuplicates++
+      if (isExpired || isDuplicate) continue
+      lags[slot] = (lags[slot] ?? 0) + 1
+      if (isDelayed) span.dueAt = Math.min(span.dueAt, notBefore)
+      if (expires !== undefined) span.expiresAt = Math.min(span.expiresAt, expires)
+      const isOut = !isDelayed && isInFlight !== undefined && isInFlight(slot, feed, firstIndex + i)
+      if (isDelayed) tally.delayed++
+      else if (isOut) tally.inFlight++
+      else if (isOut === undefined) tally.perhapsInFlight++
     }
   }
 }

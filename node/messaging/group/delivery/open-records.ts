@@ -50,7 +50,9 @@ export interface OpenRecord {
    * passed no `DuplicateFilter`.
    */
   isDuplicate: boolean
+  hasId: boolean
   notBefore: number
+  expires: number | undefined
   /** The record's key, if the group delivers the records of each key in order. */
   key: string | undefined
 }
@@ -119,7 +121,8 @@ export class OpenRecords {
       const isExpired = expires !== undefined && expires <= wallTime()
       const id = dedupId === undefined || key === undefined ? dedupId : scopedId(key, attributes)
       const isDuplicate = id !== undefined && filter?.isDuplicate(id, feed, head.firstIndex + i, time) === true
-      open.push({ slot, i, isDelayed: notBefore > clock.now(), isExpired, isDuplicate, notBefore, key })
+      const isDelayed = notBefore > clock.now()
+      open.push({ slot, i, isDelayed, isExpired, isDuplicate, hasId: id !== undefined, notBefore, expires, key })
     }
     return open
   }

@@ -15,6 +15,7 @@ import type { Backlog } from './backlog.ts'
 import { type Duplicates, rememberedMs, type Sent, scopedId } from './duplicates.ts'
 import { Lag, type LagOptions, type Tally } from './lag.ts'
 import type { WaitingRecord } from './length-limit.ts'
+import { LookAhead, type Pass } from './look-ahead.ts'
 import { LowWatermark, type LowWatermarkOptions } from './low-watermark.ts'
 import { MissedRecords } from './missed-records.ts'
 import { OpenRecords } from './open-records.ts'
@@ -52,7 +53,7 @@ export interface SlotRecord {
   index: number
 }
 
-interface FeedScan {
+export interface FeedScan {
   next: number
   /** For each slot, the index just after the slot's last record that we have read from this feed. */
   ends: Float64Array
@@ -69,6 +70,7 @@ export class Reader {
   readonly #missed: MissedRecords
   readonly #off: () => void
   readonly #scans = new Map<FeedId, FeedScan>()
+  #ahead: LookAhead | undefined
   #hasBegun = false
   #offset: number
   #isReading = false
@@ -124,7 +126,7 @@ export class Reader {
   }
 
   stoppedAt(): Promise<StoppedAt | undefined> {
-    return this.#limit.stoppedAt(this.#offset)
+    return this.#ahead?.hasRoom ? Promise.resolve(undefined) : this.#limit.stoppedAt(this.#offset)
   }
 
   /**
@@ -136,6 +138,7 @@ export class Reader {
     this.#options.duplicates.onTakeover(this.#options.clock.now())
     if (this.#options.attributesOf === undefined || this.#low.offset < this.#offset) this.#offset = this.#low.offset
     this.#scans.clear()
+    this.#ahead?.restart()
     this.#isCatchingUp = true
     this.read()
   }
@@ -182,12 +185,13 @@ export class Reader {
   }
 
   onRoom(): void {
-    if (this.#isFull && this.#limit.hasRoom) this.read()
+    if (this.#isFull && (this.#limit.hasRoom || this.#ahead?.isNeeded(this.#offset))) this.read()
   }
 
   close(): void {
     this.#closed = true
     this.#low.close()
+    this.#ahead?.close()
     this.#off()
   }
 
@@ -276,7 +280,11 @@ export class Reader {
           if (this.#offset !== from) continue
           this.#offset = at.nextOffset
           this.#missed.onRead(at.nextOffset)
-          this.#options.onRead(this.#take(at))
+          this.#options.onRead(this.#take(at, { scans: this.#scans }))
+        }
+        if (!this.#limit.hasRoom && this.#options.attributesOf !== undefined && !this.#options.byKey) {
+          const isBusy = await this.#lookAhead()
+          this.#again ||= isBusy || this.#limit.hasRoom || this.#ahead?.isNeeded(this.#offset) === true
         }
         this.#isFull = !this.#limit.hasRoom
       }
@@ -288,6 +296,14 @@ export class Reader {
       this.#isCatchingUp = false
       if (hasCaughtUp) this.#options.onCaughtUp?.()
     }
+  }
+
+  /** In a FIFO queue, no record may overtake the unread records of its key, so only other queues look ahead. */
+  async #lookAhead(): Promise<boolean> {
+    const take = (at: StoredBatch, pass: Pass) => void (this.#closed || this.#options.onRead(this.#take(at, pass)))
+    this.#ahead ??= new LookAhead(this.#options, take, () => this.read())
+    await this.#options.clock.breathe()
+    return !this.#closed && this.#ahead.step(this.#offset)
   }
 
   /**
@@ -322,10 +338,10 @@ export class Reader {
     return Math.min(first, log.offsetAt((hasIds ? Math.min(now, at.batch.head.fields.time) : now) - rememberedMs))
   }
 
-  #take(at: StoredBatch): boolean {
+  #take(at: StoredBatch, { scans, wants }: Pass): boolean {
     const { backlog } = this.#options
     const { fields: head } = at.batch.head
-    const scan = this.#scanOf(at.batch)
+    const scan = this.#scanOf(at.batch, scans)
     scan.next = head.firstIndex + head.count
     const since = this.#open.wantedSince(at.batch.head)
     if (since === Number.POSITIVE_INFINITY) {
@@ -335,7 +351,7 @@ export class Reader {
     this.recordBytesMax = Math.max(this.recordBytesMax, head.rawBytes / head.count)
     const before = backlog.size + backlog.delayed
     const records = recordsOf(at.batch)
-    if (records !== undefined) this.#takeAll(at, records, scan.ends, since)
+    if (records !== undefined) this.#takeAll(at, records, scan.ends, since, wants)
     return backlog.size + backlog.delayed > before
   }
 
@@ -343,9 +359,9 @@ export class Reader {
    * Adds the records of a batch to the backlog. The loop must remain the last statement of this method. Otherwise V8
    * discards the optimised code of the method.
    */
-  #takeAll(at: StoredBatch, records: RecordBatch, ends: Float64Array, since: number): void {
+  #takeAll(at: StoredBatch, records: RecordBatch, ends: Float64Array, since: number, wants: Pass['wants']): void {
     const ours = new Array<boolean | undefined>(this.#options.slots.count).fill(undefined)
-    for (let i = 0; i < records.count; i++) this.#takeOne(at, records, i, ends, since, ours)
+    for (let i = 0; i < records.count; i++) this.#takeOne(at, records, i, ends, since, ours, wants)
   }
 
   #takeOne(
@@ -355,6 +371,7 @@ export class Reader {
     ends: Float64Array,
     since: number,
     ours: (boolean | undefined)[],
+    wants?: Pass['wants'],
   ): void {
     const { backlog, progress, slots, isOurs, byKey } = this.#options
     const { feed, fields: head } = batch.head
@@ -368,10 +385,11 @@ export class Reader {
     const slot = slots.of(feed, index, key, dedupId)
     // A skipped record needs no acknowledgement, because the acknowledgement of the slot's next record covers it.
     if (this.#open.isSkipped(batch.head, records, i, key)) return
-    const window =
-      dedupId === undefined ? 0 : this.#windowOf(dedupId, { feed, index, slot, time: head.time + records.timeDelta(i) })
     const from = ends[slot] as number
     ends[slot] = index + 1
+    if (wants?.(attributes ?? {}) === false) return
+    const window =
+      dedupId === undefined ? 0 : this.#windowOf(dedupId, { feed, index, slot, time: head.time + records.timeDelta(i) })
     ours[slot] ??= isOurs(slot)
     if (!ours[slot] || progress.isDone(slot, feed, index)) return
     const lane = byKey && key !== undefined ? laneOf(key) : dedupId === undefined ? undefined : `d${window}/${dedupId}`
@@ -409,15 +427,15 @@ export class Reader {
    * acknowledgement covers the slot's records from that index up to the acknowledged record. If records are missing
    * before this batch, the method moves `ends` past them. They may still arrive, so no acknowledgement may cover them.
    */
-  #scanOf(batch: Batch): FeedScan {
+  #scanOf(batch: Batch, scans: Pass['scans']): FeedScan {
     const { feed, fields: head } = batch.head
-    const known = this.#scans.get(feed)
+    const known = scans.get(feed)
     if (known !== undefined) {
       if (known.next !== head.firstIndex) known.ends.fill(head.firstIndex)
       return known
     }
     const scan = { next: 0, ends: new Float64Array(this.#options.slots.count).fill(this.#low.doneFrom(batch)) }
-    this.#scans.set(feed, scan)
+    scans.set(feed, scan)
     return scan
   }
 

@@ -44,6 +44,7 @@ interface List {
 }
 
 interface Level extends List {
+  size: number
   /**
    * The main queue holds only one node for each tenant (a label that senders put on records). This map holds each
    * tenant's other nodes. It is created on demand to keep idle queues small.
@@ -82,6 +83,11 @@ export class ReadyQueue<Node extends QueueNode> {
     return this.#crowded
   }
 
+  /** Counts the nodes that have at least this priority. */
+  sizeFrom(priority: number): number {
+    return this.#levels.slice(priority).reduce((sum, level) => sum + (level?.size ?? 0), 0)
+  }
+
   /**
    * Queues a node. Nodes of equal priority are sorted by `place`. If `goesLast` is true, the node goes to the back of
    * its list instead.
@@ -91,6 +97,7 @@ export class ReadyQueue<Node extends QueueNode> {
     const level = this.#levelOf(priority)
     if (level === undefined) return
     this.#size++
+    level.size++
     const { tenant } = node
     const tenantQueue = tenant === undefined ? undefined : level.tenantQueues?.get(tenant)
     const last = tenantQueue === undefined ? level.last : (tenantQueue.last ?? tenantQueue.active)
@@ -112,15 +119,17 @@ export class ReadyQueue<Node extends QueueNode> {
     const { list, tenant } = node
     if (list === undefined) return
     remove(node, list)
+    const level = isTenantQueue(list) ? list.level : (list as Level)
+    level.size--
     this.#size--
     if (tenant === undefined) return
     if (isTenantQueue(list)) this.#crowded--
-    else this.#admitNext(list as Level, tenant)
+    else this.#admitNext(level, tenant)
   }
 
   #levelOf(priority: number): Level | undefined {
     if (!Number.isInteger(priority) || priority < 0 || priority > limits.queueLevelMax) return undefined
-    this.#levels[priority] ??= { first: undefined, last: undefined, recent: undefined, tenantQueues: undefined }
+    this.#levels[priority] ??= { size: 0, first: undefined, last: undefined, recent: undefined, tenantQueues: undefined }
     return this.#levels[priority]
   }
 

@@ -154,6 +154,8 @@ const message = z.discriminatedUnion('type', [
     silent: listOf(z.tuple([peer, count, z.number().min(0)]), limits.groupSilentMax).optional(),
     counts: z.tuple([count, count]).optional(),
     ready: count.optional(),
+    /** [priority, send time] of the next ready record, if the member's own consumers are not taking any. */
+    stuck: z.tuple([count, z.number()]).optional(),
     heard: z.record(peer, count).optional(),
     voters: voters.optional(),
     known: reportedSlots.optional(),

@@ -25,6 +25,7 @@ export interface Counts {
 
 interface MemberCounts extends Counts {
   ready: number
+  stuck?: Beat['stuck']
   run?: number | undefined
   /**
    * The latest period in which the member had records in flight. The period ends (`until`) one lease duration after the
@@ -47,6 +48,9 @@ export interface WorkSharingOptions extends Pick<LoansOptions, 'mayLend'> {
 
 type Beat = Extract<GroupMessage, { type: 'beat' }>
 type SharingMessage = Extract<GroupMessage, { type: 'stock' | 'ask' | 'pick' | 'lend' | 'return' }>
+
+/** A member whose consumers have taken no record for this long asks the other members to take its records first. */
+const stuckMs = 250
 
 export class WorkSharing {
   readonly loans: Loans
@@ -81,13 +85,17 @@ export class WorkSharing {
     this.#borrowed = new BorrowedRecords({ ...parts, me, clock, send, onAcked, onSettled })
   }
 
-  beatFields(): Required<Pick<Beat, 'counts' | 'ready'>> {
-    const { inFlight, delayed } = this.#options.backlog
-    return { counts: [inFlight, delayed], ready: this.#announceReady() }
+  beatFields(): Required<Pick<Beat, 'counts' | 'ready'>> & Pick<Beat, 'stuck'> {
+    const { backlog, clock, isQueue } = this.#options
+    const { inFlight, delayed } = backlog
+    const isStuck = isQueue && clock.now() - (this.#dispatcher?.assignedHereAt ?? 0) >= stuckMs
+    const next = isStuck ? backlog.next : undefined
+    const stuck: Beat['stuck'] = next && [next.priority ?? limits.queuePriority, next.time]
+    return { counts: [inFlight, delayed], ready: this.#announceReady(), ...(stuck && { stuck }) }
   }
 
-  onBeat(by: PeerId, { run, counts: [out, delayed] = [0, 0], ready = 0 }: Beat): void {
-    const { run: known = run, busy } = this.#counts.get(by) ?? {}
+  onBeat(by: PeerId, { run, counts: [out, delayed] = [0, 0], ready = 0, stuck }: Beat): void {
+    const { run: known = run, busy, stuck: before } = this.#counts.get(by) ?? {}
     // The member restarted before it was declared dead, so it no longer has the records that it had borrowed.
     if (run > known) this.forgetDead((peer) => peer === by)
     // `run` increases with each restart of the member. Store the highest value seen so far. Otherwise a delayed
@@ -96,9 +104,11 @@ export class WorkSharing {
       out,
       delayed,
       ready,
+      stuck: by === this.#options.me ? undefined : stuck,
       run: Math.max(run, known),
       busy: out > 0 ? this.#busyFor(busy) : busy,
     })
+    if (before !== undefined) this.#dispatcher?.serve()
     if (ready > 0) this.#options.onOffer()
   }
 
@@ -170,6 +180,7 @@ export class WorkSharing {
   }
 
   forgetDead(isDead: (peer: PeerId) => boolean): void {
+    for (const [peer, counts] of this.#counts) if (counts.stuck !== undefined && isDead(peer)) this.#unstick(counts)
     for (const peer of this.#counts.keys()) if (isDead(peer)) this.#counts.delete(peer)
     // Take lent records back from dead borrowers, unless `keepInFlight` is set. With that setting, a record stays in
     // flight until its visibility timeout expires, even if its consumer has died.
@@ -242,15 +253,45 @@ export class WorkSharing {
     })
   }
 
-  /** Borrows records from a random live member that has ready records. Returns undefined if there is no such member. */
+  /** Returns a member that is stuck with a record which should be delivered before our own next record. */
+  get overdue(): [PeerId, MemberCounts] | undefined {
+    for (const entry of this.#counts) {
+      const { stuck } = entry[1]
+      const own = stuck && this.#options.backlog.next
+      // Tenants take turns, whatever the ages of their records.
+      if (stuck === undefined || own === undefined || own.tenant !== undefined) continue
+      if ((stuck[0] - (own.priority ?? limits.queuePriority) || own.time - stuck[1]) > 0) return entry
+    }
+    return undefined
+  }
+
+  /** Borrows records from a live member that has ready records. Returns undefined if there is no such member. */
   borrow(max: number, live: readonly PeerId[], runs = false): Promise<LoadedRecord[]> | undefined {
     const { me, random } = this.#options
+    const { overdue } = this
+    if (overdue !== undefined && live.includes(overdue[0])) return this.#borrowOverdue(overdue[0], max, runs)
+    if (overdue !== undefined) this.#unstick(overdue[1])
     const lenders = [...this.#counts].filter(([peer, { ready }]) => ready > 0 && peer !== me && live.includes(peer))
     const [peer, counts] = lenders[Math.floor(random.float() * lenders.length)] ?? []
     if (peer === undefined || counts === undefined) return undefined
     // Assume that the lender gives us all `max` records. The lender's next control message corrects this estimate.
     counts.ready = Math.max(0, counts.ready - max)
     return this.#borrowed?.ask(peer, max, runs)
+  }
+
+  async #borrowOverdue(peer: PeerId, max: number, runs: boolean): Promise<LoadedRecord[]> {
+    const lent = (await this.#borrowed?.ask(peer, max, runs)) ?? []
+    const [counts, last] = [this.#counts.get(peer), lent.at(-1)]
+    if (counts?.stuck === undefined) return lent
+    if (last === undefined) this.#unstick(counts)
+    else counts.stuck = [counts.stuck[0], last.batch.head.fields.time + last.batch.records.timeDelta(last.at)]
+    this.#dispatcher?.serve()
+    return lent
+  }
+
+  #unstick(counts: MemberCounts): void {
+    counts.stuck = undefined
+    this.#dispatcher?.serve()
   }
 
   get borrowed(): BorrowedRecords | undefined {

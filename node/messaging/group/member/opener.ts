@@ -169,6 +169,11 @@ export class Opener {
       awaitsUrgent: () =>
         settings.strictPriority === true &&
         (this.#core.opened?.reader.isCatchingUp === true || roster.isGathering(clock.now())),
+      defersToOthers: () => {
+        if (sharing.overdue === undefined || !this.#core.isHeard) return false
+        queueMicrotask(() => this.#core.consumers.onOffer())
+        return true
+      },
       onRoom: () => this.#core.opened?.reader.onRoom(),
       onIdle: () => beating.onIdle(),
       onFreed: () => heartbeat.beatBy(roster.handOverBeatAt(clock.now(), isBusy)),

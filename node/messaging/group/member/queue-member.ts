@@ -51,7 +51,8 @@ export class QueueMember {
         out: Math.max(tally.inFlight, Math.min(out, tally.inFlight + tally.perhapsInFlight)),
         delayed: tally.delayed,
       }
-    return { out, delayed: this.#core.member.hasMembers ? Math.max(0, delayed - tally.delayedDuplicates) : delayed }
+    // The members know only the delayed records that they have read.
+    return { out, delayed: Math.max(tally.delayed, delayed - tally.delayedDuplicates) }
   }
 
   firstSent(key: string | undefined, sent: SendAttributes): Pick<RecordPlace, 'feed' | 'index'> | undefined {

@@ -26,6 +26,8 @@ export class DeliveryCounts {
   readonly #single = new Map<number, number>()
   /** For individually stored records, the time of the first delivery, if known. */
   readonly #firstAt = new Map<number, number>()
+  /** The individually stored records lie between these two indexes. */
+  #singleSpan: [first: number, last: number] | undefined
 
   get size(): number {
     return this.#inRuns + this.#single.size
@@ -35,6 +37,14 @@ export class DeliveryCounts {
     const run = this.#runs[this.#placeOf(index)]
     if (run !== undefined && index >= run.from && run.indexes.has(index)) return run.count
     return this.#single.get(index) ?? 0
+  }
+
+  /** False if no record in [from, to) has a delivery count. */
+  mayHaveAny(from: number, to: number): boolean {
+    if (this.#runs[this.#placeOf(from)]?.indexes.touches(from, to)) return true
+    if (this.#single.size === 0) return false
+    this.#singleSpan ??= [Math.min(...this.#single.keys()), Math.max(...this.#single.keys())]
+    return this.#singleSpan[0] < to && this.#singleSpan[1] >= from
   }
 
   /** Returns when the record was first delivered, by the wall clock, or undefined if unknown. */
@@ -50,6 +60,7 @@ export class DeliveryCounts {
    */
   add(indexes: Indexes, count: number, firstAt = 0): void {
     const at = this.#placeOf(indexes.first)
+    this.#singleSpan = undefined
     for (let run = this.#runs[at]; run !== undefined && run.indexes.first <= indexes.last; run = this.#runs[at])
       this.#split(at)
     if (this.#isNew(indexes)) {
@@ -69,6 +80,7 @@ export class DeliveryCounts {
 
   delete(from: number, to: number): void {
     let at = this.#placeOf(from)
+    this.#singleSpan = undefined
     for (let run = this.#runs[at]; run !== undefined && run.indexes.first < to; run = this.#runs[at]) {
       if (from > run.from) this.#split(at)
       else if (to > run.indexes.last) this.#remove(at)

@@ -4,7 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId } from '../../../base/types.ts'
-import { type DoneRanges, isDone, markDone, overlapsAny } from '../../topic/done-ranges.ts'
+import { countDoneIn, type DoneRanges, isDone, markDone, overlapsAny } from '../../topic/done-ranges.ts'
 import { DeliveryCounts } from './delivery-counts.ts'
 import { bySlot, Indexes } from './indexes.ts'
 
@@ -134,6 +134,20 @@ export class Progress {
     let count = 0
     for (const { ranges } of this.#feeds.get(feed)?.slots.values() ?? []) count += ranges.length
     return count
+  }
+
+  /**
+   * Returns a number that grows whenever a record in [from, to) is acknowledged. The marks of adjacent ranges add up.
+   * Returns NaN, which equals nothing, if a record may be in flight or the low watermark has reached the range.
+   */
+  markOf(feed: FeedId, from: number, to: number): number {
+    const known = this.#feeds.get(feed)
+    if (known === undefined) return 0
+    if (known.all > from) return Number.NaN
+    for (const counts of known.attempts.values()) if (counts.size > 0 && counts.mayHaveAny(from, to)) return Number.NaN
+    let mark = 0
+    for (const done of known.slots.values()) mark += countDoneIn(done, from, to)
+    return mark
   }
 
   get redelivered(): number {
