@@ -68,7 +68,7 @@ export function addSim(program: Command): void {
         'how a seed becomes a run. 1 gives the faults and workloads from before version 0.3.0 (default: 2)',
       ).choices(['1', '2']),
     )
-    .option('--strict', 'also fail on the known faults of quorum and FIFO queues')
+    .option('--strict', 'also fail on known faults')
     .addOption(
       new Option(
         '--scenario <file>',

@@ -27,14 +27,14 @@ export class GatewayOrder implements Judge {
 
   coverage(): Coverage[] {
     return this.#queues.flatMap((queue) => {
-      const count = (check: string, promise: Violation['promise'] | undefined) =>
+      const count = (check: string, promise: Violation['promise'] | undefined, isOfOrder = false) =>
         promise === undefined
           ? tally('G7', `${check}, while connected`, this.#received(queue), (message) =>
               this.#troubleOf(message, message.deliveries.at(-1)?.at ?? 0),
             )
-          : tally(promise, check, this.#received(queue))
+          : tally(promise, check, this.#received(queue), (each) => (isOfOrder ? this.#whyLate(queue, each) : undefined))
       const once = count('finished messages do not return', promiseOfOnce(queue))
-      return isOrdered(queue) ? [once, count('messages arrive in order', promiseOf(queue))] : [once]
+      return isOrdered(queue) ? [once, count('messages arrive in order', promiseOf(queue), true)] : [once]
     })
   }
 
@@ -75,7 +75,7 @@ export class GatewayOrder implements Judge {
     return [...lines.values()].flatMap((line) =>
       line.flatMap((message, place) => {
         const ahead = line.slice(0, place).filter(({ at }) => at > (message.confirmedAt ?? at))
-        if (ahead.length === 0) return []
+        if (ahead.length === 0 || this.#whyLate(queue, message) !== undefined) return []
         const isDocumented = queue.kind === 'quorum' || ahead.every(({ peer }) => peer !== message.peer)
         return {
           message,
@@ -85,6 +85,13 @@ export class GatewayOrder implements Judge {
         }
       }),
     )
+  }
+
+  /** As in RabbitMQ, other consumers go on while a message is on its way to a consumer that has failed. */
+  #whyLate({ kind }: GatewayQueuePlan, message: SentMessage): string | undefined {
+    const [first] = message.deliveries
+    const isLate = kind === 'quorum' && first?.isRedelivery && this.#troubleOf(message, first.at) !== undefined
+    return isLate ? 'a fault lost the first delivery, and the next was marked as a redelivery' : undefined
   }
 
   #received({ name }: GatewayQueuePlan): SentMessage[] {

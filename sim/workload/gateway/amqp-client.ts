@@ -21,6 +21,7 @@ import { ClientError, Pipe } from './pipe.ts'
 
 export interface AmqpMessage {
   readonly deliveryTag: number
+  readonly redelivered: boolean
   readonly properties: Properties
   readonly text: string
 }
@@ -127,7 +128,7 @@ export class AmqpClient {
     if (type !== frameTypes.body) return
     this.#incoming = undefined
     const text = payload.toString()
-    if (method.name === 'basic.deliver') this.#onMessage({ deliveryTag: method.fields.deliveryTag, properties, text })
+    if (method.name === 'basic.deliver') this.#onMessage({ ...method.fields, properties, text })
     else for (const returned of this.#unconfirmed.values()) if (returned.text === text) returned.resolve(false)
   }
 

@@ -81,8 +81,8 @@ function consume(machine: Machine, queue: GatewayQueuePlan, { habit, prefetch }:
     await client.call('basic.qos', habit === 'busy' ? { prefetchCount: 1, global: true } : { prefetchCount: prefetch })
     await client.call('basic.consume', { queue: queue.name, exclusive: queue.isExclusive === true })
     const subscription = history.gateways.subscribe(queue.name, machine.name)
-    client.listen(({ deliveryTag, text }) => {
-      const message = history.gateways.receive(text, machine.name)
+    client.listen(({ deliveryTag, redelivered, text }) => {
+      const message = history.gateways.receive(text, machine.name, redelivered)
       if (habit === 'busy') subscription.holds = message.id
       if (habit !== 'steady') return
       setTimeout(
@@ -114,9 +114,17 @@ function poll(machine: Machine, queue: GatewayQueuePlan): Promise<void> {
   return machine.persist(queue.name, async () => {
     await machine.connected((client) => machine.declare(client, queue))
     for (;;) {
-      const asked = { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 20 }
+      const counted = queue.kind === 'quorum' && { AttributeNames: ['ApproximateReceiveCount'] }
+      const asked = { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 20, ...counted }
       const { Messages = [] } = await machine.sqs.call('ReceiveMessage', asked)
-      const received = Messages.map((each) => ({ ...each, message: history.gateways.receive(each.Body, machine.name) }))
+      const received = Messages.map((each) => ({
+        ...each,
+        message: history.gateways.receive(
+          each.Body,
+          machine.name,
+          Number(each.Attributes?.ApproximateReceiveCount) > 1,
+        ),
+      }))
       for (const { message, ReceiptHandle } of received) {
         if (queue.kind === 'sqs' && isPoison(message)) continue
         message.isDone = true

@@ -9,7 +9,7 @@ export interface SentMessage {
   readonly peer: string
   readonly at: number
   confirmedAt: number | undefined
-  readonly deliveries: { peer: string; at: number }[]
+  readonly deliveries: { peer: string; at: number; isRedelivery: boolean }[]
   /** When a consumer first sent an acknowledgement (AMQP), or got the answer to a deletion (SQS). */
   settledAt: number | undefined
   /** True if a consumer acknowledged (AMQP) or deleted (SQS) the message. */
@@ -79,10 +79,10 @@ export class GatewayHistory {
     return message
   }
 
-  receive(text: string, peer: string): SentMessage {
+  receive(text: string, peer: string, isRedelivery: boolean): SentMessage {
     const message = this.messageOf(text)
     if (message.deliveries.length === 0) this.received.push(message)
-    message.deliveries.push({ peer, at: this.#now() })
+    message.deliveries.push({ peer, at: this.#now(), isRedelivery })
     return message
   }
 

@@ -4,7 +4,7 @@ import type { Rng } from '../../world/random.ts'
 import { ClientError, Pipe } from './pipe.ts'
 
 export interface SqsAnswer {
-  Messages?: { Body: string; ReceiptHandle: string }[]
+  Messages?: { Body: string; ReceiptHandle: string; Attributes?: { ApproximateReceiveCount?: string } }[]
 }
 
 export class SqsClient {

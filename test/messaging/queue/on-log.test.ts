@@ -1,5 +1,6 @@
 /** What only a queue on a log promises. Faults hit each peer in turn, so that they also hit the leader. */
 import * as assert from 'uvu/assert'
+import { simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
@@ -21,6 +22,28 @@ test('a peer that is cut off neither confirms nor delivers', () =>
       await alone.send('back')
       assert.is((await takeAll(alone)).at(-1).value, 'back')
     }
+  }))
+
+test('the first queue of a quiet cluster has three voters from its start', () =>
+  simulate({ peers: 3 }, async (world) => {
+    const [a, b] = world.peers
+    await world.sleep(20_000)
+    await a.queue('jobs', log).send(1)
+    await a.wipe()
+    assert.is((await takeOne(b.queue('jobs'))).value, 1)
+  }))
+
+test('a queue that was created while a member was away gets three voters when the member is back', () =>
+  simulate({ peers: 3 }, async (world) => {
+    const [a, b, c] = world.peers
+    await a.queue('first', log).send(0)
+    await c.crash()
+    await world.sleep(20_000)
+    await a.queue('jobs', log).send(1)
+    await c.restart()
+    await world.sleep(10_000)
+    await a.wipe()
+    assert.is((await takeOne(b.queue('jobs'))).value, 1)
   }))
 
 test('after two orderly stops, the third peer confirms nothing', () =>
@@ -82,22 +105,26 @@ test('a standby consumer takes over within three seconds of a crash', () =>
     }
   }))
 
-test('one delayed message does not keep the acknowledged messages on disk', () =>
-  withQueue({ ...log, codec: 'bytes' }, async ([a, b], world) => {
-    const body = Uint8Array.from({ length: 900_000 }, () => world.random() * 256)
-    await a.send(Uint8Array.of(7), { delayMs: 200_000 })
-    for (const _ of range(80)) {
-      await a.send(body)
-      await (await takeOne(b)).ack()
-    }
-    for (const peer of world.peers)
-      await world.until(async () => (await peer.status()).bytes.stored < 20e6, { withinMs: 120_000 })
-    for (const peer of world.peers) await peer.crash('power')
-    for (const peer of world.peers) await peer.restart()
-    const queue = world.peers[2].queue('jobs', { codec: 'bytes' })
-    assert.equal([...(await takeOne(queue, 200_000)).value], [7])
-    assert.is((await queue.stats()).records, 1)
-  }), { deadlineMs: 120_000 })
+test(
+  'one delayed message does not keep the acknowledged messages on disk',
+  () =>
+    withQueue({ ...log, codec: 'bytes' }, async ([a, b], world) => {
+      const body = Uint8Array.from({ length: 900_000 }, () => world.random() * 256)
+      await a.send(Uint8Array.of(7), { delayMs: 200_000 })
+      for (const _ of range(80)) {
+        await a.send(body)
+        await (await takeOne(b)).ack()
+      }
+      for (const peer of world.peers)
+        await world.until(async () => (await peer.status()).bytes.stored < 20e6, { withinMs: 120_000 })
+      for (const peer of world.peers) await peer.crash('power')
+      for (const peer of world.peers) await peer.restart()
+      const queue = world.peers[2].queue('jobs', { codec: 'bytes' })
+      assert.equal([...(await takeOne(queue, 200_000)).value], [7])
+      assert.is((await queue.stats()).records, 1)
+    }),
+  { deadlineMs: 120_000 },
+)
 
 for (const victim of range(3))
   test(`a migration survives the crash of peer ${victim}`, () =>

@@ -52,7 +52,7 @@ export class VoterChoice {
       .map(({ replica }) => replica)
       .filter((replica) => members.cardOf(peerOf(replica))?.role === 'peer')
       .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
-      .filter((replica) => !queue || replica === me() || remotes()?.runOf(peerOf(replica)) !== undefined)
+      .filter((replica) => !queue || replica === me() || remotes()?.hasQueues(peerOf(replica)))
     const ranks = presence.ranked(topic, candidates.map(peerOf))
     candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
     const desired = chooseVoters({

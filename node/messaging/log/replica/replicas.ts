@@ -162,7 +162,9 @@ export class Replicas {
       others: () => presence.carriersOf(topic).flatMap((peer) => this.#logs.remotes?.replicaOf(peer) ?? []),
       stamp: () => hybrid.stamp(),
       send: (to, message) => void this.#logs.remotes?.send(to, topic, message),
-      isAlive: (replica) => this.#logs.isThere(replica),
+      // A queue's leader does nothing without a commit, so it is safe to replace that leader at the first refused dial.
+      isAlive: (replica) =>
+        this.#logs.isThere(replica) && !(entry.queue && this.#options.friends.isUnreachable(peerOf(replica))),
       roundTripMs: (replicas) => this.#logs.roundTripMs(replicas),
       readsBlocks: (replica) => this.#logs.remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),

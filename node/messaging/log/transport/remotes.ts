@@ -167,6 +167,11 @@ export class Remotes {
     return beat !== undefined && beat.readsBlocks !== true
   }
 
+  /** Whether the peer's version has queues on logs. A peer that stores no partition says so only once. */
+  hasQueues(peer: PeerId): boolean {
+    return this.#identified(peer)?.beat?.run !== undefined
+  }
+
   /** Returns the start time of a peer that is alive, and whose version has queues on logs. */
   runOf(peer: PeerId): number | undefined {
     const { replica, beat } = this.#identified(peer) ?? {}
