@@ -74,7 +74,7 @@ export interface PeerOptions {
   expectPeers?: number
   /**
    * Changes a setting of the whole cluster. If true, every confirmation waits until another peer has the record on its
-   * disk, as soon as the cluster has or expects two members with disks. If false, a peer that is cut off confirms alone.
+   * disk, once the cluster has or expects two members with disks. If false, a peer that is cut off confirms alone.
    * By default, the cluster keeps its setting, which is false at first.
    */
   neverAlone?: boolean

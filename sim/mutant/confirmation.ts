@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 export const confirmWithoutWaiting: Mutant = {
   name: 'confirm-without-waiting',
   file: 'node/messaging/topic/confirm.ts',
-  find: '    if (copies >= this.#need(confirmOptions.confirm) && !this.#lacksZone(feed, seq, confirmOptions))\n      return Promise.resolve(copies)\n    if (this.#closed)',
+  find: '    if (copies >= this.#need(confirmOptions.confirm) && !this.#unmetRule(feed, seq, confirmOptions))\n      return Promise.resolve(copies)\n    if (this.#closed)',
   replace:
     '    if (copies >= 0) return Promise.resolve(Math.max(copies, this.#need(confirmOptions.confirm)))\n    if (this.#closed)',
   breaks: 'G1',

@@ -268,8 +268,8 @@ export interface Queue<T> {
   /** Changes the given rules on all peers, and resolves with all rules of the queue. Rejects with `InvalidOption`. */
   configure(change?: QueueRulesChange): Promise<QueueRules>
   /**
-   * Moves a classic queue to a log, with its messages. Sends and deliveries wait meanwhile. The move goes on without the
-   * caller, and a second call waits for the same move. Rejects with `NoMajority` unless all members are running.
+   * Moves a classic queue to a log, with its messages. Sends and deliveries wait meanwhile. The move goes on without
+   * the caller, and a second call waits for the same move. Rejects with `NoMajority` unless all members are running.
    */
   migrate(options?: MigrateOptions): Promise<void>
   /** Deletes the queue and its messages on all peers, like `Topic.delete`. The dead-letter queue remains. */

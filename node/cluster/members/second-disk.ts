@@ -13,7 +13,7 @@ export const clusterSettingKind: EntryKind = {
 }
 
 export class SecondDisk {
-  /** The number of records that this peer has confirmed alone since its start, although the cluster has other members. */
+  /** How many records this peer has confirmed alone since its start, although the cluster has other members. */
   loneRecords = 0
   readonly #registry: Registry
   readonly #members: Members

@@ -291,7 +291,14 @@ async function lagOf(
   reading: LogReading,
 ): Promise<{ lag: number; delayed: number }> {
   const [{ clock }, { attributesOf, type, duplicates }, known] = [parts, reading, queueLags.get(state)]
-  const options = { log, clock, attributesOf, slots: new Slots(type), progress: state.progress, wallTime: () => clock.now() }
+  const options = {
+    log,
+    clock,
+    attributesOf,
+    slots: new Slots(type),
+    progress: state.progress,
+    wallTime: () => clock.now(),
+  }
   const isSame = known?.log === log && known.type === type && known.duplicates === duplicates
   const lag = isSame ? known.lag : new Lag(options, openRecordsOf(log, parts, state, reading))
   if (attributesOf !== undefined && log.records > limits.groupBacklogMax) queueLags.set(state, { ...reading, log, lag })

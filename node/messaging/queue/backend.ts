@@ -64,7 +64,7 @@ export interface EngineConsumer<T> extends PullIterator<DeliveredRecord<T>> {
   endForNow(): void
 }
 
-/** Everything but sending, which reaches both engines through `Topics.writerOf`. `PublicQueue` describes the methods. */
+/** Everything but sending, which reaches both engines through `Topics.writerOf`. See `PublicQueue`. */
 export interface QueueBackend {
   readonly settings: GroupSettings
   readonly inFlight: number

@@ -143,7 +143,7 @@ export class PublicQueue<T> implements Queue<T> {
     return (engines.pending(this.name) ?? (isMissing ? createLog() : undefined))?.then(() => this.#prepare())
   }
 
-  /** Calls the engine. If the queue turns out to be on a log, the call is repeated there, unless its result is final. */
+  /** Calls the engine. If the queue turns out to be on a log, repeats the call there, unless its result is final. */
   async #use<R>(act: (backend: QueueBackend) => Promise<R>, isFinal?: (result: R) => boolean): Promise<R> {
     const preparing = this.#prepare()
     if (preparing !== undefined) await preparing

@@ -40,7 +40,8 @@ export async function clusterOf(starting: readonly Promise<Server>[]): Promise<S
   }
   const settled = await Promise.allSettled(starting.map(async (server) => started.push(await server)))
   const failed = settled.find(({ status }) => status === 'rejected')
-  if (failed?.status !== 'rejected') return { place: started.map(({ place }) => place).join(' '), stop }
+  if (failed?.status !== 'rejected')
+    return { place: started.map(({ place }) => place).join(' '), group: started[0]?.group, stop }
   await stop()
   throw failed.reason
 }

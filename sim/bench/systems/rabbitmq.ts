@@ -117,7 +117,7 @@ async function startNode({ folder, name, mapperPort, config }: NodeOptions): Pro
       await stop()
       throw error
     })
-  return { place, stop }
+  return { place, group: daemon.pid, stop }
 }
 
 /** Reads the version from directory names, because running the program to ask for it would start the server. */

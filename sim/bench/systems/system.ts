@@ -46,6 +46,8 @@ export interface Client {
 export interface Server {
   /** The address that clients connect to. It is a string so that it can be passed to other processes. */
   place: string
+  /** The process group of the server, or of the cluster's first server. */
+  group?: number | undefined
   stop(): Promise<void>
 }
 

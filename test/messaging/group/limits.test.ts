@@ -28,7 +28,9 @@ test('a FIFO queue with too many delayed jobs reports that ready ones wait behin
     const queue = a.queue<number>('jobs', { fifo: true })
     // The same as `send`, which would take longer.
     const headers = headersOf({ delayMs: hourMs }, Date.now())
-    await a.topic('jobs').publishMany(Array.from({ length: limits.queueDelayedMax + 1 }, () => ({ value: 0, key: 'later', headers })))
+    await a
+      .topic('jobs')
+      .publishMany(Array.from({ length: limits.queueDelayedMax + 1 }, () => ({ value: 0, key: 'later', headers })))
     a.run(async () => {
       for await (const record of queue.consume({ concurrency: 10 })) await record.ack()
     })

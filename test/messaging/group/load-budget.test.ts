@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { LoadBudget } from '../../../node/messaging/group/delivery/load-budget.ts'
+import { codecOf } from '../../../node/messaging/topic/codec.ts'
 import { handClock } from '../../helper/clock.ts'
 import { peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
@@ -31,7 +32,7 @@ test(
   async ({ use }) => {
     const queue = (await peerOf(use)).queue('jobs', { codec: 'bytes' })
     for (let n = 0; n < 100; n++) await queue.send(Buffer.alloc(MiB, n))
-    const consumer = queue.consume({ concurrency: 1_000 })
+    const consumer = queue.backend.consume(codecOf('bytes'), { concurrency: 1_000 })
     const push = consumer.push.bind(consumer)
     let [pushed, taken, mostSetAside] = [0, 0, 0]
     consumer.push = (...record) => {

@@ -1,14 +1,13 @@
 /** Helpers for the tests that run a queue on three simulated peers. */
 import { simulate } from '../../../sim/index.ts'
 
-export const three = (options = {}) => [0, 1, 2].map(() => ({ expectPeers: 3, ...options }))
 export const range = (length: number, from = 0) => Array.from({ length }, (_, i) => from + i)
 export const valuesOf = (messages) => messages.map(({ value }) => value)
 export const sorted = (numbers: number[]) => numbers.toSorted((a, b) => a - b)
 
 /** Runs a story with the queue `jobs` open on each of three peers. */
-export function withQueue(options, story, { seed = 1, peers = three() } = {}) {
-  return simulate({ peers, seed, limitMs: 1_800_000 }, async (world) => {
+export function withQueue(options, story) {
+  return simulate({ peers: range(3).map(() => ({ expectPeers: 3 })), limitMs: 1_800_000 }, async (world) => {
     const queues = []
     for (const peer of world.peers) {
       queues.push(peer.queue('jobs', options))

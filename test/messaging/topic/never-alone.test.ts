@@ -8,7 +8,7 @@ const test = suite('topic')
 test('one peer with neverAlone makes every peer wait for a second disk, also after a restart', () =>
   simulate({ peers: [{ neverAlone: true }, {}, { ephemeral: true }] }, async (world) => {
     const [a, b] = world.peers
-    await b.log('events', { partitions: 1 }).append(0)
+    await b.log('events').create()
     await a.close()
     await b.crash()
     await b.restart()

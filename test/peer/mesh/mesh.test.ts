@@ -87,6 +87,8 @@ test('every peer sees the whole mesh: who is whose friend, and which way records
   simulate({ peers: 30, seed: 5, network: { delayMs: 5 } }, async (world) => {
     const [first, second] = world.peers
     await world.connected()
+    // New peers trade friends for a while, and a friendship that ends takes its counts with it.
+    await world.sleep(10_000)
     await first.publish('news', 'one', { confirm: 2 })
     await world.converged()
     await world.sleep(5_000)

@@ -96,7 +96,12 @@ export class LookAhead {
       if (priority === last) continue
       last = priority
       const place = { first: offset, next: offset, end: offset }
-      const level = getOrAdd(this.#levels, priority, () => ({ priority, ...place, scans: new Map(), skipped: undefined }))
+      const level = getOrAdd(this.#levels, priority, () => ({
+        priority,
+        ...place,
+        scans: new Map(),
+        skipped: undefined,
+      }))
       if (level.next >= level.end) level.next = offset
       level.end = nextOffset
     }

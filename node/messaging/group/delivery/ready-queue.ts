@@ -129,7 +129,13 @@ export class ReadyQueue<Node extends QueueNode> {
 
   #levelOf(priority: number): Level | undefined {
     if (!Number.isInteger(priority) || priority < 0 || priority > limits.queueLevelMax) return undefined
-    this.#levels[priority] ??= { size: 0, first: undefined, last: undefined, recent: undefined, tenantQueues: undefined }
+    this.#levels[priority] ??= {
+      size: 0,
+      first: undefined,
+      last: undefined,
+      recent: undefined,
+      tenantQueues: undefined,
+    }
     return this.#levels[priority]
   }
 

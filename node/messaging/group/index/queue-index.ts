@@ -137,7 +137,7 @@ export class QueueIndex<Note> {
         if (only ? page.standingAt(at) === only : page.standings[at] !== 0) yield page.first + at
   }
 
-  /** Ends the delays that are over. `onDue` must move each lent message that has timed out, and each expired message. */
+  /** Ends the delays that are over. `onDue` must move each message that has timed out or expired. */
   advance(now: number, onDue: (offset: number, why: 'timed-out' | 'expired') => void): void {
     if (now < this.wakeAt) return
     let wakeAt = Number.POSITIVE_INFINITY

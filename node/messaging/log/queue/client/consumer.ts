@@ -14,6 +14,9 @@ import type { Lent, Owner } from './loans.ts'
 import type { LogQueue } from './queue.ts'
 import { Take } from './take.ts'
 
+/** Each request costs a commit, so a consumer that still has many messages waits this long for more credit. */
+const gatherMs = 5
+
 export class LogConsumer<T> extends PullIterator<DeliveredRecord<T>> implements EngineConsumer<T>, Owner {
   left: Promise<void> | undefined
   readonly #queue: LogQueue
@@ -25,6 +28,7 @@ export class LogConsumer<T> extends PullIterator<DeliveredRecord<T>> implements 
   #take: Take | undefined
   #takes = 0
   #willAsk = false
+  #gathering: Timer | undefined
   /** How many messages to request. A crash costs each of them an attempt, so this follows what the application uses. */
   #size = 1
   /** The application has received the messages before `#next`. */
@@ -110,7 +114,11 @@ export class LogConsumer<T> extends PullIterator<DeliveredRecord<T>> implements 
     consumers.delete(this)
     // A request that is still on its way would take the seat again.
     const leave = () => settler.leave(this.#queue.holderOf(this.#seat))
-    this.left = waitAtMost(logs.steady, limits.queueTakeMs, this.#take?.result.then(leave, leave) ?? leave())
+    this.left = waitAtMost(
+      logs.steady,
+      limits.queueTakeMs,
+      this.#take?.result.catch(awaitedElsewhere).then(leave) ?? leave(),
+    )
     this.#seat.leave().catch(logs.clock.tasks.reporting('unregister a consumer', operatingErrors))
   }
 
@@ -119,12 +127,15 @@ export class LogConsumer<T> extends PullIterator<DeliveredRecord<T>> implements 
     this.#willAsk = true
     queueMicrotask(() => {
       this.#willAsk = false
-      this.#ask()
+      if (this.#room <= 0 || this.#room >= this.#size || this.#inFlight < limits.groupBusyRecords) this.#ask()
+      else this.#gathering ??= this.#queue.logs.steady.after(gatherMs, () => this.#ask())
     })
   }
 
   #ask(): void {
     const [queue, room] = [this.#queue, this.#room]
+    this.#gathering?.cancel()
+    this.#gathering = undefined
     if (this.#take !== undefined || this.isOver || this.waiting === 0 || room <= 0) return
     const seat = { isExclusive: this.#seat.isExclusive, room }
     const wanted = { max: Math.min(room, this.#size), waitMs: limits.queuePollMs, where: this.#where, seat }

@@ -110,7 +110,8 @@ export class Settler {
 
   async #send(round: Round): Promise<void> {
     const { acts, hurried, left } = round
-    const isPatient = round.isPatient && round !== this.#lastReturn && left.length === 0
+    const isPatient =
+      round.isPatient && round !== this.#lastReturn && left.length === 0 && this.#queue.consumers.size > 0
     round.isOpen = false
     const request = () => ({ acts, hurried, left, isPatient, isRepeat: round.sends++ > 0 })
     const { lost, inFlight } = await this.#queue.ask(settleCall, request)

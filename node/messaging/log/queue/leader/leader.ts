@@ -32,7 +32,7 @@ import { Sends } from './sends.ts'
 import { Takers } from './takers.ts'
 
 /** How long acknowledgements wait for the consumer's next request, and the precision of delays. Both are guesses. */
-const [patienceMs, wakeMsMin] = [2, 20]
+const [patienceMs, wakeMsMin] = [10, 20]
 const purgesKept = 10
 
 export class QueueLeader {
