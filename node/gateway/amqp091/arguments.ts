@@ -57,7 +57,8 @@ export function checkArguments(given: Table, queue: string, vhost: string): void
 export function rulesOf(vhost: string, { autoDelete, arguments: given }: QueueSettings): Rules {
   const read = <N extends keyof Known>(name: N) =>
     known[name].safeParse(given[name]).data as z.infer<Known[N]> | undefined
-  const deliveries = read('x-delivery-limit') ?? (read('x-queue-type') === 'quorum' ? deliveryLimit : -1)
+  const isQuorum = read('x-queue-type') === 'quorum'
+  const deliveries = read('x-delivery-limit') ?? (isQuorum ? deliveryLimit : -1)
   return {
     expiresMs: read('x-message-ttl'),
     maxLength: read('x-max-length'),
@@ -66,7 +67,9 @@ export function rulesOf(vhost: string, { autoDelete, arguments: given }: QueueSe
     maxPriority: read('x-max-priority'),
     // `maxReceives: 0` means unlimited. RabbitMQ's limit counts only redeliveries, so add 1 for the first delivery.
     maxReceives: deliveries < 0 ? 0 : Math.min(deliveries + 1, 1_000),
-    keepPlace: true,
+    // Without a limit, a message that always fails would block a quorum queue.
+    keepPlace: !isQuorum || deliveries >= 0,
+    ...(isQuorum && { hasTwoPriorities: true }),
     deadLetter: deadLetterOf(vhost, read('x-dead-letter-exchange'), read('x-dead-letter-routing-key')),
     ...(read('x-dead-letter-strategy') === 'at-least-once' && { keepsDeadLetters: true }),
     unusedMs: read('x-expires'),

@@ -243,13 +243,15 @@ export class PublicQueue<T> implements Queue<T> {
   #issuerOf(receipt: string): QueueBackend {
     const { backend } = this
     if (backend === this.#classic || isLogFeed(receipt.slice(0, 32)) || !parseReceipt(receipt)) return backend
+    if (backend.byReceipt(receipt) !== undefined) return backend
     this.#classic ??= this.#parts.openClassic()
     return this.#classic
   }
 
-  /** Whether the receipt is from a log of which this peer has not heard yet. */
+  /** Whether the receipt is from a log that was deleted, or that this peer has not heard of yet. */
   #mustLookUp(receipt: string): boolean {
-    return isLogFeed(receipt.slice(0, 32)) && parseReceipt(receipt) !== undefined && this.#parts.findLog() === undefined
+    const feed = receipt.slice(0, 32)
+    return isLogFeed(feed) && parseReceipt(receipt) !== undefined && this.#parts.findLog()?.feed !== feed
   }
 
   #settleLater(receipt: string): Settling {

@@ -63,6 +63,8 @@ export const storedRules = z.object({
   singleActive: flag,
   /** If true, a dead letter stays in its queue until a destination has taken it. */
   keepsDeadLetters: flag,
+  /** If true, as in RabbitMQ's quorum queues, a sender's priority counts only as normal or as high, from 5. */
+  hasTwoPriorities: flag,
   /** See `QueueRules.backoffMs`. */
   backoffMs: count,
   backoffMaxMs: count,
@@ -97,7 +99,7 @@ export function backoffMsOf({ backoffMs, backoffMaxMs }: Rules, attempt: number,
 }
 
 export interface Wishes extends RequestedAttributes {
-  /** The priority that the sender requested. Only a queue with `maxPriority` uses it. */
+  /** The priority that the sender requested. Only a queue with `maxPriority` or `hasTwoPriorities` uses it. */
   rank?: number | undefined
 }
 
@@ -114,6 +116,7 @@ export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes
     ...requested,
     delayMs,
     expiresMs: expiresMs === Number.POSITIVE_INFINITY ? undefined : expiresMs,
+    ...(rules.hasTwoPriorities && (rank ?? 0) > limits.queuePriority && { priority: limits.queuePriority + 1 }),
     ...(rank !== undefined && rules.maxPriority !== undefined && priorityOf(rank, rules.maxPriority)),
   }
 }

@@ -186,8 +186,8 @@ function routesOf(queue: string, headers: Headers): string[] {
 }
 
 /** Returns a dead letter's headers, without the headers that its last queue and exchange added. */
-function keptHeaders(headers: Headers, { maxPriority }: Rules): Headers {
+function keptHeaders(headers: Headers, { maxPriority, hasTwoPriorities }: Rules): Headers {
   const ended: string[] = [...Object.values(routingHeaders), sendHeaders.level]
-  if (maxPriority !== undefined) ended.push(sendHeaders.priority)
+  if (maxPriority !== undefined || hasTwoPriorities) ended.push(sendHeaders.priority)
   return Object.fromEntries(Object.entries(headersWithoutTimes(headers)).filter(([name]) => !ended.includes(name)))
 }

@@ -2,7 +2,7 @@
 
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { createWriteStream, mkdirSync, readFileSync } from 'node:fs'
+import { createWriteStream, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -19,6 +19,8 @@ const readyMs = 180_000
 
 export class Host {
   readonly name: string
+  /** The id of the peer. */
+  id = ''
   readonly #network: NetworkHost
   readonly #root: string
   readonly #env: NodeJS.ProcessEnv
@@ -27,6 +29,7 @@ export class Host {
   readonly #programs: ChildProcess[] = []
   /** How many times the peer has started and reported that it is ready. */
   #ready = 0
+  #losesDisk = false
   #closed = false
 
   constructor(name: string, network: NetworkHost, { use, dir }: Tools) {
@@ -48,14 +51,34 @@ export class Host {
     await until(() => this.#ready > 0, readyMs, `the peer of ${this.name} is ready`)
   }
 
-  /** Kills the peer with SIGKILL, and resolves when the restarted peer is ready. */
-  async kill(): Promise<void> {
+  /** Ends the peer with a signal, and resolves when the restarted peer is ready. */
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     const { pid } = this.#peer ?? {}
     if (pid === undefined) throw new Error(`${this.name} has no peer to kill`)
     const before = this.#ready
     // `nsenter` replaces itself with the command that it runs, so this pid belongs to the peer.
-    process.kill(pid, 'SIGKILL')
+    process.kill(pid, signal)
     await until(() => this.#ready > before, readyMs, `the peer of ${this.name} is ready again`)
+  }
+
+  /** Like `kill`, but the peer returns with an empty disk and a new id. */
+  wipe(): Promise<void> {
+    this.#losesDisk = true
+    return this.kill()
+  }
+
+  async pause(ms: number): Promise<void> {
+    this.#peer?.kill('SIGSTOP')
+    await sleep(ms)
+    this.#peer?.kill('SIGCONT')
+  }
+
+  /** Runs a command against this host's peer. Rejects if the command fails. */
+  async command(args: readonly string[]): Promise<void> {
+    const child = this.#start([process.execPath, commandScript, ...args, '--data', join(this.#root, 'data')])
+    child.stdout?.resume()
+    const [code] = await once(child, 'close')
+    if (code !== 0) throw new Error(`${args.join(' ')} failed: ${readFileSync(join(this.#root, 'errors'), 'utf8')}`)
   }
 
   cutOff(): Promise<void> {
@@ -87,9 +110,14 @@ export class Host {
       this.#peer = child
       if (child.stdout !== null)
         createInterface(child.stdout).on('line', (line) => {
-          if (JSON.parse(line).event === 'ready') this.#ready++
+          const { event, id } = JSON.parse(line)
+          if (event !== 'ready') return
+          this.id = id
+          this.#ready++
         })
       await once(child, 'close')
+      if (this.#losesDisk) rmSync(data, { recursive: true })
+      this.#losesDisk = false
       await sleep(restartMs)
     }
   }

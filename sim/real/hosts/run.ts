@@ -51,7 +51,7 @@ export async function runHosts(options: HostsOptions, tools: Tools): Promise<Hos
       return new Host(name, network, tools)
     }),
   )
-  await Promise.all(hosts.map((host) => host.up(['--serve', 'sqs'])))
+  await Promise.all(hosts.map((host) => host.up(['--serve', 'sqs', '--expect-peers', '3'])))
   const ledger = new Ledger({ fifo, visibilityMs })
   for (const host of hosts) {
     const role = host.name === 'sender' ? 'send' : 'receive'

@@ -97,4 +97,26 @@ test(
   slow,
 )
 
+test(
+  'with acks=all, min.insync.replicas can require more than a majority',
+  async ({ use }) => {
+    const peers = await meshOf(use, 3)
+    await acquainted(peers)
+    const configs = [{ name: 'min.insync.replicas', value: '3' }]
+    const { client } = await clientOf(use, peers[0], { replicationFactor: 3, configs })
+    const produce = async (acks) => {
+      const topicData = [{ name, partitionData: [{ index: 0, records: batchOf([{}]) }] }]
+      const { responses } = await client.send('produce', { acks, timeoutMs: 30_000, topicData }, 12)
+      return responses[0].partitionResponses[0].errorCode
+    }
+    await until(async () => (await peers[0].log(name).status()).state[0].voters.length === 3, 60_000)
+    await until(async () => (await produce(-1)) === 0, 60_000, 'three replicas to confirm')
+    await peers[2].close()
+    assert.is.not(await produce(-1), 0)
+    await until(async () => (await produce(-1)) === codes.NOT_ENOUGH_REPLICAS, 60_000, 'a refusal')
+    await until(async () => (await produce(1)) === 0, 60_000, 'a majority to confirm')
+  },
+  slow,
+)
+
 test.run()

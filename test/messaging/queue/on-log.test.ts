@@ -148,6 +148,15 @@ for (const victim of range(3))
       assert.equal([got[0].attempt, got[0].feed, got[0].index], [2, sent[1].feed, sent[1].index])
     }))
 
+test('a migrated message can be settled by the receipt that a client derives from its id', () =>
+  withQueue({}, async ([a, b]) => {
+    await a.send(1)
+    await a.migrate()
+    const { id, attempt, fencingToken } = await takeOne(b)
+    await b.byReceipt(`${id}/${attempt}/${fencingToken}`).ack()
+    assert.is((await a.stats()).records, 0)
+  }))
+
 test('senders and consumers go on through a migration', () =>
   withQueue({}, async ([a, , c], world) => {
     const got = []

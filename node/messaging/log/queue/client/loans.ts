@@ -18,6 +18,7 @@ export interface Loan extends DeliveryId {
   until: number
   isSettled: boolean
   owner: Owner | undefined
+  alias?: string
 }
 
 /** A consumer, or the client of a call of `receive`. */
@@ -34,6 +35,8 @@ export interface Lent {
 
 export class Loans implements RecordHandler<Loan> {
   readonly topic: TopicName
+  /** A client of the HTTP API derives a receipt from the message's id, which for a migrated message is the old id. */
+  readonly aliases = new Map<string, Loan>()
   readonly #queue: LogQueue
   readonly #held = new Map<number, Loan>()
   readonly #freed = new Wakeup()
@@ -62,7 +65,12 @@ export class Loans implements RecordHandler<Loan> {
     loan.owner = owner
     this.#held.set(loan.index, loan)
     this.#wakeAt = Math.min(this.#wakeAt, loan.until)
-    return new DeliveredRecord<T>(this, lent, decoded.value as T)
+    const record = new DeliveredRecord<T>(this, lent, decoded.value as T)
+    if (record.feed !== loan.feed) {
+      loan.alias = `${record.id}/${loan.attempt}/${loan.term}`
+      this.aliases.set(loan.alias, loan)
+    }
+    return record
   }
 
   ack(loan: Loan, isPatient = false): Promise<void> {
@@ -159,6 +167,7 @@ export class Loans implements RecordHandler<Loan> {
     if (owner === undefined) return
     loan.owner = undefined
     this.#held.delete(loan.index)
+    if (loan.alias !== undefined) this.aliases.delete(loan.alias)
     owner.onFreed?.()
     this.#freed.wake()
   }

@@ -252,7 +252,7 @@ export class LogQueue implements LogBackend {
 
   #deliveryOf(receipt: string): DeliveryId | undefined {
     const delivery = parseReceipt(receipt)
-    return delivery?.feed === this.feed ? delivery : undefined
+    return delivery?.feed === this.feed ? delivery : this.loans.aliases.get(receipt)
   }
 
   /** Yields each message with the size of its value, up to the present end of the queue. */

@@ -1,0 +1,58 @@
+/**
+ * Measures the memory of a peer with one very long queue, or with many used, idle queues. A fifth of the long queue's
+ * messages are delayed. Usage: `node sim/bench/queue-memory.ts ENGINE long|many [COUNT]`.
+ */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { QueueEngineName } from '../../node/index.ts'
+import { Neighbourhood } from '../real/chaos/neighbourhood.ts'
+import { processUse } from './process-use.ts'
+
+const [engine, shape, count] = process.argv.slice(2) as [QueueEngineName, string, string?]
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-queue-memory-'))
+const here = new Neighbourhood({ dir: () => folder, use: () => undefined })
+process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
+const { client, pid } = await here.up('peer', ['--no-discovery'])
+const [step, counts, restMs] = [10_000, 50, 30_000]
+
+function report(what: string): void {
+  const { memoryBytes, peakBytes } = processUse(pid)
+  console.log(`${what}: ${Math.round(memoryBytes / 1e6)} MB, at most ${Math.round(peakBytes / 1e6)} MB`)
+}
+
+async function measureLong(messages: number): Promise<void> {
+  const queue = client.queue<string>('jobs', { engine, strictPriority: true })
+  const later = { 'grapevine-not-before': String(Date.now() + 86_400_000) }
+  await queue.stats()
+  for (let sent = step; sent <= messages; sent += step) {
+    const jobs = Array.from({ length: step }, (_, i) => ({ value: `job ${sent + i}`, headers: i % 5 ? {} : later }))
+    await client.topic<string>('jobs').publishMany(jobs)
+    if (sent !== 5 * step && sent !== messages) continue
+    const { ready, delayed } = await queue.stats()
+    const before = processUse(pid).processorMs
+    for (let i = 0; i < counts; i++) await queue.stats()
+    report(`${ready} ready, ${delayed} delayed, ${(processUse(pid).processorMs - before) / counts} ms of CPU a count`)
+  }
+  await queue.send('urgent', { priority: 9 })
+  report(`the first message is ${(await queue.receive({ waitMs: 120_000 }))[0]?.value}`)
+}
+
+async function measureMany(queues: number): Promise<void> {
+  let next = 0
+  const work = async () => {
+    while (next < queues) {
+      const queue = client.queue(`jobs-${next++}`, { engine })
+      await queue.send('job')
+      for (const job of await queue.receive({ waitMs: 60_000 })) await job.ack()
+    }
+  }
+  await Promise.all(Array.from({ length: 20 }, work))
+  await sleep(restMs)
+  report(`${queues} idle queues`)
+}
+
+report('empty')
+await (shape === 'long' ? measureLong(Number(count ?? 5_000_000)) : measureMany(Number(count ?? 3_000)))
+process.exit()
