@@ -534,6 +534,9 @@ export class Logs {
   noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
     const [missing, voters] = [[...this.leaders.missing(topic)], this.votersOf(topic).length]
     const queue = this.queues.catalog.byTopic.get(topic)
+    // Until a log has its first batch, only its creator can lead it.
+    if (queue !== undefined && voters === 0 && !this.isThere(queue.entry.creator))
+      missing.push(peerOf(queue.entry.creator))
     if (queue !== undefined) return queueHasNoMajority(queue.name, queue.entry.name, missing, voters)
     return noMajority(log, partitionOf(topic), missing, voters)
   }

@@ -103,6 +103,8 @@ export interface LogCounts extends Counts, Pick<QueueSummary, 'members'> {
 
 export interface LogBackend extends QueueBackend {
   readonly feed: FeedId
+  /** `since` is the time at which the queue got its log. */
+  readonly log: { readonly since: number }
   counts(timeoutMs?: number): Promise<LogCounts>
   countHeld(into: Map<object, number>): void
 }

@@ -248,10 +248,15 @@ export class PublicQueue<T> implements Queue<T> {
     return this.#classic
   }
 
-  /** Whether the receipt is from a log that was deleted, or that this peer has not heard of yet. */
+  /**
+   * Whether the receipt is from a log that was deleted, or that this peer has not heard of yet. The same goes for a
+   * classic receipt once the migration has stopped waiting for it, because the log will deliver its message again.
+   */
   #mustLookUp(receipt: string): boolean {
-    const feed = receipt.slice(0, 32)
-    return isLogFeed(feed) && parseReceipt(receipt) !== undefined && this.#parts.findLog()?.feed !== feed
+    const [feed, current] = [receipt.slice(0, 32), this.#parts.findLog()]
+    if (current?.feed === feed || current?.byReceipt(receipt) !== undefined) return false
+    const isLate = current !== undefined && this.#parts.clock.now() > current.log.since + limits.queueMigrationWaitMs
+    return (isLate || isLogFeed(feed)) && parseReceipt(receipt) !== undefined
   }
 
   #settleLater(receipt: string): Settling {

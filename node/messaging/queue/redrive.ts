@@ -150,9 +150,9 @@ async function recordIn({ original }: RedriveParts, { value, key, headers }: Let
   const letter = { value, key, headers: headersBeforeDeath(headers) }
   const place = placeOf(headers)
   const feed = headers[deadLetterHeaders.feed] as FeedId | undefined
-  if (place === undefined || feed === undefined || isLogFeed(feed) || Object.keys(letter.headers).length > 0)
-    return letter
+  if (place === undefined || feed === undefined || Object.keys(letter.headers).length > 0) return letter
   const isNeeded = value.length === 0 && headers[deadLetterHeaders.isEmpty] === undefined
+  if (!isNeeded && isLogFeed(feed)) return letter
   const found = await original({ ...place, feed, index: Number(headers[deadLetterHeaders.index]) }, isNeeded)
   if (found === undefined) return isNeeded ? undefined : letter
   return { ...found, headers: headersWithoutTimes(found.headers ?? {}) }

@@ -58,6 +58,17 @@ test('after two orderly stops, the third peer confirms nothing', () =>
     assert.is((await takeOne(queue, 30_000)).value, 1)
   }))
 
+test('after the loss of two replicas, the error names the log whose recovery brings the messages back', () =>
+  withQueue(log, async ([queue], world) => {
+    const [a, b, c] = world.peers
+    await queue.send(1, { confirm: 2 })
+    for (const peer of [b, c]) await peer.wipe()
+    const [, name] = /log recover '(.*)'/.exec((await refusal(world.sleep(10_000).then(() => queue.receive()))).message)
+    for (const peer of [b, c]) await peer.restart()
+    await a.log(name).recover()
+    assert.is((await takeOne(queue)).value, 1)
+  }))
+
 test('order, deduplication ids and receipts survive each crash', () => {
   const options = { ...log, fifo: true, keepInFlight: true, visibilityMs: 600_000 }
   return withQueue(options, async ([a], world) => {
@@ -148,13 +159,23 @@ for (const victim of range(3))
       assert.equal([got[0].attempt, got[0].feed, got[0].index], [2, sent[1].feed, sent[1].index])
     }))
 
-test('a migrated message can be settled by the receipt that a client derives from its id', () =>
+test('after a migration, an old receipt fails, and one that a client derives from the old id works', () =>
   withQueue({}, async ([a, b]) => {
     await a.send(1)
+    const { receipt } = await takeOne(a)
     await a.migrate()
+    assert.is((await refusal(a.byReceipt(receipt).ack())).code, 'LeaseLost')
     const { id, attempt, fencingToken } = await takeOne(b)
     await b.byReceipt(`${id}/${attempt}/${fencingToken}`).ack()
     assert.is((await a.stats()).records, 0)
+  }))
+
+test('a migration waits for messages in flight, and does not end the last delivery of a message', () =>
+  withQueue({ maxReceives: 1 }, async ([a, b], world) => {
+    for (const n of range(2)) await a.send(n)
+    const [first] = [await takeOne(b), await takeOne(b)]
+    await Promise.all([a.migrate(), world.sleep(7_000).then(() => first.ack())])
+    assert.equal(valuesOf(await takeAll(a)), [1])
   }))
 
 test('senders and consumers go on through a migration', () =>

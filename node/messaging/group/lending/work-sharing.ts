@@ -88,7 +88,9 @@ export class WorkSharing {
   beatFields(): Required<Pick<Beat, 'counts' | 'ready'>> & Pick<Beat, 'stuck'> {
     const { backlog, clock, isQueue } = this.#options
     const { inFlight, delayed } = backlog
-    const isStuck = isQueue && clock.now() - (this.#dispatcher?.assignedHereAt ?? 0) >= stuckMs
+    const isWaiting = isQueue && backlog.ready > 0 && clock.now() - (this.#dispatcher?.assignedHereAt ?? 0) >= stuckMs
+    // A member whose consumers are idle gives up its slots instead.
+    const isStuck = isWaiting && (this.#dispatcher?.inFlightHere || this.#borrowed?.isIdle === false)
     const next = isStuck ? backlog.next : undefined
     const stuck: Beat['stuck'] = next && [next.priority ?? limits.queuePriority, next.time]
     return { counts: [inFlight, delayed], ready: this.#announceReady(), ...(stuck && { stuck }) }

@@ -210,6 +210,12 @@ export class QueueMember {
     return Boolean(keepDropped || maxLength || maxBytes) && !this.#core.options.pacing?.hasMoved()
   }
 
+  /** Whether any record was delivered and is not acknowledged. Unlike `counts`, this covers members that have left. */
+  get hasDelivered(): boolean {
+    const { progress } = this.#core.state
+    return progress.state().attempts.some(([slot, feed, index]) => progress.attempts(slot, feed, index) > 0)
+  }
+
   onResumed(): void {
     this.#core.opened?.dispatcher.serve()
     this.#core.consumers.onOffer()

@@ -3,6 +3,7 @@
  * engine. The log's registry entry names the queue, and is never rewritten, so no earlier version can strip that name.
  */
 import { hash } from 'node:crypto'
+import { GrapevineError, isError } from '../../../base/errors.ts'
 import type { FeedId, TopicName } from '../../../base/types.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
 import { logTopicOf, queueLogPrefix } from '../../../base/wire/topic.ts'
@@ -74,7 +75,15 @@ export class QueueLogs {
       for (const { entry } of this.allOf(name)) await logs.delete(entry)
       const since = Math.max(Math.floor(logs.clock.now()), this.#registry.deletedAt(name) + 1)
       const settings = { partitions: 1, replicas: 3, keyIndex: false, queue: { name, since, ...kind } } as const
-      await logs.create(logName, { settings, isGiven: false, codec: 'bytes', change: {} })
+      await logs.create(logName, { settings, isGiven: false, codec: 'bytes', change: {} }).catch((error) => {
+        if (!isError(error, 'NoMajority')) throw error
+        throw new GrapevineError(
+          'NoMajority',
+          error.message.replace(`log ${logName}`, `queue ${name}`),
+          error.data,
+          error,
+        )
+      })
       await logs.clock.breathe()
     }
   }

@@ -65,8 +65,7 @@ export class Absorber {
     for (const end = steady.now() + limits.queueMigrationWaitMs; steady.now() < end; ) {
       await clock.tasks.sleep(limits.logGroupReportMs)
       await member.level()
-      await member.status()
-      if (member.queue.shares().out === 0) return
+      if (!member.queue.hasDelivered) return
     }
   }
 

@@ -39,7 +39,9 @@ export class Loans {
   }
 
   /** Returns the note of a message that was delivered before it moved into the log. */
-  noteOfMoved(attempt: number): Note | undefined {
+  noteOfMoved(attempts: number): Note | undefined {
+    // The move may have cut the message's last delivery short, so one delivery always remains.
+    const attempt = Math.min(attempts, receivesMaxOf(this.#leader.settings) - 1)
     return attempt > 0 ? this.#shared({ ...undelivered, attempt }) : undefined
   }
 
