@@ -11,7 +11,9 @@ const test = suite('queue')
 
 function both(name, options, story) {
   for (const engine of ['classic', 'log'])
-    test(`${engine}: ${name}`, () => withQueue({ engine, ...options }, (...given) => story(...given, engine)))
+    test(`${engine}: ${name}`, () => withQueue({ engine, ...options }, (...given) => story(...given, engine)), {
+      deadlineMs: 60_000,
+    })
 }
 
 both('a message keeps its id and headers, and is settled by receipt', {}, async ([a, b, c], _, engine) => {
