@@ -32,7 +32,8 @@ export function signEntry(name: string, value: string, { time, tick }: Stamp, ke
     .bytes(1, entry)
     .bytes(2, key.sign(Buffer.concat([domain, entry])))
     .finish()
-  return { name, value, time, tick, author: peerIdOf(key.publicKey), bytes }
+  // The writer returns a view of a pooled buffer, which the entry would keep in memory.
+  return { name, value, time, tick, author: peerIdOf(key.publicKey), bytes: new Uint8Array(bytes) }
 }
 
 /**
