@@ -19,6 +19,8 @@ export interface ScanOptions {
   rule: RetentionRule
   /** The topic's deletion time in ms. Records up to this time count as deleted. */
   deletedAt: number
+  /** No tombstone expires before this time. */
+  removalsUntil: number
   /** For each feed, the record index up to which its copies are stored on enough peers. */
   safeCopies: Readonly<Record<FeedId, number>>
 }
@@ -30,10 +32,7 @@ export interface Scan extends CompactionPlan {
   expiresAt: number
 }
 
-/**
- * How long a tombstone (a record that removes its key) is kept. A peer that was offline for longer may bring the key
- * back.
- */
+/** How long a tombstone (a record that removes its key) is kept at least. */
 const removalMs = 86_400_000
 const never = Number.POSITIVE_INFINITY
 
@@ -55,7 +54,10 @@ export async function scanLog(log: TopicLog, options: ScanOptions): Promise<Scan
       const key = records.key(i)
       const expiresAt = () => {
         if (place.time <= options.deletedAt) return 0
-        if (key !== undefined) return isRemoval(records.value(i), options.codec) ? place.time + removalMs : never
+        if (key !== undefined)
+          return isRemoval(records.value(i), options.codec)
+            ? Math.max(place.time + removalMs, options.removalsUntil)
+            : never
         return keylessExpiry(log, place, bytesBefore, options.rule)
       }
       live.take(key, place, expiresAt)

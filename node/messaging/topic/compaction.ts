@@ -6,7 +6,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'
-import type { CodecName, Receipt, TopicName } from '../../base/types.ts'
+import type { CodecName, PeerId, Receipt, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Presence } from '../../network/presence/presence.ts'
@@ -20,7 +20,8 @@ import type { ReplicaPlacement } from './placement.ts'
 import { compactSegmentBytes, stricter } from './retention.ts'
 import type { TopicsOptions } from './topics.ts'
 
-export interface CompactionOptions extends Pick<TopicsOptions, 'me' | 'clock' | 'state' | 'onLimit' | 'syncEveryMs'> {
+export interface CompactionOptions
+  extends Pick<TopicsOptions, 'me' | 'members' | 'clock' | 'state' | 'onLimit' | 'syncEveryMs'> {
   placement: Pick<ReplicaPlacement, 'held' | 'carriers' | 'keepersOf'>
   presence: Pick<Presence, 'self' | 'keepersOf'>
   registry: Pick<TopicRegistry, 'settings' | 'deletedAt' | 'isDeleted' | 'safeCopies' | 'addSafeCopies'>
@@ -46,6 +47,8 @@ const growthFactor = 2
 /** The number of sweeps that each keeper waits for the keeper ranked before it to publish copies. */
 const turnSweeps = 6
 const copiesAtOnce = 1_000
+/** The time that a returning member has to fetch the tombstones. Without them, it would bring deleted keys back. */
+const catchUpMs = 3_600_000
 
 /** The compaction state of one log, including how the log has changed since its last scan. */
 class Watched {
@@ -73,6 +76,7 @@ export class Compaction {
   #ageNow: number
   #resumed: Promise<void> | undefined
   #isBusy = false
+  #removalsUntil = 0
 
   constructor(options: CompactionOptions) {
     this.#options = options
@@ -84,10 +88,12 @@ export class Compaction {
   async run(): Promise<void> {
     if (this.#isBusy) return
     this.#isBusy = true
-    const { clock, placement, registry, state } = this.#options
+    const { clock, placement, registry, state, members } = this.#options
     this.#resumed ??= this.#ageClock.resume(state).catch(clock.tasks.reporting('load the time', diskErrors))
     await this.#resumed
     this.#ageNow = this.#ageClock.look(clock.now())
+    const isAway = (peer: PeerId) => members.cardOf(peer) === undefined && !members.isLost(peer, true)
+    if (members.entries.peers().some(isAway)) this.#removalsUntil = this.#ageNow + catchUpMs
     for (const [topic, { log }] of placement.held()) {
       const { compact } = registry.settings(topic)
       // If the disk fails, the next sweep tries again.
@@ -160,12 +166,14 @@ export class Compaction {
       now: this.#ageNow,
       end: watched.settled,
       codec,
+      removalsUntil: this.#removalsUntil,
       rule: stricter({ ...(maxAgeMs && { maxAgeMs }), ...(maxBytes && { maxBytes }) }, registry.settings(topic)),
       deletedAt: registry.deletedAt(topic),
       safeCopies: registry.safeCopies(topic),
     })
     watched.sweeps = 0
-    watched.changes = log.changes
+    // The scan has left out the records that are not settled, so they count as a change.
+    watched.changes = watched.settled < log.endOffset ? -1 : log.changes
     watched.bytes = log.bytes
     if (scan === 'too-many-keys') {
       const reason = `${topic} has more than ${limits.compactKeysMax} keys and is not compacted: use several topics`

@@ -173,4 +173,27 @@ for (const [name, interrupt] of Object.entries(interruptions))
     { deadlineMs: 120_000 },
   )
 
+test(
+  'a member that was away for days does not bring a deleted key back',
+  () =>
+    simulate({ peers: 2, limitMs: 7_200_000 }, async (world) => {
+      const [a, b] = world.peers
+      await a.topic('prices').configure({ compact: true })
+      await b.publish('prices', { amount: 1 }, { key: 'gone' })
+      await b.close()
+      await a.publish('prices', null, { key: 'gone' })
+      await a.setClock(3 * 86_400_000)
+      // A peer distrusts a jump of its clock for an hour.
+      await world.sleep(3_700_000)
+      await update(world, a)
+      await world.until(async () => (await bytesOf(a)) < 4e6, { withinMs: 600_000, what: 'compacted' })
+      await b.setClock(3 * 86_400_000)
+      await b.restart()
+      await world.sleep(60_000)
+      const keys = amounts(await b.topic<Price>('prices').table()).map(([key]) => key)
+      assert.equal([keys.length, keys.includes('gone')], [50, false])
+    }),
+  { deadlineMs: 120_000 },
+)
+
 test.run()
