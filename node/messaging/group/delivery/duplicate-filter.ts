@@ -1,12 +1,12 @@
 /**
  * Hides duplicates from code that counts or browses a queue's records. This is needed because a duplicate is dropped
  * only when it comes up for delivery. Until then, it is an unacknowledged record in the log.
- * Use a new filter for each pass over the log.
+ * Use a new filter for each pass over the log, or call `restart`.
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId } from '../../../base/types.ts'
 import type { Progress } from '../progress/progress.ts'
-import { type Duplicates, forAllKeys } from './duplicates.ts'
+import { type Duplicates, forAllKeys, type Sent } from './duplicates.ts'
 
 export interface DuplicateFilterOptions {
   progress: Progress
@@ -25,18 +25,28 @@ export class DuplicateFilter {
    * (`feed/index`) to true if the record is a duplicate.
    */
   readonly #verdicts = new Map<string, ReadonlyMap<string, boolean>>()
-  /** For each deduplication id, the send time of the last record that was not a duplicate. */
-  readonly #passedAt = new Map<string, number>()
+  /** For each deduplication id, the last record that was not a duplicate. */
+  readonly #passed = new Map<string, Sent>()
 
   constructor(options: DuplicateFilterOptions) {
     this.#options = options
   }
 
+  /** Starts a pass that skips some of the records of earlier passes. Their ids still apply. */
+  restart(): void {
+    this.#verdicts.clear()
+  }
+
   isDuplicate(id: string, feed: FeedId, index: number, time: number): boolean {
-    const isRepeated = Math.abs(time - (this.#passedAt.get(id) ?? Number.NEGATIVE_INFINITY)) < limits.queueDedupMs
+    const last = this.#passed.get(id)
+    const isOther = last !== undefined && (last.feed !== feed || last.index !== index)
+    const isRepeated =
+      isOther &&
+      Math.abs(time - last.time) < limits.queueDedupMs &&
+      !this.#options.progress.isPurged(last.feed, last.index)
     if (this.#verdictsOn(id)?.get(`${feed}/${index}`) ?? isRepeated) return true
-    if (this.#passedAt.size >= limits.queueDedupMax) this.#passedAt.clear()
-    this.#passedAt.set(id, time)
+    if (last === undefined && this.#passed.size >= limits.queueDedupMax) this.#passed.clear()
+    this.#passed.set(id, { feed, index, time })
     return false
   }
 

@@ -4,6 +4,7 @@
  */
 import type { FeedId } from '../../../base/types.ts'
 import type { SignedHead } from '../../../base/wire/head.ts'
+import type { DuplicateFilter } from './duplicate-filter.ts'
 import type { OpenRecord, OpenRecords, OpenRecordsOptions } from './open-records.ts'
 
 export interface LagOptions
@@ -35,9 +36,13 @@ interface Span {
   /** When the first delay ends, and when the first record expires. */
   dueAt: number
   expiresAt: number
+  /** Set if the span is the sum of these shorter spans. */
+  parts?: readonly Span[]
 }
 
 const spanRecords = 4_096
+/** This many unchanged spans are summed, so that a count of five million records checks fewer than 100 spans. */
+const partsPerSpan = 32
 
 export class Lag {
   readonly #options: LagOptions
@@ -49,7 +54,7 @@ export class Lag {
   #countedTo = 0
   #tally = emptyTally
   /** The complete spans of the last count, by their first offsets. They hold while the log has the same `shape`. */
-  #known: { shape: string; spans: Map<number, Span> } | undefined
+  #known: { shape: string; spans: Map<number, Span>; filter: DuplicateFilter } | undefined
 
   constructor(options: LagOptions, open: OpenRecords) {
     this.#options = options
@@ -72,9 +77,13 @@ export class Lag {
     const { log, clock, attributesOf } = this.#options
     const { rewinds } = this.#open
     const shape = attributesOf && `${rewinds} ${log.endOffset - log.records} ${log.holes().length}`
-    const known = shape === this.#known?.shape ? this.#known?.spans : undefined
-    const [filter, spans] = [this.#open.newFilter(), new Map<number, Span>()]
+    const { spans: known, filter = this.#open.newFilter() } = (shape === this.#known?.shape && this.#known) || {}
+    const spans: Span[] = []
+    filter.restart()
     let span = this.#spanAt(Math.max(low, this.#countedTo, known ? 0 : await this.#open.firstOffset()))
+    for (const sum of known?.values() ?? [])
+      if (sum.parts && (sum.from < span.from || !this.#holds(sum)))
+        for (const part of sum.parts) known?.set(part.from, part)
     for (let isDone = true; ; ) {
       const pause = clock.breathe()
       if (pause !== undefined) await pause
@@ -92,16 +101,42 @@ export class Lag {
         if (!('damaged' in at)) this.#add(span, at.batch.head, open ?? [])
       }
       if (shape === undefined || Math.floor(span.to / spanRecords) === Math.floor(span.from / spanRecords)) continue
-      spans.set(span.from, span)
+      spans.push(span)
       span = this.#spanAt(span.to)
     }
-    this.#known = shape !== undefined && spans.size > 0 ? { shape, spans } : undefined
-    for (const { lags, tally } of spans.values()) {
-      for (let slot = 0; slot < lags.length; slot++) span.lags[slot] = (span.lags[slot] ?? 0) + (lags[slot] ?? 0)
-      for (const name of Object.keys(tally) as (keyof Tally)[]) span.tally[name] += tally[name]
-    }
+    this.#known = shape !== undefined && spans.length > 0 ? { shape, spans: this.#summed(spans), filter } : undefined
+    for (const each of spans) addCounts(span, each)
     this.#tally = span.tally
     return span.lags
+  }
+
+  #summed(spans: readonly Span[]): Map<number, Span> {
+    const summed = new Map<number, Span>()
+    let parts: Span[] = []
+    for (const span of spans) {
+      summed.set(span.from, span)
+      if (span.parts !== undefined || !this.#holds(span)) parts = []
+      else if (parts.push(span) === partsPerSpan) {
+        const sum: Span = { ...this.#spanAt((parts[0] as Span).from), to: span.to, parts }
+        for (const part of parts) {
+          summed.delete(part.from)
+          addCounts(sum, part)
+          for (const [feed, { from, to }] of part.feeds) this.#cover(sum, feed, from, to)
+        }
+        summed.set(sum.from, sum)
+        parts = []
+      }
+    }
+    return summed
+  }
+
+  #cover({ feeds }: Span, feed: FeedId, first: number, end: number): void {
+    const { from, to, mark } = feeds.get(feed) ?? { from: first, to: first, mark: 0 }
+    feeds.set(feed, {
+      from,
+      to: end,
+      mark: to > first ? Number.NaN : mark + this.#options.progress.markOf(feed, to, end),
+    })
   }
 
   #spanAt(from: number): Span {
@@ -116,20 +151,14 @@ export class Lag {
   }
 
   #add(span: Span, { feed, fields: { firstIndex, count } }: SignedHead, open: readonly OpenRecord[]): void {
-    const { isInFlight, progress, attributesOf } = this.#options
-    const { lags, tally, feeds } = span
-    if (attributesOf !== undefined) {
-      const { from, to, mark } = feeds.get(feed) ?? { from: firstIndex, to: firstIndex, mark: 0 }
-      const end = firstIndex + count
-      feeds.set(feed, { from, to: end, mark: to > firstIndex ? Number.NaN : mark + progress.markOf(feed, to, end) })
-    }
-    for (const { slot, i, isDelayed, isExpired, isDuplicate, hasId, notBefore, expires } of open) {
-      // Whether a record is a duplicate depends on other spans.
-      if (hasId) span.dueAt = Number.NEGATIVE_INFINITY
+    const { isInFlight, attributesOf } = this.#options
+    const { lags, tally } = span
+    if (attributesOf !== undefined) this.#cover(span, feed, firstIndex, firstIndex + count)
+    for (const { slot, i, isDelayed, isExpired, isDuplicate, notBefore, expires } of open) {
+      if (isDelayed) span.dueAt = Math.min(span.dueAt, notBefore)
       if (isDuplicate && isDelayed) tally.delayedDuplicates++
       if (isExpired || isDuplicate) continue
       lags[slot] = (lags[slot] ?? 0) + 1
-      if (isDelayed) span.dueAt = Math.min(span.dueAt, notBefore)
       if (expires !== undefined) span.expiresAt = Math.min(span.expiresAt, expires)
       const isOut = !isDelayed && isInFlight !== undefined && isInFlight(slot, feed, firstIndex + i)
       if (isDelayed) tally.delayed++
@@ -137,4 +166,11 @@ export class Lag {
       else if (isOut === undefined) tally.perhapsInFlight++
     }
   }
+}
+
+function addCounts(sum: Span, { lags, tally, dueAt, expiresAt }: Span): void {
+  for (let slot = 0; slot < lags.length; slot++) sum.lags[slot] = (sum.lags[slot] ?? 0) + (lags[slot] ?? 0)
+  for (const name of Object.keys(tally) as (keyof Tally)[]) sum.tally[name] += tally[name]
+  sum.dueAt = Math.min(sum.dueAt, dueAt)
+  sum.expiresAt = Math.min(sum.expiresAt, expiresAt)
 }

@@ -50,7 +50,6 @@ export interface OpenRecord {
    * passed no `DuplicateFilter`.
    */
   isDuplicate: boolean
-  hasId: boolean
   notBefore: number
   expires: number | undefined
   /** The record's key, if the group delivers the records of each key in order. */
@@ -122,7 +121,7 @@ export class OpenRecords {
       const id = dedupId === undefined || key === undefined ? dedupId : scopedId(key, attributes)
       const isDuplicate = id !== undefined && filter?.isDuplicate(id, feed, head.firstIndex + i, time) === true
       const isDelayed = notBefore > clock.now()
-      open.push({ slot, i, isDelayed, isExpired, isDuplicate, hasId: id !== undefined, notBefore, expires, key })
+      open.push({ slot, i, isDelayed, isExpired, isDuplicate, notBefore, expires, key })
     }
     return open
   }
