@@ -74,6 +74,20 @@ async function run(tools): Promise<void> {
     await reach([clients], ledger.sendsMore(), `the clients send after ${host.name} was ${kind}`)
     process.stdout.write(`${turn + 1}: ${host.name} ${kind}, ${ledger.confirmed.size} confirmed\n`)
   }
+  await servers[0].host.whileStopped(() =>
+    servers[1].host.whileStopped(async () => {
+      // Each sender of the last host can still have one confirmation on its way.
+      const before = new Set(ledger.confirmed)
+      await sleep(process.env.GRAPEVINE_SOAK ? 25_000 : 5_000)
+      const late = Map.groupBy(ledger.confirmed.difference(before), (id) => id.replace(/\d+$/, ''))
+      assert.equal(
+        [...late.values()].filter(({ length }) => length > 1),
+        [],
+        'one host of three confirms nothing',
+      )
+    }),
+  )
+  await reach([clients], ledger.sendsMore(), 'the clients send after two hosts were stopped')
   await reach([clients], ledger.receivesAll(), 'all confirmed messages arrive')
   assert.equal(ledger.wrong, [])
 }

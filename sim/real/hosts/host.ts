@@ -30,6 +30,7 @@ export class Host {
   /** How many times the peer has started and reported that it is ready. */
   #ready = 0
   #losesDisk = false
+  #outage: Promise<unknown> | undefined
   #closed = false
 
   constructor(name: string, network: NetworkHost, { use, dir }: Tools) {
@@ -65,6 +66,15 @@ export class Host {
   wipe(): Promise<void> {
     this.#losesDisk = true
     return this.kill()
+  }
+
+  /** Stops the peer in order, and starts it again when `during` has ended. */
+  async whileStopped(during: () => Promise<void>): Promise<void> {
+    const [peer, before] = [this.#peer as ChildProcess, this.#ready]
+    this.#outage = once(peer, 'close').then(during)
+    peer.kill('SIGTERM')
+    await this.#outage
+    await until(() => this.#ready > before, readyMs, `the peer of ${this.name} is ready again`)
   }
 
   async pause(ms: number): Promise<void> {
@@ -118,7 +128,7 @@ export class Host {
       await once(child, 'close')
       if (this.#losesDisk) rmSync(data, { recursive: true })
       this.#losesDisk = false
-      await sleep(restartMs)
+      await Promise.allSettled([sleep(restartMs), this.#outage])
     }
   }
 
