@@ -64,9 +64,8 @@ export function coverageTableOf(coverage: readonly Coverage[]): string {
   return table(['GUARANTEE', 'CHECK', 'JUDGED', 'EXCUSED', 'JUDGED SHARE'], rows)
 }
 
-function verdictOf({ ok, knownFaults }: RunResult): string {
-  if (!ok) return 'VIOLATED'
-  return knownFaults.length > 0 ? 'KNOWN FAULT' : 'ok'
+function verdictOf({ ok }: RunResult): string {
+  return ok ? 'ok' : 'VIOLATED'
 }
 
 function figuresOf(result: RunResult): string[][] {

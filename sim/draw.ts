@@ -59,6 +59,9 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const span = { names, safetyMs, ...(warmsUp && { warmUpMs: Math.min(warmUpMs, safetyMs / 3) }) }
   const cuts =
     isFirstDraw || !workload.gateways ? [] : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
+  // Quorum and FIFO queues promise a majority only in a cluster of three members.
+  if (cuts.length > 0 && peers.filter(({ role }) => role !== 'guest').length < 3)
+    for (const peer of peers) delete peer.role
   const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   if (wish.faults !== 'none' && (wish.faults?.includes('partition') ?? true)) drawn.push(...cuts)
   const faults = drawn.filter(({ kind }) => !wish.without?.includes(kind))

@@ -33,8 +33,6 @@ export interface RunResult {
   seed: number
   ok: boolean
   violations: Violation[]
-  /** The violations by the known faults of quorum and FIFO queues. They do not affect `ok`. */
-  knownFaults: Violation[]
   /** How many cases each check has judged, and how many it has excused. */
   coverage: Coverage[]
   /** A hash of all events. Two runs have the same trace if they were identical, event for event. */
@@ -153,7 +151,6 @@ class Run {
       seed: this.#plan.seed,
       ok: this.#judges.violations.length === 0,
       violations: this.#judges.violations,
-      knownFaults: this.#judges.knownFaults,
       coverage: this.#judges.coverage(),
       trace: this.world.trace.digest(),
       virtualMs: this.world.time.elapsed(),

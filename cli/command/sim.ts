@@ -19,7 +19,6 @@ interface SimOptions {
   workload?: string
   damage?: Plan['damage']
   draw?: '1' | '2'
-  strict?: boolean
   scenario?: string
   real?: boolean
   report?: string
@@ -68,7 +67,6 @@ export function addSim(program: Command): void {
         'how a seed becomes a run. 1 gives the faults and workloads from before version 0.3.0 (default: 2)',
       ).choices(['1', '2']),
     )
-    .option('--strict', 'also fail on known faults')
     .addOption(
       new Option(
         '--scenario <file>',
@@ -93,20 +91,18 @@ async function sim(options: SimOptions): Promise<void> {
   progress.stop()
   results.sort((a, b) => a.seed - b.seed)
   for (const outcome of results) if (!('failure' in outcome)) expect(outcome, scenario)
-  if (options.strict) results.forEach(failOnKnownFaults)
   const failed = results.filter(({ ok }) => !ok)
   const { revision, sumCoverage } = await import('../../sim/index.ts')
   const commit = failed.length > 0 || options.report !== undefined ? await revision() : ''
   const coverage = sumCoverage(results.flatMap((outcome) => ('failure' in outcome ? [] : outcome.coverage)))
   if (options.json) await writeJson(jsonOf(results, coverage))
   else await write(`${tableOf(results)}\n${coverageTableOf(coverage)}`)
-  results.forEach(tellKnownFaults)
   if (options.report !== undefined) await report(options.report, results, { commit, options, scenario })
   for (const outcome of failed) tellFailure(outcome, commit, options)
   if (failed.length === 0) return
   process.exitCode = 1
   const [first] = failed
-  if (options.shrink && first) await shrinkFirst(plans.find(({ seed }) => seed === first.seed) as Plan, options)
+  if (options.shrink && first) await shrinkFirst(plans.find(({ seed }) => seed === first.seed) as Plan)
 }
 
 async function scenarioIn(file: string): Promise<Scenario> {
@@ -156,18 +152,6 @@ function expect(result: RunResult, scenario: Scenario | undefined): void {
   const unmet = scenario?.judge(result.stats, result.virtualMs) ?? []
   result.violations.push(...unmet)
   result.ok &&= unmet.length === 0
-}
-
-function failOnKnownFaults(outcome: Outcome): void {
-  if ('failure' in outcome) return
-  outcome.violations.push(...outcome.knownFaults.splice(0))
-  outcome.ok = outcome.violations.length === 0
-}
-
-function tellKnownFaults(outcome: Outcome): void {
-  if ('failure' in outcome || outcome.knownFaults.length === 0) return
-  tell(`seed ${outcome.seed} shows known faults, which fail the run with --strict:`)
-  for (const violation of outcome.knownFaults) tell(`  ${sentenceOf(violation)}`)
 }
 
 interface Reported {
@@ -278,24 +262,23 @@ function tellFailure(outcome: Outcome, commit: string, options: SimOptions): voi
 }
 
 function againOf(seed: number, options: SimOptions): string {
-  const { peers, seconds, faults, workload, scenario, real, damage, draw, strict } = options
+  const { peers, seconds, faults, workload, scenario, real, damage, draw } = options
   const given = Object.entries({ scenario, peers, seconds, faults, workload, damage, draw }).flatMap(([name, value]) =>
     value === undefined ? [] : [` --${name} ${value}`],
   )
-  return `grapevine sim --seed ${seed}${real ? ' --real' : ''}${given.join('')}${strict ? ' --strict' : ''}`
+  return `grapevine sim --seed ${seed}${real ? ' --real' : ''}${given.join('')}`
 }
 
 function sentenceOf({ promise, at, text }: Violation): string {
   return `${paint('bold', promise)} at ${(at / 1000).toFixed(3)} s: ${text}`
 }
 
-async function shrinkFirst(failed: Plan, { strict }: SimOptions): Promise<void> {
+async function shrinkFirst(failed: Plan): Promise<void> {
   const { runMany, shrink } = await import('../../sim/index.ts')
   note('searching for a smaller run that also fails …')
   const { plan, tried } = await shrink(failed, {
     run: async (candidate) => {
       const outcome = (await runMany([{ plan: candidate }]))[0] as Outcome
-      if (strict) failOnKnownFaults(outcome)
       return outcome
     },
     onSmaller: ({ peers, timeline, safetyMs }, runs) =>

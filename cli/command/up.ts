@@ -44,6 +44,7 @@ interface UpOptions extends PlaceOptions {
   keep?: number
   expectPeers?: number
   neverAlone?: boolean
+  neverDrop?: boolean
   monitor?: string
   serve?: Serving
   user?: Record<string, string>
@@ -114,13 +115,17 @@ export function addUp(program: Command): void {
     )
     .option('--no-never-alone', 'let a peer that is cut off confirm alone again (the default of a new cluster)')
     .option(
+      '--never-drop',
+      'keep the unacknowledged messages of all queues despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
+    )
+    .option(
       '--max-age <duration>',
-      'remove records older than this, such as 30d, from topics and queues, even if they are undelivered. Logs, queues on logs and queues with `--overflow reject-publish` are not affected (default: keep all records)',
+      'remove records older than this, such as 30d, from topics and queues, even if they are undelivered (see --never-drop). Logs are not affected (default: keep all records)',
       age,
     )
     .option(
       '--max-bytes <size>',
-      'the size limit of each topic and each queue, such as 10GB. Above the limit, the oldest records are removed, even if they are undelivered. A queue with `--overflow reject-publish` refuses messages instead. Logs and queues on logs are not affected',
+      'the size limit of each topic and each queue, such as 10GB. Above the limit, the oldest records are removed, even if they are undelivered (see --never-drop). Logs are not affected',
       size,
     )
     .addOption(
@@ -267,6 +272,7 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     keep,
     expectPeers,
     neverAlone: options.neverAlone,
+    neverDrop: options.neverDrop,
     name,
     zone: options.zone,
     announce: options.announce,

@@ -41,7 +41,7 @@ export type { Policy }
 export class Broker {
   readonly clock: Clock
   /** Applies the rules of queues for the local API, whose clients send to a queue by publishing to its topic. */
-  readonly intake: Pick<Intake, 'withRules' | 'isRefusing' | 'requireRoom'>
+  readonly intake: Pick<Intake, 'withRules' | 'onSent' | 'isRefusing' | 'requireRoom'>
   /** Direct access to the queue catalog for the SQS gateway, which uses stored names and no scopes. */
   readonly catalog: Catalog
   readonly engines: Engines

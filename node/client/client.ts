@@ -54,6 +54,7 @@ import type { Archiver } from '../cluster/backup/backup.ts'
 import { base64Of } from '../gateway/http/value.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { checkTransactionalId, PublicProducer } from '../messaging/log/transaction/producer.ts'
+import { FirstSends } from '../messaging/queue/first-sends.ts'
 import { checkRequestOptions } from '../messaging/queue/requests.ts'
 import { checkQueueOptions } from '../messaging/queue/settings.ts'
 import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
@@ -113,6 +114,8 @@ export async function pageLink({ api, token }: ConnectOptions): Promise<string> 
 }
 
 class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, Archiver {
+  readonly #firstSends = new FirstSends()
+
   id: PeerId
   readonly publisher: RemoteOwner['publisher'] = new RemoteSender(this, publishing)
   readonly appender: RemoteOwner['appender'] = new RemoteSender(this, appending)
@@ -142,7 +145,14 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
     const parsed = parseTopic(name)
     const { codec } = checkQueueOptions(parsed, options)
     const topic = this.topic<T>(parsed, { codec })
-    return new RemoteQueue<T>({ owner: this, name: parsed, codec: codecOf(codec), options: { ...options }, topic })
+    return new RemoteQueue<T>({
+      owner: this,
+      firstSends: this.#firstSends,
+      name: parsed,
+      codec: codecOf(codec),
+      options: { ...options },
+      topic,
+    })
   }
 
   exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {

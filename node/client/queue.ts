@@ -2,6 +2,7 @@
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { sendHeaders } from '../base/message/headers.ts'
+import { expecting } from '../base/tasks.ts'
 import type {
   BindOptions,
   BrowseOptions,
@@ -26,10 +27,12 @@ import { buffer } from '../base/wire/bytes.ts'
 import type { Input } from '../gateway/http/api/api.ts'
 import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
 import { receivedHead, usualReceipt } from '../gateway/http/delivery-frame.ts'
+import { apiErrors } from '../gateway/http/failures.ts'
 import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
 import { queueGroup } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/queue/browse.ts'
+import type { FirstSends } from '../messaging/queue/first-sends.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
 import { browseMax, copyOf, followMigration, type MigrationStep, type QueuePart } from '../messaging/queue/queue.ts'
@@ -48,6 +51,7 @@ import { runTask } from './tasks.ts'
 
 export interface RemoteQueueParts<T> {
   owner: RemoteOwner
+  firstSends: FirstSends
   name: TopicName
   codec: Codec
   options: QueueOptions<CodecName>
@@ -78,6 +82,15 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   }
 
   async send(value: T, options: SendOptions = {}): Promise<Receipt> {
+    const { owner, firstSends } = this.#parts
+    const receipt = await this.#send(value, options)
+    // The message is stored, so the send succeeds even on an earlier version, which lacks this route.
+    if (firstSends.mustReport(this.name, performance.now()))
+      await owner.track(owner.ask('POST /v1/queue/mark', { queue: this.name })).catch(expecting(...apiErrors))
+    return receipt
+  }
+
+  async #send(value: T, options: SendOptions): Promise<Receipt> {
     const { topic, codec, options: own } = this.#parts
     const asked = checkSendOptions(options, own.fifo === true)
     const { groupId, headers, confirm, timeoutMs } = asked

@@ -78,6 +78,11 @@ export interface PeerOptions {
    * By default, the cluster keeps its setting, which is false at first.
    */
   neverAlone?: boolean
+  /**
+   * If true, neither `retention` nor the memory limit removes unacknowledged messages from a queue. At a size limit,
+   * sends fail with `QueueTooLong` instead. Default: false.
+   */
+  neverDrop?: boolean
   /** Topics that this peer stores even without a subscription. */
   carry?: string[]
   /** The display name of this peer, up to 64 bytes. Default: the host name. */
@@ -155,6 +160,7 @@ const shape = z.strictObject({
     .default(1)
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   neverAlone: z.boolean().optional().describe('takes true or false'),
+  neverDrop: z.boolean().default(false).describe('takes true or false'),
   carry: list('topics'),
   name: label,
   zone: label,

@@ -102,7 +102,7 @@ export class GroupWork implements Judge {
   #selfStopped(group: GroupPlan): Violation[] {
     if (!hasStoppedItself(this.#evidence, group, this.#losses())) return []
     const text = `${groupOf(group)} changed its voters just after a disk was lost, and has no majority left`
-    return [{ promise: 'quorum', at: 0, text, ids: [], isKnown: true }]
+    return [{ promise: 'quorum', at: 0, text, ids: [] }]
   }
 
   #losses(): { peer: string; at: number }[] {

@@ -41,8 +41,6 @@ export interface Violation {
   at: number
   text: string
   ids: (number | string)[]
-  /** Set for a fault that `sim/known-faults.json` lists. */
-  isKnown?: true
 }
 
 export interface PeerView {

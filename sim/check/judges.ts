@@ -46,7 +46,6 @@ const quietLooks = 3
 
 export class Judges {
   readonly violations: Violation[] = []
-  readonly knownFaults: Violation[] = []
   readonly #evidence: Evidence
   readonly #confirmedLoss: ConfirmedLoss
   readonly #deleted: Deleted
@@ -115,10 +114,7 @@ export class Judges {
   }
 
   conclude(): void {
-    for (const violation of this.#judges.flatMap(([, judge]) => judge.verdict())) {
-      const list = violation.isKnown ? this.knownFaults : this.violations
-      list.push(violation)
-    }
+    for (const [, judge] of this.#judges) this.violations.push(...judge.verdict())
   }
 
   coverage(): Coverage[] {

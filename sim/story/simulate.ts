@@ -9,7 +9,7 @@ import { SimulatedWorld } from './world.ts'
 export interface SimulatedPeerOptions
   extends Pick<
     PeerOptions,
-    'keep' | 'expectPeers' | 'neverAlone' | 'carry' | 'role' | 'retention' | 'confirmTimeoutMs'
+    'keep' | 'expectPeers' | 'neverAlone' | 'neverDrop' | 'carry' | 'role' | 'retention' | 'confirmTimeoutMs'
   > {
   /** The peer's name. Default: `p0`, `p1`, … */
   name?: string

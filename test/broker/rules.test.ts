@@ -1,4 +1,4 @@
-/** One suite of rules for durable and temporary queues. Each step goes through another of three simulated peers. */
+/** One suite of rules for the three engines of queues. Each step goes through another of three simulated peers. */
 import * as assert from 'uvu/assert'
 import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
@@ -8,8 +8,8 @@ const test = suite('rules')
 const numbers = (count) => Array.from({ length: count }, (_, n) => String(n))
 const toDead = { deadLetter: { route: 'dead' } }
 
-function forBothKinds(name, story) {
-  for (const kind of ['durable', 'temporary'])
+function forAllKinds(name, story) {
+  for (const kind of ['durable', 'temporary', 'log'])
     test(
       `${kind}: ${name}`,
       () =>
@@ -22,7 +22,7 @@ function forBothKinds(name, story) {
     )
 }
 
-forBothKinds(
+forAllKinds(
   'messages expire without a consumer, and pass an internal exchange in order',
   async ({ a, b, c, kind, until }) => {
     await a.exchange('retries', 'direct', { isInternal: true })
@@ -38,7 +38,7 @@ forBothKinds(
   },
 )
 
-forBothKinds('a message that expires in a circle is dropped', async ({ a, b, kind, world }) => {
+forAllKinds('a message that expires in a circle is dropped', async ({ a, b, kind, world }) => {
   await a.exchange('again', 'fanout')
   await a.declare('circle', kind, { expiresMs: 100, deadLetter: { exchange: 'again' } })
   for (const queue of ['circle', 'dead']) await a.bind(queue, 'again')
@@ -48,7 +48,7 @@ forBothKinds('a message that expires in a circle is dropped', async ({ a, b, kin
   assert.is((await b.counts('circle')).ready, 0)
 })
 
-forBothKinds('a rejected message may go round, and its deaths are counted', async ({ a, b, c, kind, until }) => {
+forAllKinds('a rejected message may go round, and its deaths are counted', async ({ a, b, c, kind, until }) => {
   await a.declare('work', kind, { deadLetter: { route: 'pause' } })
   await b.declare('pause', kind, { expiresMs: 200, deadLetter: { route: 'work' } })
   const worker = await c.consume('work', { isAcking: false })
@@ -64,7 +64,7 @@ for (const [name, rules, reason] of [
   ['a time to live of 0', { expiresMs: 0 }, 'expired'],
   ['a length of 0', { maxLength: 0 }, 'maxlen'],
 ])
-  forBothKinds(`with ${name}, only a consumer that waits gets a message`, async ({ a, b, c, kind, until, world }) => {
+  forAllKinds(`with ${name}, only a consumer that waits gets a message`, async ({ a, b, c, kind, until, world }) => {
     await a.declare('now', kind, { ...rules, ...toDead })
     assert.equal(await b.send('now', ['missed']), ['stored'])
     assert.equal(await b.takeAll('now'), [])
@@ -76,7 +76,7 @@ for (const [name, rules, reason] of [
     assert.equal((await a.takeAll('dead')).map(historyOf), [[`now ${reason} 1`]])
   })
 
-forBothKinds(
+forAllKinds(
   'a full queue refuses messages from any peer, and can make them dead letters',
   async ({ a, b, c, kind, world }) => {
     await a.declare('short', kind, { maxLength: 2, overflow: 'reject-publish-dlx', ...toDead })
@@ -87,7 +87,7 @@ forBothKinds(
   },
 )
 
-forBothKinds('a full queue drops its oldest messages', async ({ a, b, c, kind, until }) => {
+forAllKinds('a full queue drops its oldest messages', async ({ a, b, c, kind, until }) => {
   await a.declare('short', kind, { maxLength: 2, ...toDead })
   const letters = await c.consume('dead')
   await b.send('short', numbers(5))
@@ -95,7 +95,7 @@ forBothKinds('a full queue drops its oldest messages', async ({ a, b, c, kind, u
   assert.equal(letters.texts(), ['0', '1', '2'])
 })
 
-forBothKinds('all of 255 priorities are told apart', async ({ a, b, c, kind, until }) => {
+forAllKinds('all of 255 priorities are told apart', async ({ a, b, c, kind, until }) => {
   await a.declare('urgent', kind, { maxPriority: 250 })
   for (const rank of [0, 101, 255, 100, 102, 1]) await b.send('urgent', [String(rank)], { rank })
   const consumer = await c.consume('urgent', { credit: 1 })
@@ -103,7 +103,7 @@ forBothKinds('all of 255 priorities are told apart', async ({ a, b, c, kind, unt
   assert.equal(consumer.texts(), ['255', '102', '101', '100', '1', '0'])
 })
 
-forBothKinds('a message with several routes reaches a queue once', async ({ a, b, kind, world }) => {
+forAllKinds('a message with several routes reaches a queue once', async ({ a, b, kind, world }) => {
   await a.exchange('copies', 'direct')
   await a.declare('once', kind)
   for (const route of ['x', 'y']) await a.bind('once', 'copies', route)
@@ -112,7 +112,7 @@ forBothKinds('a message with several routes reaches a queue once', async ({ a, b
   assert.equal((await b.takeAll('once')).map(textOf), ['hello'])
 })
 
-forBothKinds(
+forAllKinds(
   'messages that were rejected just before the deletion become dead letters',
   async ({ a, b, c, kind, until }) => {
     await a.declare('gone', kind, { autoDelete: true, ...toDead })
@@ -127,7 +127,7 @@ forBothKinds(
   },
 )
 
-forBothKinds('exactly one exclusive consumer is admitted in the mesh', async ({ a, b, c, kind }) => {
+forAllKinds('exactly one exclusive consumer is admitted in the mesh', async ({ a, b, c, kind }) => {
   await a.declare('mine', kind)
   const tries = await Promise.allSettled([a, b, c].map((client) => client.consume('mine', { isExclusive: true })))
   const [winner, ...others] = tries.flatMap(({ value }) => value ?? [])
@@ -142,7 +142,7 @@ forBothKinds('exactly one exclusive consumer is admitted in the mesh', async ({ 
   assert.is(await refusalOf(c.consume('mine', { isExclusive: true })), 'accepted')
 })
 
-forBothKinds(
+forAllKinds(
   'one consumer is active, and a standby takes over when it leaves or dies',
   async ({ a, b, c, hosts, kind, until, world }) => {
     await c.declare('single', kind, { singleActive: true })
@@ -167,7 +167,7 @@ forBothKinds(
   },
 )
 
-forBothKinds(
+forAllKinds(
   'an auto-delete queue goes with its last consumer in the mesh',
   async ({ a, b, c, hosts, kind, until, world }) => {
     for (const name of ['passed', 'left', 'crashed', 'unused']) await c.declare(name, kind, { autoDelete: true })
@@ -185,7 +185,7 @@ forBothKinds(
   },
 )
 
-forBothKinds('a queue expires only when no peer has used it', async ({ a, b, c, kind, world }) => {
+forAllKinds('a queue expires only when no peer has used it', async ({ a, b, c, kind, world }) => {
   const rules = { unusedMs: 2_000 }
   await a.declare('brief', kind, rules)
   for (const n of numbers(8)) {
@@ -206,7 +206,7 @@ forBothKinds('a queue expires only when no peer has used it', async ({ a, b, c, 
   assert.ok(await c.exists('brief'), 'the next queue of the name has no such rule')
 })
 
-forBothKinds('a consumer without credit holds back no message', async ({ a, b, c, kind, until, world }) => {
+forAllKinds('a consumer without credit holds back no message', async ({ a, b, c, kind, until, world }) => {
   await c.declare('jobs', kind)
   const busy = await a.consume('jobs', { credit: 10, isAcking: false })
   await busy.grant(0)
@@ -218,14 +218,14 @@ forBothKinds('a consumer without credit holds back no message', async ({ a, b, c
   assert.is(busy.got.length, 0)
 })
 
-forBothKinds('clients that declare a name at the same moment share one queue', async ({ a, b, c, kind, until }) => {
+forAllKinds('clients that declare a name at the same moment share one queue', async ({ a, b, c, kind, until }) => {
   await Promise.all([a, a, b, b, c].map((client) => client.declare('shared', kind)))
   const consumer = await b.consume('shared')
   for (const client of [a, b, c]) await client.send('shared', numbers(5))
   await until(() => consumer.got.length === 15)
 })
 
-forBothKinds(
+forAllKinds(
   'a queue that was deleted and declared again works at once on every peer',
   async ({ a, b, c, kind, until }) => {
     const clients = [a, b, c]
@@ -244,20 +244,20 @@ forBothKinds(
   },
 )
 
-forBothKinds('a consumer without a limit gets a whole backlog from another peer', async ({ a, b, kind, until }) => {
+forAllKinds('a consumer without a limit gets a whole backlog from another peer', async ({ a, b, kind, until }) => {
   await a.declare('backlog', kind)
   await a.send('backlog', numbers(2_500))
   const consumer = await b.consume('backlog', { credit: Number.POSITIVE_INFINITY, isAcking: false })
   await until(() => consumer.got.length === 2_500)
 })
 
-forBothKinds('a refusing queue of length 0 takes nothing, even for a ready consumer', async ({ a, b, c, kind }) => {
+forAllKinds('a refusing queue of length 0 takes nothing, even for a ready consumer', async ({ a, b, c, kind }) => {
   await a.declare('closed', kind, { maxLength: 0, overflow: 'reject-publish' })
   await b.consume('closed')
   assert.equal(await c.send('closed', ['a']), ['refused'])
 })
 
-forBothKinds('a message that came back on another peer counts for the length', async ({ a, b, c, kind, world }) => {
+forAllKinds('a message that came back on another peer counts for the length', async ({ a, b, c, kind, world }) => {
   await a.declare('short', kind, { maxLength: 2, overflow: 'reject-publish' })
   await c.send('short', numbers(2))
   await b.withQueue('short', async (queue) => (await queue.take()).nack())
@@ -265,7 +265,7 @@ forBothKinds('a message that came back on another peer counts for the length', a
   assert.equal(await c.send('short', ['more']), ['refused'])
 })
 
-forBothKinds('counts show only the consumers of clients', async ({ a, b, c, kind, world }) => {
+forAllKinds('counts show only the consumers of clients', async ({ a, b, c, kind, world }) => {
   await a.declare('counted', kind, { expiresMs: 60_000, ...toDead })
   await b.send('counted', numbers(3))
   await world.sleep(2_000)

@@ -4,7 +4,7 @@ import { type Finding, peerText, wrong } from './finding.ts'
 
 export function logFindings({ logs = [], mesh = [], members = [] }: Facts): Finding[] {
   const nameOf = (id: string) => [...members, ...mesh].find((peer) => peer.id === id)?.name
-  return logs.flatMap(({ name, state }) => {
+  return logs.flatMap(({ name, state, queue }) => {
     const stuck = state.filter(lacksQuorum)
     if (stuck.length === 0) return []
     const absent = stuck.flatMap(({ voters }) => voters.flatMap(({ peer, isThere }) => (isThere ? [] : [peer])))
@@ -15,9 +15,13 @@ export function logFindings({ logs = [], mesh = [], members = [] }: Facts): Find
     const numbers = stuck.map(({ partition }) => partition).join(', ')
     const where =
       stuck.length === state.length ? '' : ` in ${stuck.length === 1 ? 'partition' : 'partitions'} ${numbers}`
+    const fault =
+      queue === undefined
+        ? `Log ${name} has no quorum${where}, so appends fail. Reads still work`
+        : `Queue ${queue} (log ${name}) has no quorum, so it neither accepts nor delivers messages`
     return wrong(
       'log-waits',
-      `Log ${name} has no quorum${where}, so appends fail. Reads still work. Unreachable voters: ${peers.join(', ')}.`,
+      `${fault}. Unreachable voters: ${peers.join(', ')}.`,
       canReturn
         ? 'Restart these peers with their data directories. If they are permanently lost, run `grapevine log recover`.'
         : 'These peers were removed, or now run with other data directories. Run `grapevine log recover`.',

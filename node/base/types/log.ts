@@ -290,6 +290,8 @@ export interface LogSummary extends LogSettings {
 }
 
 export interface LogStatus extends LogSummary {
+  /** Set if the log stores this queue. */
+  queue?: string
   state: LogPartition[]
   /** The names of the log's consumer groups, up to 500. */
   groups: string[]

@@ -165,6 +165,8 @@ export interface ApiBroker {
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   /** Binds queues to exchanges. The queues are not opened, so the caller need not know their settings. */
   readonly bindings: Bindings
+  /** Records that the topic is a queue. */
+  onSent(queue: TopicName): void
   /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
   withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
   /**
@@ -210,6 +212,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
       bind: (name, ...binding) => peer.queue(name).bind(...binding),
       unbind: (name, ...binding) => peer.queue(name).unbind(...binding),
     },
+    onSent: (queue) => local.broker?.intake.onSent(queue),
     withRules: (on, records) => local.broker?.intake.withRules(on, records) ?? records,
     roomCheckOf: (on) => {
       const intake = local.broker?.intake

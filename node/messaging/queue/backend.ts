@@ -121,6 +121,8 @@ export interface LogEngine {
 
 /** What the log engine needs from the rest of the peer. */
 export interface QueueHost {
+  /** This peer's size limit for the unacknowledged messages of one queue. */
+  readonly bytesMax: number
   settingsOf(name: TopicName, isFifo: boolean): GroupSettings
   rulesOf(name: TopicName): Rules
   isPaused(name: TopicName): boolean

@@ -7,6 +7,7 @@ import { sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
 import type { Catalog } from './catalog.ts'
+import { FirstSends } from './first-sends.ts'
 import { headersOf, noDelay } from './headers.ts'
 import { applyRules, hasNoRoom, isImmediate, isRefusing, noRules, type Rules, type Wishes } from './rules.ts'
 
@@ -27,6 +28,8 @@ export interface IntakeOptions {
    */
   mayRefuse(queue: TopicName): boolean
   isOnLog(queue: TopicName): boolean
+  /** Whether the queue will get a log when it is opened. */
+  needsLog(queue: TopicName): boolean
   hasConsumers(queue: TopicName): Promise<boolean>
   onDead(queue: TopicName, rules: Rules, letter: Letter, reason: DeadReason): Promise<void>
 }
@@ -35,6 +38,7 @@ export interface IntakeOptions {
 export type Admission = 'admitted' | 'refused' | 'dropped'
 
 export class Intake {
+  readonly firstSends = new FirstSends()
   readonly #options: IntakeOptions
 
   constructor(options: IntakeOptions) {
@@ -83,6 +87,12 @@ export class Intake {
     const { expiresMs, priority, level } = applyRules(rules, { rank: Number(headers[sendHeaders.rank]) || 0 })
     const expiresDead = headers[sendHeaders.expiresDead] === undefined ? expiresMs : undefined
     return { ...headers, ...headersOf({ priority, level, expiresDead }, clock.now()) }
+  }
+
+  /** Records that the topic is a queue. See `FirstSends`. */
+  onSent(queue: TopicName): void {
+    const { catalog, isOnLog, needsLog } = this.#options
+    if (!isOnLog(queue) && !needsLog(queue)) catalog.addKind(queue, 'queue')
   }
 
   /** Whether the caller must call `admit` before storing each message. */

@@ -161,7 +161,13 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   send(value: T, options: SendOptions = {}): Promise<Receipt> {
-    return this.#send(value, options, 0)
+    const { rules, clock } = this.#parts
+    const sending = this.#send(value, options, 0)
+    if (!rules.intake.firstSends.mustReport(this.name, clock.now())) return sending
+    return sending.then((receipt) => {
+      rules.intake.onSent(this.name)
+      return receipt
+    })
   }
 
   async #send(value: T, options: SendOptions, heldMs: number): Promise<Receipt> {

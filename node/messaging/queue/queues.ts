@@ -198,10 +198,10 @@ export class Queues {
   async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
     const { groups } = this.#options
     const { logs } = this.engines
-    const opened = this.rules.catalog
-      .names()
-      .filter((name) => known.has(controlOf(name, queueGroup)) || this.#open.has(name) || logs.has(name))
-    const declared = new Set(this.rules.catalog.declared().filter((name) => !this.rules.isOpened(name)))
+    const { opened = [], others = [] } = Object.groupBy(this.rules.catalog.names(), (name) =>
+      known.has(controlOf(name, queueGroup)) || this.#open.has(name) || logs.has(name) ? 'opened' : 'others',
+    )
+    const declared = new Set([...this.rules.catalog.declared(), ...others].filter((name) => !this.rules.isOpened(name)))
     const names = [...new Set([...opened, ...declared])].sort()
     const deadOf = async (text: string) => {
       const name = parseTopic(text)

@@ -9,8 +9,10 @@
  * See docs/architecture/queue-rules.md.
  */
 
+import { waitAtMost } from '../../base/async.ts'
+import { limits } from '../../base/limits.ts'
 import type { Clock, Random } from '../../base/ports.ts'
-import { operatingErrors } from '../../base/tasks.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { forwardingQueue } from '../../base/wire/namespace.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
@@ -92,7 +94,15 @@ export class RuleKeeping {
       rulesOf,
       carriersOf: (queue) => placement.carriers(controlOf(queue, queueGroup)),
       receiversOf: async (queue) => (await (await this.#memberOf(queue)).status()).members.map(({ peer }) => peer),
-      deadLettersSent: async (queue) => queues.memberOf(queue)?.queue.deadLettersSent(),
+      deadLettersSent: async (queue) => {
+        // A count waits for this peer's settlements, and for the dead letters that the leader is forwarding.
+        const counting = queues.engines.logs
+          .open(queue)
+          ?.counts()
+          .catch(expecting(...operatingErrors))
+        if (counting !== undefined) await waitAtMost(steady, limits.queueCountMs, counting)
+        await queues.memberOf(queue)?.queue.deadLettersSent()
+      },
       unsettledHere: async (queue) => (await queues.memberOf(queue)?.queue.unsettledHere()) ?? 0,
       onAbandoned: (queue) => this.#duties.onAbandoned(queue),
     })
@@ -102,9 +112,12 @@ export class RuleKeeping {
     this.intake = new Intake({
       ...options,
       catalog,
-      hasRoom: async (queue, ...more) => (await queues.openWithCurrentSettings(queue)).hasRoom(...more),
+      hasRoom: async (queue, ...more) =>
+        !options.placement.isFull(queue) && (await queues.openWithCurrentSettings(queue)).hasRoom(...more),
       isOnLog,
+      needsLog: (queue) => queues.engines.needsLog(queue, {}),
       mayRefuse: (queue) => {
+        if (options.placement.isFull(queue)) return true
         const member = queues.memberOf(queue)
         return member?.isOpen ? member.options.settings.overflow === 'reject-publish' : !catalog.isDeclared(queue)
       },

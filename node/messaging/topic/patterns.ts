@@ -20,7 +20,7 @@ import { TopicWatch } from './topic-watch.ts'
 import type { TopicsOptions } from './topics.ts'
 
 export interface PatternsOptions
-  extends Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'clock' | 'logQueueNames'> {
+  extends Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'clock' | 'friends' | 'logQueueNames'> {
   registry: Pick<TopicRegistry, 'deleteSubscription'>
   start: SubscriptionStart
   /** Returns the cursors of the named subscriptions that are open on this peer. */

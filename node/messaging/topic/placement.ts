@@ -262,8 +262,19 @@ export class ReplicaPlacement {
   }
 
   /** This peer's size limit for each topic. */
-  get topicBytesMax(): number | undefined {
-    return this.#options.retention.maxBytes
+  get topicBytesMax(): number {
+    const { retention, bytesMax } = this.#options
+    return Math.min(retention.maxBytes ?? Number.POSITIVE_INFINITY, bytesMax ?? Number.POSITIVE_INFINITY)
+  }
+
+  /** See `Retention.isFull`. */
+  isFull(topic: TopicName): boolean {
+    const log = this.#held.get(topic)?.log
+    return log !== undefined && this.#retention.isFull(log)
+  }
+
+  sparedEnd(log: TopicLog): number {
+    return this.#retention.sparedEnd(log)
   }
 
   endOffset(topic: TopicName): number {

@@ -133,6 +133,7 @@ export class Publishers {
         const onFeed = (feed: FeedId) => {
           publishing.begun = publishing.begun.concat(feed).slice(-begunMax)
         }
+        if (!isOwn(topic)) this.#followEarlierRuns(topic)
         const started = Math.max(clock.now(), feedsEndedAt() + 1)
         const writer = new FeedWriter(key, topic, started, random.bytes(8), (feed) => {
           onFeed(feed)
@@ -160,6 +161,13 @@ export class Publishers {
     this.#publishers.set(topic, publishing)
     this.#options.onTopic(topic)
     return publishing
+  }
+
+  /** Before a restart, other peers may have moved our hybrid clock ahead of the wall clock. */
+  #followEarlierRuns(topic: TopicName): void {
+    const { me, placement, hybrid } = this.#options
+    const log = placement.openedLog(topic)
+    if (log?.feeds.values().some(({ author }) => author === me)) hybrid.observe({ time: log.newestTime + 1, tick: 0 })
   }
 
   #copyRules(topic: TopicName): CopyRule[] {

@@ -29,6 +29,8 @@ export interface RetentionOptions {
 
 /** The total size of all topics is checked whenever one topic has grown by this fraction of `totalBytesMax`. */
 const growthShare = 1 / 32
+/** Queues that must drop nothing leave a tenth of `totalBytesMax` to the topics. */
+const queuesShare = 0.9
 /** The maximum age of requests and replies, which are useless after a day. */
 const passingMaxAgeMs = 86_400_000
 
@@ -38,6 +40,8 @@ export class Retention {
   /** The time against which the age of records is measured, as of the last `apply`. */
   #ageNow: number
   #hasWarned = false
+  /** Whether queues that must drop nothing take more than their share of `totalBytesMax`. */
+  #isMemoryFull = false
   readonly #passes = new Serial()
 
   constructor(options: RetentionOptions) {
@@ -48,6 +52,21 @@ export class Retention {
 
   resume(): Promise<void> {
     return this.#ageClock.resume(this.#options.state)
+  }
+
+  /** Whether the log stores a queue that must refuse messages, because a size limit of this peer is reached. */
+  isFull(log: TopicLog): boolean {
+    const { rule, isRefusing } = this.#options
+    const isAtLimit = this.#isMemoryFull || (rule.maxBytes !== undefined && log.bytes > rule.maxBytes)
+    return isAtLimit && isRefusing?.(log.topic) === true
+  }
+
+  /** Returns the offset before which the peer's limits would remove records, if the queue were not exempt from them. */
+  sparedEnd(log: TopicLog): number {
+    const { rule, isRefusing } = this.#options
+    if (!isRefusing?.(log.topic)) return 0
+    const maxBytes = this.isFull(log) ? log.bytes / 2 : rule.maxBytes && rule.maxBytes * queuesShare
+    return log.removable({ ...rule, ...(maxBytes && { maxBytes }) }, this.#ageNow)
   }
 
   #ruleOf(log: TopicLog): RetentionRule {
@@ -121,8 +140,12 @@ export class Retention {
     if (totalBytesMax === undefined) return
     const largest = [...logs()].filter(({ topic }) => !isOwn(topic)).sort((a, b) => b.bytes - a.bytes)
     let excess = largest.reduce((sum, { bytes }) => sum + bytes, -totalBytesMax)
+    const isNearLimit = excess > (queuesShare - 1) * totalBytesMax
+    const spared = new Set(largest.filter(({ topic }) => isNearLimit && this.#options.isRefusing?.(topic)))
+    this.#isMemoryFull = spared.values().reduce((sum, { bytes }) => sum + bytes, 0) > queuesShare * totalBytesMax
     for (const log of largest) {
       if (excess <= 0) return
+      if (spared.has(log)) continue
       const before = log.bytes
       await log.retain({ maxBytes: before - excess }, this.#ageNow).catch(expecting(...diskErrors))
       excess -= before - log.bytes
@@ -134,7 +157,7 @@ export class Retention {
     if (this.#hasWarned) return
     this.#hasWarned = true
     const reason =
-      'This in-memory peer has reached its memory limit and is removing the oldest records of its largest topics, even if they are unread. Start it with a data directory, or set a retention limit.'
+      'This in-memory peer has reached its memory limit and is removing the oldest records of its largest topics, even if they are unread. Start it with a data directory, or set a retention limit. The option neverDrop protects queues.'
     this.#options.onLimit('memoryShareMax', reason)
   }
 }

@@ -1,19 +1,25 @@
 /**
  * Discovers topics from three sources: this peer's own topics, the digests in which friends report each topic as soon
- * as they hold it, and the presence cards of all other peers.
+ * as they hold it, and the presence cards of all other peers. A card has room for about 2,000 topics, so this peer
+ * also connects to each peer with a truncated card in turn.
  */
 
+import type { Timer } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { TopicsOptions } from './topics.ts'
 
-type TopicWatchOptions = Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'logQueueNames'>
+type TopicWatchOptions = Pick<TopicsOptions, 'presence' | 'placement' | 'sync' | 'clock' | 'friends' | 'logQueueNames'>
 
 type OnTopic = (topic: TopicName) => void
+
+const visitMs = 5_000
 
 export class TopicWatch {
   readonly #options: TopicWatchOptions
   readonly #listeners = new Set<OnTopic>()
   #off: (() => void) | undefined
+  #visiting: Timer | undefined
+  #visited = ''
 
   constructor(options: TopicWatchOptions) {
     this.#options = options
@@ -23,6 +29,7 @@ export class TopicWatch {
   watch(act: OnTopic): () => void {
     const { presence, placement, sync } = this.#options
     this.#listeners.add(act)
+    this.#visiting ??= this.#options.clock.every(visitMs, () => this.#visitNext())
     this.#off ??= presence.onChange((peer) => {
       for (const topic of presence.card(peer)?.topics ?? []) this.onTopic(topic)
     })
@@ -33,7 +40,22 @@ export class TopicWatch {
       if (this.#listeners.size > 0) return
       this.#off?.()
       this.#off = undefined
+      this.#visiting?.cancel()
+      this.#visiting = undefined
     }
+  }
+
+  #visitNext(): void {
+    const { presence, sync, friends } = this.#options
+    const linked = new Set(sync.friends())
+    const peers = [...presence.cards()]
+      .flatMap(({ peer, truncated }) => (truncated && !linked.has(peer) ? peer : []))
+      .sort()
+    const next = peers.find((peer) => peer > this.#visited) ?? peers[0]
+    if (next === undefined) return
+    this.#visited = next
+    friends.keep(next)
+    friends.reach(next)
   }
 
   onTopic(topic: TopicName): void {

@@ -40,6 +40,7 @@ import type { ConfirmOptions } from './confirm.ts'
 import type { CursorState } from './cursor.ts'
 import { CursorCompaction } from './cursor-compaction.ts'
 import { type SubscriptionSummary, subscriptionsOf } from './cursor-overview.ts'
+import { FullWriter } from './full-writer.ts'
 import { patternIn } from './pattern.ts'
 import type { Patterns } from './patterns.ts'
 import type { ReplicaPlacement } from './placement.ts'
@@ -73,7 +74,7 @@ export interface TopicsOptions {
   registry: TopicRegistry
   gate: SchemaGate
   members: Members
-  friends: Pick<Friends, 'requestCarry'>
+  friends: Pick<Friends, 'requestCarry' | 'keep' | 'reach'>
   secondDisk: SecondDisk
   /** Whether the topic stores a queue whose clients expect a second copy of each confirmed message. */
   isStrictQueue(topic: TopicName): boolean
@@ -208,7 +209,10 @@ export class Topics {
   }
 
   writerOf(topic: TopicName): RecordWriter {
-    return this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
+    const writer = this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
+    if (!this.#options.placement.isFull(topic)) return writer
+    const message = `queue ${topic} has reached this peer's size limit: send again after consumers have acknowledged some messages`
+    return new FullWriter(writer, new GrapevineError('QueueTooLong', message, { queue: topic }))
   }
 
   #partsOf(topic: TopicName) {

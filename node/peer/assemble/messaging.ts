@@ -53,7 +53,12 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     bytesMax: ports.disk.bytesMax,
     keep: options.keep,
     retention: options.retention,
-    isRefusing: (topic) => queues.rules.intake.isRefusing(topic),
+    isRefusing: (topic) => {
+      if (isOwn(topic) || logs.queues.has(topic)) return false
+      return (
+        queues.rules.intake.isRefusing(topic) || (options.neverDrop && queues.rules.catalog.kindsOf(topic).length > 0)
+      )
+    },
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
       else if (topic === commitsTopic) commits.onStored()
@@ -96,6 +101,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   const groups = new Groups({
     ...shared,
     deadLettersOf: (member) => queues.deadOf(member),
+    isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
     recovery: () => commits.recovery,
     sendDeadLetter: (member, ...dead) =>
       deadLetters.sendOf({ ...member.options, rules: queues.rulesOf(member) }, ...dead),

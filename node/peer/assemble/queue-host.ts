@@ -16,6 +16,7 @@ export function queueHostOf({ queues, groups, topics, placement, presence, host,
   const { catalog } = queues.rules
   let known: { controls: KnownControls; until: number } | undefined
   return {
+    bytesMax: placement.topicBytesMax,
     settingsOf: (name, isFifo) => engines.settingsOf(name, isFifo),
     rulesOf: (name) => catalog.rulesOf(name) ?? noRules,
     isPaused: (name) => catalog.isPaused(name),

@@ -166,7 +166,6 @@ class RealRun {
       seed: this.#plan.seed,
       ok: violations.length === 0,
       violations,
-      knownFaults: this.#judges.knownFaults,
       coverage: this.#judges.coverage(),
       trace: '',
       virtualMs: realMs,

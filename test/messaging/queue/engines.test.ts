@@ -234,4 +234,32 @@ both('a deleted queue starts empty', {}, async ([a, b], world, engine) => {
   assert.equal(valuesOf(await takeAll(again)), ['new'])
 })
 
+both('the count of a long queue follows duplicates and acknowledgements', {}, async ([a], world) => {
+  await a.send('first', { dedupId: 'x' })
+  await fill(world, 140_000)
+  assert.is((await a.stats()).records, 140_001)
+  await a.send('again', { dedupId: 'x' })
+  await a.send('urgent', { priority: 9 })
+  assert.is((await a.stats()).records, 140_002)
+  let taken = 0
+  for await (const message of a.consume({ concurrency: 500 })) {
+    const acking = message.ack()
+    if (++taken === 9_000) await acking
+    if (taken === 9_000) break
+  }
+  await world.sleep(1_000)
+  assert.is((await a.stats()).records, 131_002)
+})
+
+both(
+  'as in SQS, a FIFO group goes last after a timeout',
+  { fifo: true, keepInFlight: true, visibilityMs: 1_000 },
+  async ([a], world) => {
+    for (const groupId of ['x', 'y']) await a.send(groupId, { groupId })
+    assert.is((await takeOne(a)).value, 'x')
+    await world.sleep(2_000)
+    assert.equal(valuesOf(await takeAll(a)), ['y', 'x'])
+  },
+)
+
 test.run()

@@ -1,5 +1,7 @@
 /** What only a queue on a log promises. Faults hit each peer in turn, so that they also hit the leader. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import type { SentRecord } from '../../../node/messaging/queue/backend.ts'
 import { simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
@@ -201,6 +203,44 @@ test('a namespace chooses the engine of its new queues only', () =>
     assert.is((await b.queue('new').stats()).settings.engine, 'log')
     assert.is((await old.stats()).settings.engine, undefined)
     assert.match((await refusal(b.queue('jobs', log).send(1))).message, 'grapevine queue migrate jobs')
+  }))
+
+test(
+  'redeliveries of one message do not fill the disk',
+  () =>
+    withQueue({ ...log, maxReceives: 0 }, async ([a], world) => {
+      // The simulation restores the limits when it ends.
+      Object.assign(limits, { queueCompactBytesMin: 20_000, segmentBytesMin: 4_096 })
+      await a.send('poison')
+      const [, , away] = world.peers
+      await away.crash()
+      for (const _ of range(300)) {
+        await (await takeOne(a)).nack()
+        await world.sleep(100)
+      }
+      await world.sleep(10_000)
+      const { stored } = (await world.peers[0].status()).bytes
+      assert.ok(stored < 50_000, `${stored} bytes`)
+      await away.restart()
+      await world.sleep(10_000)
+      await world.peers[0].crash()
+      const { value, attempt } = await takeOne(away.queue('jobs'))
+      assert.equal([value, attempt], ['poison', 301])
+    }),
+  { deadlineMs: 60_000 },
+)
+
+test('after a migration, a duplicate has the id of its original', () =>
+  withQueue({}, async ([a], world) => {
+    const { feed, index } = await a.send('first', { dedupId: 'x' })
+    await a.migrate()
+    let first: SentRecord | undefined
+    world.peers[1].run(async (peer) => {
+      const queue = peer.queue('jobs')
+      first = await queue.duplicateOf(await queue.send('again', { dedupId: 'x' }), { dedupId: 'x' })
+    })
+    await world.until(() => first !== undefined)
+    assert.equal([first.feed, first.index], [feed, index])
   }))
 
 test.run()

@@ -465,7 +465,7 @@ test('of what turns out to be sent within five minutes, when something earlier c
     await world.heal()
     await world.until(async () => (await queue.browse()).some(({ value }) => value === 'minute 0'))
     const [first, other] = await queue.receive({ max: 10, waitMs: 1_000 })
-    assert.equal([first?.value, other?.value], ['minute 2', 'minute 8'])
+    assert.equal([first?.value, other?.value], ['minute 0', 'minute 8'])
     await first?.ack()
     assert.equal(await queue.receive({ max: 10, waitMs: 5_000 }), [], 'minute 6 is one with minute 8')
     await other?.ack()

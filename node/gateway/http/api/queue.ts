@@ -121,6 +121,11 @@ export const queueApi = {
     body: queueRef,
     answers: answer<{ hasRoom: boolean }>('{ hasRoom }'),
   },
+  'POST /v1/queue/mark': {
+    summary: 'Marks a topic as a queue without opening it. Call this after sending to a queue through `/v1/publish`.',
+    body: queueRef.pick({ queue: true }),
+    answers: answer<object>('{}'),
+  },
   'POST /v1/queue/stats': {
     summary: 'Counts the ready, in-flight and delayed messages and the dead letters of a queue.',
     body: queueRef,

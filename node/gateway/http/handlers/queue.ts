@@ -1,6 +1,7 @@
 /** Handles the routes for queues. */
 import type { FastifyReply } from 'fastify'
 import { limits } from '../../../base/limits.ts'
+import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Served } from '../../served.ts'
 import type { queueApi } from '../api/queue.ts'
 import { type ApiBroker, type BrokerRecord, returnUnused } from '../broker.ts'
@@ -73,6 +74,10 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
     'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
+    'POST /v1/queue/mark': async ({ body }) => {
+      broker.onSent(parseTopic(body.queue))
+      return {}
+    },
     'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
       broker.queue(queue, options).send(valueBytes(value, encoding), how),

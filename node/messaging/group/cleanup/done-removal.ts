@@ -37,7 +37,7 @@ export class DoneRemoval {
    * Frees disk space in the finished segments that end at or before `endOffset`. This removes either a whole segment,
    * or only the acknowledged batches in a segment. Rejects if an operation on the log fails.
    */
-  async run(endOffset: number): Promise<void> {
+  async run(endOffset: number, dedupBytes: number = limits.queueDedupBytes): Promise<void> {
     const { log, clock } = this.parts
     const finished = log.segmentRanges().slice(0, -1)
     const segments = finished.filter(({ nextOffset }) => nextOffset <= endOffset)
@@ -52,7 +52,7 @@ export class DoneRemoval {
       const known = surveyed.get(offset)
       if (known === undefined) continue
       const { openBytes, doneIds, plain, done } = known.survey
-      const keepsIds = doneIds !== undefined && log.bytes <= limits.queueDedupBytes && isNear(doneIds, openIds)
+      const keepsIds = doneIds !== undefined && log.bytes <= dedupBytes && isNear(doneIds, openIds)
       if (openBytes === 0 && !keepsIds && offset === log.startOffset)
         await log.retain({ beforeOffset: nextOffset }, clock.now())
       else if (openBytes <= bytes / 2 && (openBytes === 0 || !isBusy(known)))

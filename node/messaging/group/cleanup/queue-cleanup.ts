@@ -58,17 +58,20 @@ export class QueueCleanup {
   sweep(isThorough: boolean): void {
     const { placement, topics } = this.#parts
     const subscribed = topics.readers.subscribed()
+    const isDue = (log: TopicLog) => isLarge(log) || placement.isFull(log.topic)
     const logs: TopicLog[] = []
     for (const [topic, { log }] of placement.held())
-      if (!isOwn(topic) && (isThorough || isLarge(log) || subscribed.has(topic))) logs.push(log)
+      if (!isOwn(topic) && (isThorough || isDue(log) || subscribed.has(topic))) logs.push(log)
     const controls = new KnownControls(logs.length > 0 ? placement.known() : new Set())
     const queues = logs.filter(({ topic }) => controls.queues.has(topic))
     this.#subscriptions.announce(new Set(queues.map(({ topic }) => topic).filter((topic) => subscribed.has(topic))))
     for (const log of queues) {
       const others = controls.othersOf(log.topic)
       this.#remember(others)
-      if (others.length > 0 || subscribed.has(log.topic) || !isLarge(log)) this.#watched.delete(log)
-      else this.#watch(log, queueGroup)
+      const hasReaders = others.length > 0 || subscribed.has(log.topic)
+      const isSpared = () => placement.isFull(log.topic) || placement.sparedEnd(log) > log.startOffset
+      if (hasReaders ? isSpared() : isDue(log)) this.#watch(log, queueGroup, hasReaders)
+      else this.#watched.delete(log)
     }
   }
 
@@ -98,7 +101,7 @@ export class QueueCleanup {
         this.#parts.clock.tasks.run('carry a control topic', placement.carryExtraCopy(control), operatingErrors)
   }
 
-  #watch(log: TopicLog, group: string): void {
+  #watch(log: TopicLog, group: string, hasReaders = false): void {
     const watched = this.#watched.get(log) ?? {
       group,
       sweeps: 0,
@@ -111,10 +114,11 @@ export class QueueCleanup {
     const { endOffset } = watched
     watched.idleSweeps = endOffset === log.endOffset ? watched.idleSweeps + 1 : 0
     watched.endOffset = log.endOffset
-    if (++watched.sweeps <= settleSweeps || watched.isRunning) return
+    const isEarly = ++watched.sweeps <= settleSweeps
+    if ((isEarly && !this.#parts.placement.isFull(log.topic)) || watched.isRunning) return
     watched.isRunning = true
     // Ignore errors, because the next sweep retries. A failing disk is still noticed, because publishing fails too.
-    this.#clean(log, watched, endOffset)
+    this.#clean(log, watched, hasReaders || isEarly ? 0 : endOffset)
       .catch(this.#parts.clock.tasks.reporting('clean up a queue', operatingErrors))
       .finally(() => {
         watched.isRunning = false
@@ -123,17 +127,21 @@ export class QueueCleanup {
 
   /**
    * Removes the acknowledged records before `endOffset`, which was the end of the log at the previous sweep. Newer
-   * records stay, because they may be needed by a subscriber that we have not discovered yet.
+   * records stay, because they may be needed by a subscriber that we have not discovered yet. In a queue that is
+   * exempt from retention, acknowledged records stay for other readers only as long as retention would keep them.
    */
   async #clean(log: TopicLog, watched: Watched, endOffset: number): Promise<void> {
     const { group } = watched
-    const isLastSegmentLarge = (log.segmentRanges().at(-1)?.bytes ?? 0) >= limits.queueIdleBytes
-    if (isLastSegmentLarge && watched.idleSweeps >= idleSweepsMax)
-      await log.endSegment().catch(expecting(...diskErrors))
+    const { placement } = this.#parts
+    const [last, isFull] = [log.segmentRanges().at(-1), placement.isFull(log.topic)]
+    const isIdle = (last?.bytes ?? 0) >= limits.queueIdleBytes && watched.idleSweeps >= idleSweepsMax
+    if (isIdle || (isFull && last?.offset !== last?.nextOffset)) await log.endSegment().catch(expecting(...diskErrors))
     if (log.segmentCount < 2) return
     const { state } = await this.#overviews.observe(controlOf(log.topic, group))
     const { settings, progress } = state
-    if (settings === undefined || this.#subscriptions.isAnyElsewhere(state)) return
+    if (settings === undefined) return
+    const end = Math.max(placement.sparedEnd(log), this.#subscriptions.isAnyElsewhere(state) ? 0 : endOffset)
+    if (end <= log.startOffset) return
     if (watched.removal?.parts.progress !== progress) {
       const place = { group, type: settings.type, attributesOf: this.#attributesOf }
       const open = openRecordsOf(log, this.#parts, state, place)
@@ -145,7 +153,7 @@ export class QueueCleanup {
         slotCount: slotCount(settings.type),
       })
     }
-    await watched.removal.run(endOffset)
+    await watched.removal.run(end, isFull ? 0 : limits.queueDedupBytes)
   }
 }
 

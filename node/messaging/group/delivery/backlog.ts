@@ -170,6 +170,7 @@ export class Backlog {
    * - `isLate` is true if this consumer recently failed to settle a record in time. For such a consumer, the method
    *   skips records that timed out on an earlier delivery.
    * - The method stops at a large record if `admit` cannot reserve memory for that record.
+   * - It also stops if `stopsAt` returns true for the number of records so far and the next record's attempt.
    */
   take(
     max: number,
@@ -178,6 +179,7 @@ export class Backlog {
     isLate = false,
     runMax = 0,
     admit?: AdmitLarge,
+    stopsAt?: (count: number, attempt: number) => boolean,
   ): Delivery[] {
     const taken: Delivery[] = []
     if (max < 1 || this.#order.readyCount === 0) return taken
@@ -189,11 +191,13 @@ export class Backlog {
       const mustWait = record.dueAt > 0 || (isLate && record.hasExpired)
       if (mustWait && this.#order.isLogOrder) break
       if (mustWait) continue
+      const attempt = this.#nextAttempt(record, attemptsOf)
+      if (stopsAt?.(taken.length, attempt)) break
       const { largeBytes } = record.entry
       const endHold = largeBytes === undefined ? undefined : admit?.(largeBytes)
       if (endHold === false) break
       this.#order.take(lane)
-      const delivery = this.#assign(record, this.#nextAttempt(record, attemptsOf), term)
+      const delivery = this.#assign(record, attempt, term)
       delivery.endHold = endHold
       taken.push(delivery)
       if (runMax > 0) this.#takeRun(record, term, attemptsOf, taken, runMax)

@@ -98,6 +98,10 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     return this.#inFlight + Math.min(this.#room, limits.groupConcurrencyMax) + this.#prefetch.size
   }
 
+  get ahead(): number {
+    return this.#prefetch.size
+  }
+
   /** Records without a message group are picked too, so that they keep their order among the other records. */
   get #picks(): boolean {
     return this.#selector !== undefined || this.#member.queue.hasGroups

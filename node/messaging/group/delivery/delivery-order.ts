@@ -6,7 +6,7 @@
 import { limits } from '../../../base/limits.ts'
 import type { GroupSettings } from '../../../base/types.ts'
 import { isKeyLane, Lane, QueuedRecord } from './queued-record.ts'
-import { ReadyQueue } from './ready-queue.ts'
+import { byPlace, ReadyQueue } from './ready-queue.ts'
 
 /**
  * The settings that affect delivery order:
@@ -61,8 +61,11 @@ export class DeliveryOrder {
 
   add(record: QueuedRecord): void {
     const { lane, dueAt } = record
-    if (lane !== undefined) insert(lane.records, record)
-    if ((dueAt === 0 || this.isLogOrder) && (lane === undefined || lane.records.length === 1)) this.#setReady(record)
+    if (lane !== undefined && goesFirst(lane, record)) {
+      this.#ready.delete(lane)
+      lane.records.unshift(record)
+    } else if (lane !== undefined) insert(lane.records, record)
+    if ((dueAt === 0 || this.isLogOrder) && (lane === undefined || lane.records[0] === record)) this.#setReady(record)
   }
 
   /** Queues a record that has returned to the backlog, or whose delay has ended. */
@@ -75,7 +78,7 @@ export class DeliveryOrder {
     const { records } = lane
     // A record stays first in its lane while it is in flight, even if older records are added to the lane. This record
     // is no longer in flight, so move it behind those older records.
-    if (records[0] === record && records[1] !== undefined && records[1].entry.offset < entry.offset)
+    if (records[0] === record && records[1] !== undefined && byPlace(records[1].entry, entry) < 0)
       insert(records, records.shift() as QueuedRecord)
     // The record may have used its last attempt. If so, it must become a dead letter now, without waiting for the other
     // in-flight records of its key.
@@ -154,13 +157,13 @@ export class DeliveryOrder {
 
   #setReady(record: QueuedRecord, goesLast = record.placement === 'refused'): void {
     const lane = record.lane ?? record
-    const { offset, tenant, priority = limits.queuePriority } = record.entry
+    const { tenant, priority = limits.queuePriority } = record.entry
     if (isDeadLetterCandidate(record)) this.deadLetterCandidates.push(record)
     if (record.entry.group !== undefined) return
-    if (this.isLogOrder) this.#ready.add(lane, limits.queuePriority, offset)
+    if (this.isLogOrder) this.#ready.add(lane, limits.queuePriority, record.entry)
     else {
       if (lane.list === undefined) lane.tenant = tenant
-      this.#ready.add(lane, priority, offset, goesLast)
+      this.#ready.add(lane, priority, record.entry, goesLast)
     }
   }
 
@@ -178,12 +181,19 @@ export function isDeadLetterCandidate({ wasDelivered, deadReason }: QueuedRecord
   return wasDelivered || deadReason !== undefined
 }
 
+/** Whether the record was sent before the first record of its key, and no consumer has had that record. */
+function goesFirst(lane: Lane, { entry }: QueuedRecord): boolean {
+  const [first] = lane.records
+  if (first === undefined || lane.out > 0 || isDeadLetterCandidate(first) || !isKeyLane(lane)) return false
+  return (entry.stamp ?? 0) < (first.entry.stamp ?? 0)
+}
+
 /**
- * Inserts a record at its log-order position in a list. The list's first record always stays first, because it may be
+ * Inserts a record at its place in a list. The list's first record always stays first, because it may be
  * in flight.
  */
 function insert(lane: QueuedRecord[], record: QueuedRecord): void {
   let at = lane.length
-  while (at > 1 && (lane[at - 1] as QueuedRecord).entry.offset > record.entry.offset) at--
+  while (at > 1 && byPlace((lane[at - 1] as QueuedRecord).entry, record.entry) > 0) at--
   lane.splice(at, 0, record)
 }

@@ -75,6 +75,8 @@ export interface LoadedRecord<D extends DeliveryId = Delivery> {
 /** A destination for records: either a local consumer or a loan to another member. */
 export interface DeliveryTarget {
   readonly concurrency: number
+  /** How much of `concurrency` is only reserved in advance. See `Prefetch`. */
+  readonly ahead?: number
   /** The borrowing member, or undefined for a local consumer. */
   readonly to?: PeerId
   /**

@@ -467,6 +467,7 @@ export class Dispatcher implements AckHandler {
         isLate,
         runMax,
         this.#admission(recipient.target),
+        this.#prefetchLimit(recipient.target, room),
       )
       if (taken.length === 0) continue
       if (isLocal) this.assignedHereAt = now
@@ -485,6 +486,13 @@ export class Dispatcher implements AckHandler {
     this.#options.onRoom()
     this.#options.onServed()
     return logged.length === 0 ? undefined : Promise.all(logged)
+  }
+
+  /** A crash costs each prefetched record an attempt, so only a first attempt that is not the last is prefetched. */
+  #prefetchLimit({ ahead }: DeliveryTarget, room: number): ((count: number, attempt: number) => boolean) | undefined {
+    const { maxReceives } = this.#options.settings
+    if (!ahead || maxReceives === 0) return undefined
+    return (count, attempt) => count >= room - ahead && (attempt > 1 || maxReceives === 1)
   }
 
   #admission({ budget }: DeliveryTarget): AdmitLarge | undefined {

@@ -19,9 +19,7 @@ export interface LengthLimitOptions {
   clock: Clock
   /** The group's settings, which may change at any time. */
   settings: Readonly<Pick<GroupSettings, 'maxLength' | 'maxBytes' | 'overflow'>>
-  log: Pick<TopicLog, 'endOffset' | 'onChange' | 'bytes'>
-  /** The peer's size limit for each topic, which a refusing queue enforces by refusing. */
-  diskBytesMax?: number | undefined
+  log: Pick<TopicLog, 'endOffset' | 'onChange'>
   /**
    * Yields the records that are known to be waiting, in log order and in chunks. A record that may be in flight is
    * skipped, and `onOut` is called for it.
@@ -73,12 +71,7 @@ export class LengthLimit {
    * know that another member has requeued a record.
    */
   async hasRoom(bytes: number, countReady?: () => Promise<number>, count = 1): Promise<boolean> {
-    const { clock, log, settings, diskBytesMax = Number.POSITIVE_INFINITY } = this.#options
-    if (log.bytes + bytes > diskBytesMax) {
-      if (clock.now() >= this.#measured.againAt) await this.#measure()
-      // Acknowledged messages leave the disk only some time later, and must not keep the queue closed.
-      if (2 * this.#bytes > diskBytesMax) return false
-    }
+    const { clock, log, settings } = this.#options
     const { end, againAt } = this.#measured
     const { maxBytes = 0 } = settings
     // `lengthMax` is the length that the queue would have if no record had been consumed since the last measurement. If

@@ -4,9 +4,9 @@
  */
 import type { DeadReason, FeedId, PeerId } from '../../../base/types.ts'
 import type { Delivery } from './delivery.ts'
-import type { QueueNode } from './ready-queue.ts'
+import { nowhere, type Place, type QueueNode } from './ready-queue.ts'
 
-export interface BacklogEntry {
+export interface BacklogEntry extends Place {
   readonly slot: number
   readonly feed: FeedId
   readonly index: number
@@ -16,7 +16,6 @@ export interface BacklogEntry {
    * acknowledgement does not affect them.
    */
   readonly from: number
-  readonly offset: number
   /**
    * The name of the lane in which the record waits. Records in the same lane are delivered one after another. The name
    * is derived from the record's key or deduplication id. Undefined if the record need not wait for any other record.
@@ -58,8 +57,8 @@ export class Lane implements QueueNode {
   readonly key: string
   list: QueueNode['list'] = undefined
   tenant: string | undefined = undefined
-  place = 0
-  turn = 0
+  place = nowhere
+  turn = nowhere
   previous: QueueNode | undefined = undefined
   next: QueueNode | undefined = undefined
   /** The records that must be delivered one after another, in log order. */
@@ -95,8 +94,8 @@ export class QueuedRecord implements QueueNode {
   readonly lane: Lane | undefined
   list: QueueNode['list'] = undefined
   tenant: string | undefined = undefined
-  place = 0
-  turn = 0
+  place = nowhere
+  turn = nowhere
   previous: QueueNode | undefined = undefined
   next: QueueNode | undefined = undefined
   state: 'waiting' | 'assigned' | 'in-flight' = 'waiting'

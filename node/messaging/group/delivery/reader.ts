@@ -13,6 +13,7 @@ import { recordsOf } from '../../topic/message.ts'
 import type { NamedRecord } from '../picking/candidate.ts'
 import type { Backlog } from './backlog.ts'
 import { type Duplicates, rememberedMs, type Sent, scopedId } from './duplicates.ts'
+import type { FeedMerge } from './feed-merge.ts'
 import { Lag, type LagOptions, type Tally } from './lag.ts'
 import type { WaitingRecord } from './length-limit.ts'
 import { LookAhead, type Pass } from './look-ahead.ts'
@@ -26,6 +27,8 @@ import { correctedAttributes, type SendAttributes, type SenderClockOptions } fro
 export interface ReaderOptions extends LowWatermarkOptions, SenderClockOptions, LagOptions {
   backlog: Backlog
   duplicates: Duplicates
+  /** Set for a queue. Other groups deliver in the order of arrival. */
+  merge?: FeedMerge | undefined
   /**
    * Returns the time before which the record must not be delivered. A record has such a time if it is lent to another
    * member, or was nacked with a delay.
@@ -71,6 +74,9 @@ export class Reader {
   readonly #off: () => void
   readonly #scans = new Map<FeedId, FeedScan>()
   #ahead: LookAhead | undefined
+  /** The sort key of the batch that is being added to the backlog. */
+  #stamp = 0
+  #restarts = 0
   #hasBegun = false
   #offset: number
   #isReading = false
@@ -137,7 +143,9 @@ export class Reader {
     if (!this.#limit.hasRoom) this.#options.backlog.shrink(limits.groupBacklogMax / 2)
     this.#options.duplicates.onTakeover(this.#options.clock.now())
     if (this.#options.attributesOf === undefined || this.#low.offset < this.#offset) this.#offset = this.#low.offset
+    this.#restarts++
     this.#scans.clear()
+    this.#options.merge?.restart()
     this.#ahead?.restart()
     this.#isCatchingUp = true
     this.read()
@@ -176,6 +184,7 @@ export class Reader {
       if (batch === undefined || records === undefined || offset === undefined || this.#closed) continue
       const at = { batch, offset, nextOffset: offset + records.count }
       const since = this.#open.wantedSince(batch.head)
+      this.#stamp = this.#options.merge?.stampOf(batch.head) ?? 0
       for (const { index, from } of some) {
         const i = index - batch.head.fields.firstIndex
         if (i >= 0 && i < records.count && from <= index) this.#takeOne(at, records, i, ends.fill(from), since, [])
@@ -272,15 +281,17 @@ export class Reader {
         while (this.#limit.hasRoom) {
           const pause = this.#options.clock.breathe()
           if (pause !== undefined) await pause
-          const from = this.#offset
+          const [from, restarts] = [this.#offset, this.#restarts]
           this.#missed.beforeRead(from, this.#low.offset)
           const at = await this.#options.log.at(from)
           if (at === undefined || 'damaged' in at || this.#closed) break
+          const merge = this.#restarts === restarts ? this.#options.merge : undefined
+          const older = merge && (await merge.older(at, !this.#scans.has(at.batch.head.feed)))
+          if (this.#closed) break
           // `restart` may have moved the offset back during the read.
-          if (this.#offset !== from) continue
-          this.#offset = at.nextOffset
-          this.#missed.onRead(at.nextOffset)
-          this.#options.onRead(this.#take(at, { scans: this.#scans }))
+          if (this.#restarts !== restarts) continue
+          if (older === undefined) this.#pass(at)
+          else this.#options.onRead(this.#take(older, { scans: this.#scans }))
         }
         if (!this.#limit.hasRoom && this.#options.attributesOf !== undefined && !this.#options.byKey) {
           const isBusy = await this.#lookAhead()
@@ -296,6 +307,12 @@ export class Reader {
       this.#isCatchingUp = false
       if (hasCaughtUp) this.#options.onCaughtUp?.()
     }
+  }
+
+  #pass(at: StoredBatch): void {
+    this.#offset = at.nextOffset
+    this.#missed.onRead(at.nextOffset)
+    if (!this.#options.merge?.wasEarly(at)) this.#options.onRead(this.#take(at, { scans: this.#scans }))
   }
 
   /** In a FIFO queue, no record may overtake the unread records of its key, so only other queues look ahead. */
@@ -349,6 +366,7 @@ export class Reader {
       return false
     }
     this.recordBytesMax = Math.max(this.recordBytesMax, head.rawBytes / head.count)
+    this.#stamp = this.#options.merge?.stampOf(at.batch.head) ?? 0
     const before = backlog.size + backlog.delayed
     const records = recordsOf(at.batch)
     if (records !== undefined) this.#takeAll(at, records, scan.ends, since, wants)
@@ -396,7 +414,8 @@ export class Reader {
     const time = head.time + records.timeDelta(i)
     if (time < since) return
     const wasDelivered = progress.attempts(slot, feed, index) > 0
-    const entry = { slot, feed, index, from, offset: offset + i, lane, seq: head.seq, time, wasDelivered }
+    const stamp = this.#stamp
+    const entry = { slot, feed, index, from, stamp, offset: offset + i, lane, seq: head.seq, time, wasDelivered }
     const heldBack = this.#heldBack(feed, index, attributes)
     const large = head.rawBytes < limits.groupLargeRecordBytes * head.count ? undefined : largeOf(records, i)
     if (attributes === undefined && heldBack === undefined && large === undefined) backlog.add(entry)

@@ -1,6 +1,6 @@
 /**
  * A priority queue of the lanes whose first record is ready for delivery. A lane is a sequence of records that must be
- * delivered in order, such as the records of one key. Lanes of equal priority are ordered by log position. The file is
+ * delivered in order, such as the records of one key. Lanes of equal priority are ordered by their places. The file is
  * pure.
  *
  * Two rules prevent starvation:
@@ -9,6 +9,23 @@
  *   that lane is taken, the tenant's next lane joins at the back.
  */
 import { limits } from '../../../base/limits.ts'
+
+/** Records are sorted by `stamp`, and then by their offsets in the log. */
+export interface Place {
+  /** In a queue, the sender's hybrid clock. See `FeedMerge`. */
+  readonly stamp?: number
+  readonly offset: number
+}
+
+export const nowhere: Place = { stamp: 0, offset: 0 }
+
+export function byPlace(one: Place, other: Place): number {
+  return (one.stamp ?? 0) - (other.stamp ?? 0) || one.offset - other.offset
+}
+
+function laterOf(one: Place, other: Place): Place {
+  return byPlace(one, other) < 0 ? other : one
+}
 
 /** A node of an intrusive linked list. The queue uses such lists because iterating over a map allocates objects. */
 export interface QueueNode {
@@ -19,16 +36,16 @@ export interface QueueNode {
    */
   tenant: string | undefined
   /**
-   * The sort key among the nodes of one tenant. It is normally the log offset of the node's first record. A node that
+   * The sort key among the nodes of one tenant. It is normally the place of the node's first record. A node that
    * is sent to the back of its list may get a higher value.
    */
-  place: number
+  place: Place
   /**
    * The sort key within the list that currently holds the node. It normally equals `place`. The exception is a node
    * that moves from its tenant's list to the back of the main queue. That node gets the `turn` of the node ahead of it,
    * so that the main queue stays sorted.
    */
-  turn: number
+  turn: Place
   previous: QueueNode | undefined
   next: QueueNode | undefined
 }
@@ -92,7 +109,7 @@ export class ReadyQueue<Node extends QueueNode> {
    * Queues a node. Nodes of equal priority are sorted by `place`. If `goesLast` is true, the node goes to the back of
    * its list instead.
    */
-  add(node: Node, priority: number, place: number, goesLast = false): void {
+  add(node: Node, priority: number, place: Place, goesLast = false): void {
     if (node.list !== undefined) return
     const level = this.#levelOf(priority)
     if (level === undefined) return
@@ -101,10 +118,10 @@ export class ReadyQueue<Node extends QueueNode> {
     const { tenant } = node
     const tenantQueue = tenant === undefined ? undefined : level.tenantQueues?.get(tenant)
     const last = tenantQueue === undefined ? level.last : (tenantQueue.last ?? tenantQueue.active)
-    node.place = node.turn = goesLast && last !== undefined ? Math.max(place, last.turn) : place
+    node.place = node.turn = goesLast && last !== undefined ? laterOf(place, last.turn) : place
     if (tenantQueue !== undefined) {
       this.#crowded++
-      if (node.place < tenantQueue.active.place) swap(node, tenantQueue)
+      if (byPlace(node.place, tenantQueue.active.place) < 0) swap(node, tenantQueue)
       else insert(node, tenantQueue)
       return
     }
@@ -149,7 +166,7 @@ export class ReadyQueue<Node extends QueueNode> {
     remove(next, tenantQueue)
     this.#crowded--
     tenantQueue.active = next
-    next.turn = Math.max(next.place, level.last?.turn ?? 0)
+    next.turn = laterOf(next.place, level.last?.turn ?? nowhere)
     insert(next, level)
   }
 
@@ -173,7 +190,7 @@ export class ReadyQueue<Node extends QueueNode> {
       let best = 0
       if (isOldestFirst)
         for (let i = 1; i < heads.length; i++)
-          if ((heads[i] as QueueNode).place < (heads[best] as QueueNode).place) best = i
+          if (byPlace((heads[i] as QueueNode).place, (heads[best] as QueueNode).place) < 0) best = i
       const node = heads[best]
       if (node === undefined) return
       const { list, previous } = node
@@ -209,14 +226,14 @@ function swap(node: QueueNode, tenantQueue: TenantQueue): void {
 /** Inserts the node after all nodes whose `turn` is the same or earlier. */
 function insert(node: QueueNode, list: List): void {
   const { last, recent } = list
-  if (last === undefined || last.turn <= node.turn) {
+  if (last === undefined || byPlace(last.turn, node.turn) <= 0) {
     link(node, list, last)
     return
   }
   // A requeued node usually belongs near the front, or just after the previously requeued node, so search from there.
   let next: QueueNode | undefined = recent?.list === list ? recent : list.first
-  while (next?.previous !== undefined && next.previous.turn > node.turn) next = next.previous
-  while (next !== undefined && next.turn <= node.turn) next = next.next
+  while (next?.previous !== undefined && byPlace(next.previous.turn, node.turn) > 0) next = next.previous
+  while (next !== undefined && byPlace(next.turn, node.turn) <= 0) next = next.next
   link(node, list, next?.previous)
   list.recent = node
 }

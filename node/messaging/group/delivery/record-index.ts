@@ -1,5 +1,6 @@
 import type { FeedId } from '../../../base/types.ts'
 import type { QueuedRecord } from './queued-record.ts'
+import { byPlace } from './ready-queue.ts'
 
 export class RecordIndex {
   readonly #feeds = new Map<FeedId, Map<number, QueuedRecord>>()
@@ -51,10 +52,10 @@ export class RecordIndex {
   }
 
   /**
-   * Returns all records in reverse log order. Callers remove records in this order, because removing from the end of a
+   * Returns all records, the newest first. Callers remove records in this order, because removing from the end of a
    * long array is cheapest.
    */
   latestFirst(): QueuedRecord[] {
-    return this.all().sort((one, other) => other.entry.offset - one.entry.offset)
+    return this.all().sort((one, other) => byPlace(other.entry, one.entry))
   }
 }

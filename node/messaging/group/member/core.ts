@@ -65,6 +65,7 @@ export interface MemberParts {
   clock: Clock
   random: Random
   onMisbehaved(peer: PeerId, reason: string): void
+  isRemoved?: (peer: PeerId) => boolean
   onLimit: OnLimit
   newLoadBudget(): LoadBudget
   /** Resolves when the commits that were unfinished at the peer's start have acknowledged their messages. */
@@ -162,6 +163,7 @@ export class MemberCore {
       settings,
       hasRead: (tails) => this.controlLog.hasRead(tails),
       isLinked: () => sync.friends().length > 0,
+      isRemoved: parts.isRemoved,
       pulses: parts.pulses,
     })
     this.heartbeat = new Heartbeat(clock, beatMsOf(settings), () => this.beating.beat())

@@ -3,6 +3,7 @@ import type { TopicName } from '../../../base/types.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { Dispatcher, type DispatcherOptions } from '../delivery/dispatcher.ts'
 import { Duplicates, forAllKeys } from '../delivery/duplicates.ts'
+import { FeedMerge } from '../delivery/feed-merge.ts'
 import { LengthLimit } from '../delivery/length-limit.ts'
 import { OpenRecords } from '../delivery/open-records.ts'
 import { Reader, type ReaderOptions, type SlotRecord } from '../delivery/reader.ts'
@@ -120,7 +121,6 @@ export class Opener {
       clock,
       settings: options.settings,
       log,
-      diskBytesMax: this.#core.parts.placement.topicBytesMax,
       waiting: (onOut) => reader.waiting((record) => isWaiting(record, onOut)),
       drop: (records) => {
         for (const { feed, index } of records) backlog.drop(feed, index)
@@ -191,6 +191,7 @@ export class Opener {
       group,
       clock: this.#core.clock,
       wallTime: () => clock.now(),
+      merge: group === queueGroup ? new FeedMerge(parts.log, this.#core.parts) : undefined,
       slots: new Slots(settings.type),
       progress: state.progress,
       backlog,

@@ -41,9 +41,19 @@ export class Quorum {
    */
   readonly #heard = new Map<PeerId, number>()
   #firstBeatWithList = 1
+  /** For each departing voter, our last heartbeat from before we knew of the departure. */
+  #departures = new Map<PeerId, number>()
+  readonly #isRemoved: (peer: PeerId) => boolean
 
-  constructor(me: PeerId) {
+  /** A voter that was removed from the cluster can never vote again, so majorities are counted without it. */
+  constructor(me: PeerId, isRemoved: (peer: PeerId) => boolean = () => false) {
     this.#me = me
+    this.#isRemoved = isRemoved
+  }
+
+  get remaining(): readonly PeerId[] {
+    const { peers } = this.#voters
+    return peers.some(this.#isRemoved) ? peers.filter((peer) => !this.#isRemoved(peer)) : peers
   }
 
   get voters(): Voters {
@@ -88,7 +98,7 @@ export class Quorum {
 
   /** Returns the newest of our heartbeats that a majority of the voters has received, or 0 if there is none. */
   majorityHeardBeat(): number {
-    const { peers } = this.#voters
+    const peers = this.remaining
     if (peers.length === 0) return 0
     const newest = Math.max(0, ...this.#beatTimes.keys())
     const beats = peers.map((peer) => (peer === this.#me ? newest : (this.#heard.get(peer) ?? 0)))
@@ -101,7 +111,7 @@ export class Quorum {
    * Called before each heartbeat.
    */
   tick(view: QuorumView): void {
-    const { term, epoch, peers } = this.#voters
+    const [{ term, epoch }, peers] = [this.#voters, this.remaining]
     const change = (changed: PeerId[]) => this.#set({ term, epoch: epoch + 1, peers: changed })
     if (peers.length === 0) {
       if (view.active[0] === this.#me) change([this.#me])
@@ -109,13 +119,21 @@ export class Quorum {
     }
     if (view.editorTerm !== term || !view.isLeaseValid || this.majorityHeardBeat() < this.#firstBeatWithList) return
     const without = (gone: PeerId) => peers.filter((peer) => peer !== gone)
-    // Remove a departing voter only if more than half of the remaining voters are on time. An overdue voter may be
-    // dead, and a list without a majority can never be changed again.
-    const hasLiveMajority = (voters: PeerId[]) => 2 * voters.filter(view.isOnTime).length > voters.length
     const isGone = (peer: PeerId) => (peer === this.#me ? view.isLeaving : view.isGone(peer))
-    const [gone] = [...without(this.#me), this.#me].filter((peer) => isGone(peer) && hasLiveMajority(without(peer)))
+    const departing = [...without(this.#me), this.#me].filter(isGone)
+    const newest = Math.max(0, ...this.#beatTimes.keys())
+    this.#departures = new Map(departing.map((peer) => [peer, this.#departures.get(peer) ?? newest]))
+    // Remove a departing voter only if more than half of the remaining voters have answered since. A voter that seems
+    // to be on time may have just died, and a list without a majority can never be changed again.
+    const hasAnswered = (peer: PeerId, beat: number) =>
+      peer === this.#me || (view.isOnTime(peer) && (this.#heard.get(peer) ?? 0) >= beat)
+    const [gone] =
+      [...this.#departures].find(
+        ([peer, beat]) => 2 * without(peer).filter((other) => hasAnswered(other, beat)).length > without(peer).length,
+      ) ?? []
     const newcomer = view.active.find((peer) => !peers.includes(peer) && view.isOnTime(peer))
-    if (gone !== undefined) change(without(gone))
+    if (peers.length < this.#voters.peers.length) change([...peers])
+    else if (gone !== undefined) change(without(gone))
     // If we are the last voter, we leave the list only after we have released all of our slots. Our leases need
     // confirmation from a majority of the voters, which is impossible once the list is empty.
     else if (peers.length === 1 && view.isLeaving && newcomer === undefined && !view.holdsSlots) change([])
@@ -134,7 +152,7 @@ export class Quorum {
   }
 
   hasMajority(isFor: (peer: PeerId) => boolean): boolean {
-    const { peers } = this.#voters
+    const peers = this.remaining
     return 2 * peers.filter((peer) => peer === this.#me || isFor(peer)).length > peers.length
   }
 

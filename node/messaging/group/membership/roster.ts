@@ -49,6 +49,8 @@ export interface RosterOptions {
   hasRead?: (versions: VersionVector) => boolean
   /** Whether our peer is connected to any other peer. Default: true. */
   isLinked?: () => boolean
+  /** Whether the peer was removed from the cluster. */
+  isRemoved?: ((peer: PeerId) => boolean) | undefined
   /**
    * The time since each peer last sent a pulse (a peer-wide heartbeat). `sentAgeMs` is that time for our own peer.
    * Without this option, the member cannot suspend its own heartbeats when it is idle.
@@ -109,7 +111,7 @@ export class Roster {
       liveness: this.#liveness,
       holderOf: (slot) => this.#leases.holderOf(slot),
     })
-    this.#quorum = quorum ? new Quorum(me) : undefined
+    this.#quorum = quorum ? new Quorum(me, options.isRemoved) : undefined
     this.#acks = new BeatAcks(me)
     this.#unannounced = new UnannouncedTerms(leaseMs)
   }

@@ -9,12 +9,14 @@ import type { FeedId } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { RecordBatch } from '../../../base/wire/record.ts'
 import { OpenedRecord, recordsOf } from '../../topic/message.ts'
+import type { FeedMerge } from '../delivery/feed-merge.ts'
 import type { OpenRecords, OpenRecordsOptions } from '../delivery/open-records.ts'
 import { correctedAttributes, type SenderClockOptions } from '../delivery/send-attributes.ts'
 import type { Candidate } from './candidate.ts'
 
 export interface FinderParts extends OpenRecordsOptions, SenderClockOptions {
   open: OpenRecords
+  merge?: FeedMerge | undefined
 }
 
 /** Returns the key to file a record under, or undefined to skip the record. */
@@ -23,12 +25,13 @@ export type KeyOf = (message: Selectable, group: string | undefined) => string |
 export class Finder {
   readonly #parts: FinderParts
   readonly #keyOf: KeyOf
-  /** The candidates of each key, by priority and then in log order. */
+  /** The candidates of each key, by priority and then in the order of the scan. */
   readonly #lists = new Map<string, Candidate[]>()
   /** The keys that need more candidates. The scan pauses when there are none. */
   readonly #wanted = new Map<string, { count: number; onFound(): void }>()
   /** For each feed, the next index to scan, and for each slot the index after the slot's last scanned record. */
   readonly #feeds = new Map<FeedId, { next: number; ends: Float64Array }>()
+  readonly #merge: FeedMerge | undefined
   readonly #off: () => void
   #offset: number | undefined
   #rewinds: number
@@ -39,6 +42,7 @@ export class Finder {
   constructor(parts: FinderParts, keyOf: KeyOf) {
     this.#parts = parts
     this.#keyOf = keyOf
+    this.#merge = parts.merge?.another()
     this.#rewinds = parts.open.rewinds
     this.#off = parts.log.onChange(() => this.#scan())
   }
@@ -106,6 +110,7 @@ export class Finder {
     this.#rewinds = this.#parts.open.rewinds
     this.#lists.clear()
     this.#feeds.clear()
+    this.#merge?.restart()
     this.#size = 0
     this.#offset = undefined
   }
@@ -140,9 +145,13 @@ export class Finder {
       if (open.rewinds !== rewinds) continue
       // Wait at a damaged batch, because its repair puts it back at the same offset.
       if (at !== undefined && 'damaged' in at) return false
-      this.#offset = at?.nextOffset ?? offset
+      this.#offset = offset
       if (at === undefined) return log.endOffset > end
-      this.#file(at.batch, at.offset)
+      const older = await this.#merge?.older(at, !this.#feeds.has(at.batch.head.feed))
+      if (open.rewinds !== rewinds) continue
+      if (older === undefined) this.#offset = at.nextOffset
+      if (older !== undefined) this.#file(older.batch, older.offset)
+      else if (!this.#merge?.wasEarly(at)) this.#file(at.batch, at.offset)
     }
     return true
   }

@@ -14,6 +14,7 @@ export async function logStatusOf(logs: Logs, entry: LogEntry): Promise<LogStatu
   const bindings = logs.bindings.list(entry)
   return {
     ...status,
+    ...(entry.queue && { queue: entry.queue.name }),
     groups: [...status.groups, ...(coordinated ?? [])].sort(),
     ...(coordinated === undefined && { lacksKafkaGroups: true }),
     ...(bindings.length > 0 && { bindings }),
@@ -32,7 +33,11 @@ export async function logStatusesOf(logs: Logs, isLocal: boolean): Promise<LogSt
       logs.entries.summaryOf(entry),
       partitions.map((each) => each && logs.leaders.viewOf(each)),
     )
-    return { ...status, state: status.state.filter(({ voters }) => voters.length > 0) }
+    return {
+      ...status,
+      ...(entry.queue && { queue: entry.queue.name }),
+      state: status.state.filter(({ voters }) => voters.length > 0),
+    }
   })
 }
 

@@ -92,6 +92,8 @@ export const latestCall: LeaderCall<
 export const browseCall: LeaderCall<{ from: number; max: number }, Messages & { end: number }> = {
   name: 'queue-browse',
 }
+/** Reads one message, even if it is finished. */
+export const messageCall: LeaderCall<{ offset: number }, Messages> = { name: 'queue-message' }
 export const purgeCall: LeaderCall<{ id: Holder; keepInFlight: boolean }, { removed: number }> = { name: 'queue-purge' }
 /** Announces a reader of the queue's topic. With `awaitsCopies`, the response waits until the topic is up to `end`. */
 export const readCall: LeaderCall<{ awaitsCopies: boolean }, { end: number }> = { name: 'queue-read' }

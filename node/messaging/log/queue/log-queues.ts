@@ -190,6 +190,7 @@ export class LogQueues implements LogEngine {
       const offsets = leader.act(() => index.offsets(from).filter((offset) => index.standingOf(offset) !== 'dying'))
       return { end: leader.committedEnd, ...(await leader.reader.pack(offsets.take(max))).messages }
     })
+    this.#serve(calls.messageCall, async ({ reader }, { offset }) => (await reader.pack([offset])).messages)
     this.#serve(calls.purgeCall, async (leader, { id, keepInFlight }) =>
       leader.isServing ? { removed: await leader.purge(id, keepInFlight) } : undefined,
     )

@@ -131,10 +131,20 @@ export class BaseKeeper {
     // Choose the position at which the next snapshot ends. Retention advances that position only if a segment can then
     // be deleted. Compaction always advances it. All replicas must compact up to the same offset, so that readers get
     // the same records from every replica.
-    const to = latest((isWorthwhile && removed) || beginning, endBefore(stored, compacted) ?? beginning)
+    const to = latest((isWorthwhile && removed) || beginning, endBefore(stored, compacted) ?? this.#endOfLoans(stored))
     if (to.term > 0) await this.#move(stored, to)
     const needed = stored.neededFrom(stored.chain.base)
     await log.retain({ ...rule, beforeOffset: needed, keepFrom: needed }, now)
+  }
+
+  /** A queue that only redelivers its messages writes batches without records, which no offset can remove. */
+  #endOfLoans({ chain }: StoredChain): Position {
+    const { finishedIn, log } = this.#options
+    if (finishedIn === undefined || chain.committedEnd > chain.endOf(chain.base)) return beginning
+    if (log.bytes < limits.queueCompactBytesMin + 2 * this.bytes || !isLater(chain.committed, chain.base))
+      return beginning
+    const before = chain.before(chain.committed)
+    return isLater(before, chain.base) ? before : beginning
   }
 
   /**

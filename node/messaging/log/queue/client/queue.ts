@@ -28,7 +28,7 @@ import type {
 import { notReceived } from '../../../queue/browse.ts'
 import type { QueueSeat } from '../../../queue/seats.ts'
 import { type Codec, codecOf } from '../../../topic/codec.ts'
-import { asOriginal } from '../../../topic/compaction-copy.ts'
+import { asOriginal, originalOf } from '../../../topic/compaction-copy.ts'
 import { DeliveredMessage } from '../../../topic/message.ts'
 import { drainingError } from '../../../topic/subscriptions.ts'
 import { peerOf } from '../../consensus/replica-id.ts'
@@ -167,6 +167,16 @@ export class LogQueue implements LogBackend {
 
   /** The leader answers a duplicate with the receipt of its original. */
   async duplicateOf(own: SentRecord): Promise<SentRecord & { headers: Headers }> {
+    // A message that a migration has moved keeps its first id.
+    const mayHaveMoved = this.log.wasClassic && this.logs.clock.now() < this.log.since + 2 * limits.queueDedupMs
+    const read =
+      mayHaveMoved && own.feed === this.log.feed
+        ? await this.ask(calls.messageCall, { offset: own.index })
+        : { runs: [] }
+    for (const [{ records }, at] of unpack(this.log, read)) {
+      const original = originalOf(records, at)
+      if (original !== undefined) return { feed: original.feed, index: original.index, headers: records.headers(at) }
+    }
     return { ...own, headers: {} }
   }
 

@@ -91,7 +91,9 @@ export class Loans {
       return
     }
     const waitMs = delayMs || backoffMsOf(rules, attempt, logs.random)
-    if (state === 'returned' && !settings.keepPlace) this.#book.index.sendToBack(offset)
+    // As in SQS, a FIFO group whose message has timed out goes behind the other groups.
+    if (state === 'returned' ? !settings.keepPlace : settings.keepInFlight && this.#leader.isFifo)
+      this.#book.index.sendToBack(offset)
     const note = this.#shared({ state, attempt, token, firstAt, until: waitMs > 0 ? now + waitMs : 0 })
     this.#book.change(offset, waitMs > 0 ? 'delayed' : 'ready', note)
   }

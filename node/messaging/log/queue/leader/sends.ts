@@ -88,7 +88,9 @@ export class Sends implements Screen {
 
   /** As in RabbitMQ, dead letters that no queue has taken yet count towards the limit. */
   hasRoom(bytes: number, count: number): boolean {
-    const { book, settings } = this.#leader
+    const { book, settings, host } = this.#leader
+    const { ready, lent, delayed, dying } = book.index.bytes
+    if (ready + lent + delayed + dying > host.bytesMax) return false
     if (settings.overflow !== 'reject-publish') return true
     return !this.#exceeds(count + book.index.counts.dying, bytes + book.index.bytes.dying)
   }

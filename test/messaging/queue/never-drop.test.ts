@@ -1,0 +1,84 @@
+import { randomBytes } from 'node:crypto'
+import { totalmem } from 'node:os'
+import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import { createPeer } from '../../../node/index.ts'
+import { simulate } from '../../../sim/index.ts'
+import { suite } from '../../helper/suite.ts'
+import { takeAll, valuesOf } from './engines.ts'
+
+const test = suite('queue')
+const body = randomBytes(200_000)
+
+/** Returns how many messages the queue took before it refused one. */
+async function fill(queue) {
+  for (let count = 0; count < 200; count++) {
+    const error = await queue.send(body).then(
+      () => undefined,
+      (error) => error,
+    )
+    if (error === undefined) continue
+    assert.is(error.code, 'QueueTooLong')
+    return count
+  }
+  throw new Error('the queue refused nothing')
+}
+
+const ways = {
+  neverDrop: [{ neverDrop: true }, {}],
+  'reject-publish': [{}, { overflow: 'reject-publish' }],
+  'the log engine': [{}, { engine: 'log' }],
+}
+for (const [way, [peer, options]] of Object.entries(ways))
+  test(
+    `with ${way}, a queue refuses messages at the size limit, until they are consumed`,
+    () => {
+      const peers = new Array(3).fill({ ...peer, retention: { maxBytes: 4e6 } })
+      return simulate({ peers }, async (world) => {
+        const queueOn = (at) => world.peers[at].queue('jobs', { codec: 'bytes', ...options })
+        // A subscription keeps acknowledged messages on disk, but must not keep the queue closed.
+        world.peers[2].run(async (peer) => {
+          for await (const _ of peer.topic('jobs', { codec: 'bytes' }).subscribe());
+        })
+        const count = await fill(queueOn(0))
+        assert.ok(count >= 19 && count <= 22, `${count} messages`)
+        await world.sleep(5_000)
+        await world.peers[1].crash().then(() => world.peers[1].restart())
+        await world.sleep(15_000)
+        assert.is((await takeAll(queueOn(1))).length, count)
+        await world.sleep(5_000)
+        assert.ok((await fill(queueOn(0))) > 5)
+      })
+    },
+    { deadlineMs: 60_000 },
+  )
+
+test('with neverDrop, the age limit empties a topic, but not a queue that has never had a consumer', () =>
+  simulate({ peers: [{ neverDrop: true, retention: { maxAgeMs: 10_000 } }] }, async (world) => {
+    const [a] = world.peers
+    await a.publish('news', 1)
+    await a.queue('jobs').send(1)
+    await world.sleep(100)
+    await a.crash().then(() => a.restart())
+    await world.sleep(60_000)
+    assert.equal(await a.read('news'), [])
+    assert.equal(
+      (await a.queues()).map(({ name, ready }) => [name, ready]),
+      [['jobs', 1]],
+    )
+    assert.equal(valuesOf(await takeAll(a.queue('jobs'))), [1])
+  }))
+
+test('with neverDrop, a peer in memory refuses messages when it is full', async () => {
+  const { memoryShareMax } = limits
+  Object.assign(limits, { memoryShareMax: 8e6 / Math.min(totalmem(), process.constrainedMemory() || Infinity) })
+  await using peer = await createPeer({ neverDrop: true, discover: false, listen: [] }).finally(() =>
+    Object.assign(limits, { memoryShareMax }),
+  )
+  const jobs = peer.queue('jobs', { codec: 'bytes' })
+  const count = await fill(jobs)
+  assert.ok(count > 30)
+  assert.is((await jobs.browse({ max: 100 })).length, count)
+})
+
+test.run()
