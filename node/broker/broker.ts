@@ -162,15 +162,21 @@ export class Broker {
     body: Uint8Array,
     { isExempt = false } = {},
   ): Promise<void> {
-    let failures = 0
-    const outcomes = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed: () => void failures++ }
+    const failures: boolean[] = []
+    const onFailed = (_: number, isFull = false) => void failures.push(isFull)
+    const outcomes = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed }
     const producer = this.enter(anybody, namespace).producer({ outcomes, hold() {} })
     await producer.send(
       { exchange: undefined, routes: [], rank: 0, expiresMs: undefined, isExempt, ...publication },
       body,
     )
     await producer.stored()
-    if (failures === 0) return
+    if (failures.length === 0) return
+    if (failures.every(Boolean)) {
+      const { name } = publication.subject
+      const sentence = `the subscribers of ${name} have no space left: publish again when they have caught up`
+      throw new GrapevineError('QueueTooLong', sentence, { queue: name })
+    }
     const sentence = `the message for ${publication.subject.name} was not confirmed: it may still be delivered`
     const data = { wanted: 1, copies: 0, timeoutMs: limits.confirmTimeoutMs, feed: '', seq: 0 }
     throw new GrapevineError('ConfirmTimeout', sentence, data)

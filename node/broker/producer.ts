@@ -2,6 +2,8 @@
  * Sends one client's messages in order. Consecutive messages with the same `Envelope` object are routed only once per
  * turn of the event loop. Messages for each durable queue are collected into a batch, which `flush` publishes.
  */
+
+import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Outgoing, PublishOptions, TopicName } from '../base/types.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
@@ -27,7 +29,8 @@ export interface SendOutcomes {
    */
   onRouted(queues: number, count?: number): number
   onStored(tag: number, count?: number): void
-  onFailed(tag: number): void
+  /** With `isFull`, the queue has refused the message. Otherwise the message may still arrive. */
+  onFailed(tag: number, isFull?: boolean): void
 }
 
 export interface ProducerOptions {
@@ -168,7 +171,7 @@ export class Producer {
       const admission = target.mustAdmit
         ? await intake.admit(target.name, letter, envelope.expiresMs).catch(this.#reporting)
         : 'admitted'
-      if (admission === 'refused' || admission === undefined) outcomes.onFailed(tag)
+      if (admission === 'refused' || admission === undefined) outcomes.onFailed(tag, admission === 'refused')
       else if (admission === 'dropped') outcomes.onStored(tag)
       else this.#collect(target, body, tag)
       bytes += body.length
@@ -242,13 +245,13 @@ export class Producer {
 
   #outcomesOf({ tags, bytes }: Batch): Outcomes {
     const { outcomes } = this
-    const settle = (first: number, count: number, isStored: boolean) => {
+    const settle = (first: number, count: number, isStored: boolean, error?: unknown) => {
       this.#hold((-bytes / tags.length) * count)
-      for (let at = first; at < first + count; at++) this.#settle(outcomes, tags[at] as number, isStored)
+      for (let at = first; at < first + count; at++) this.#settle(outcomes, tags[at] as number, isStored, error)
     }
     return {
       onDone: (first, count) => settle(first, count, true),
-      onFailed: (first, count) => settle(first, count, false),
+      onFailed: (first, count, error) => settle(first, count, false, error),
     }
   }
 
@@ -256,9 +259,9 @@ export class Producer {
     return this.#parts.topics.own<Uint8Array>(queue, codecOf('bytes'))
   }
 
-  #settle(outcomes: SendOutcomes, tag: number, isStored: boolean): void {
+  #settle(outcomes: SendOutcomes, tag: number, isStored: boolean, error?: unknown): void {
     if (isStored) outcomes.onStored(tag)
-    else outcomes.onFailed(tag)
+    else outcomes.onFailed(tag, isError(error, 'QueueTooLong'))
     this.#onSettled(1)
   }
 

@@ -28,6 +28,7 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     changeMesh: false,
     keep: 3,
     expectPeers: 1,
+    neverDrop: false,
     carry: [],
     role: 'peer',
     discover: true,

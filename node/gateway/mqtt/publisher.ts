@@ -148,9 +148,14 @@ export class Publisher implements SendOutcomes {
     if (owed !== undefined && --owed.left === 0) this.#acknowledge()
   }
 
-  /** The message may still be delivered, so the client gets no refusal. It repeats the message after reconnecting. */
-  onFailed(tag: number): void {
-    if (tag !== 0) this.#link.fail(new MqttError('unspecified', 'a message could not be stored and replicated'))
+  /** Only a full queue causes a refusal. After other failures, the client reconnects and repeats the message. */
+  onFailed(tag: number, isFull = false): void {
+    const owed = this.#owed.get(tag)
+    if (isFull && owed !== undefined && this.#link.writer.version === 5) {
+      if (owed.received !== undefined) this.#forget(owed.id)
+      owed.reason = reasons.quota
+      this.onStored(tag)
+    } else if (tag !== 0) this.#link.fail(new MqttError('unspecified', 'a message could not be stored and replicated'))
   }
 
   #send(

@@ -167,3 +167,11 @@ export function conflictOf(
     { ...place, has, asked },
   )
 }
+
+/** Returns the back-off after a failed delivery. A dead letter does not wait. */
+export function retryMsOf(
+  { pacing, settings }: { pacing?: Pacing | undefined; settings: Pick<GroupSettings, 'maxReceives'> },
+  { attempt }: { attempt: number },
+): number {
+  return attempt < receivesMaxOf(settings) ? (pacing?.backoffMs(attempt) ?? 0) : 0
+}

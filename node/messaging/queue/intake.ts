@@ -157,6 +157,6 @@ export class Intake {
 }
 
 export function tooLong(queue: TopicName): GrapevineError<'QueueTooLong'> {
-  const sentence = `queue ${queue} has reached its length limit: send again after consumers have received some messages`
+  const sentence = `queue ${queue} has reached its length limit or the peer's size limit: send again after consumers have received some messages`
   return new GrapevineError('QueueTooLong', sentence, { queue })
 }

@@ -210,6 +210,11 @@ export class RuleKeeping {
     this.#duties.onRules(deletion.topic)
   }
 
+  /** Only a member frees the space of expired messages, so a queue that has no space left is opened. */
+  onFull(queue: TopicName): void {
+    if (this.catalog.isDeclared(queue) || this.isOpened(queue)) this.#attend([queue])
+  }
+
   /** Call this when a peer has joined or left the cluster. */
   onPeer(peer: PeerId): void {
     this.usage.onPeer(peer)

@@ -340,7 +340,8 @@ export class Routing {
     const wishes = { ...sending, delayMs: options.delayMs }
     const sent = Array.from(found.queues, (queue) => {
       const all = { ...settings, headers: { ...common, ...intake.headersFor(queue, wishes) } }
-      if (!refuseWhenFull) return this.#sendToQueue(queue, bytes, all, { isForced: true })
+      if (!refuseWhenFull)
+        return this.#sendToQueue(queue, bytes, all, { isForced: !this.#options.topics.isFull(queue) })
       // Copy the bytes, because the application may reuse its buffer while we wait for the length check.
       const letter = { value: new Uint8Array(bytes), headers: all.headers, key: groupId }
       return {

@@ -45,10 +45,14 @@ export class MessageCleanup {
   }
 
   async #sweep(log: TopicLog): Promise<void> {
-    const { clock } = this.#space.parts
+    const { clock, placement } = this.#space.parts
     this.#ends = [...this.#ends, log.endOffset].slice(-graceSweeps - 1)
-    if ((log.segmentRanges().at(-1)?.bytes ?? 0) >= limits.segmentBytesMin) await log.endSegment()
-    await this.#limitMemory(log)
+    const [last, isFull] = [log.segmentRanges().at(-1), placement.isFull(log.topic)]
+    if ((last?.bytes ?? 0) >= limits.segmentBytesMin || (isFull && last?.offset !== last?.nextOffset))
+      await log.endSegment()
+    if (!isFull) await this.#limitMemory(log)
+    // Publishers are refused while the log is full, so the oldest segment is checked in every sweep.
+    else this.#resting.delete(log.startOffset)
     const segments = this.#candidates(log)
     const resting = this.#resting
     this.#resting = new Map()
@@ -79,7 +83,8 @@ export class MessageCleanup {
 
   /** Returns the finished segments that may be removed unless a stored session needs them. */
   #candidates(log: TopicLog): SegmentRange[] {
-    const { members, onLimit } = this.#space.parts
+    const { members, onLimit, placement } = this.#space.parts
+    const sparedEnd = placement.sparedEnd(log)
     const settled = this.#ends.length > graceSweeps ? (this.#ends[0] as number) : 0
     const unread = this.#space.oldestOffset
     const isAnyAbsent = members.known().some(({ isPresent }) => !isPresent)
@@ -91,7 +96,8 @@ export class MessageCleanup {
       .filter(({ nextOffset, bytes }) => {
         newerBytes -= bytes
         if (nextOffset > settled) return false
-        if (newerBytes <= limits.subjectLagBytesMax) return nextOffset <= unread && !isAnyAbsent
+        if (newerBytes <= limits.subjectLagBytesMax && nextOffset > sparedEnd)
+          return nextOffset <= unread && !isAnyAbsent
         isLagging ||= nextOffset > unread
         return true
       })

@@ -2,12 +2,14 @@ import type { Headers } from '../../base/types.ts'
 import { type RecordInput, recordSize } from '../../base/wire/body.ts'
 import type { RecordWriter, Sink } from './publisher.ts'
 
-/** The writer of a queue that has no space left. It stores only the messages of committed transactions. */
+/** The writer of a queue that has no space left. It stores only committed transactions and dead letters. */
 export class FullWriter implements RecordWriter {
   readonly #writer: RecordWriter
   readonly #error: Error
+  readonly #takesForced: boolean
 
-  constructor(writer: RecordWriter, error: Error) {
+  constructor(writer: RecordWriter, error: Error, takesForced: boolean) {
+    this.#takesForced = takesForced
     this.#writer = writer
     this.#error = error
   }
@@ -21,11 +23,13 @@ export class FullWriter implements RecordWriter {
   }
 
   enqueue(record: RecordInput, sink: Sink): number {
-    return sink.isForced ? this.#writer.enqueue(record, sink) : this.#refuse(recordSize(record), sink)
+    return sink.isForced && this.#takesForced
+      ? this.#writer.enqueue(record, sink)
+      : this.#refuse(recordSize(record), sink)
   }
 
   enqueueValue(prefix: Uint8Array, value: Uint8Array, sink: Sink, headers: Headers): void {
-    if (sink.isForced) this.#writer.enqueueValue(prefix, value, sink, headers)
+    if (sink.isForced && this.#takesForced) this.#writer.enqueueValue(prefix, value, sink, headers)
     else this.#refuse(prefix.length + value.length, sink)
   }
 

@@ -24,7 +24,7 @@ import type { ZoneCopy } from './zone-copy.ts'
 
 export type CarryReason = TopicStatus['because'][number]
 
-export interface ReplicaPlacementOptions extends Pick<RetentionOptions, 'isRefusing'> {
+export interface ReplicaPlacementOptions extends Pick<RetentionOptions, 'isRefusing' | 'onFull'> {
   me: PeerId
   store: Store
   sync: Sync
@@ -105,6 +105,7 @@ export class ReplicaPlacement {
       rule: options.retention,
       settings: (topic) => registry.settings(topic),
       isRefusing: options.isRefusing,
+      onFull: options.onFull,
       totalBytesMax: options.bytesMax,
       logs: () => this.#logs(),
       clock,

@@ -20,6 +20,8 @@ export interface RetentionOptions {
   settings(topic: TopicName): StoredSettings
   /** Whether the topic stores a queue that refuses messages when it is full, and must therefore drop none. */
   isRefusing?(topic: TopicName): boolean
+  /** Called every few seconds while such a queue is full. */
+  onFull?(topic: TopicName): void
   totalBytesMax: number | undefined
   logs(): Iterable<TopicLog>
   clock: Clock
@@ -56,8 +58,11 @@ export class Retention {
 
   /** Whether the log stores a queue that must refuse messages, because a size limit of this peer is reached. */
   isFull(log: TopicLog): boolean {
-    const { rule, isRefusing } = this.#options
-    const isAtLimit = this.#isMemoryFull || (rule.maxBytes !== undefined && log.bytes > rule.maxBytes)
+    const { rule, isRefusing, totalBytesMax } = this.#options
+    // The messages of subjects have an allowance of their own. See `MessageCleanup`.
+    const lacksMemory =
+      totalBytesMax !== undefined && (isOwn(log.topic) ? log.bytes > totalBytesMax / 2 : this.#isMemoryFull)
+    const isAtLimit = lacksMemory || (rule.maxBytes !== undefined && log.bytes > rule.maxBytes)
     return isAtLimit && isRefusing?.(log.topic) === true
   }
 
@@ -107,6 +112,7 @@ export class Retention {
     if (rule.maxAgeMs !== undefined) clock.tasks.run('save the time', this.#ageClock.save(state))
     // Iterate over a copy, so that the pass ends even if topics are opened faster than it visits them.
     for (const log of [...logs()]) {
+      if (this.isFull(log)) this.#options.onFull?.(log.topic)
       const { maxAgeMs, maxBytes, maxRecords, segmentBytesMax } = this.#ruleOf(log)
       if ((maxAgeMs ?? maxBytes ?? maxRecords ?? segmentBytesMax) !== undefined || log.hasHidden)
         await this.#applyTo(log)

@@ -195,7 +195,7 @@ export class Topics {
       gate,
       name: topic,
       codec,
-      publisher: () => this.writerOf(topic),
+      publisher: () => this.writerOf(topic, gate === undefined),
       subscribe: (options, its) => this.readers.subscribe(topic, options, its),
       respond: (handler, options) => this.#options.respond(topic, codec, handler, options),
       configure: (change, its) => this.#configure(topic, change, its),
@@ -208,11 +208,16 @@ export class Topics {
     })
   }
 
-  writerOf(topic: TopicName): RecordWriter {
+  isFull(topic: TopicName): boolean {
+    return this.#options.placement.isFull(topic)
+  }
+
+  /** An application's `publishMany` passes a queue's length limit, but not the size limit of the peer. */
+  writerOf(topic: TopicName, isInternal = true): RecordWriter {
     const writer = this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
-    if (!this.#options.placement.isFull(topic)) return writer
+    if (!this.isFull(topic)) return writer
     const message = `queue ${topic} has reached this peer's size limit: send again after consumers have acknowledged some messages`
-    return new FullWriter(writer, new GrapevineError('QueueTooLong', message, { queue: topic }))
+    return new FullWriter(writer, new GrapevineError('QueueTooLong', message, { queue: topic }), isInternal)
   }
 
   #partsOf(topic: TopicName) {

@@ -17,6 +17,7 @@ import { Requests } from '../../messaging/queue/requests.ts'
 import { TemporaryQueues } from '../../messaging/queue/temporary/queues.ts'
 import { DeadLetters } from '../../messaging/routing/dead-letters.ts'
 import { Routing } from '../../messaging/routing/routing.ts'
+import { topicPrefixes } from '../../messaging/subject/parts.ts'
 import { Subjects } from '../../messaging/subject/subjects.ts'
 import { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import { SchemaGate } from '../../messaging/topic/schema-gate.ts'
@@ -54,11 +55,13 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     keep: options.keep,
     retention: options.retention,
     isRefusing: (topic) => {
+      if (topic.startsWith(topicPrefixes.messages)) return options.neverDrop
       if (isOwn(topic) || logs.queues.has(topic)) return false
       return (
         queues.rules.intake.isRefusing(topic) || (options.neverDrop && queues.rules.catalog.kindsOf(topic).length > 0)
       )
     },
+    onFull: (topic) => assembly.rooms?.queues.rules.onFull(topic),
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
       else if (topic === commitsTopic) commits.onStored()

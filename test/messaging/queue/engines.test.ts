@@ -262,4 +262,16 @@ both(
   },
 )
 
+both('the back-off also applies while other peers receive', { maxReceives: 0 }, async ([a, b, c], world) => {
+  await a.configure({ backoffMs: 4_000 })
+  for (const queue of [b, c, b, c]) await queue.receive({ waitMs: 2_000 })
+  for (const value of range(10)) await a.send(value)
+  const taken = []
+  while (taken.length < 10) taken.push(await takeOne(c))
+  await Promise.all(taken.map((message) => message.nack()))
+  const start = world.now
+  await takeOne(c)
+  assert.ok(world.now - start > 1_500, `waited ${world.now - start} ms`)
+})
+
 test.run()

@@ -10,7 +10,7 @@ import type { DeadReason, FeedId, GroupSettings, PeerId, TopicName } from '../..
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import type { FeedDeliveries } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
-import { type Pacing, receivesMaxOf } from '../settings.ts'
+import { type Pacing, receivesMaxOf, retryMsOf } from '../settings.ts'
 import type { AdmitLarge, RecordId, ReturnReason } from './backlog.ts'
 import { DeadLetterMover } from './dead-letter-mover.ts'
 import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, UnusedAttempt } from './delivery.ts'
@@ -265,18 +265,13 @@ export class Dispatcher implements AckHandler {
     this.#requeue(delivery, delayMs, reason)?.catch(this.#tasks.reporting('requeue a record'))
   }
 
-  #backoffMs({ attempt }: Delivery): number {
-    const { pacing, settings } = this.#options
-    return attempt < receivesMaxOf(settings) ? (pacing?.backoffMs(attempt) ?? 0) : 0
-  }
-
   #announceDelay(delivery: Delivery, ms: number): void {
     this.#options.onDelayed(delivery, ms)?.catch(this.#tasks.reporting('announce a delay'))
   }
 
   #requeue(delivery: Delivery, askedMs: number, reason: ReturnReason): Promise<unknown> | undefined {
     const { backlog, clock, settings, onDelayed } = this.#options
-    const delayMs = askedMs || (reason === 'refused' ? this.#backoffMs(delivery) : 0)
+    const delayMs = askedMs || (reason === 'refused' ? retryMsOf(this.#options, delivery) : 0)
     const isLast = reason === 'refused' && delivery.attempt >= receivesMaxOf(settings)
     const at = delayMs > 0 && !isLast ? clock.now() + delayMs : 0
     if (!backlog.requeue(delivery, at, reason === 'refused' && settings.keepPlace ? 'gone' : reason)) return undefined
@@ -640,7 +635,7 @@ export class Dispatcher implements AckHandler {
     const { backlog, clock } = this.#options
     const lateUntil = clock.now() + Math.min(this.#options.settings.visibilityMs, limits.queueVisibilityMs)
     for (const delivery of backlog.expire(clock.now())) {
-      const delayMs = this.#backoffMs(delivery)
+      const delayMs = retryMsOf(this.#options, delivery)
       if (delayMs > 0) backlog.postpone(delivery.feed, delivery.index, clock.now() + delayMs)
       if (delayMs > 0) this.#announceDelay(delivery, delayMs)
       setLate(delivery, lateUntil)

@@ -16,7 +16,7 @@ import type { AttributesOf } from '../delivery/send-attributes.ts'
 import { WakeTimer } from '../delivery/wake-timer.ts'
 import type { GroupMessage } from '../journal/message.ts'
 import type { NamedRecord } from '../picking/candidate.ts'
-import { receivesMaxOf } from '../settings.ts'
+import { receivesMaxOf, retryMsOf } from '../settings.ts'
 import type { Ask, Lend, PickMessage, Returned } from './loans.ts'
 import { StalledFeeds } from './stalled-feeds.ts'
 
@@ -43,7 +43,7 @@ interface LoanRequest {
 }
 
 export interface BorrowedRecordsOptions
-  extends Pick<DispatcherOptions, 'group' | 'log' | 'clock' | 'deliveryLog' | 'moveToDeadLetters'> {
+  extends Pick<DispatcherOptions, 'group' | 'log' | 'clock' | 'deliveryLog' | 'moveToDeadLetters' | 'pacing'> {
   me: PeerId
   settings: Readonly<Pick<GroupSettings, 'visibilityMs' | 'maxReceives' | 'keepDropped'>>
   send(message: GroupMessage): Promise<unknown>
@@ -195,7 +195,7 @@ export class BorrowedRecords implements AckHandler {
     delivery.isSettled = true
     const isLast = delivery.attempt >= receivesMaxOf(this.#options.settings)
     const loaded = isLast ? await this.#loadAgain(delivery) : undefined
-    if (loaded === undefined) await this.#returnOne(delivery, delayMs)
+    if (loaded === undefined) await this.#returnOne(delivery, delayMs || retryMsOf(this.#options, delivery))
     else await this.#moveToDeadLetters(loaded, 'max-receives')
   }
 
@@ -336,7 +336,7 @@ export class BorrowedRecords implements AckHandler {
       this.#borrowed.delete(delivery)
       const returns = over.get(from) ?? []
       over.set(from, returns)
-      returns.push(returnOf(delivery, 0))
+      returns.push(returnOf(delivery, retryMsOf(this.#options, delivery)))
     }
     for (const [from, all] of over)
       for (let at = 0; at < all.length; at += limits.groupConcurrencyMax) {

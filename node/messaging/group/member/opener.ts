@@ -81,6 +81,7 @@ export class Opener {
     sharing.begin({
       dispatcher,
       settings,
+      pacing: options.pacing,
       group,
       log,
       deliveryLog,

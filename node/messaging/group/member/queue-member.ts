@@ -181,7 +181,7 @@ export class QueueMember {
   /**
    * Makes sure that the queue's group has a member, because only members remove expired records and enforce the length
    * limit. If there is no other member, this peer joins with a placeholder consumer. Does nothing unless the queue has
-   * a length limit, or keeps dropped records as dead letters and has records that can be dropped.
+   * a length limit or no space, or keeps dropped records as dead letters and has records that can be dropped.
    */
   attend(): void {
     const { maxReceives, maxLength, maxBytes } = this.#core.options.settings
@@ -206,8 +206,10 @@ export class QueueMember {
   }
 
   get #isAttended(): boolean {
-    const { keepDropped, maxLength, maxBytes } = this.#core.options.settings
-    return Boolean(keepDropped || maxLength || maxBytes) && !this.#core.options.pacing?.hasMoved()
+    const { options, parts } = this.#core
+    const { keepDropped, maxLength, maxBytes } = options.settings
+    const isFull = () => options.pacing !== undefined && parts.placement.isFull(options.topic)
+    return Boolean(keepDropped || maxLength || maxBytes || isFull()) && !options.pacing?.hasMoved()
   }
 
   /** Whether any record was delivered and is not acknowledged. Unlike `counts`, this covers members that have left. */

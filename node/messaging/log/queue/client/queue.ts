@@ -181,7 +181,8 @@ export class LogQueue implements LogBackend {
   }
 
   async hasRoom(bytes: number, count: number): Promise<boolean> {
-    return this.settings.overflow !== 'reject-publish' || (await this.ask(calls.roomCall, { bytes, count })).hasRoom
+    const mayRefuse = this.settings.overflow === 'reject-publish' || Number.isFinite(this.#host.bytesMax)
+    return !mayRefuse || (await this.ask(calls.roomCall, { bytes, count })).hasRoom
   }
 
   async browse<T>({ codec, max, offset, bytesMax = Infinity, selector, isWanted }: Browsing): Promise<Message<T>[]> {
