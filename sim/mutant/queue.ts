@@ -49,9 +49,8 @@ export const queueMutants: Mutant[] = [
   {
     name: 'skip-who-waits-for-its-time',
     file: 'node/messaging/group/delivery/delivery-order.ts',
-    find: '    if (lane !== undefined) insert(lane.records, record)\n',
-    replace:
-      '    if (lane?.records[0]?.isDelayed) lane.records.unshift(record), dueAt === 0 && this.#setReady(record)\n    else if (lane !== undefined) insert(lane.records, record)\n',
+    find: 'lane !== undefined && goesFirst(lane, record)',
+    replace: 'lane !== undefined && (lane.records[0]?.isDelayed || goesFirst(lane, record))',
     breaks: 'G7',
     workload: 'fifo',
     why: 'what follows a delayed record in its message group overtakes it',
