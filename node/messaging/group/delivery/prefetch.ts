@@ -3,7 +3,7 @@
  *
  * Each delivery attempt is written to the control topic before the consumer gets the record. Without prefetching, a
  * fast consumer would keep waiting for those writes. The drawback is that a crash costs every prefetched record one
- * delivery attempt.
+ * delivery attempt, so the dispatcher never prefetches a record's last attempt.
  *
  * A consumer with a low concurrency gets no prefetch. The user may have chosen a low concurrency so that a crash
  * affects few records.

@@ -61,7 +61,7 @@ export class Lane implements QueueNode {
   turn = nowhere
   previous: QueueNode | undefined = undefined
   next: QueueNode | undefined = undefined
-  /** The records that must be delivered one after another, in log order. */
+  /** The records that must be delivered one after another, sorted by their places. */
   readonly records: QueuedRecord[] = []
   /**
    * How many of `records` are assigned to a consumer or in flight. A record that was never delivered must wait until
