@@ -99,7 +99,7 @@ test('the length limit is exact for concurrent senders', () =>
     for (const queue of queues) assert.equal(await countsOf(queue), { ready: 10, inFlight: 0, delayed: 0, dead: 0 })
   }))
 
-test('a standby consumer takes over within three seconds of a crash', () =>
+test('a standby consumer takes over within a second of a crash', () =>
   withQueue({ ...log, maxReceives: 0 }, async ([a], world) => {
     await a.configure({ singleActive: true })
     const holders = []
@@ -113,7 +113,7 @@ test('a standby consumer takes over within three seconds of a crash', () =>
       assert.is(holders.length, round)
       const active = holders.at(-1)
       await active.crash()
-      await world.until(() => holders.length > round, { withinMs: 3_000 })
+      await world.until(() => holders.length > round, { withinMs: 1_000 })
       await active.restart()
     }
   }))

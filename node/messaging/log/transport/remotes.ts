@@ -172,8 +172,9 @@ export class Remotes {
     return this.#identified(peer)?.beat?.run !== undefined
   }
 
-  /** Returns the start time of a peer that is alive, and whose version has queues on logs. */
+  /** Returns the start time of a live peer whose version has queues on logs. A failed dial ends its time to return. */
   runOf(peer: PeerId): number | undefined {
+    if (this.#options.isUnreachable(peer)) return undefined
     const { replica, beat } = this.#identified(peer) ?? {}
     return replica !== undefined && this.isAlive(replica) ? beat?.run : undefined
   }
