@@ -14,6 +14,8 @@ const restartMs = 1_000
 export class Fleet {
   readonly world: World
   readonly history: History
+  /** Whether the workload creates logs through a gateway, which needs a majority of the members. */
+  readonly needsMajority: boolean
   readonly #peers = new Map<string, SimPeer>()
   readonly #watchers = new Map<string, DiskWatcher>()
   readonly #onUp: ((peer: SimPeer) => void)[] = []
@@ -24,8 +26,9 @@ export class Fleet {
     this.world = world
     this.history = history
     const { amnesic = [], names, kafka, gateways } = workload
-    const needsMajority = kafka || gateways?.queues.some(({ kind }) => kind === 'quorum' || kind === 'fifo')
-    const expectPeers = names?.expectsPeers || needsMajority ? peers.filter(({ role }) => role !== 'guest').length : 1
+    this.needsMajority = Boolean(kafka || gateways?.queues.some(({ kind }) => kind === 'quorum' || kind === 'fifo'))
+    const expectPeers =
+      names?.expectsPeers || this.needsMajority ? peers.filter(({ role }) => role !== 'guest').length : 1
     const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
     const batches = new Map<string, StoredBatch>()
     for (const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } of peers) {

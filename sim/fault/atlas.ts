@@ -74,11 +74,11 @@ export class Atlas {
 
   /** The old identity of a wiped peer stays a voter in the council and in quorum groups. */
   #leavesMajorities(peer: string): boolean {
-    const { history } = this.#fleet
+    const { history, needsMajority } = this.#fleet
     const plan = this.#plan
     const wipes = [...history.peerNotes.filter(({ text }) => text === wiped), { peer, at: history.now }]
     const council = Math.min(councilMax, plan.peers.filter(({ role }) => role !== 'guest').length)
-    if (history.partitions.size > 0 && 2 * wipes.length >= council) return false
+    if ((needsMajority || history.partitions.size > 0) && 2 * wipes.length >= council) return false
     return !plan.workload.groups?.some((group) => isStopped({ plan, history }, group, wipes))
   }
 }
