@@ -27,6 +27,8 @@ const dropped = [
 const promises = 'log/promised/'
 /** Backups omit these rows: the rotated secrets, and the invites, which may be used after the backup. */
 const secrets = 'secret/'
+/** Tells the peer's arbiter that it has lost its promises. */
+const restored = { type: 'put' as const, key: 'claim/restored', value: Buffer.from('true') }
 const noPromise = Buffer.from('{}')
 
 /**
@@ -56,5 +58,5 @@ export async function restorePiece(state: StateDb, piece: Uint8Array): Promise<v
     .map((row) => ({ type: 'put' as const, key: row.text(1), value: row.bytes(2) }))
     .filter(({ key }) => !dropped.some((prefix) => key.startsWith(prefix)))
     .map((put) => (put.key.startsWith(promises) ? { ...put, value: noPromise } : put))
-  await state.batch(puts, synced)
+  await state.batch([...puts, restored], synced)
 }

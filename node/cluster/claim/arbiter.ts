@@ -45,6 +45,7 @@ const inherited: Ballot = { round: 0, by: '' }
 
 export class Arbiter {
   readonly #promises: Pick<Promises, 'set'>
+  readonly #isRestored: boolean
   #council: Council
   #seal: Seal | undefined
   /** The tables of the current council and of proposed successors, keyed by council id. */
@@ -64,6 +65,7 @@ export class Arbiter {
 
   constructor(promises: Pick<Promises, 'set'>, saved: ReadonlyMap<string, unknown>) {
     this.#promises = promises
+    this.#isRestored = saved.has('restored')
     this.#council = (saved.get('council') as Council | undefined) ?? noCouncil
     this.#seal = saved.get('seal') as Seal | undefined
     for (const [key, value] of saved)
@@ -190,7 +192,7 @@ export class Arbiter {
     if (seal !== undefined && isHigher(seal.promised, ballot)) return { outcome: 'outbid', round: seal.promised.round }
     const accepted = question.type === 'elect' ? { ballot, next: question.next } : seal?.accepted
     this.#setSeal({ promised: ballot, accepted })
-    return { outcome: 'granted', succession: accepted, hasTable: this.hasTable }
+    return { outcome: 'granted', succession: accepted, hasTable: this.hasTable, isRestored: this.#isRestored }
   }
 
   #onRead(from: number): Verdict {

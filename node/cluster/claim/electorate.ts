@@ -29,10 +29,11 @@ export interface Electorate {
 
 export function electorateOf(election: Election): Electorate {
   const { council, agreed, isLost } = election
-  const { arbiters, inMemory } = council
-  const able = arbiters.filter(
-    (peer) => !isLost(peer, !inMemory.includes(peer)) && agreed.get(peer)?.hasTable !== false,
-  )
+  const { arbiters, inMemory, away = [] } = council
+  // An arbiter that never had a table has forgotten nothing (rule 5).
+  const remembers = (peer: PeerId, verdict = agreed.get(peer)) =>
+    verdict?.hasTable !== false || (away.includes(peer) && verdict.isRestored === false)
+  const able = arbiters.filter((peer) => !isLost(peer, !inMemory.includes(peer)) && remembers(peer))
   if (!isMajority(able.length, arbiters.length)) return wholeCluster(election)
   return { peers: able, hasQuorum: isMajority(able.filter((peer) => agreed.has(peer)).length, arbiters.length) }
 }

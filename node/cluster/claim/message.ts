@@ -25,6 +25,8 @@ export const council = z.object({
   arbiters: z.array(peer).max(limits.councilSizeMax),
   /** The arbiters without a disk. */
   inMemory: z.array(peer).max(limits.councilSizeMax),
+  /** The arbiters that were away at the election, and therefore got no table. */
+  away: z.array(peer).max(limits.councilSizeMax).optional(),
 })
 export type Council = z.infer<typeof council>
 export const noCouncil: Council = { epoch: 0, id: '', origin: '', arbiters: [], inMemory: [] }
@@ -79,6 +81,8 @@ const verdict = z.object({
   silentMs: whole.optional(),
   succession: succession.optional(),
   hasTable: z.boolean().optional(),
+  /** Whether the arbiter was restored from a backup, and may have forgotten promises. */
+  isRestored: z.boolean().optional(),
   known: z.array(z.object({ peer, hasDisk: z.boolean(), isPresent: z.boolean() })).optional(),
   rows: z.array(row).optional(),
   isLast: z.boolean().optional(),

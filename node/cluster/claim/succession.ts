@@ -40,11 +40,17 @@ export class Succession {
   }
 
   /** Returns the arbiters that the council should have. */
-  desiredArbiters({ arbiters, inMemory }: Council, unfit: readonly PeerId[] = []): readonly PeerId[] {
+  desiredArbiters({ epoch, arbiters, inMemory }: Council, unfit: readonly PeerId[] = []): readonly PeerId[] {
     const { members } = this.#options
     const isFit = (peer: PeerId) => !unfit.includes(peer) && !members.isUnreachable(peer)
     const staying = this.known().filter(({ peer, isPresent }) => isPresent && isFit(peer) && !members.departureOf(peer))
     const withDisk = staying.filter(({ hasDisk }) => hasDisk)
+    if (epoch === 0 && withDisk.length === 2) {
+      // A third member gets a seat on the first council even while it is away, or all names would depend on one disk.
+      const others = this.known().filter(({ peer, hasDisk }) => hasDisk && !members.departureOf(peer))
+      const seated = new Set([...withDisk, ...others].map(({ peer }) => peer))
+      if (seated.size > 2) return [...seated].slice(0, 3)
+    }
     const isLost = (peer: PeerId) => members.isLost(peer, !inMemory.includes(peer))
     const chosen = chooseVoters({
       voters: arbiters,
@@ -162,7 +168,10 @@ export class Succession {
     const isInMemory = (peer: PeerId) => council.inMemory.includes(peer) || members.cardOf(peer)?.storage === 'memory'
     const id = newId()
     const origin = council.origin || id
-    const next = { epoch: council.epoch + 1, id, origin, arbiters, inMemory: arbiters.filter(isInMemory) }
+    const isAway = (peer: PeerId) =>
+      peer !== me && (!isThere(peer) || (council.epoch === 0 && members.isUnreachable(peer)))
+    const away = arbiters.filter(isAway)
+    const next = { epoch: council.epoch + 1, id, origin, arbiters, inMemory: arbiters.filter(isInMemory), away }
     const rows = newestRows(sealed)
     const ask = async (peer: PeerId, over: AbortSignal) => {
       for (let from = 0; ; ) {
@@ -172,7 +181,7 @@ export class Succession {
         from += page.rows.length
       }
     }
-    const peers = arbiters.filter((peer) => peer === me || isThere(peer))
+    const peers = arbiters.filter((peer) => !away.includes(peer))
     const isOver = ({ agreed, refused }: Round) => agreed.size + refused.size === peers.length
     const { agreed } = await rounds.run({ signal, ask, next: (round) => (isOver(round) ? undefined : peers) })
     this.#unfit = peers.filter((peer) => !agreed.has(peer))

@@ -126,8 +126,8 @@ test(
     const rows = await state.iterator().all()
     await state.close()
     assert.equal(
-      rows.filter(([key]) => key === 'log/folder' || key.startsWith('claim/')),
-      [],
+      rows.filter(([key]) => key === 'log/folder' || key.startsWith('claim/')).map(([key]) => key),
+      ['claim/restored'],
     )
     const promises = rows.filter(([key]) => key.startsWith('log/promised/'))
     assert.equal(

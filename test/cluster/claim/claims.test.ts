@@ -1,5 +1,6 @@
 /** Claims of whole peers, in simulated time. */
 import * as assert from 'uvu/assert'
+import { electorateOf } from '../../../node/cluster/claim/electorate.ts'
 import { suite } from '../../helper/suite.ts'
 import { cutOff, on, withMesh } from './mesh.ts'
 
@@ -40,6 +41,29 @@ test(
     }),
   slow,
 )
+
+for (const lost of [0, 1])
+  for (const awayMs of [1_000, 30_000])
+    test(`a first council that missed a member for ${awayMs} ms survives the loss of member ${lost}`, () =>
+      withMesh(3, async ({ world, hosts }) => {
+        await hosts[2].crash()
+        await world.sleep(awayMs)
+        const { owner } = await claim(hosts[0], 'name')
+        await hosts[lost].crash()
+        await hosts[2].start()
+        assert.equal((await claim(hosts[2], 'name')).owner, owner)
+        assert.is((await claim(hosts[1 - lost], 'other')).outcome, 'won')
+      }))
+
+test('an arbiter without a table votes for a successor only if it has forgotten nothing', () => {
+  const hasQuorum = (away, isRestored) => {
+    const agreed = new Map(Object.entries({ a: { hasTable: true }, c: { hasTable: false, isRestored } }))
+    const council = { arbiters: ['a', 'b', 'c'], inMemory: [], away }
+    return electorateOf({ council, agreed, isLost: () => false }).hasQuorum
+  }
+  const verdicts = [hasQuorum(['c'], false), hasQuorum(['c'], true), hasQuorum(['c'], undefined), hasQuorum([], false)]
+  assert.equal(verdicts, [true, false, false, false])
+})
 
 test(
   'a new name costs one round trip',

@@ -12,6 +12,8 @@ interface Scenario {
   peers: number
   /** Missing: the mesh has no council yet. */
   council?: number[]
+  /** The arbiter that was away at the election, and has no table. */
+  away?: number
   /** The peers that each peer knows. */
   knows?: number[][]
   /** Peers that are cut off from each other count as absent. */
@@ -37,6 +39,16 @@ export const scenarios: Record<string, Scenario> = {
       { owner: 'x', round: 1 },
       { owner: 'y', round: 0 },
       { next: [3], round: 1 },
+    ],
+  },
+  away: {
+    peers: 3,
+    council: [0, 1, 2],
+    away: 2,
+    actors: [
+      { owner: 'x', round: 1 },
+      { owner: 'y', round: 2 },
+      { next: [2], round: 1 },
     ],
   },
   growth: {
@@ -291,7 +303,7 @@ export function explore(scenario: Scenario, mistake?: Mistake): { states: number
 
   const start: State = {
     peers: all.map((peer) => ({
-      tables: scenario.council?.includes(peer) ? { first: { promised: -1 } } : {},
+      tables: scenario.council?.includes(peer) && peer !== scenario.away ? { first: { promised: -1 } } : {},
       sealed: -1,
     })),
     actors: scenario.actors.map((actor) => ({ phase: 'owner' in actor ? 'idle' : 'seal', answered: [] })),
