@@ -45,6 +45,7 @@ interface UpOptions extends PlaceOptions {
   expectPeers?: number
   neverAlone?: boolean
   neverDrop?: boolean
+  strict?: boolean
   monitor?: string
   serve?: Serving
   user?: Record<string, string>
@@ -118,6 +119,7 @@ export function addUp(program: Command): void {
       '--never-drop',
       'keep the unacknowledged messages of all queues and durable subscribers despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
     )
+    .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
     .option(
       '--max-age <duration>',
       'remove records older than this, such as 30d, from topics and queues, even if they are undelivered (see --never-drop). Logs are not affected (default: keep all records)',
@@ -273,6 +275,7 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     expectPeers,
     neverAlone: options.neverAlone,
     neverDrop: options.neverDrop,
+    strict: options.strict,
     name,
     zone: options.zone,
     announce: options.announce,

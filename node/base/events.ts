@@ -19,6 +19,7 @@ export const severeEvents = [
   'limit-reached',
   'file-refused',
   'entry-skipped',
+  'option-unmet',
   'task-failed',
 ] as const satisfies PeerEvent['type'][]
 

@@ -40,6 +40,7 @@ export type { Policy }
 
 export class Broker {
   readonly clock: Clock
+  readonly unmet: BrokerParts['unmet']
   /** Applies the rules of queues for the local API, whose clients send to a queue by publishing to its topic. */
   readonly intake: Pick<Intake, 'withRules' | 'onSent' | 'isRefusing' | 'requireRoom'>
   /** Direct access to the queue catalog for the SQS gateway, which uses stored names and no scopes. */
@@ -65,6 +66,7 @@ export class Broker {
   constructor(parts: BrokerParts) {
     parts.subjects.onClose(() => this.dismissClients())
     this.clock = parts.clock
+    this.unmet = parts.unmet
     this.intake = parts.queues.rules.intake
     this.catalog = parts.queues.rules.catalog
     this.secondDisk = parts.secondDisk

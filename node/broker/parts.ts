@@ -21,6 +21,7 @@ import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Right, User } from './permissions.ts'
 import type { MeshSchemas } from './schemas.ts'
 import { includes, type Tenancy } from './tenancy.ts'
+import type { UnmetOptions } from './unmet-options.ts'
 import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
@@ -45,6 +46,7 @@ export interface BrokerParts {
   readonly events: Pick<PeerEvents, 'watch' | 'report'>
   readonly tenancy: Tenancy
   readonly usage: Usage
+  readonly unmet: UnmetOptions
   hasNamespace(name: string): Promise<boolean>
   latestStartAt(): number
 }

@@ -15,6 +15,7 @@ import { commit, type TransactionWork } from './transaction.ts'
 export class Scope implements AsyncDisposable {
   readonly namespace: string
   readonly clock: Clock
+  readonly unmet: BrokerParts['unmet']
   readonly queues: QueueCatalog
   readonly exchanges: Exchanges
   readonly logs: ScopeLogs
@@ -27,6 +28,7 @@ export class Scope implements AsyncDisposable {
   constructor(parts: BrokerParts, guard: Guard, shared: SharedCatalogState) {
     this.namespace = guard.namespace
     this.clock = parts.clock
+    this.unmet = parts.unmet
     this.queues = new QueueCatalog(parts, guard, shared)
     this.exchanges = new Exchanges(parts, guard)
     this.logs = new ScopeLogs(parts.logs, guard)

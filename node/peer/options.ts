@@ -83,6 +83,8 @@ export interface PeerOptions {
    * sends fail with `QueueTooLong` instead. Default: false.
    */
   neverDrop?: boolean
+  /** If true, the served protocols refuse the options that they would accept without effect. Default: false. */
+  strict?: boolean
   /** Topics that this peer stores even without a subscription. */
   carry?: string[]
   /** The display name of this peer, up to 64 bytes. Default: the host name. */
@@ -160,6 +162,7 @@ const shape = z.strictObject({
     .default(1)
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   neverAlone: z.boolean().optional().describe('takes true or false'),
+  strict: z.boolean().default(false).describe('takes true or false'),
   neverDrop: z.boolean().default(false).describe('takes true or false'),
   carry: list('topics'),
   name: label,

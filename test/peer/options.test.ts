@@ -29,6 +29,7 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     keep: 3,
     expectPeers: 1,
     neverDrop: false,
+    strict: false,
     carry: [],
     role: 'peer',
     discover: true,

@@ -34,6 +34,12 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
         `Topic ${trouble.topic} has reached the limit on publishers, so this peer does not store records from new publishers.`,
         'Restart the peer with --max-age or --max-bytes, so that retention removes the records of old publishers. Publish through a running peer, because every command with --join counts as a new publisher.',
       )
+    case 'option-unmet':
+      return risk(
+        'option-unmet',
+        `A client of ${trouble.protocol} has set ${trouble.option}, which has no effect. ${trouble.reason}`,
+        'Check that the application does not rely on the option. To refuse such options, restart the peer with --strict.',
+      )
     case 'task-failed':
       return risk(
         'task-failed',

@@ -275,5 +275,7 @@ export type PeerEvent =
    * topic.
    */
   | { type: 'entry-skipped'; entry: string; author?: PeerId; reason: string; time: number }
+  /** A client has set an option that is accepted without effect. See docs/options.md. */
+  | { type: 'option-unmet'; protocol: string; option: string; reason: string; time: number }
   /** Background work failed with an unexpected error. The peer's log has the stack trace. */
   | { type: 'task-failed'; task: string; reason: string; time: number }

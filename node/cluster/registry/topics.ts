@@ -6,6 +6,7 @@ import { getOrAdd } from '../../base/wire/maps.ts'
 import { hasWildcard, isLogTopic, isTopicName, passingKindOf, passingTopicOf } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
+import { logCleaning } from './log-cleaning.ts'
 import { goneEntries, type Registry } from './registry.ts'
 
 export interface Deletion {
@@ -42,11 +43,7 @@ export const storedSettings = z.looseObject({
   compact: z.union([z.literal(['json', 'text', 'bytes']), z.literal(false)]).optional(),
   /** When retention was last relaxed. Some peers may already have removed records that are older than this. */
   relaxedAt: z.number().optional(),
-  /** For a compacted log: whether retention also removes records with a key. */
-  expiresKeys: z.boolean().optional(),
-  /** For a compacted log: the shortest and the longest time for which a record stays uncompacted. */
-  compactAfterMs: z.number().min(0).optional(),
-  compactWithinMs: z.number().min(0).optional(),
+  ...logCleaning.shape,
   /** For a log: settings that only a gateway interprets, such as the configs of a Kafka topic. */
   properties: z.record(z.string(), z.string()).optional(),
   ...backlogRules.shape,

@@ -9,6 +9,7 @@ import { storedSizes } from '../../broker/namespace-contents.ts'
 import { MeshNamespaces } from '../../broker/namespaces.ts'
 import { Scheduler } from '../../broker/schedules.ts'
 import { MeshTenants } from '../../broker/tenants.ts'
+import { UnmetOptions } from '../../broker/unmet-options.ts'
 import { Usage } from '../../broker/usage.ts'
 import { MeshUsers } from '../../broker/users.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -30,7 +31,10 @@ export async function assemble(assembly: Assembly): Promise<void> {
   await resume(assembly, assembly.rooms)
 }
 
-function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
+function withAdministration(
+  { options, ports, events, peer, onClose }: Assembly,
+  rooms: NetworkRooms & MessagingRooms,
+): Rooms {
   const { clock, random } = ports
   const { store, host, presence, entries, exchange, calls, members, friends, sync } = rooms
   const { placement, topics, groups, logs } = rooms
@@ -70,7 +74,8 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
   const namespaces = new MeshNamespaces({ ...rooms, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)
-  const administration = { users, connections, tenancy, usage, hasNamespace }
+  const unmet = new UnmetOptions(events, options.strict)
+  const administration = { unmet, users, connections, tenancy, usage, hasNamespace }
   const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,
