@@ -44,6 +44,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     network: systemNetwork,
     wideArea: systemWideArea,
     isBusy: systemIsBusy,
+    memory: () => ({ memoryBytes: process.memoryUsage.rss(), memoryBytesMax: memoryBytes() }),
     log,
     meter: metrics,
     tracer: tracing?.hops,

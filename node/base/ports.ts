@@ -164,6 +164,8 @@ export interface Ports<C extends Timers = Clock> {
   log: Pick<Logger, 'info' | 'warn'>
   /** Whether the CPU has been busy recently, so that incoming messages may have been delayed. Default: always false. */
   isBusy?(): boolean
+  /** Returns the memory that the process uses, and the memory that it may use. */
+  memory?(): { memoryBytes: number; memoryBytesMax: number }
   meter?: Meter
   tracer?: Tracer
 }

@@ -36,6 +36,7 @@ import { type Tenancy, tenantOf } from './tenancy.ts'
 import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
+export { policyTargets } from '../messaging/queue/policies.ts'
 export type { Policy }
 
 export class Broker {
@@ -55,6 +56,8 @@ export class Broker {
   readonly usage: Usage
   /** The client connections on all peers. */
   readonly connections: Connections
+  readonly inventory: BrokerParts['inventory']
+  readonly parameters: BrokerParts['parameters']
   readonly endpoints: Endpoints
   /** One function for each served protocol, which describes it for `status()`. See `gateway/served.ts`. */
   readonly serving: Set<() => ServedProtocol> = new Set()
@@ -76,6 +79,8 @@ export class Broker {
     this.tenancy = parts.tenancy
     this.usage = parts.usage
     this.connections = parts.connections
+    this.inventory = parts.inventory
+    this.parameters = parts.parameters
     this.endpoints = parts.endpoints
     this.#parts = parts
   }
@@ -184,6 +189,16 @@ export class Broker {
     throw new GrapevineError('ConfirmTimeout', sentence, data)
   }
 
+  /** Returns the stored names of the queues on logs that would have no majority if this peer stopped. */
+  criticalQueues(): TopicName[] {
+    const { logs } = this.#parts
+    return [...logs.queues.catalog.byTopic].flatMap(([topic, { name }]) => {
+      const voters = logs.votersOf(topic)
+      const others = voters.filter((voter) => voter !== logs.me && logs.isThere(voter))
+      return voters.includes(logs.me) && 2 * others.length <= voters.length ? name : []
+    })
+  }
+
   /** Whether a temporary queue has this stored name (the name with the namespace's prefix). */
   isTemporary(queue: string): boolean {
     return this.#parts.temporary.has(queue)
@@ -196,13 +211,6 @@ export class Broker {
     requireQueueQuota(this.#parts, new Guard(anybody, namespaceOf(queue)), nameOf(queue), this.#shared.making)
   }
 
-  /** Lists the namespaces that the user may use, out of `/` and the namespaces that contain a queue or an exchange. */
-  async namespaces(user: User): Promise<string[]> {
-    const { routing, queues } = this.#parts
-    const names = [...(await routing.exchanges()).map(({ name }) => name), ...queues.rules.catalog.names()]
-    return [...new Set([defaultNamespace, ...names.map(namespaceOf)])].filter((each) => user.mayEnter(each)).sort()
-  }
-
   /** Lists the policies of all namespaces. Gateways must offer this method and `setPolicy` only to administrators. */
   async policies(): Promise<Policy[]> {
     await this.#parts.queues.rules.catalog.refresh()
@@ -210,8 +218,8 @@ export class Broker {
   }
 
   /** Sets a policy, or removes it if `policy` is undefined. Rejects with `RegistryFull`. */
-  setPolicy(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
-    return this.#parts.queues.rules.setPolicy(namespace, name, policy)
+  setPolicy(namespace: string, name: string, policy: Policy | undefined, isOperator?: boolean): Promise<void> {
+    return this.#parts.queues.rules.setPolicy(namespace, name, policy, isOperator)
   }
 
   /**

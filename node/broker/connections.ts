@@ -34,7 +34,37 @@ const connectionInfo = z.object({
 })
 export type ConnectionInfo = z.infer<typeof connectionInfo>
 
+const ofChannel = z.object({
+  connection: z.string(),
+  namespace: z.string(),
+  user: z.string(),
+  channel: z.number(),
+  prefetch: z.number(),
+})
+export const channelInfo = ofChannel.extend({
+  mode: z.enum(['plain', 'confirm', 'transaction']),
+  sharedPrefetch: z.number(),
+  consumers: z.number(),
+  unacknowledged: z.number(),
+  unconfirmed: z.number(),
+})
+export const consumerInfo = ofChannel.extend({
+  tag: z.string(),
+  queue: z.string(),
+  isExclusive: z.boolean(),
+  acknowledges: z.boolean(),
+})
+export type ChannelInfo = z.infer<typeof channelInfo>
+export type ConsumerInfo = z.infer<typeof consumerInfo>
+
+/** The parts of a connection, for protocols that have channels. */
+export interface Multiplexed {
+  channels?(): Iterable<ChannelInfo>
+  consumers?(): Iterable<ConsumerInfo>
+}
+
 export interface OpenConnection {
+  readonly conversation?: Multiplexed
   readonly name: string
   describe(): Omit<ConnectionInfo, 'peer'>
   /** All namespaces that the connection uses. The default is the namespace in its description. */
@@ -58,6 +88,11 @@ const closeCalls: Subject<{ name: string; reason: string }, boolean> = {
 
 const countCalls: Subject<string, number> = { name: 'count-connections', request: z.string(), answer: z.int().min(0) }
 const tenantCountCalls: Subject<string, number> = { ...countCalls, name: 'count-tenant-connections' }
+const userCountCalls: Subject<{ user: string; what: 'connections' | 'channels' }, number> = {
+  ...countCalls,
+  name: 'count-of-user',
+  request: z.object({ user: z.string(), what: z.enum(['connections', 'channels']) }),
+}
 
 export interface ConnectionsOptions {
   me: PeerId
@@ -83,6 +118,10 @@ export class Connections {
     )
     options.calls.serve(countCalls, (name) => this.#countHere({ kind: 'namespace', name }))
     options.calls.serve(tenantCountCalls, (name) => this.#countHere({ kind: 'tenant', name }))
+    options.calls.serve(userCountCalls, ({ user, what }) => {
+      const own = Array.from(this.open, (each) => each.describe()).filter((each) => each.user === user)
+      return what === 'connections' ? own.length : own.reduce((sum, { channels }) => sum + channels, 0)
+    })
     options.calls.serve(closeCalls, ({ name, reason }) => {
       for (const connection of this.open) if (connection.name === name) connection.force(reason)
       return true
@@ -102,6 +141,16 @@ export class Connections {
     const here = this.#countHere(holder)
     const counts = await this.askOthers(holder.kind === 'tenant' ? tenantCountCalls : countCalls, holder.name)
     return counts.reduce((sum, count) => sum + count, here)
+  }
+
+  /** Like `count`, for one user. */
+  async countOf(user: string, what: 'connections' | 'channels'): Promise<number> {
+    const request = { user, what }
+    const [here = 0, others] = await Promise.all([
+      this.#call(this.#options.me, userCountCalls, request),
+      this.askOthers(userCountCalls, request),
+    ])
+    return others.reduce((sum, count) => sum + count, here)
   }
 
   /** Answers the requests that other peers send with `askOthers`. */

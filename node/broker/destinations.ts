@@ -1,12 +1,16 @@
 /** Turns an envelope into the records to store, after checking permissions and applying the rules of each queue. */
+
+import { limits } from '../base/limits.ts'
 import { sendHeaders } from '../base/message/headers.ts'
+import { applicationProperty } from '../base/message/properties.ts'
 import type { Headers, TopicName } from '../base/types.ts'
 import { schedulesTopic } from '../base/wire/topic.ts'
 import { routingHeadersOf } from '../messaging/routing/dead-letters.ts'
 import type { Route } from '../messaging/routing/routing.ts'
+import type { Flow } from '../messaging/topic/traffic.ts'
 import type { Envelope } from './envelope.ts'
-import type { BrokerParts, Guard } from './parts.ts'
-import { firstOccurrence, prefixOf } from './scheduled.ts'
+import { type BrokerParts, type Guard, requireRoutes } from './parts.ts'
+import { firstOccurrence, type Occurrence, prefixOf } from './scheduled.ts'
 import { requirePublishable } from './subjects.ts'
 
 /** Write permission on this name allows a user to send to any queue in the namespace by the queue's name. */
@@ -36,11 +40,16 @@ export interface Destination {
   readonly sendToOthers: Route['sendToOthers']
   /** False if the exchange or queue is unknown here. It may exist anyway, because our copy of the registry can lag. */
   readonly isFound: boolean
+  /** A scheduled message has an id of its own, so its destination serves only once. */
+  readonly isScheduled?: boolean
+  /** The statistics of the exchange. */
+  readonly flow?: Flow | undefined
 }
 
 export class Destinations {
   readonly #parts: BrokerParts
   readonly #guard: Guard
+  #defaultExchange: TopicName | undefined
 
   constructor(parts: BrokerParts, guard: Guard) {
     this.#parts = parts
@@ -57,19 +66,25 @@ export class Destinations {
     const direct = this.#now(envelope, delayMs)
     // A durable queue can delay a message by itself, unless the time to live must begin at the end of the delay.
     const isOnlyDelayed = repeat === 0 && (cron ?? id ?? subject ?? expiresMs ?? direct.sendToOthers) === undefined
-    if (isOnlyDelayed || !direct.isFound) return direct
-    const { random } = this.#parts
-    const scheduled = {
-      id: id ?? Buffer.from(random.bytes(16)).toString('hex'),
+    if (isOnlyDelayed || !direct.isFound) return { ...direct, isScheduled: true }
+    const target = this.#scheduled(envelope, schedule, occurrence)
+    return { ...direct, headers: target.headers ?? {}, targets: [target], sendToOthers: undefined, isScheduled: true }
+  }
+
+  #scheduled(
+    envelope: Envelope,
+    { id, delayMs, repeat = 0, periodMs, cron }: NonNullable<Envelope['schedule']>,
+    occurrence: Occurrence,
+  ): Target {
+    const prefix = prefixOf({
+      id: id ?? Buffer.from(this.#parts.random.bytes(16)).toString('hex'),
       namespace: this.#guard.namespace,
       envelope: { ...envelope, dedupId: undefined, schedule: undefined },
-      schedule: { delayMs, repeat, periodMs: schedule.periodMs, cron },
+      schedule: { delayMs, repeat, periodMs, cron },
       occurrence,
-    }
-    const prefix = prefixOf(scheduled)
+    })
     const headers = { [sendHeaders.notBefore]: String(occurrence.at), ...dedupHeadersOf(envelope) }
-    const target = { name: schedulesTopic, key: undefined, headers, prefix, overhead: prefix.length, mustAdmit: false }
-    return { envelope, headers, targets: [target], guarded: direct.guarded, sendToOthers: undefined, isFound: true }
+    return { name: schedulesTopic, key: undefined, headers, prefix, overhead: prefix.length, mustAdmit: false }
   }
 
   /** Like `of`, but first fetches the latest registry. Rejects with `BrokerError` if the exchange does not exist. */
@@ -121,17 +136,39 @@ export class Destinations {
         isFound: !subjects.whenReady(),
       }
     }
-    const { queues, sendToOthers } = routing.route({ exchange, namespace, routes }, headers)
+    const pauseMs = exchange === undefined ? 0 : exchangeDelayMsOf(envelope)
+    const { queues, sendToOthers, delayed } = routing.route({ exchange, namespace, routes }, headers, pauseMs > 0)
     const targets =
       queues.size === 0 ? [] : this.#targetsOf(queues, isPlain ? envelope : { ...envelope, headers }, delayMs)
     const isFound =
       exchange === undefined
         ? targets.length > 0 || sendToOthers !== undefined
         : routing.settings(exchange) !== undefined
-    return { envelope, headers, targets, guarded: this.#guardedOf(envelope, targets), sendToOthers, isFound }
+    const flow = envelope.isExempt || (exchange && !isFound) ? undefined : this.#flowOf(exchange)
+    const destination = {
+      envelope,
+      headers,
+      targets,
+      guarded: this.#guardedOf(envelope, targets),
+      sendToOthers,
+      isFound,
+      flow,
+    }
+    if (!delayed?.length) return destination
+    const occurrence = { at: Math.ceil(this.#parts.clock.now() + pauseMs), number: 0, left: 0 }
+    for (const name of delayed)
+      targets.push(this.#scheduled({ ...envelope, exchange: routing.nameOf(name) }, { delayMs: pauseMs }, occurrence))
+    // No schema may refuse the message later, so it must fit the queues that it would reach now.
+    const reached = Array.from(routing.route({ exchange, namespace, routes }, headers).queues, (name) => ({ name }))
+    return { ...destination, guarded: this.#guardedOf(envelope, reached), isScheduled: true }
   }
 
-  #guardedOf({ isExempt }: Envelope, targets: readonly Target[]): TopicName[] | undefined {
+  #flowOf(exchange: TopicName | undefined): Flow {
+    this.#defaultExchange ??= this.#guard.storedName('exchange', defaultExchangeName)
+    return this.#parts.topics.traffic.of('exchange', exchange ?? this.#defaultExchange)
+  }
+
+  #guardedOf({ isExempt }: Envelope, targets: readonly Pick<Target, 'name'>[]): TopicName[] | undefined {
     const { gate } = this.#parts.topics
     if (gate.required.size === 0 || isExempt) return undefined
     const names = targets.map(({ name }) => name).filter((name) => gate.guards(name))
@@ -150,7 +187,7 @@ export class Destinations {
     })
   }
 
-  #exchangeOf({ exchange: name, routes }: Envelope): TopicName | undefined {
+  #exchangeOf({ exchange: name, routes, isExempt }: Envelope): TopicName | undefined {
     const guard = this.#guard
     if (name === undefined) {
       if (!guard.may('write', defaultExchangeName) && !routes.every((route) => guard.may('write', route)))
@@ -159,7 +196,9 @@ export class Destinations {
     }
     guard.require('write', 'exchange', name)
     const exchange = guard.storedName('exchange', name)
-    if (this.#parts.routing.flags(exchange)?.isInternal) throw guard.refusal('internal-exchange', 'exchange', name)
+    if (this.#parts.routing.flags(exchange)?.isInternal && !isExempt)
+      throw guard.refusal('internal-exchange', 'exchange', name)
+    requireRoutes(this.#parts, guard, 'write', { exchange, routes })
     return exchange
   }
 }
@@ -172,6 +211,12 @@ export function overheadOf(headers: Headers): number {
   let bytes = recordBytes
   for (const name in headers) bytes += name.length + (headers[name]?.length ?? 0)
   return bytes
+}
+
+/** An exempt message comes from the scheduler, and has had its delay. */
+function exchangeDelayMsOf({ headers, isExempt }: Envelope): number {
+  const ms = isExempt || headers['x-delay'] === undefined ? 0 : Number(applicationProperty(headers, 'x-delay')?.text)
+  return ms > 0 && ms <= limits.exchangeDelayMsMax ? Math.ceil(ms) : 0
 }
 
 function dedupHeadersOf({ dedupId }: Envelope): Headers {

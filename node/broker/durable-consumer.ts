@@ -6,6 +6,7 @@ import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
 import type { QueueConsumer } from '../messaging/queue/consumer.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
 import type { QueueSeat } from '../messaging/queue/seats.ts'
+import type { Flow } from '../messaging/topic/traffic.ts'
 import { type Consumer, Credit, type Sink } from './consumer.ts'
 import { brokerErrors } from './errors.ts'
 import type { BrokerParts } from './parts.ts'
@@ -23,6 +24,7 @@ export interface DurableConsumerParts {
 export class DurableConsumer implements Consumer {
   readonly #records: QueueConsumer<Uint8Array>
   readonly #sink: Sink
+  readonly #flow: Flow
   readonly #budget: LoadBudget
   readonly #credit: Credit
   readonly #seat: QueueSeat
@@ -36,6 +38,7 @@ export class DurableConsumer implements Consumer {
     const { clock, groups } = parts
     this.#parts = parts
     this.#sink = sink
+    this.#flow = queue.flow
     this.#seat = seat
     // `consume` does not accept a concurrency of 0, so a credit of 0 is applied afterwards with `limit`.
     this.#records = queue.consume(
@@ -97,8 +100,10 @@ export class DurableConsumer implements Consumer {
       if (!this.#sink.hasRoom()) await this.#awaitRoom(record.value.length)
       const isForbidden = this.#sink.mayRead?.(record.headers) === false
       if (isForbidden && this.#unwatchRights === undefined) this.#selectReadable()
-      if (!isForbidden && this.#left === undefined && this.#sink.hasRoom()) this.#sink.onDelivery(record)
-      else record.returnUnused()
+      if (!isForbidden && this.#left === undefined && this.#sink.hasRoom()) {
+        record.countIn(this.#flow)
+        this.#sink.onDelivery(record)
+      } else record.returnUnused()
     }
     return !done
   }

@@ -23,6 +23,10 @@ export class DurableQueue implements QueueEngine {
     this.#name = name
   }
 
+  get ranksConsumers(): boolean {
+    return this.#parts.queues.engines.logs.has(this.#name)
+  }
+
   settings(protocol: string): string | undefined {
     return this.#parts.queues.rules.catalog.settingsOf(this.#name, protocol)
   }
@@ -56,8 +60,11 @@ export class DurableQueue implements QueueEngine {
     }
   }
 
-  async consume({ credit, isExclusive, selector }: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
-    const seat = this.#parts.queues.rules.seats.enter(this.#name, isExclusive)
+  async consume(
+    { credit, isExclusive, selector, priority }: ConsumeOptions,
+    sink: Sink,
+  ): Promise<Consumer | undefined> {
+    const seat = { ...this.#parts.queues.rules.seats.enter(this.#name, isExclusive), priority }
     try {
       await seat.admitted
       const queue = await this.open()

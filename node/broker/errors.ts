@@ -18,7 +18,7 @@ export type Refusal =
   | 'quota'
 
 export interface Subject {
-  readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction' | 'subject' | 'storage'
+  readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction' | 'subject' | 'storage' | 'topic'
   readonly namespace: string
   readonly name: string
 }

@@ -3,7 +3,7 @@ import type { TypedBindOptions } from '../base/message/properties.ts'
 import type { ExchangeBinding, ExchangeSettings, ExchangeType, TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import type { ExchangeFlags } from '../messaging/routing/entries.ts'
-import type { BrokerParts, Guard } from './parts.ts'
+import { type BrokerParts, type Guard, requireRoutes } from './parts.ts'
 
 export type { ExchangeFlags, TypedBindOptions }
 
@@ -98,14 +98,16 @@ export class Exchanges {
   /** Binds one exchange to another, or removes that binding. */
   async link(change: 'bind' | 'unbind', destination: string, source: string, options: TypedBindOptions): Promise<void> {
     this.#guard.require('write', 'exchange', destination)
-    const [to, from] = [await this.#existing(destination), await this.source(source)]
+    const [to, from] = [await this.#existing(destination), await this.source(source, options)]
     await this.#parts.routing.links[change](to, from, options)
   }
 
   /** Returns the stored name of an exchange, after checking that it exists and that the client may bind from it. */
-  source(name: string): Promise<TopicName> {
+  async source(name: string, { route = '' }: TypedBindOptions): Promise<TopicName> {
     this.#guard.require('read', 'exchange', name)
-    return this.#existing(name)
+    const exchange = await this.#existing(name)
+    requireRoutes(this.#parts, this.#guard, 'read', { exchange, routes: [route] })
+    return exchange
   }
 
   async #existing(name: string): Promise<TopicName> {

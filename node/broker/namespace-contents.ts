@@ -65,8 +65,13 @@ export async function contentsOf(parts: ContentParts): Promise<Content[]> {
         }),
       ),
     ),
-    ...policies.list().map(({ namespace, name }): Content => {
-      return { kind: 'policies', namespace, name, delete: () => queues.rules.setPolicy(namespace, name, undefined) }
+    ...policies.list().map(({ namespace, name, isOperator }): Content => {
+      return {
+        kind: 'policies',
+        namespace,
+        name,
+        delete: () => queues.rules.setPolicy(namespace, name, undefined, isOperator),
+      }
     }),
     ...exchanges.map(({ name }) => stored('exchanges', name, () => routing.delete(name), routing.nameOf(name))),
     ...[...new Set(temporary.names())].map((name) =>

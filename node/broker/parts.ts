@@ -18,6 +18,8 @@ import type { Topics } from '../messaging/topic/topics.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoints } from './endpoints.ts'
 import { BrokerError, type Refusal, type Subject } from './errors.ts'
+import type { Inventory } from './inventory.ts'
+import type { Parameters } from './parameters.ts'
 import type { Right, User } from './permissions.ts'
 import type { MeshSchemas } from './schemas.ts'
 import { includes, type Tenancy } from './tenancy.ts'
@@ -41,6 +43,8 @@ export interface BrokerParts {
   readonly routing: Routing
   readonly subjects: Subjects
   readonly connections: Connections
+  readonly inventory: Inventory
+  readonly parameters: Parameters
   readonly users: MeshUsers
   readonly queueRegistry: QueueRegistry
   readonly events: Pick<PeerEvents, 'watch' | 'report'>
@@ -98,4 +102,18 @@ export function requireQueueQuota(parts: BrokerParts, guard: Guard, name: string
     const count = [...names].filter((stored) => includes(allowance, namespaceOf(stored))).length
     if (count >= allowance.max) throw guard.refusal('quota', 'queue', name)
   }
+}
+
+/** Throws `BrokerError` if the exchange is a topic exchange, and the user's topic permission forbids a routing key. */
+export function requireRoutes(
+  parts: BrokerParts,
+  guard: Guard,
+  right: 'write' | 'read',
+  { exchange, routes }: { exchange: TopicName; routes: readonly string[] },
+): void {
+  const [{ routing, parameters }, { user, namespace }] = [parts, guard]
+  if (routing.settings(exchange)?.type !== 'topic') return
+  for (const route of routes)
+    if (!parameters.mayRoute(right, [user.name, namespace, routing.nameOf(exchange)], route))
+      throw guard.refusal('forbidden', 'topic', route)
 }

@@ -103,7 +103,9 @@ export class Producer {
   sendAlike(envelope: Envelope, bodies: readonly Uint8Array[], bodyBytes: number): void {
     // Publish the collected messages first, to preserve the order.
     this.#flushBatches()
-    const [{ name, headers = {}, overhead }] = this.#destinationOf(envelope).targets as [Target]
+    const { targets, flow } = this.#destinationOf(envelope)
+    const [{ name, headers = {}, overhead }] = targets as [Target]
+    flow?.onPublished(1, false, bodies.length)
     const { outcomes } = this
     const tag = outcomes.onRouted(1, bodies.length)
     const bytes = bodyBytes + overhead * bodies.length
@@ -144,9 +146,7 @@ export class Producer {
   }
 
   #destinationOf(envelope: Envelope): Destination {
-    // Each scheduled message needs an id of its own.
-    if (this.#last?.envelope !== envelope || envelope.schedule !== undefined)
-      this.#last = this.#destinations.of(envelope)
+    if (this.#last?.envelope !== envelope || this.#last.isScheduled) this.#last = this.#destinations.of(envelope)
     return this.#last
   }
 
@@ -193,6 +193,7 @@ export class Producer {
         expiresMs: envelope.expiresMs,
         confirm: outcomes.isConfirmed ? undefined : 0,
       }) ?? []
+    destination.flow?.onPublished(targets + others.length, onUnroutable !== undefined)
     if (targets + others.length === 0) onUnroutable?.()
     const tag = outcomes.onRouted(targets + others.length)
     for (const sent of others) {

@@ -8,6 +8,7 @@ import type { Selector } from '../base/message/selector/selector.ts'
 import type { Headers, TopicName } from '../base/types.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
 import type { QueueCounts } from '../messaging/queue/temporary/shared-queue.ts'
+import type { Flow } from '../messaging/topic/traffic.ts'
 import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { Exchanges } from './exchanges.ts'
 import type { BrokerParts, Guard } from './parts.ts'
@@ -22,6 +23,7 @@ export interface BrowsedMessage {
 
 /** Implemented by durable and by temporary queues. Calls reject with `TopicDeleted` once the queue is deleted. */
 export interface QueueEngine {
+  readonly ranksConsumers: boolean
   settings(protocol: string): string | undefined
   touch(): void
   counts(): Promise<QueueCounts>
@@ -61,6 +63,18 @@ export class BrokerQueue {
     this.#engine = engine
     this.#parts = parts
     this.#guard = guard
+  }
+
+  get flow(): Flow {
+    return this.#parts.topics.traffic.of('queue', this.#guard.storedName('queue', this.name))
+  }
+
+  /** Returns the reason for refusing a consumer's priority. A peer that is not strict only reports the option. */
+  refusalOfPriority(priority: number, protocol: string, option: string): string | undefined {
+    const reason = 'Consumer priorities need a temporary queue or a queue on a log: run `grapevine queue migrate`.'
+    const isAccepted =
+      priority === 0 || this.#engine.ranksConsumers || this.#parts.unmet.tolerate(protocol, option, reason)
+    return isAccepted ? undefined : reason
   }
 
   /** Returns the JSON settings that the protocol's gateway stored when it declared the queue. */
@@ -116,7 +130,7 @@ export class BrokerQueue {
 
   async bind(change: 'bind' | 'unbind', exchange: string, options: TypedBindOptions): Promise<void> {
     const engine = this.#with('write')
-    const source = await new Exchanges(this.#parts, this.#guard).source(exchange)
+    const source = await new Exchanges(this.#parts, this.#guard).source(exchange, options)
     await this.#unlessGone(engine.bind(change, source, options))
     await this.#parts.routing.autoDeletion.done()
   }

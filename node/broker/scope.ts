@@ -1,6 +1,7 @@
 /** One client's access to one namespace. Every object that a scope returns validates names and checks permissions. */
 
 import type { Clock } from '../base/ports.ts'
+import type { Policy, PolicyTarget } from '../messaging/queue/policies.ts'
 import { ClientIds } from './client-ids.ts'
 import { ScopeCoordinator } from './coordinator.ts'
 import { Exchanges } from './exchanges.ts'
@@ -42,6 +43,16 @@ export class Scope implements AsyncDisposable {
   /** Whether the namespace has ever had a schema or a setting for schemas, as far as this peer knows. */
   get hasSchemas(): boolean {
     return this.#parts.schemas.isUsed(this.namespace)
+  }
+
+  /** Returns the policy of a queue or an exchange, or the operator's policy. */
+  policyOf(name: string, kind: PolicyTarget, isOperator?: boolean): Policy | undefined {
+    return this.#parts.policies.find(this.namespace, name, kind, isOperator)
+  }
+
+  /** Returns a field of the namespace's metadata. */
+  setting(field: string): unknown {
+    return this.#parts.parameters.get('vhost', this.namespace, field)
   }
 
   schemas(): Promise<ScopeSchemas> {

@@ -37,6 +37,11 @@ export async function commit(
   for (const { destination, onUnroutable } of routed)
     if (destination.targets.length === 0 && destination.sendToOthers === undefined) onUnroutable?.()
   await parts.commits.commit([...writes, ...more], acks.map(commitAckOf))
+  for (const {
+    destination: { flow, targets, sendToOthers },
+    onUnroutable,
+  } of routed)
+    flow?.onPublished(targets.length + (sendToOthers ? 1 : 0), onUnroutable !== undefined)
   // Temporary queues keep nothing across a crash, so they get their messages after the commit. A full or deleted
   // temporary queue drops them.
   const others = routed.flatMap(({ destination: { sendToOthers, headers, envelope }, body }) => {
@@ -57,7 +62,7 @@ async function route(parts: BrokerParts, guard: Guard, sends: readonly Transacti
     const { envelope } = send
     const destinations = send.guard === undefined ? usual : new Destinations(parts, send.guard)
     const last = routed.at(-1)?.destination
-    let destination = last?.envelope === envelope && envelope.schedule === undefined ? last : destinations.of(envelope)
+    let destination = last?.envelope === envelope && !last.isScheduled ? last : destinations.of(envelope)
     if (!destination.isFound) {
       destination =
         isFresh && envelope.subject === undefined ? destinations.require(envelope) : await destinations.lookUp(envelope)

@@ -95,6 +95,13 @@ export class MeshUsers implements Users {
     await this.#put(entryNameOf(passwordEntries, name), record, account.since)
   }
 
+  /** Like `setPassword`, with the hash of the password. Without a hash, the user has no password. */
+  async setPasswordHash(name: string, hash: PasswordHash | undefined): Promise<void> {
+    const { password, since } = await this.#find(name)
+    if (password?.hash?.salted !== hash?.salted)
+      await this.#put(entryNameOf(passwordEntries, name), hash && { hash }, since)
+  }
+
   async setAdministrator(name: string, administrator: boolean): Promise<void> {
     if (typeof administrator !== 'boolean') throw invalidArgument('administrator', administrator, 'true or false')
     const { since } = await this.#find(name)

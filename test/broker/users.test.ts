@@ -198,7 +198,7 @@ test('users of a RabbitMQ keep their passwords and permissions, and a second imp
     assert.equal(plan.counts, { users: 3, permissions: 1 })
     assert.equal(
       plan.skipped.map(({ what, name }) => `${what} ${name}`),
-      ['user old', 'user taken', 'user tags plain', 'permission old', 'permission taken', 'permission ann'],
+      ['user old', 'user taken', 'permission old', 'permission taken', 'permission ann'],
     )
   }
   const outcomeOf = async (name: string, password = 'test12', address = '::ffff:127.0.0.1') => {

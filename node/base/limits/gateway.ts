@@ -133,6 +133,13 @@ export const gatewayLimits = {
   connectionsPeersMax: 64,
   connectionsPageMax: 50,
   connectionsAskMs: 2 * second,
+  /** Other lists travel in pages of half a frame, and end after this many rows from one peer. */
+  inventoryPageBytes: 128 * KiB,
+  inventoryRowsMax: 500_000,
+  /** A peer has statistics for this many queues, and as many exchanges. Above that, the oldest begin again at 0. */
+  flowsMax: 200_000,
+  /** The longest delay of a delayed exchange. As in RabbitMQ, a message with a longer delay is routed at once. */
+  exchangeDelayMsMax: 2 ** 32 - 1,
 
   /** The maximum number of connections to one gateway port. Further connections are closed immediately. */
   clientConnectionsMax: client.connectionsMax,
@@ -190,6 +197,8 @@ export const gatewayLimits = {
   amqpConnectionsMax: client.connectionsMax,
   amqpLoginMs: client.loginMs,
   amqpRenewMs: client.renewMs,
+  /** Longer arguments of an exchange or a binding have their effect, but the management API does not show them. */
+  amqpArgumentsBytesMax: 1 * KiB,
   amqpUnsentBytesMax: client.unsentBytesMax,
   amqpPublishingBytesMax: client.publishingBytesMax,
   amqpAllPublishingBytesMax: client.allPublishingBytesMax,

@@ -43,6 +43,11 @@ export interface TypedBindOptions extends BindOptions {
    * properties of the same type. A binding without `types` matches any header by its text.
    */
   types?: Readonly<Record<string, PropertyType>> | undefined
+  /**
+   * Tells apart bindings that match the same messages. A removal without a label, or of a binding without one,
+   * ignores the labels.
+   */
+  label?: string | undefined
 }
 
 /** Maps header names to types. Strings are omitted, and `standard` marks a header that holds a standard property. */

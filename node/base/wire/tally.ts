@@ -25,6 +25,7 @@ export class Tally {
     if (passed === 0) return
     this.#previous = passed === 1 ? this.#current : 0
     this.#current = 0
-    this.#since = passed === 1 ? this.#since + intervalMs : now
+    // All tallies share their intervals, so that their rates can be subtracted from each other.
+    this.#since = now - (now % intervalMs)
   }
 }

@@ -2,8 +2,11 @@
 import { z } from 'zod'
 import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
+import type { Scope } from '../../broker/scope.ts'
+import type { OptionTable } from '../kit/option-table.ts'
 import { AmqpError } from './errors.ts'
 import type { Table } from './field-table.ts'
+import { queueArguments } from './options.ts'
 
 /** The settings with which a client declared a queue. */
 export interface QueueSettings {
@@ -23,40 +26,38 @@ export const storedSettings = z.looseObject({
 /** RabbitMQ's default delivery limit for quorum queues. */
 const deliveryLimit = 20
 
-const count = z.int().min(0)
-const known = {
-  'x-message-ttl': count,
-  'x-expires': count.positive(),
-  'x-max-length': count,
-  'x-max-length-bytes': count,
-  'x-overflow': z.enum(['drop-head', 'reject-publish', 'reject-publish-dlx']),
-  'x-dead-letter-exchange': z.string(),
-  'x-dead-letter-routing-key': z.string(),
-  'x-dead-letter-strategy': z.enum(['at-most-once', 'at-least-once']),
-  'x-max-priority': count.max(255),
-  'x-delivery-limit': z.int(),
-  'x-single-active-consumer': z.boolean(),
-  'x-queue-type': z.enum(['classic', 'quorum']),
-}
-type Known = typeof known
+/** Released versions ignored these arguments, so programs may declare one queue with and without them. */
+const uncompared = ['x-dead-letter-strategy', 'x-consumer-timeout']
 
-/** Whether the gateway implements this argument. As in RabbitMQ, unknown arguments are accepted and ignored. */
-export const isKnownArgument = (name: string): boolean => Object.hasOwn(known, name)
+/** Whether two declarations of a queue must agree on this argument. */
+export function isCompared(name: string): boolean {
+  return queueArguments.find(name)?.treatment === 'honoured' && !uncompared.includes(name)
+}
+
+/** Throws `AmqpError` if an option is invalid or refused. `what` names the object that has the options. */
+export function checkOptions(
+  table: OptionTable,
+  given: Readonly<Record<string, unknown>>,
+  what: string,
+  scope: Scope,
+): void {
+  const problem = table.problemIn(given, scope.unmet)
+  if (problem === undefined) return
+  const shown = JSON.stringify(problem.value, withBigInts)?.replace(/^"|"$/g, '')
+  const sentence = `invalid arg '${problem.name}': ${shown} for ${what} in vhost '${scope.namespace}'`
+  throw new AmqpError('PRECONDITION_FAILED', problem.reason ? `${sentence}. ${problem.reason}` : sentence)
+}
 
 /** Throws `AmqpError` if an argument is invalid. */
-export function checkArguments(given: Table, queue: string, vhost: string): void {
-  const refuse = (what: string) =>
-    new AmqpError('PRECONDITION_FAILED', `${what} for queue '${queue}' in vhost '${vhost}'`)
-  for (const [name, shape] of Object.entries(known))
-    if (given[name] !== undefined && !shape.safeParse(given[name]).success)
-      throw refuse(`invalid arg '${name}': ${JSON.stringify(given[name], withBigInts)?.replace(/^"|"$/g, '')}`)
-  if (given['x-dead-letter-routing-key'] !== undefined && given['x-dead-letter-exchange'] === undefined)
-    throw refuse("routing key given with 'x-dead-letter-routing-key', but no 'x-dead-letter-exchange'")
+export function checkArguments(given: Table, queue: string, scope: Scope): void {
+  checkOptions(queueArguments, given, `queue '${queue}'`, scope)
+  if (given['x-dead-letter-routing-key'] === undefined || given['x-dead-letter-exchange'] !== undefined) return
+  const sentence = `routing key given with 'x-dead-letter-routing-key', but no 'x-dead-letter-exchange' for queue '${queue}' in vhost '${scope.namespace}'`
+  throw new AmqpError('PRECONDITION_FAILED', sentence)
 }
 
 export function rulesOf(vhost: string, { autoDelete, arguments: given }: QueueSettings): Rules {
-  const read = <N extends keyof Known>(name: N) =>
-    known[name].safeParse(given[name]).data as z.infer<Known[N]> | undefined
+  const read = <Name extends keyof typeof queueArguments.rows>(name: Name) => queueArguments.read(given, name)
   const isQuorum = read('x-queue-type') === 'quorum'
   const deliveries = read('x-delivery-limit') ?? (isQuorum ? deliveryLimit : -1)
   return {
@@ -67,6 +68,7 @@ export function rulesOf(vhost: string, { autoDelete, arguments: given }: QueueSe
     maxPriority: read('x-max-priority'),
     // `maxReceives: 0` means unlimited. RabbitMQ's limit counts only redeliveries, so add 1 for the first delivery.
     maxReceives: deliveries < 0 ? 0 : Math.min(deliveries + 1, 1_000),
+    ...(isQuorum && read('x-delivery-limit') === undefined && { hasDefaultReceives: true }),
     // Without a limit, a message that always fails would block a quorum queue.
     keepPlace: !isQuorum || deliveries >= 0,
     ...(isQuorum && { hasTwoPriorities: true }),

@@ -1,9 +1,11 @@
 /** Handles the `basic.*` methods that consume, get and settle messages. */
 
 import { brokerErrors } from '../../broker/errors.ts'
+import { checkOptions } from './arguments.ts'
 import type { Channel } from './channel.ts'
 import { ackPatiently, type Settle, sourceOf } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
+import { consumerArguments } from './options.ts'
 import type { Requests } from './requests.ts'
 
 export const basicRequests: Requests<'basic'> = {
@@ -19,10 +21,12 @@ export const basicRequests: Requests<'basic'> = {
     const queue = await channel.queue(name)
     const tag = consumerTag === '' ? `amq.ctag-${crypto.randomUUID()}` : consumerTag
     if (channel.consumers.has(tag)) throw new AmqpError('NOT_ALLOWED', `attempt to reuse consumer tag '${tag}'`)
-    const { 'x-priority': asked = 0 } = given
-    if (typeof asked !== 'number' && typeof asked !== 'bigint')
-      throw new AmqpError('PRECONDITION_FAILED', "invalid arg 'x-priority': it takes an integer")
-    await channel.consume({ tag, queue, noAck, isExclusive: exclusive, priority: Number(asked) }, nowait)
+    checkOptions(consumerArguments, given, `queue '${queue.name}'`, channel.session.scope)
+    const priority = Number(consumerArguments.read(given, 'x-priority') ?? 0)
+    const refusal = queue.refusalOfPriority(priority, 'RabbitMQ', 'x-priority')
+    if (refusal !== undefined) throw new AmqpError('PRECONDITION_FAILED', `invalid arg 'x-priority'. ${refusal}`)
+    const timeoutMs = consumerArguments.read(given, 'x-consumer-timeout')
+    await channel.consume({ tag, queue, noAck, isExclusive: exclusive, priority, timeoutMs }, nowait)
   },
 
   async 'basic.cancel'(channel, { consumerTag, nowait }) {

@@ -31,7 +31,7 @@ interface Command {
   content: Content | undefined
 }
 
-type ConsumerOptions = Pick<ConsumerParts, 'tag' | 'queue' | 'noAck' | 'isExclusive' | 'priority'>
+type ConsumerOptions = Pick<ConsumerParts, 'tag' | 'queue' | 'noAck' | 'isExclusive' | 'priority' | 'timeoutMs'>
 type Request = (channel: Channel, fields: object) => Promise<void> | void
 
 const unconfirmed: SendOutcomes = { isConfirmed: false, onRouted: () => 0, onStored() {}, onFailed() {} }
@@ -88,7 +88,13 @@ export class Channel {
       outbox.content(number, content)
     }
     this.publisher = new Publisher(
-      { scope, user, hold: (bytes) => session.hold(bytes), replyQueue: () => this.#replyQueue, onUnroutable },
+      {
+        scope,
+        user: session.mayImpersonate ? undefined : user,
+        hold: (bytes) => session.hold(bytes),
+        replyQueue: () => this.#replyQueue,
+        onUnroutable,
+      },
       unconfirmed,
     )
   }

@@ -4,9 +4,11 @@ import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { version } from '../../base/version.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { ChannelInfo, ConsumerInfo } from '../../broker/connections.ts'
 import { brokerErrors } from '../../broker/errors.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
+import { Confirms } from '../kit/confirms.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import type { Login, Logins } from '../kit/login.ts'
 import { ByteReader } from './bytes.ts'
@@ -87,8 +89,37 @@ export class Connection implements Session, Conversation {
     return this.#scope
   }
 
+  get mayImpersonate(): boolean {
+    return this.#broker.parameters.get('userTags', this.user)?.includes('impersonator') === true
+  }
+
   renew(now: number): void {
-    for (const { deliveries } of this.#channels.values()) deliveries.renew(now)
+    for (const channel of this.#channels.values()) {
+      const timeout = channel.deliveries.renew(now)
+      if (timeout !== undefined) channel.fail(timeout)
+    }
+  }
+
+  *channels(): Generator<ChannelInfo> {
+    const { name: connection, namespace, user } = this.#client.describe()
+    for (const [channel, { isClosed, prefetch, sharedPrefetch, transaction, consumers, deliveries, publisher }] of this
+      .#channels) {
+      const { outcomes } = publisher.producer
+      const confirms = outcomes instanceof Confirms ? outcomes : undefined
+      const mode = transaction ? 'transaction' : confirms ? 'confirm' : 'plain'
+      const counts = {
+        consumers: consumers.size,
+        unacknowledged: deliveries.heldCount,
+        unconfirmed: confirms?.unconfirmed ?? 0,
+      }
+      if (!isClosed) yield { connection, namespace, user, channel, mode, prefetch, sharedPrefetch, ...counts }
+    }
+  }
+
+  *consumers(): Generator<ConsumerInfo> {
+    const { name: connection, namespace, user } = this.#client.describe()
+    for (const [channel, { consumers }] of this.#channels)
+      for (const consumer of consumers.values()) yield { connection, namespace, user, channel, ...consumer.describe() }
   }
 
   describe(): ConversationStatus {
@@ -205,9 +236,25 @@ export class Connection implements Session, Conversation {
     if (name !== 'channel.open') throw new AmqpError('CHANNEL_ERROR', `expected 'channel.open' on channel ${number}`)
     if (number > limits.amqpChannelsMax)
       throw new AmqpError('NOT_ALLOWED', `channel ${number} is above the limit of ${limits.amqpChannelsMax}`)
-    this.#channels.set(number, new Channel(number, this))
-    this.outbox.method(number, 'channel.open-ok')
+    const opened = new Channel(number, this)
+    this.#channels.set(number, opened)
+    const counting = this.#checkUserLimit('channels')
+    if (counting === undefined) opened.send('channel.open-ok')
+    else
+      counting.then(
+        () => opened.send('channel.open-ok'),
+        (error) => this.fail(error, name),
+      )
     return undefined
+  }
+
+  /** Rejects with `AmqpError` if the user now exceeds a limit. Returns undefined if the user has no such limit. */
+  #checkUserLimit(what: 'connections' | 'channels'): Promise<void> | undefined {
+    const max = this.#broker.parameters.get('userLimit', this.user, `max-${what}`)
+    if (max === undefined) return undefined
+    return this.#broker.connections.countOf(this.user, what).then((count) => {
+      if (count > max) throw new AmqpError('NOT_ALLOWED', `user '${this.user}' has reached the limit of ${max} ${what}`)
+    })
   }
 
   #onMethod({ name, fields }: Method): void {
@@ -267,9 +314,9 @@ export class Connection implements Session, Conversation {
       this.#state = 'open'
       this.outbox.method(0, 'connection.open-ok')
     }
-    const counting = this.#broker.checkConnectionQuota(virtualHost)
-    if (counting === undefined) admit()
-    else counting.then(admit, (error) => this.fail(error, 'connection.open'))
+    const counting = [this.#broker.checkConnectionQuota(virtualHost), this.#checkUserLimit('connections')]
+    if (counting.every((each) => each === undefined)) admit()
+    else Promise.all(counting).then(admit, (error) => this.fail(error, 'connection.open'))
   }
 
   /** Finishes the pending commands, requeues the unacknowledged messages, and then replies to `connection.close`. */

@@ -13,6 +13,7 @@ export interface ConsumerParts extends Omit<ConsumeOptions, 'credit'> {
   tag: string
   queue: BrokerQueue
   noAck: boolean
+  timeoutMs: number | undefined
   /** The maximum number of unacknowledged messages, or 0 for no limit. */
   prefetch: number
   /** Returns how many more messages the channel-wide prefetch limit allows. */
@@ -54,8 +55,13 @@ export class Consumer implements Sink {
   constructor(parts: ConsumerParts) {
     this.#parts = parts
     this.tag = parts.tag
-    this.source = sourceOf(parts.queue)
+    this.source = sourceOf(parts.queue, parts.timeoutMs)
     this.noAck = parts.noAck
+  }
+
+  describe(): Pick<ConsumerParts, 'tag' | 'prefetch' | 'isExclusive'> & { queue: string; acknowledges: boolean } {
+    const { tag, prefetch, isExclusive, queue, noAck } = this.#parts
+    return { tag, prefetch, isExclusive, queue: queue.name, acknowledges: !noAck }
   }
 
   /** Registers the consumer with its queue. Deliveries begin only after `start`. Rejects with `BrokerError`. */

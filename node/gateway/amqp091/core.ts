@@ -8,6 +8,8 @@ import type { Outbox } from './outbox.ts'
 export interface Session {
   readonly scope: Scope
   readonly user: string
+  /** Whether the user may publish with the `user_id` of another user. */
+  readonly mayImpersonate: boolean
   readonly outbox: Outbox
   readonly budget: Budget
   readonly gets: Gets

@@ -4,6 +4,7 @@ import { limits } from '../../base/limits.ts'
 import { routingHeaders } from '../../base/message/headers.ts'
 import { unpackContent } from '../../base/message/overflow.ts'
 import type { Headers } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Delivery, Settleable } from '../../broker/consumer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
@@ -14,11 +15,14 @@ import type { Consumer } from './consumer.ts'
 import type { Session } from './core.ts'
 import { AmqpError } from './errors.ts'
 import { PropertiesWriter } from './message.ts'
+import { policyKeys, queueArguments } from './options.ts'
 import { deliveryTemplateOf, type Outbox } from './outbox.ts'
 import { settingsOf } from './queues.ts'
 
 export interface Held extends Tagged {
   readonly record: Settleable
+  readonly source: Source
+  readonly deliveredAt: number
   /** Undefined for a message that the client fetched with `basic.get`. */
   readonly consumer: Consumer | undefined
 }
@@ -30,10 +34,15 @@ export interface Source {
   readonly name: string
   /** Whether the queue is a quorum queue, whose redeliveries get the header `x-delivery-count`. */
   readonly isQuorum: boolean
+  /** How long the client may take to acknowledge a message, unless a policy allows less. */
+  readonly timeoutMs: number | undefined
+  readonly flow: BrokerQueue['flow']
 }
 
-export function sourceOf(queue: BrokerQueue): Source {
-  return { name: queue.name, isQuorum: settingsOf(queue)?.arguments['x-queue-type'] === 'quorum' }
+export function sourceOf(queue: BrokerQueue, ownTimeoutMs?: number): Source {
+  const given = settingsOf(queue)?.arguments ?? {}
+  const timeoutMs = ownTimeoutMs ?? queueArguments.read(given, 'x-consumer-timeout')
+  return { name: queue.name, isQuorum: given['x-queue-type'] === 'quorum', timeoutMs, flow: queue.flow }
 }
 
 interface Answer {
@@ -103,7 +112,8 @@ export class Deliveries {
       last = { properties, from: exchange, routingKey, template }
       consumer.lastDelivery = properties.length <= limits.amqpCachedBytesMax ? last : undefined
     }
-    this.#outbox.delivery(last.template, this.#hold(record, consumer, consumer.noAck), attempt > 1, value)
+    if (consumer.noAck) consumer.source.flow.add('autoPushed')
+    this.#outbox.delivery(last.template, this.#hold(record, consumer, consumer), attempt > 1, value)
   }
 
   /** Sends the reply to `basic.get`. */
@@ -112,8 +122,9 @@ export class Deliveries {
     const { attempt } = record
     const exchange = headers[routingHeaders.exchange]
     const routingKey = routingKeyOf(headers, source.name)
+    source.flow.add(noAck ? 'autoPolled' : 'polled')
     this.#outbox.method(this.#channel, 'basic.get-ok', {
-      deliveryTag: this.#hold(record, undefined, noAck),
+      deliveryTag: this.#hold(record, undefined, { source, noAck }),
       redelivered: attempt > 1,
       exchange: this.#scope.exchanges.nameOf(exchange ?? ''),
       routingKey,
@@ -132,7 +143,7 @@ export class Deliveries {
    * Assigns a delivery tag to a message, and returns the tag. With `noAck`, the message is acknowledged immediately.
    * Otherwise the message is tracked until the client settles it.
    */
-  #hold(record: Delivery, consumer: Consumer | undefined, noAck: boolean): number {
+  #hold(record: Delivery, consumer: Consumer | undefined, { source, noAck }: Omit<Answer, 'messageCount'>): number {
     const deliveryTag = this.unsettled.nextTag()
     if (noAck) {
       this.unsettled.settling.add(ackPatiently(record))
@@ -143,7 +154,8 @@ export class Deliveries {
       this.#prefetched++
     }
     this.#budget.addUnsettled(1)
-    this.unsettled.add({ tag: deliveryTag, record: record.settlement, consumer, since: this.#scope.clock.now() })
+    const now = this.#scope.clock.now()
+    this.unsettled.add({ tag: deliveryTag, record: record.settlement, consumer, source, since: now, deliveredAt: now })
     return deliveryTag
   }
 
@@ -176,8 +188,22 @@ export class Deliveries {
     this.settle(this.take(0, true), (record) => record.nack())
   }
 
-  renew(now: number): void {
+  /** Keeps the messages with the client. Returns an error instead if one of them has passed its consumer timeout. */
+  renew(now: number): AmqpError | undefined {
+    const timeouts = new Map<Source, number>()
+    for (const { source, deliveredAt } of this.unsettled.values()) {
+      const ms = getOrAdd(timeouts, source, () => this.#timeoutMsOf(source))
+      if (now - deliveredAt <= ms) continue
+      const sentence = `delivery acknowledgement on channel ${this.#channel} timed out. Timeout value used: ${ms} ms`
+      return new AmqpError('PRECONDITION_FAILED', sentence)
+    }
     this.unsettled.renew(now, renewal)
+    return undefined
+  }
+
+  #timeoutMsOf({ name, isQuorum, timeoutMs = Number.POSITIVE_INFINITY }: Source): number {
+    const policy = this.#scope.policyOf(name, isQuorum ? 'quorum_queues' : 'classic_queues')
+    return Math.min(timeoutMs, policyKeys.read(Object(policy?.source.definition), 'consumer-timeout') ?? timeoutMs)
   }
 
   /**

@@ -2,6 +2,8 @@
  * Serves AMQP 0-9-1 and AMQP 1.0 on one port. The client's protocol header decides between them. The code for 1.0 is
  * loaded when the first such client connects.
  */
+
+import type { ChannelInfo, ConsumerInfo } from '../../broker/connections.ts'
 import type { Conversation, ConversationStatus } from '../kit/connection.ts'
 import { Steps } from '../kit/steps.ts'
 import { Connection, type ConnectionParts } from './connection.ts'
@@ -10,7 +12,7 @@ import { Connection, type ConnectionParts } from './connection.ts'
 const newerHeaders = ['AMQP\0\x01\0\0', 'AMQP\x03\x01\0\0']
 const headerBytes = 8
 
-export class EitherVersion implements Conversation {
+export class EitherVersion implements Required<Conversation> {
   readonly #parts: ConnectionParts
   #chosen: Conversation | undefined
   /** The beginning of a header that could still belong to either version. */
@@ -34,6 +36,18 @@ export class EitherVersion implements Conversation {
 
   onBlocked(isBlocked: boolean): void {
     this.#chosen?.onBlocked(isBlocked)
+  }
+
+  onAlone(isAlone: boolean): void {
+    this.#chosen?.onAlone?.(isAlone)
+  }
+
+  channels(): Iterable<ChannelInfo> {
+    return this.#chosen?.channels?.() ?? []
+  }
+
+  consumers(): Iterable<ConsumerInfo> {
+    return this.#chosen?.consumers?.() ?? []
   }
 
   onForced(reason: string): void {

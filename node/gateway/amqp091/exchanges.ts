@@ -1,13 +1,17 @@
 /** Declares and binds exchanges as RabbitMQ does. */
 
+import { createHash } from 'node:crypto'
 import { isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type { ExchangeType } from '../../base/types.ts'
 import { nameOf } from '../../base/wire/namespace.ts'
-import type { ExchangeDescription, TypedBindOptions } from '../../broker/exchanges.ts'
+import type { ExchangeDescription, ExchangeFlags, TypedBindOptions } from '../../broker/exchanges.ts'
 import type { Scope } from '../../broker/scope.ts'
+import { withBigInts } from './arguments.ts'
 import { AmqpError } from './errors.ts'
 import type { Table } from './field-table.ts'
 import { propertyOf } from './message.ts'
+import { bindingArguments, exchangeArguments } from './options.ts'
 
 export const predeclared: ReadonlyMap<string, ExchangeType> = new Map([
   ['amq.direct', 'direct'],
@@ -24,6 +28,20 @@ export const types: ReadonlyMap<string, ExchangeType> = new Map([
   ['headers', 'headers'],
   ['x-consistent-hash', 'consistent-hash'],
 ])
+
+export const delayedType = 'x-delayed-message'
+const hashedProperties = new Map([
+  ['correlation_id', 'correlation-id'],
+  ['message_id', 'message-id'],
+])
+
+/** Returns the type by which an exchange routes, or undefined if there is no such type. */
+export function routingTypeOf({
+  type,
+  arguments: given,
+}: Pick<ExchangeDeclaration, 'type' | 'arguments'>): ExchangeType | undefined {
+  return types.get(type === delayedType ? (exchangeArguments.read(given, 'x-delayed-type') ?? '') : type)
+}
 
 export interface ExchangeDeclaration {
   readonly type: string
@@ -56,7 +74,9 @@ export async function existingExchange(scope: Scope, name: string): Promise<Exch
 
 export async function declareExchange(scope: Scope, name: string, asked: ExchangeDeclaration): Promise<void> {
   if (name === '') throw defaultExchangeError()
-  const type = types.get(asked.type)
+  const type = routingTypeOf(asked)
+  if (type === undefined && asked.type === delayedType)
+    throw new AmqpError('PRECONDITION_FAILED', "Invalid argument, 'x-delayed-type' must be an existing exchange type")
   if (type === undefined) throw new AmqpError('COMMAND_INVALID', `unknown exchange type '${asked.type}'`)
   const refusal = (argument: string, received: unknown, current: unknown) => {
     const sentence = `inequivalent arg '${argument}' for exchange '${name}' in vhost '${scope.namespace}': received '${received}' but current is '${current}'`
@@ -69,9 +89,15 @@ export async function declareExchange(scope: Scope, name: string, asked: Exchang
   }
   if (name.startsWith('amq.'))
     throw new AmqpError('ACCESS_REFUSED', `exchange name '${name}' contains reserved prefix 'amq.*'`)
-  const given = asked.arguments['alternate-exchange']
-  const alternate = typeof given === 'string' ? given : undefined
-  const flags = { isDurable: asked.durable, isAutoDelete: asked.autoDelete, isInternal: asked.internal }
+  const alternate = exchangeArguments.read(asked.arguments, 'alternate-exchange')
+  const flags: ExchangeFlags = {
+    isDurable: asked.durable,
+    isAutoDelete: asked.autoDelete,
+    isInternal: asked.internal,
+    ...(asked.type === delayedType && { isDelayed: true }),
+    ...(type === 'consistent-hash' && hashedIn(asked.arguments, scope)),
+    about: textOf(asked.arguments),
+  }
   const has = await scope.exchanges.declare(name, { type, alternate }, flags).catch((error) => {
     if (!isError(error, 'ExchangeConflict')) throw error
     const { has } = error.data
@@ -79,9 +105,28 @@ export async function declareExchange(scope: Scope, name: string, asked: Exchang
       ? refusal('alternate-exchange', alternate, has.alternate && nameOf(has.alternate))
       : refusal('type', asked.type, has.type)
   })
+  if (has.isDelayed !== flags.isDelayed) throw refusal('type', asked.type, has.isDelayed ? delayedType : type)
   if (has.isDurable !== asked.durable) throw refusal('durable', asked.durable, has.isDurable)
   if (has.isAutoDelete !== asked.autoDelete) throw refusal('auto_delete', asked.autoDelete, has.isAutoDelete)
   if (has.isInternal !== asked.internal) throw refusal('internal', asked.internal, has.isInternal)
+}
+
+function hashedIn(given: Table, { unmet }: Scope): Pick<ExchangeFlags, 'hashHeader' | 'hashProperty'> {
+  const property = exchangeArguments.read(given, 'hash-property')
+  const hashProperty = hashedProperties.get(property ?? '')
+  const reason = 'Only correlation_id and message_id can be hashed.'
+  if (property !== undefined && hashProperty === undefined && !unmet.tolerate('RabbitMQ', 'hash-property', reason))
+    throw new AmqpError('PRECONDITION_FAILED', `invalid arg 'hash-property'. ${reason}`)
+  return { hashHeader: exchangeArguments.read(given, 'hash-header'), hashProperty }
+}
+
+/** Returns a text that is the same for equal arguments: their JSON, or its hash if the JSON is too long to store. */
+function textOf(given: Table): string {
+  const sorted = Object.entries(given).sort(([a], [b]) => (a < b ? -1 : 1))
+  const text = sorted.length === 0 ? '' : JSON.stringify(Object.fromEntries(sorted), withBigInts)
+  return Buffer.byteLength(text) <= limits.amqpArgumentsBytesMax
+    ? text
+    : createHash('sha256').update(text).digest('base64')
 }
 
 export async function deleteExchange(scope: Scope, name: string, ifUnused: boolean): Promise<void> {
@@ -93,7 +138,10 @@ export async function deleteExchange(scope: Scope, name: string, ifUnused: boole
 /** Translates a binding into the core's options. Rejects with `AmqpError` if the source exchange does not exist. */
 export async function bindOptionsOf(scope: Scope, binding: AmqpBinding): Promise<TypedBindOptions> {
   const { type } = await existingExchange(scope, binding.source)
-  return { route: binding.routingKey, ...(type === 'headers' && headersIn(binding.arguments)) }
+  return {
+    route: binding.routingKey,
+    ...(type === 'headers' ? headersIn(binding.arguments) : { label: textOf(binding.arguments) }),
+  }
 }
 
 /** Binds an exchange to another exchange, or removes that binding. */
@@ -109,8 +157,7 @@ export async function linkExchange(
 
 export function headersIn(given: Table): Pick<TypedBindOptions, 'headers' | 'match' | 'types'> {
   const { 'x-match': match, ...wanted } = given
-  const kinds = ['all', 'any', 'all-with-x', 'any-with-x'] as const
-  const kind = match === undefined ? 'all' : kinds.find((each) => each === match)
+  const kind = match === undefined ? 'all' : bindingArguments.read(given, 'x-match')
   if (kind === undefined)
     throw new AmqpError('PRECONDITION_FAILED', `Invalid x-match field value ${match}; expected all or any`)
   const properties = Object.entries(wanted).map(([name, value]) => ({ name, ...propertyOf(value) }))

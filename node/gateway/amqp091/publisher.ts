@@ -22,7 +22,7 @@ export type Publish = Fields<'basic.publish'>
 export interface PublisherParts {
   scope: Scope
   /** The name of the authenticated user. If this field is set, a message with a different `user_id` is rejected. */
-  user?: string
+  user?: string | undefined
   /**
    * Adds `bytes`, which may be negative, to the number of published bytes that are waiting to be stored. The connection
    * uses that total to throttle the client.

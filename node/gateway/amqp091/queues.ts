@@ -8,7 +8,7 @@ import type { Scope } from '../../broker/scope.ts'
 import {
   checkArguments,
   givenRulesOf,
-  isKnownArgument,
+  isCompared,
   type QueueSettings,
   rulesOf,
   storedSettings,
@@ -42,8 +42,9 @@ export async function existingQueue({ queues, namespace }: Scope, name: string):
 }
 
 /** Creates the queue if it does not exist. Rejects with `AmqpError` if it exists with different settings. */
-export async function declareQueue(scope: Scope, name: string, settings: QueueSettings): Promise<Declared> {
-  checkArguments(settings.arguments, name, scope.namespace)
+export async function declareQueue(scope: Scope, name: string, asked: QueueSettings): Promise<Declared> {
+  checkArguments(asked.arguments, name, scope)
+  const settings = await withDefaultType(scope, name, asked)
   const declaration = declarationOf(scope, settings)
   if (name === '' && declaration.kind !== 'durable')
     return { queue: await scope.queues.generate(serverNamePrefix, declaration), isNew: true }
@@ -53,6 +54,23 @@ export async function declareQueue(scope: Scope, name: string, settings: QueueSe
   const given = givenRulesOf(scope.namespace, settings)
   if (Object.keys(given).length > 0 && settingsOf(declared.queue) === undefined) await declared.queue.addRules(given)
   return declared
+}
+
+function isQuorumByDefault(
+  scope: Scope,
+  name: string,
+  { durable, exclusive, autoDelete, arguments: given }: QueueSettings,
+): boolean {
+  const isFit = name !== '' && durable && !exclusive && !autoDelete
+  return isFit && given['x-queue-type'] === undefined && scope.setting('default_queue_type') === 'quorum'
+}
+
+/** Adds the vhost's default queue type. A queue that is older than the default keeps its type. */
+export async function withDefaultType(scope: Scope, name: string, asked: QueueSettings): Promise<QueueSettings> {
+  if (!isQuorumByDefault(scope, name, asked)) return asked
+  const known = await scope.queues.find(name)
+  if (known !== undefined && settingsOf(known)?.arguments['x-queue-type'] !== 'quorum') return asked
+  return { ...asked, arguments: { ...asked.arguments, 'x-queue-type': 'quorum' } }
 }
 
 /** Creates the queue that receives a client's replies in RabbitMQ's direct reply-to. The client never declares it. */
@@ -90,8 +108,7 @@ export function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost: strin
   if (has.autoDelete !== asked.autoDelete) throw refuse('auto_delete', asked.autoDelete, has.autoDelete)
   const defaults: QueueSettings['arguments'] = { 'x-queue-type': 'classic' }
   for (const argument of new Set([...Object.keys(has.arguments), ...Object.keys(asked.arguments)])) {
-    // Released versions ignored the strategy, so programs may declare one queue with and without it.
-    if (!isKnownArgument(argument) || argument === 'x-dead-letter-strategy') continue
+    if (!isCompared(argument)) continue
     const [received, current] = [asked, has].map((settings) => settings.arguments[argument] ?? defaults[argument])
     if (received !== current) throw refuse(argument, received, current)
   }

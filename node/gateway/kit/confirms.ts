@@ -28,6 +28,10 @@ export class Confirms {
     this.#options = options
   }
 
+  get unconfirmed(): number {
+    return this.#unconfirmed.reduce((sum, { from, to }) => sum + to - from, 0)
+  }
+
   onRouted(queues: number, count = 1): number {
     const tag = this.#next
     this.#next += count

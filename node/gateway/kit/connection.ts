@@ -4,7 +4,7 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import type { ConnectionInfo, OpenConnection } from '../../broker/connections.ts'
+import type { ConnectionInfo, Multiplexed, OpenConnection } from '../../broker/connections.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
@@ -17,7 +17,7 @@ import { Throttle } from './throttle.ts'
 
 export const closingReason = 'the peer is closing'
 
-export interface Conversation {
+export interface Conversation extends Multiplexed {
   onData(chunk: Buffer): void
   /** Called when the connection can take more deliveries. */
   onRoom(): void

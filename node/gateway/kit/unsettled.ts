@@ -40,6 +40,10 @@ export class Unsettled<T extends Tagged> {
     return this.#items.size + this.#aside.size
   }
 
+  values(): Iterable<T> {
+    return this.#items.values()
+  }
+
   nextTag(): number {
     return ++this.#lastTag
   }

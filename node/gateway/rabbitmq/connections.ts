@@ -1,12 +1,12 @@
-/** The management API routes that list and close client connections across the whole cluster. */
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+/** The management API's routes for the connections, channels and consumers of the whole cluster. */
 import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo } from '../../broker/connections.ts'
+import type { Listed } from '../../broker/inventory.ts'
 import { AmqpError } from '../amqp091/errors.ts'
-import type { Broker } from '../contract.ts'
+import { type Asked, hasRole, orNotFound, type Router } from './router.ts'
 
 /** The name ends with part of the peer id, because connections on two peers can have the same addresses. */
-const nameOf = ({ name, peer }: ConnectionInfo) => `${name} (${peer.slice(-6)})`
+const nameOf = ({ name, peer }: Pick<ConnectionInfo, 'name' | 'peer'>) => `${name} (${peer.slice(-6)})`
 
 function jsonOf(info: ConnectionInfo) {
   return {
@@ -29,32 +29,82 @@ function jsonOf(info: ConnectionInfo) {
   }
 }
 
-/** Lists all connections in RabbitMQ's format. */
-export async function connectionsOf({ connections }: Broker): Promise<ReturnType<typeof jsonOf>[]> {
-  return (await connections.list()).map(jsonOf)
+export function addConnectionRoutes({ management: add }: Router): void {
+  const named = async (asked: Asked) =>
+    orNotFound((await connectionsOf(asked)).find((info) => nameOf(info) === asked.params.name))
+  for (const path of ['connections', 'connections/username/:user', 'vhosts/:vhost/connections'])
+    add(`GET /${path}`, async (asked) => (await connectionsOf(asked)).map(jsonOf))
+  add('GET /connections/:name', async (asked) => jsonOf(await named(asked)))
+  add('DELETE /connections/:name', async (asked) => close([await named(asked)], asked))
+  add('DELETE /connections/username/:user', async (asked) => close(await connectionsOf(asked), asked))
+  add('GET /channels', channelsOf)
+  add('GET /vhosts/:vhost/channels', channelsOf)
+  add('GET /connections/:name/channels', async (asked) =>
+    (await channelsOf(asked)).filter(({ connection_details: { name } }) => name === asked.params.name),
+  )
+  add('GET /channels/:name', async (asked) =>
+    orNotFound((await channelsOf(asked)).find(({ name }) => name === asked.params.name)),
+  )
+  add('GET /consumers/:vhost?', consumersOf)
 }
 
-/** Adds the connection routes, except `GET /api/connections`, which is in `routes.ts`. */
-export function addConnectionRoutes(app: FastifyInstance, { connections }: Broker): void {
-  const having = async ({ params }: FastifyRequest, keyOf: (info: ConnectionInfo) => string) =>
-    (await connections.list()).filter((info) => keyOf(info) === (params as { name: string }).name)
-  const ofUser = (request: FastifyRequest) => having(request, ({ user }) => user)
-  const named = async (request: FastifyRequest) => {
-    const [found] = await having(request, nameOf)
-    if (found === undefined) throw new AmqpError('NOT_FOUND', 'Not Found')
-    return found
-  }
-  const close = async (all: ConnectionInfo[], { headers }: FastifyRequest, reply: FastifyReply) => {
-    const reason = String(headers['x-reason'] ?? 'Closed via management plugin').slice(0, limits.routeBytesMax)
-    for (const info of all)
-      if (!(await connections.close(info, reason))) throw new Error(`peer ${info.peer} has not answered: try again`)
-    return reply.code(204).send()
-  }
-  app.get('/api/connections/:name', async (request) => jsonOf(await named(request)))
-  app.delete('/api/connections/:name', async (request, reply) => close([await named(request)], request, reply))
-  app.get('/api/connections/username/:name', async (request) => (await ofUser(request)).map(jsonOf))
-  app.delete('/api/connections/username/:name', async (request, reply) => close(await ofUser(request), request, reply))
-  app.get('/api/vhosts/:name/connections', async (request) =>
-    (await having(request, ({ namespace }) => namespace)).map(jsonOf),
+export async function connectionsOf(asked: Asked): Promise<ConnectionInfo[]> {
+  return shown(await asked.broker.connections.list(), asked)
+}
+
+/** Only a monitoring user sees the connections of other users. */
+function shown<T extends { user: string; namespace: string }>(all: readonly T[], { caller, params }: Asked): T[] {
+  const visible = hasRole(caller, 'monitoring') ? all : all.filter(({ user }) => user === caller.user.name)
+  return visible.filter(
+    ({ user, namespace }) => user === (params.user ?? user) && namespace === (params.vhost ?? namespace),
   )
+}
+
+async function close(all: readonly ConnectionInfo[], { broker, caller, reply }: Asked): Promise<void> {
+  if (!hasRole(caller, 'administrator') && all.some(({ user }) => user !== caller.user.name))
+    throw new AmqpError('ACCESS_REFUSED', 'Not administrator user')
+  const reason = String(reply.request.headers['x-reason'] ?? 'Closed via management plugin').slice(
+    0,
+    limits.routeBytesMax,
+  )
+  for (const info of all)
+    if (!(await broker.connections.close(info, reason)))
+      throw new Error(`peer ${info.peer} has not answered: try again`)
+}
+
+function channelOf({ connection, peer, channel, user }: Listed<'channels' | 'consumers'>) {
+  const name = nameOf({ name: connection, peer })
+  return { name: `${name} (${channel})`, number: channel, node: peer, user, connection_name: name }
+}
+
+async function channelsOf(asked: Asked) {
+  return shown(await asked.broker.inventory.list('channels'), asked).map((info) => {
+    const { connection_name: name, ...channel } = channelOf(info)
+    return {
+      ...channel,
+      connection_details: { name },
+      vhost: info.namespace,
+      state: 'running',
+      confirm: info.mode === 'confirm',
+      transactional: info.mode === 'transaction',
+      prefetch_count: info.prefetch,
+      global_prefetch_count: info.sharedPrefetch,
+      consumer_count: info.consumers,
+      messages_unacknowledged: info.unacknowledged,
+      messages_unconfirmed: info.unconfirmed,
+    }
+  })
+}
+
+export async function consumersOf({ broker, objects, params }: Asked) {
+  return (await broker.inventory.list('consumers'))
+    .filter(({ namespace }) => objects.shows(namespace, params.vhost))
+    .map((info) => ({
+      consumer_tag: info.tag,
+      queue: { name: info.queue, vhost: info.namespace },
+      channel_details: channelOf(info),
+      exclusive: info.isExclusive,
+      ack_required: info.acknowledges,
+      prefetch_count: info.prefetch,
+    }))
 }

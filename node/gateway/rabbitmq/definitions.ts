@@ -4,14 +4,15 @@
 import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { type DefinedPolicy, policyBody } from './policies.ts'
+import { tagList } from '../amqp091/options.ts'
+import { type DefinedPolicy, operatorComponent, policyBody } from './policies.ts'
 
 /**
  * A table of arguments. `[]` is accepted as an empty table, because RabbitMQ is written in Erlang, which does not
  * distinguish an empty object from an empty array.
  */
-const table = z.preprocess(
-  (value) => (Array.isArray(value) && value.length === 0 ? {} : value),
+export const table = z.preprocess(
+  (value) => (value === null || (Array.isArray(value) && value.length === 0) ? {} : value),
   z.record(z.string(), z.json()).default({}),
 )
 const name = z
@@ -46,21 +47,23 @@ const text = z
   .string()
   .nullish()
   .transform((value) => value ?? '')
-const user = z.object({
+export const user = z.object({
   name,
   password: text,
   password_hash: text,
   hashing_algorithm: z
     .string()
     .nullish()
-    .transform((value) => value ?? 'rabbit_password_hashing_sha256'),
-  // Older RabbitMQ versions write the tags as one comma-separated string.
-  tags: z.preprocess(
-    (value) => (typeof value === 'string' ? (value.match(/[^\s,]+/g) ?? []) : value),
-    z.array(z.string()).default([]),
-  ),
+    .transform((value) => value || 'rabbit_password_hashing_sha256'),
+  tags: tagList.default([]),
+  limits: table,
 })
-const permission = placed.extend({ user: name, configure: text, write: text, read: text })
+export const topicPermission = placed.extend({ user: name, exchange: name, write: text, read: text })
+export const permission = placed.extend({ user: name, configure: text, write: text, read: text })
+
+export const operatorPolicy = placed
+  .extend({ component: z.literal(operatorComponent), name, value: policyBody })
+  .transform(({ vhost, name, value }) => ({ ...value, vhost, name, isOperator: true }))
 
 const shape = z.looseObject({
   original_vhost_name: name.optional(),
@@ -69,6 +72,7 @@ const shape = z.looseObject({
   bindings: z.array(binding).default([]),
   users: z.array(user).default([]),
   permissions: z.array(permission).default([]),
+  topic_permissions: z.array(topicPermission).default([]),
   policies: z.array(placed.extend({ name, ...policyBody.shape })).default([]),
 })
 
@@ -78,8 +82,10 @@ export type DefinedQueue = Placed<z.output<typeof queue>>
 export type DefinedBinding = Placed<z.output<typeof binding>>
 export type DefinedUser = z.output<typeof user>
 export type DefinedPermission = Placed<z.output<typeof permission>>
+export type DefinedTopicPermission = Placed<z.output<typeof topicPermission>>
 
 export interface Definitions {
+  readonly topicPermissions: readonly DefinedTopicPermission[]
   readonly exchanges: readonly DefinedExchange[]
   readonly queues: readonly DefinedQueue[]
   readonly bindings: readonly DefinedBinding[]
@@ -99,6 +105,7 @@ const known = [
   'bindings',
   'users',
   'permissions',
+  'topic_permissions',
   'policies',
 ]
 
@@ -110,9 +117,19 @@ export function readDefinitions(given: unknown): Definitions {
   const isObject = typeof given === 'object' && given !== null
   if (!isObject || !known.some((field) => field in given))
     throw invalid('have neither exchanges nor queues: export them with `rabbitmqctl export_definitions`')
-  const { data, error } = shape.safeParse(given)
+  const { data, error } = shape.safeParse(Object.fromEntries(Object.entries(given).filter(([, list]) => list !== null)))
   if (data === undefined) throw invalid(`cannot be read: ${z.prettifyError(error)}`)
-  const { original_vhost_name: only = '/', exchanges, queues, bindings, users, permissions, policies, ...rest } = data
+  const {
+    original_vhost_name: only = '/',
+    exchanges,
+    queues,
+    bindings,
+    users,
+    permissions,
+    topic_permissions,
+    policies,
+    ...rest
+  } = data
   const place = <T extends { vhost?: string | undefined }>(entries: T[]) =>
     entries.map((entry) => ({ ...entry, vhost: entry.vhost ?? only }))
   return {
@@ -121,7 +138,11 @@ export function readDefinitions(given: unknown): Definitions {
     bindings: place(bindings),
     users,
     permissions: place(permissions),
-    policies: place(policies),
+    topicPermissions: place(topic_permissions),
+    policies: place([
+      ...policies,
+      ...[rest.parameters].flat().flatMap((each) => operatorPolicy.safeParse(each).data ?? []),
+    ]),
     others: Object.entries(rest).flatMap(([list, entries]) =>
       Array.isArray(entries) ? entries.map((entry) => ({ list, entry: Object(entry) })) : [],
     ),

@@ -4,7 +4,7 @@ import type { Peer } from '../../base/types.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { brokerOf } from '../contract.ts'
 import { Objects } from './objects.ts'
-import { parametersOf } from './quotas.ts'
+import { globalParametersOf, permissionsOf, topicPermissionsOf, usersOf } from './parameters.ts'
 
 /** A client that is connected to a peer in another process. The client asks that peer to perform the export. */
 export interface RemoteExporter {
@@ -21,18 +21,11 @@ export async function exportDefinitions({ peer }: { peer: Peer }): Promise<objec
   const broker = brokerOf(peer, 'amqp')
   const objects = new Objects({ peer, broker, user: anybody })
   const definitions = await objects.definitions()
-  const users = await peer.users.list()
-  const { accounts } = broker.users
   return {
     ...definitions,
-    parameters: parametersOf(await peer.users.quotas()),
-    users: users.map(({ name, administrator }) => {
-      const { algorithm = 'sha256', salted = '' } = accounts.find(name)?.password?.hash ?? {}
-      const tags = administrator ? ['administrator'] : []
-      return { name, password_hash: salted, hashing_algorithm: `rabbit_password_hashing_${algorithm}`, tags }
-    }),
-    permissions: users.flatMap(({ name, rights }) =>
-      rights.map(({ namespace, configure, write, read }) => ({ user: name, vhost: namespace, configure, write, read })),
-    ),
+    global_parameters: globalParametersOf(broker),
+    users: usersOf(broker),
+    permissions: permissionsOf(broker),
+    topic_permissions: topicPermissionsOf(broker),
   }
 }

@@ -15,6 +15,7 @@ import { brokerOf } from '../contract.ts'
 import { type DefinedBinding, invalid, readDefinitions } from './definitions.ts'
 import { Planner } from './plan.ts'
 import { planQuotas } from './quotas.ts'
+import { planSettings } from './settings-plan.ts'
 import type { Skipped } from './skipped.ts'
 import { Undo } from './undo.ts'
 import { planUsers } from './users.ts'
@@ -79,8 +80,10 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
     else await (await existingQueue(scope, destination)).bind('bind', source, options)
   }
   const quotas = await planQuotas(peer.users, read)
+  const settings = planSettings(broker, read)
   const undo = new Undo()
   try {
+    await settings.apply(undo)
     await each(plan.exchanges, async ({ vhost, name, declaration }) => {
       const { exchanges } = scopeOf(vhost)
       if (exchanges.known(name) === undefined) undo.add(() => exchanges.delete(name, { ifUnused: false }))
@@ -96,9 +99,11 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
     await each(plan.bindings, bind)
     const policies = await broker.policies()
     for (const policy of plan.policies) {
-      const { namespace, name } = policy
-      const before = policies.find((each) => each.namespace === namespace && each.name === name)
-      undo.add(() => broker.setPolicy(namespace, name, before))
+      const { namespace, name, isOperator } = policy
+      const before = policies.find(
+        (each) => each.namespace === namespace && each.name === name && each.isOperator === isOperator,
+      )
+      undo.add(() => broker.setPolicy(namespace, name, before, isOperator))
       await broker.setPolicy(namespace, name, policy)
     }
     await quotas.apply(undo)
@@ -108,7 +113,7 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
     throw failureOf(error, await undo.run())
   }
   const done = { exchanges: plan.exchanges.length, queues: plan.queues.length, bindings: plan.bindings.length }
-  return { ...done, skipped: [...plan.skipped, ...quotas.skipped, ...users.skipped] }
+  return { ...done, skipped: [...plan.skipped, ...settings.skipped, ...quotas.skipped, ...users.skipped] }
 }
 
 function failureOf(error: unknown, left: number): unknown {

@@ -1,17 +1,20 @@
 /** Describes vhosts, exchanges, queues and bindings in the format of RabbitMQ's management API. */
-import { createHash } from 'node:crypto'
-import type { ExchangeBinding, Peer, QueueSummary } from '../../base/types.ts'
+import type { Peer, QueueSummary } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { BindingDescription, ExchangeDescription } from '../../broker/exchanges.ts'
+import type { ExchangeDescription } from '../../broker/exchanges.ts'
 import type { User } from '../../broker/permissions.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
-import type { QueueSettings } from '../amqp091/arguments.ts'
-import { predeclared, types } from '../amqp091/exchanges.ts'
-import { settingsOf } from '../amqp091/queues.ts'
-import { describePolicy } from './policies.ts'
+import { type QueueSettings, storedSettings } from '../amqp091/arguments.ts'
+import { delayedType, predeclared, types } from '../amqp091/exchanges.ts'
+import { replyTo, settingsOf } from '../amqp091/queues.ts'
+import { describeBinding, type Link } from './bindings.ts'
+import { metadataOf } from './parameters.ts'
+import { describePolicy, effectiveDefinitionOf, operatorComponent } from './policies.ts'
+import { parametersOf } from './quotas.ts'
+import { Statistics } from './statistics.ts'
 
 export interface ObjectsParts {
   peer: Peer
@@ -24,6 +27,8 @@ interface Counts {
   ready?: number | undefined
   inFlight?: number | undefined
   consumers?: number | undefined
+  /** The peer that has a temporary queue. */
+  peer?: string
 }
 
 const typeNames = new Map([...types].map(([name, type]) => [type, name]))
@@ -31,6 +36,7 @@ const defaultSettings: QueueSettings = { durable: true, exclusive: false, autoDe
 
 export class Objects {
   readonly #parts: ObjectsParts
+  #namespaces: Promise<{ name: string }[]> | undefined
 
   constructor(parts: ObjectsParts) {
     this.#parts = parts
@@ -50,29 +56,46 @@ export class Objects {
     })
   }
 
-  /** Lists the durable queues. Temporary queues are not listed, but the method `queue` finds them by name. */
   async queues(vhost?: string) {
-    const summaries = new Map<string | undefined, QueueSummary>(
-      (await this.#parts.peer.queues()).map((each) => [each.name, each]),
-    )
-    return this.#inEach(vhost, async ({ queues, namespace }) => {
+    const { peer, broker } = this.#parts
+    const [all, temporary] = await Promise.all([peer.queues(), broker.inventory.list('temporaryQueues')])
+    const summaries = new Map<string | undefined, QueueSummary>(all.map((each) => [each.name, each]))
+    const durable = await this.#inEach(vhost, async (scope) => {
       const described = []
-      for (const name of await queues.names()) {
-        const queue = await queues.find(name)
-        const { ready, inFlight, members = [] } = summaries.get(storedNameOf(namespace, name)) ?? {}
+      for (const queue of await durableQueuesIn(scope)) {
+        const { ready, inFlight, members = [] } = summaries.get(storedNameOf(scope.namespace, queue.name)) ?? {}
         // If the queue's group has no members, the queue has no consumers. Otherwise, ask the queue for its consumer
         // count. The number of members is no substitute, because a peer may join the group only to expire messages.
-        const consumers = members.length === 0 ? 0 : await queue?.consumers()
-        if (queue !== undefined) described.push(describeQueue(namespace, queue, { ready, inFlight, consumers }))
+        const consumers = members.length === 0 ? 0 : await queue.consumers()
+        described.push(describeQueue(scope, queue.name, settingsOf(queue), { ready, inFlight, consumers }))
       }
       return described
     })
+    const others = temporary
+      .filter(({ namespace, name }) => this.shows(namespace, vhost) && !name.startsWith(replyTo))
+      .map((each) => {
+        const settings = jsonOf(each.settings, storedSettings) ?? { ...defaultSettings, durable: false }
+        return describeQueue(this.scope(each.namespace), each.name, settings, each)
+      })
+    return [...durable, ...others]
   }
 
   /** Describes one queue, or returns undefined if it does not exist. */
   async queue(vhost: string, name: string) {
-    const queue = await this.scope(vhost).queues.find(name)
-    return queue && describeQueue(vhost, queue, await queue.counts())
+    const scope = this.scope(vhost)
+    const queue = await scope.queues.find(name)
+    return queue && describeQueue(scope, queue.name, settingsOf(queue), await queue.counts())
+  }
+
+  /** With a stored name, fetches only the statistics of that name. */
+  async statistics(name?: string): Promise<Statistics> {
+    return new Statistics(await this.#parts.broker.inventory.list('flows', name))
+  }
+
+  async withStatistics<T extends { vhost: string; name: string }>(kind: 'queue' | 'exchange', all: readonly T[]) {
+    const names = all.map(({ vhost, name }) => storedNameOf(vhost, name || 'amq.default'))
+    const statistics = await this.statistics(names.length === 1 ? names[0] : undefined)
+    return all.map((each, at) => ({ ...each, message_stats: statistics.of(kind, [names[at]]) }))
   }
 
   bindings(vhost?: string) {
@@ -82,36 +105,57 @@ export class Objects {
     })
   }
 
-  async policies(vhost?: string) {
-    const { broker, user } = this.#parts
-    const isShown = (namespace: string) => (vhost ?? namespace) === namespace && user.mayEnter(namespace)
-    return (await broker.policies()).filter(({ namespace }) => isShown(namespace)).map(describePolicy)
+  /** Whether the user may see a vhost, and the request asks for that vhost or for all. */
+  shows(vhost: string, asked: string | undefined): boolean {
+    return (asked ?? vhost) === vhost && this.#parts.user.mayEnter(vhost)
   }
 
-  /** Lists the default vhost, and each vhost that has an exchange or a durable queue. Vhosts need not be created. */
-  async vhosts() {
-    const queues = await this.queues()
-    const names = await this.#parts.broker.namespaces(this.#parts.user)
-    return names.map((name) => ({ name, ...totalsOf(queues.filter(({ vhost }) => vhost === name)) }))
+  async policies(vhost?: string, isOperator = false) {
+    const all = await this.#parts.broker.policies()
+    return all
+      .filter((each) => this.shows(each.namespace, vhost) && (each.isOperator ?? false) === isOperator)
+      .map(describePolicy)
+  }
+
+  /** RabbitMQ stores the limits of vhosts and the operator's policies as parameters. */
+  async parameters(vhost?: string): Promise<object[]> {
+    const quotas = parametersOf(await this.#parts.peer.users.quotas()).filter((each) => this.shows(each.vhost, vhost))
+    const policies = await this.policies(vhost, true)
+    return [
+      ...quotas,
+      ...policies.map(({ vhost, name, ...value }) => ({ component: operatorComponent, vhost, name, value })),
+    ]
+  }
+
+  async vhostNames(asked?: string): Promise<string[]> {
+    this.#namespaces ??= this.#parts.peer.namespaces.list()
+    return (await this.#namespaces).map(({ name }) => name).filter((name) => this.shows(name, asked))
   }
 
   /** Calls `list` for `vhost`, or for every vhost that the user may access if `vhost` is undefined. */
   async #inEach<T>(vhost: string | undefined, list: (scope: Scope) => Promise<T[]>): Promise<T[]> {
-    const vhosts = vhost === undefined ? await this.#parts.broker.namespaces(this.#parts.user) : [vhost]
+    const vhosts = vhost === undefined ? await this.vhostNames() : [vhost]
     return (await Promise.all(vhosts.map((each) => list(this.scope(each))))).flat()
   }
 
   async definitions(vhost?: string) {
     const [exchanges, queues, bindings] = [
       await this.exchanges(vhost),
-      await this.queues(vhost),
+      await this.#inEach(vhost, async (scope) =>
+        (await durableQueuesIn(scope)).map((queue) => describeQueue(scope, queue.name, settingsOf(queue), {})),
+      ),
       await this.bindings(vhost),
     ]
     const durable = new Set(queues.map(({ vhost, name }) => JSON.stringify([vhost, name])))
     const isDurable = ({ vhost, destination }: Link) => durable.has(JSON.stringify([vhost, destination]))
     return {
       rabbit_version: rabbitVersion,
-      vhosts: (vhost === undefined ? await this.vhosts() : [{ name: vhost }]).map(({ name }) => ({ name })),
+      rabbitmq_version: rabbitVersion,
+      vhosts: (vhost === undefined ? await this.vhostNames() : [vhost]).map((name) => ({
+        name,
+        metadata: metadataOf(this.#parts.broker, name),
+      })),
+      parameters: await this.parameters(vhost),
       exchanges: exchanges.filter(({ name }) => name !== '' && !predeclared.has(name)),
       queues: queues.map(({ name, vhost, durable, auto_delete, arguments: given }) => {
         return { name, vhost, durable, auto_delete, arguments: given }
@@ -129,23 +173,37 @@ export class Objects {
 export const rabbitVersion = '4.2.5'
 
 function describeExchange(vhost: string, { name, type, alternate, flags }: ExchangeDescription) {
+  const { 'alternate-exchange': _, ...others } = Object(jsonOf(flags?.about ?? ''))
   return {
     name,
     vhost,
-    type: typeNames.get(type) ?? type,
+    type: flags?.isDelayed ? delayedType : (typeNames.get(type) ?? type),
     durable: flags?.isDurable ?? true,
     auto_delete: flags?.isAutoDelete ?? false,
     internal: flags?.isInternal ?? false,
-    arguments: alternate === undefined ? {} : { 'alternate-exchange': alternate },
+    arguments: alternate === undefined ? others : { ...others, 'alternate-exchange': alternate },
   }
 }
 
-function describeQueue(vhost: string, queue: BrokerQueue, { ready = 0, inFlight = 0, consumers = 0 }: Counts) {
-  const settings = settingsOf(queue) ?? defaultSettings
+async function durableQueuesIn({ queues }: Scope): Promise<BrokerQueue[]> {
+  const found = []
+  for (const name of await queues.names()) found.push(await queues.find(name))
+  return found.filter((queue) => queue !== undefined)
+}
+
+function describeQueue(scope: Scope, name: string, declared: QueueSettings | undefined, counts: Counts) {
+  const [{ ready = 0, inFlight = 0, consumers = 0, peer }, settings] = [counts, declared ?? defaultSettings]
+  const type = settings.arguments['x-queue-type'] === 'quorum' ? 'quorum' : 'classic'
+  const [policy, operators] = [false, true].map((isOperator) => scope.policyOf(name, `${type}_queues`, isOperator))
   return {
-    name: queue.name,
-    vhost,
-    type: settings.arguments['x-queue-type'] ?? 'classic',
+    name,
+    vhost: scope.namespace,
+    node: peer,
+    type,
+    policy: policy?.name,
+    operator_policy: operators?.name,
+    effective_policy_definition: effectiveDefinitionOf(policy, operators),
+    messages_details: { samples: [{ sample: ready + inFlight, timestamp: Math.floor(scope.clock.now()) }] },
     durable: settings.durable,
     exclusive: settings.exclusive,
     auto_delete: settings.autoDelete,
@@ -167,41 +225,4 @@ export function totalsOf(queues: readonly Totals[]): Totals {
     messages_ready: sum('messages_ready'),
     messages_unacknowledged: sum('messages_unacknowledged'),
   }
-}
-
-function describeBinding(vhost: string, { source, to, name, route, headers, types, match }: BindingDescription) {
-  const argumentOf = (header: string, text: string | true) =>
-    text === true ? null : ['number', 'boolean', 'json'].includes(types?.[header] ?? '') ? jsonOr(text) : text
-  const wanted = Object.entries(headers ?? {}).map(([header, text]) => [header, argumentOf(header, text)])
-  return describeLink({
-    source,
-    vhost,
-    destination: name,
-    destination_type: to,
-    routing_key: route,
-    arguments: { ...Object.fromEntries(wanted), ...(match && { 'x-match': match }) },
-  })
-}
-
-/** Parses `text` as JSON. Text that is not valid JSON, such as `NaN`, is returned unchanged. */
-function jsonOr(text: string): unknown {
-  const value = jsonOf(text)
-  return value === undefined ? text : value
-}
-
-interface Link {
-  source: string
-  vhost: string
-  destination: string
-  destination_type: ExchangeBinding['to']
-  routing_key: string
-  arguments: Readonly<Record<string, unknown>>
-}
-
-/** Adds `properties_key`, which identifies the binding in URL paths. */
-function describeLink(link: Link) {
-  const { routing_key: key, arguments: given } = link
-  const hash = createHash('sha256').update(JSON.stringify(given)).digest('base64url').slice(0, 8)
-  const plain = key === '' ? '~' : encodeURIComponent(key)
-  return { ...link, properties_key: Object.keys(given).length === 0 ? plain : `${plain}~${hash}` }
 }

@@ -8,8 +8,9 @@ import type { Policy } from '../../broker/broker.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { checkArguments, type QueueSettings } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
-import { type ExchangeDeclaration, headersIn, predeclared, types } from '../amqp091/exchanges.ts'
-import { checkSame, settingsOf } from '../amqp091/queues.ts'
+import { type ExchangeDeclaration, headersIn, predeclared, routingTypeOf } from '../amqp091/exchanges.ts'
+import { exchangeArguments } from '../amqp091/options.ts'
+import { checkSame, settingsOf, withDefaultType } from '../amqp091/queues.ts'
 import type { DefinedBinding, DefinedExchange, DefinedQueue, Definitions } from './definitions.ts'
 import { type DefinedPolicy, policyOf } from './policies.ts'
 import { type Skipped, skippedIn } from './skipped.ts'
@@ -66,13 +67,12 @@ export class Planner {
 
   async #planExchange(exchange: DefinedExchange): Promise<Plan['exchanges'][number][]> {
     const { vhost, name, durable, auto_delete: autoDelete, internal, arguments: given } = exchange
-    const type = types.get(exchange.type)
+    const type = routingTypeOf(exchange)
     if (name === '' || predeclared.has(name)) return []
     if (name.startsWith('amq.')) return this.#skip('exchange', exchange, 'the prefix amq. is reserved for RabbitMQ')
     if (type === undefined)
       return this.#skip('exchange', exchange, `the exchange type ${exchange.type} is not supported`)
-    const { 'alternate-exchange': named, ...others } = given
-    const alternate = typeof named === 'string' ? named : undefined
+    const alternate = exchangeArguments.read(given, 'alternate-exchange')
     const stored = storedName(vhost, name)
     if (alternate !== undefined) storedName(vhost, alternate)
     const has = await this.#scopeOf(vhost).exchanges.find(name)
@@ -81,7 +81,7 @@ export class Planner {
     if (has !== undefined && (has.type !== type || has.alternate !== alternate || hasOtherFlags))
       throw new AmqpError('PRECONDITION_FAILED', `exchange '${name}' in vhost '${vhost}' exists with other settings`)
     this.#types.set(stored, type)
-    const lost = Object.keys(others)
+    const lost = Object.keys(given).filter((argument) => exchangeArguments.find(argument) === undefined)
     if (lost.length > 0)
       this.#skip('exchange', exchange, `it is created without the unsupported settings ${lost.join(', ')}`)
     return [{ vhost, name, declaration: { type: exchange.type, durable, autoDelete, internal, arguments: given } }]
@@ -95,17 +95,17 @@ export class Planner {
     if (!durable || exclusive)
       return this.#skip('queue', queue, 'it is not durable, so the applications that use it declare it')
     const settings = { durable, exclusive, autoDelete, arguments: queue.arguments }
-    checkArguments(settings.arguments, name, vhost)
+    checkArguments(settings.arguments, name, this.#scopeOf(vhost))
     const found = await this.#scopeOf(vhost).queues.find(name)
-    if (found !== undefined) checkSame(found, settings, vhost)
+    if (found !== undefined) checkSame(found, await withDefaultType(this.#scopeOf(vhost), name, settings), vhost)
     this.#planned.add(storedName(vhost, name))
     return [{ vhost, name, settings }]
   }
 
   #planPolicy(defined: DefinedPolicy): Policy[] {
-    this.#scopeOf(defined.vhost)
+    const scope = this.#scopeOf(defined.vhost)
     try {
-      const { policy, lost } = policyOf(defined)
+      const { policy, lost } = policyOf(defined, scope)
       if (lost.length > 0)
         this.#skip('policy', defined, `it is created without the unsupported settings ${lost.join(', ')}`)
       return [policy]

@@ -1,9 +1,12 @@
 /** Converts between RabbitMQ policies and the core's policies, which are default rules for queues. */
 import { z } from 'zod'
 import { NamePattern } from '../../base/wire/name-pattern.ts'
-import type { Policy } from '../../broker/broker.ts'
-import { checkArguments, rulesOf } from '../amqp091/arguments.ts'
+import { storedNameOf } from '../../base/wire/namespace.ts'
+import { type Policy, policyTargets } from '../../broker/broker.ts'
+import type { Scope } from '../../broker/scope.ts'
+import { checkArguments, checkOptions, rulesOf } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
+import { policyKeys } from '../amqp091/options.ts'
 
 export const policyBody = z.object({
   pattern: z.string(),
@@ -11,47 +14,63 @@ export const policyBody = z.object({
   priority: z.coerce.number().int().default(0),
   'apply-to': z.string().default('all'),
 })
-export type DefinedPolicy = z.output<typeof policyBody> & { vhost: string; name: string }
+export type DefinedPolicy = z.output<typeof policyBody> & { vhost: string; name: string; isOperator?: boolean }
 
-/** The supported policy keys. Each key has the same meaning as the queue argument `x-KEY`. */
-const keys = [
-  'message-ttl',
-  'expires',
-  'max-length',
-  'max-length-bytes',
-  'overflow',
-  'dead-letter-exchange',
-  'dead-letter-routing-key',
-  'dead-letter-strategy',
-  'delivery-limit',
-]
+export const operatorComponent = 'operator_policy'
+const operatorKeys =
+  /^(expires|message-ttl|max-(length|in-memory).*|delivery-limit|overflow|queue-version|target-group-size)$/
 
 /** Converts a policy. `lost` lists its unsupported keys. Throws `AmqpError` if the policy cannot be used at all. */
-export function policyOf({ vhost, name, ...source }: DefinedPolicy): { policy: Policy; lost: string[] } {
-  const { pattern, definition, priority, 'apply-to': target } = source
+export function policyOf(
+  { vhost, name, isOperator, ...source }: DefinedPolicy,
+  scope: Scope,
+): { policy: Policy; lost: string[] } {
+  const { pattern, definition, priority } = source
+  const target = policyTargets.find((each) => each === source['apply-to'])
   const refuse = (why: string) => new AmqpError('PRECONDITION_FAILED', `policy '${name}' ${why}`)
-  if (target !== 'all' && target !== 'queues')
-    throw refuse(`applies to ${target}, but only 'all' and 'queues' are supported`)
+  if (target === undefined) throw refuse(`must apply to one of ${policyTargets.join(', ')}`)
   try {
     new NamePattern(pattern)
   } catch (error) {
     throw refuse(`has a pattern that cannot be used: ${(error as Error).message}`)
   }
-  const given = Object.fromEntries(
-    keys.flatMap((key) => (key in definition ? [[`x-${key}`, definition[key] ?? null]] : [])),
-  )
-  checkArguments(given, `matching ${pattern}`, vhost)
+  const { kept = [], lost = [] } = Object.groupBy(Object.entries(definition), ([key, value]) => {
+    const option = isOperator && !operatorKeys.test(key) ? undefined : policyKeys.find(key)
+    return option !== undefined && (option.treatment !== 'refused' || option.isNeutral?.(value)) ? 'kept' : 'lost'
+  })
+  const given = Object.fromEntries(kept.map(([key, value]) => [`x-${key}`, value]))
+  checkArguments(given, `matching ${pattern}`, scope)
+  checkOptions(policyKeys, Object.fromEntries(kept), `policy '${name}'`, scope)
+  const alternate = storedNameOf(vhost, policyKeys.read(definition, 'alternate-exchange') ?? '')
   const all = rulesOf(vhost, { durable: true, exclusive: false, autoDelete: false, arguments: given })
   const { expiresMs, maxLength, maxBytes, overflow, unusedMs, keepsDeadLetters } = all
-  const maxReceives = all.maxReceives || undefined
+  const maxReceives = 'delivery-limit' in definition ? all.maxReceives : undefined
   const deadLetter = all.deadLetter === 'drop' ? undefined : all.deadLetter
   const rules = { expiresMs, maxLength, maxBytes, overflow, unusedMs, maxReceives, deadLetter, keepsDeadLetters }
   return {
-    policy: { namespace: vhost, name, pattern, priority, rules, source },
-    lost: Object.keys(definition).filter((key) => !keys.includes(key)),
+    policy: {
+      namespace: vhost,
+      name,
+      pattern,
+      priority,
+      target,
+      alternate,
+      rules,
+      source,
+      ...(isOperator && { isOperator }),
+    },
+    lost: lost.map(([key]) => key),
   }
 }
 
 export function describePolicy({ namespace, name, source }: Policy): { vhost: string; name: string } {
   return { vhost: namespace, name, ...source }
+}
+
+/** Of two numbers the lower applies. Otherwise the operator's value applies. */
+export function effectiveDefinitionOf(policy: Policy | undefined, operators: Policy | undefined): object {
+  const merged = { ...Object(policy?.source.definition) }
+  for (const [key, value] of Object.entries<number>(Object(operators?.source.definition)))
+    if (!(merged[key] >= 0 && merged[key] < value)) merged[key] = value
+  return merged
 }

@@ -49,7 +49,7 @@ function quotaIn(given: unknown): Quota {
   )
 }
 
-export function parametersOf(quotas: Readonly<Record<string, Quota>>): object[] {
+export function parametersOf(quotas: Readonly<Record<string, Quota>>): { vhost: string; value: object }[] {
   return Object.entries(quotas).map(([vhost, { maxQueues, maxConnections }]) => ({
     component: limitsComponent,
     name: 'limits',

@@ -1,8 +1,7 @@
 /**
- * A server for RabbitMQ's management API, as used by `rabbitmqadmin` and the test suites of client libraries.
- *
- * `routes.ts` defines the routes, which reuse the queue and exchange code in `amqp091/`. If users are configured, each
- * request needs an administrator's password. Requests from web pages of other origins are rejected. See docs/amqp.md.
+ * A server for RabbitMQ's management API. Its routes reuse the queue and exchange code in `amqp091/`. If users are
+ * configured, each request needs the password of a user with a tag. Requests from web pages of other origins are
+ * rejected. See docs/amqp.md.
  */
 import { createServer, type IncomingMessage } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
@@ -11,25 +10,30 @@ import { fastify } from 'fastify'
 import { ZodError, z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { anybody, type User } from '../../broker/permissions.ts'
+import { anybody } from '../../broker/permissions.ts'
 import { Access } from '../access.ts'
 import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
 import { loginRefusal } from '../amqp091/login.ts'
 import { adoptQueues } from '../amqp091/queues.ts'
 import type { AmqpOptions, AmqpServer } from '../amqp091/server.ts'
-import { brokerOf } from '../contract.ts'
+import { type Broker, brokerOf } from '../contract.ts'
 import { refusalOf } from '../http/guard.ts'
 import { withoutSchemas } from '../http/route.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
 import { Served } from '../served.ts'
+import { addClusterRoutes } from './cluster-routes.ts'
 import { addConnectionRoutes } from './connections.ts'
+import { tagsOf } from './parameters.ts'
+import { type Caller, hasRole, routerOf } from './router.ts'
 import { addRoutes } from './routes.ts'
+import { addUserRoutes } from './user-routes.ts'
+import { addVhostRoutes } from './vhost-routes.ts'
 
 declare module 'fastify' {
   interface FastifyRequest {
     /** The authenticated user of a management API request. */
-    user: User
+    caller: Caller
   }
 }
 
@@ -50,7 +54,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
     bodyLimit: limits.apiBodyBytesMax,
     forceCloseConnections: true,
     // A name has up to 255 bytes, and percent-encoding needs up to three characters for each byte.
-    routerOptions: { maxParamLength: 3 * limits.routeBytesMax },
+    routerOptions: { maxParamLength: 3 * limits.routeBytesMax, ignoreTrailingSlash: true },
     serverFactory: (answer) =>
       certificate === undefined
         ? createServer(httpTimeouts, answer)
@@ -62,11 +66,13 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   // Parse every body as JSON, regardless of its content type. Some clients send JSON without a content type, and some
   // declare a content type for an empty body.
   app.addContentTypeParser('*', { parseAs: 'string' }, async (_request: unknown, body: string) => jsonIn(body))
-  app.decorateRequest('user')
+  app.decorateRequest('caller')
   app.addHook('onRequest', async (request) => {
     const { raw, method, routeOptions } = request
-    request.user = await userOf(access, raw)
-    served.connectionOf(raw, access.isOpen ? undefined : request.user.name).did(`${method} ${routeOptions.url ?? ''}`)
+    request.caller = await callerOf(access, broker, raw)
+    served
+      .connectionOf(raw, access.isOpen ? undefined : request.caller.user.name)
+      .did(`${method} ${routeOptions.url ?? ''}`)
   })
   app.setErrorHandler(async (error, _request, reply) => {
     const { status, ...failure } = failureOf(error)
@@ -76,8 +82,9 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   app.setNotFoundHandler(async (_request, reply) => {
     await reply.code(404).send({ error: 'Object Not Found', reason: 'Not Found' })
   })
-  addRoutes(app, peer)
-  addConnectionRoutes(app, broker)
+  const router = routerOf(app, peer)
+  for (const add of [addRoutes, addConnectionRoutes, addVhostRoutes, addUserRoutes]) add(router)
+  addClusterRoutes(router, access)
   const close = async () => {
     served.close()
     access.close()
@@ -99,11 +106,11 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
 }
 
 /** Authenticates a request. Rejects with `AmqpError`. */
-async function userOf(access: Access, { headers, socket }: IncomingMessage): Promise<User> {
+async function callerOf(access: Access, broker: Broker, { headers, socket }: IncomingMessage): Promise<Caller> {
   if (await access.logins.admitsAnybody()) {
     const refusal = refusalOf(headers, undefined)
     if (refusal) throw new AmqpError('ACCESS_REFUSED', refusal.message)
-    return anybody
+    return { user: anybody, tags: ['administrator'] }
   }
   // Check the origin even though a password is required. A browser that has remembered the password also sends it with
   // requests that other sites trigger.
@@ -117,7 +124,8 @@ async function userOf(access: Access, { headers, socket }: IncomingMessage): Pro
   const address = socket.remoteAddress ?? ''
   const login = await access.logins.logIn({ name, password }, address)
   if (login === undefined) throw loginRefusal('PLAIN')
-  if (login.isAdministrator) return login.user
+  const caller = { user: login.user, tags: tagsOf(broker, name, login.isAdministrator) }
+  if (hasRole(caller, 'management')) return caller
   access.logins.reportRefusal(name, address, 'the user is not an administrator')
   throw new AmqpError('ACCESS_REFUSED', 'Not administrator user')
 }

@@ -1,5 +1,5 @@
 /** Lists the parts of RabbitMQ definitions that an import skips, with the reason for each. */
-import type { Definitions } from './definitions.ts'
+import { type Definitions, operatorPolicy } from './definitions.ts'
 import { limitsComponent } from './quotas.ts'
 
 export interface Skipped {
@@ -17,16 +17,14 @@ interface Kind {
 }
 
 const kinds: Readonly<Record<string, Kind>> = {
-  topic_permissions: {
-    what: 'topic permission',
-    reason: () => 'topic permissions are not supported, so the user may use all routing keys',
-  },
   parameters: {
     what: 'parameter',
-    reason: ({ component }) =>
-      component === limitsComponent ? undefined : 'it configures a plugin, and plugins are not supported',
+    reason: (entry) =>
+      entry.component === limitsComponent || operatorPolicy.safeParse(entry).success
+        ? undefined
+        : 'it configures a plugin, and plugins are not supported',
   },
-  global_parameters: { what: 'global parameter', reason: () => 'it applies only to a RabbitMQ cluster' },
+  global_parameters: { what: 'global parameter', reason: () => undefined },
   vhosts: { what: 'vhost', reason: () => undefined },
 }
 

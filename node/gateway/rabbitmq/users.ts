@@ -9,7 +9,15 @@ import type { Account } from '../../broker/accounts.ts'
 import { type PasswordHash, passwordHash } from '../../broker/passwords.ts'
 import { checkRights, checkUserName, type MeshUsers } from '../../broker/users.ts'
 import type { Broker } from '../contract.ts'
-import { type DefinedPermission, type DefinedUser, type Definitions, invalid } from './definitions.ts'
+import {
+  type DefinedPermission,
+  type DefinedTopicPermission,
+  type DefinedUser,
+  type Definitions,
+  invalid,
+} from './definitions.ts'
+import { problemOfRoutes, userLimits } from './parameters.ts'
+import { SettingsPlan } from './settings-plan.ts'
 import type { Skipped } from './skipped.ts'
 import type { Undo } from './undo.ts'
 
@@ -24,11 +32,12 @@ export interface UsersPlan {
  * Checks the users and permissions against those of the cluster, without changing anything. Rejects with
  * `InvalidOption`.
  */
-export async function planUsers({ users }: Broker, definitions: Definitions): Promise<UsersPlan> {
-  await users.accounts.ready()
-  const plan = new Plan(users)
+export async function planUsers(broker: Broker, definitions: Definitions): Promise<UsersPlan> {
+  await broker.users.accounts.ready()
+  const plan = new Plan(broker)
   for (const user of definitions.users) await plan.addUser(user)
   for (const permission of definitions.permissions) plan.addPermission(permission)
+  for (const permission of definitions.topicPermissions) plan.addTopicPermission(permission)
   return plan
 }
 
@@ -40,14 +49,17 @@ interface Step {
 class Plan implements UsersPlan {
   readonly #users: MeshUsers
   readonly counts = { users: 0, permissions: 0 }
-  readonly skipped: Skipped[] = []
+  readonly skipped: Skipped[]
+  readonly #settings: SettingsPlan
   /** For each user name in the definitions, whether that user is imported. */
   readonly #isImported = new Map<string, boolean>()
   readonly #userSteps: Step[] = []
   readonly #rightsSteps: Step[] = []
 
-  constructor(users: MeshUsers) {
-    this.#users = users
+  constructor(broker: Broker) {
+    this.#users = broker.users
+    this.#settings = new SettingsPlan(broker)
+    this.skipped = this.#settings.skipped
   }
 
   async addUser(user: DefinedUser): Promise<void> {
@@ -59,12 +71,11 @@ class Plan implements UsersPlan {
     if (reason !== undefined) return void this.skipped.push({ what: 'user', name, reason })
     this.counts.users++
     const administrator = tags.includes('administrator')
-    if (!administrator && tags.length > 0)
-      this.skipped.push({
-        what: 'user tags',
-        name,
-        reason: `only the tag administrator has an effect, not ${tags.join(', ')}`,
-      })
+    if (tags.some((tag) => tag !== 'administrator')) this.#settings.add('user tags', 'userTags', [name], tags)
+    for (const limit of userLimits) {
+      const max = user.limits[limit]
+      if (typeof max === 'number' && max >= 0) this.#settings.add('user limit', 'userLimit', [name, limit], max)
+    }
     if (account !== undefined) return
     this.#userSteps.push({
       apply: () =>
@@ -81,13 +92,29 @@ class Plan implements UsersPlan {
     else this.skipped.push({ what: 'permission', name: permission.user, vhost: permission.vhost, reason })
   }
 
+  /** A topic permission restricts its user, so an unusable one forbids all routing keys. */
+  addTopicPermission(permission: DefinedTopicPermission): void {
+    const { user: name, vhost, exchange, write, read } = permission
+    const skip = (reason: string) => void this.skipped.push({ what: 'topic permission', name, vhost, reason })
+    if (!(this.#isImported.get(name) ?? this.#users.accounts.find(name))) {
+      skip('its user is not imported')
+      return
+    }
+    const problem = problemOfRoutes(permission)
+    if (problem !== undefined) skip(`the user may use no routing key of ${exchange}, because ${problem}`)
+    this.#settings.add(
+      'topic permission',
+      'userRoutes',
+      [name, vhost, exchange],
+      problem ? { write: '', read: '' } : { write, read },
+    )
+  }
+
+  /** The restrictions of a user apply before the user gets any permission. */
   async apply(undo: Undo): Promise<void> {
-    for (const steps of [this.#userSteps, this.#rightsSteps])
-      while (steps.length > 0) {
-        const begun = steps.splice(0, limits.importedAtOnce).map((step) => step.apply().then(() => undo.add(step.undo)))
-        await Promise.allSettled(begun)
-        await Promise.all(begun)
-      }
+    await run(this.#userSteps, undo)
+    await this.#settings.apply(undo)
+    await run(this.#rightsSteps, undo)
   }
 
   /** Adds the import of one permission to the plan. If the permission must be skipped, returns the reason instead. */
@@ -122,7 +149,15 @@ class Plan implements UsersPlan {
   }
 }
 
-function hashOf({ password_hash: salted, hashing_algorithm: algorithm }: DefinedUser): PasswordHash | undefined {
+async function run(steps: Step[], undo: Undo): Promise<void> {
+  while (steps.length > 0) {
+    const begun = steps.splice(0, limits.importedAtOnce).map((step) => step.apply().then(() => undo.add(step.undo)))
+    await Promise.allSettled(begun)
+    await Promise.all(begun)
+  }
+}
+
+export function hashOf({ password_hash: salted, hashing_algorithm: algorithm }: DefinedUser): PasswordHash | undefined {
   return passwordHash.safeParse({ algorithm: algorithm.replace('rabbit_password_hashing_', '').toLowerCase(), salted })
     .data
 }

@@ -4,12 +4,15 @@ import type { Pulled } from '../../base/pull-iterator.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import type { LoadBudget } from '../group/delivery/load-budget.ts'
+import type { Flow } from '../topic/traffic.ts'
 import type { EngineConsumer } from './backend.ts'
 import type { QueueSeat } from './seats.ts'
 
 export interface QueueConsumerParts<T> {
   /** Resolves when the queue has its engine. */
   readonly preparing: Promise<void> | undefined
+  /** Undefined for a gateway's consumer, which counts only the records that reach its client. */
+  readonly flow: Flow | undefined
   takeSeat(): QueueSeat
   /** Starts a consumer on the queue's present engine. */
   start(seat: QueueSeat): EngineConsumer<T>
@@ -48,8 +51,11 @@ export class QueueConsumer<T> implements AsyncIterable<DeliveredRecord<T>>, Asyn
   next(): Promise<Pulled<DeliveredRecord<T>>> {
     const current = this.#current
     if (current === undefined) return (this.#starting as Promise<void>).then(() => this.next())
-    const value = current.next()
-    return value.then((result) => (result.done && current !== this.#current ? this.next() : result))
+    const { flow } = this.#parts
+    return current.next().then((result) => {
+      if (flow !== undefined) result.value?.countIn(flow)
+      return result.done && current !== this.#current ? this.next() : result
+    })
   }
 
   nextReady(): DeliveredRecord<T> | undefined {

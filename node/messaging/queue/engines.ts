@@ -66,12 +66,15 @@ export class Engines {
       await tell(await registry.put(prefix + encodeURIComponent(namespace), engine ?? ''))
   }
 
+  isQuorum(name: TopicName): boolean {
+    return this.#catalog.settingsOf(name, 'amqp')?.includes('"x-queue-type":"quorum"') === true
+  }
+
   /** Whether this is a quorum queue or an SQS FIFO queue that would be on a log if it were created now. */
   shouldMigrate(name: TopicName): boolean {
     if (this.#options.members.expectedDisks < membersMin || this.logs.has(name)) return false
-    const isQuorum = this.#catalog.settingsOf(name, 'amqp')?.includes('"x-queue-type":"quorum"') === true
     const isFifo = name.endsWith('.fifo') && this.#catalog.settingsOf(name, 'sqs') !== undefined
-    return (isQuorum || isFifo) && this.defaultOf(namespaceOf(name)) !== 'classic'
+    return (this.isQuorum(name) || isFifo) && this.defaultOf(namespaceOf(name)) !== 'classic'
   }
 
   /** Whether a log must be created before the queue is used. */

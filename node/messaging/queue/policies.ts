@@ -12,12 +12,21 @@ import { type EntryKind, invalidValue, parseValue } from '../../cluster/registry
 import type { Registry } from '../../cluster/registry/registry.ts'
 import { deadLetterRouteOf, type Rules, storedRules } from './rules.ts'
 
+export const policyTargets = ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'] as const
+export type PolicyTarget = 'classic_queues' | 'quorum_queues' | 'exchanges'
+
 const storedPolicy = z.object({
   namespace: z.string(),
   name: z.string(),
   /** A regular expression. The policy applies to the queues whose names match it. */
   pattern: z.string().refine((text) => new NamePattern(text) !== undefined),
   priority: z.int(),
+  /** Default: `queues`. */
+  target: z.enum(policyTargets).optional(),
+  /** An operator's policy applies in addition to the other policy, and has names of its own. */
+  isOperator: z.boolean().optional(),
+  /** The stored name of the alternate exchange for the exchanges that have none. */
+  alternate: z.string().optional(),
   rules: storedRules.pick({
     expiresMs: true,
     maxLength: true,
@@ -33,13 +42,16 @@ const storedPolicy = z.object({
 })
 export type Policy = z.infer<typeof storedPolicy>
 
-const prefix = 'policy/'
+/** Released versions apply each entry with the first prefix to all kinds of queues, so others use the second. */
+const prefixes = ['policy/', 'special-policy/']
 
-export const policyKind: EntryKind = {
+export const policyKinds: EntryKind[] = prefixes.map((prefix) => ({
   prefix,
   isRemoval: (value) => value === '',
   problemOf: (_, value) => (value === '' || parseValue(storedPolicy, value) !== undefined ? undefined : invalidValue),
-}
+}))
+
+type PolicyId = Pick<Policy, 'namespace' | 'name' | 'isOperator'>
 
 interface Compiled {
   readonly policy: Policy
@@ -49,12 +61,14 @@ interface Compiled {
 export class Policies {
   readonly #registry: Registry
   readonly #tell: (entry: Entry) => Promise<void>
+  readonly #isQuorum: (queue: string) => boolean
   /** A cache of all policies, highest priority first. It is cleared when a policy changes, and rebuilt on demand. */
   #all: Compiled[] | undefined
   #merged = new WeakMap<Rules, { queue: string; rules: Rules }>()
 
   /** `tell` sends a registry entry to the friends of this peer, and resolves when they have it. */
-  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
+  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>, isQuorum: (queue: string) => boolean) {
+    this.#isQuorum = isQuorum
     this.#registry = registry
     this.#tell = tell
   }
@@ -64,16 +78,29 @@ export class Policies {
   }
 
   /** Stores a policy, or removes it if `policy` is undefined. Rejects with `RegistryFull`. */
-  async write(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
-    const id = Buffer.from(sha256(Buffer.from(JSON.stringify([namespace, name])))).toString('hex', 0, 16)
-    const value = policy === undefined ? '' : JSON.stringify(policy)
-    if ((this.#registry.get(`${prefix}${id}`)?.value ?? '') === value) return
-    await this.#tell(await this.#registry.put(`${prefix}${id}`, value))
+  async write({ namespace, name, isOperator }: PolicyId, policy: Policy | undefined): Promise<void> {
+    const names = isOperator ? [namespace, name, 'operator'] : [namespace, name]
+    const id = Buffer.from(sha256(Buffer.from(JSON.stringify(names)))).toString('hex', 0, 16)
+    const isPlain = !isOperator && ['all', 'queues', undefined].includes(policy?.target)
+    for (const [at, prefix] of (isPlain ? prefixes : prefixes.toReversed()).entries()) {
+      const value = policy === undefined || at > 0 ? '' : JSON.stringify(policy)
+      if ((this.#registry.get(`${prefix}${id}`)?.value ?? '') !== value)
+        await this.#tell(await this.#registry.put(`${prefix}${id}`, value))
+    }
+  }
+
+  /** Returns the policy that applies to a queue or an exchange. As in RabbitMQ, an empty pattern matches every name. */
+  find(namespace: string, name: string, kind: PolicyTarget, isOperator = false): Policy | undefined {
+    return this.#compiled().find(({ policy, pattern }) => {
+      const { target = 'queues' } = policy
+      if (policy.namespace !== namespace || (policy.isOperator ?? false) !== isOperator) return false
+      return (target === 'all' || kind.endsWith(target)) && (pattern.text === '' || pattern.matches(name))
+    })?.policy
   }
 
   /** Handles a changed registry entry. If the entry is a policy, clears the caches and returns true. */
   onEntry({ name }: Entry): boolean {
-    if (!name.startsWith(prefix)) return false
+    if (!prefixes.some((prefix) => name.startsWith(prefix))) return false
     this.#all = undefined
     this.#merged = new WeakMap()
     return true
@@ -88,24 +115,21 @@ export class Policies {
     if (all.length === 0) return own
     const known = this.#merged.get(own)
     if (known?.queue === queue) return known.rules
-    const found = all.find((each) => matches(each, queue, own))
-    const rules = found === undefined ? own : merged(own, found.policy.rules)
+    const kind = own.hasTwoPriorities || this.#isQuorum(queue) ? 'quorum_queues' : 'classic_queues'
+    const find = (isOperator: boolean) => this.find(namespaceOf(queue), own.name ?? nameOf(queue), kind, isOperator)
+    const rules = [find(true), find(false)].reduce((sum, policy) => (policy ? merged(sum, policy.rules) : sum), own)
     this.#merged.set(own, { queue, rules })
     return rules
   }
 
   #compiled(): Compiled[] {
-    this.#all ??= [...this.#registry.names(prefix)]
+    this.#all ??= prefixes
+      .flatMap((prefix) => [...this.#registry.names(prefix)])
       .flatMap((name) => parseValue(storedPolicy, this.#registry.get(name)?.value ?? '') ?? [])
       .sort((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1))
       .map((policy) => ({ policy, pattern: new NamePattern(policy.pattern) }))
     return this.#all
   }
-}
-
-/** As in RabbitMQ, a policy with an empty pattern matches every name. */
-function matches({ policy, pattern }: Compiled, queue: string, own: Rules): boolean {
-  return policy.namespace === namespaceOf(queue) && (pattern.text === '' || pattern.matches(own.name ?? nameOf(queue)))
 }
 
 /**
@@ -121,7 +145,9 @@ function merged(own: Rules, policy: Policy['rules']): Rules {
     maxBytes: lower(own.maxBytes, policy.maxBytes),
     unusedMs: lower(own.unusedMs, policy.unusedMs),
     // A `maxReceives` of 0 means no limit, so leave 0 out when choosing the lower value.
-    maxReceives: lower(own.maxReceives || undefined, policy.maxReceives) ?? own.maxReceives,
+    maxReceives: lower(own.maxReceives || undefined, policy.maxReceives || undefined) ?? own.maxReceives,
+    ...(own.hasDefaultReceives &&
+      policy.maxReceives !== undefined && { maxReceives: policy.maxReceives, hasDefaultReceives: false }),
     ...(policy.keepsDeadLetters && { keepsDeadLetters: own.keepsDeadLetters ?? true }),
     overflow: own.overflow ?? policy.overflow,
     deadLetter: deadLetterRouteOf(own) ?? policy.deadLetter ?? own.deadLetter,

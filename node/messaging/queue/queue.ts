@@ -36,9 +36,10 @@ import {
   invalidOption,
 } from '../../base/validate.ts'
 import { isLogFeed, parseTopic } from '../../base/wire/topic.ts'
-import { type DeliveredRecord, parseReceipt } from '../group/delivery/delivered-record.ts'
+import { type DeliveredRecord, parseReceipt, Settlement } from '../group/delivery/delivered-record.ts'
 import { queueGroup } from '../group/settings.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
+import type { Flow } from '../topic/traffic.ts'
 import type { Browsing, LatestDelivery, LogBackend, QueueBackend, SentRecord } from './backend.ts'
 import type { QueueCounts } from './classic.ts'
 import { QueueConsumer } from './consumer.ts'
@@ -118,6 +119,10 @@ export class PublicQueue<T> implements Queue<T> {
     this.name = parts.name
     this.#parts = parts
     if (!parts.needsLog()) this.#choose()
+  }
+
+  get flow(): Flow {
+    return this.#parts.topics.traffic.of('queue', this.name)
   }
 
   get backend(): QueueBackend {
@@ -230,12 +235,15 @@ export class PublicQueue<T> implements Queue<T> {
       (backend) => backend.receive<T>(checked, this.#parts.codec, holder),
       ({ length }) => length > 0,
     )
-    return endUse === undefined ? records : records.finally(endUse)
+    const received = await records.finally(endUse)
+    for (const record of received) record.countIn(this.flow)
+    return received
   }
 
   byReceipt(receipt: string): Settling {
     checkReceipt(receipt)
     const known = this.#mustLookUp(receipt) ? this.#settleLater(receipt) : this.#issuerOf(receipt).byReceipt(receipt)
+    if (known instanceof Settlement) known.countIn(this.flow)
     if (known !== undefined) return known
     throw this.#notIssued(receipt)
   }
@@ -315,6 +323,7 @@ export class PublicQueue<T> implements Queue<T> {
     const own = { ...options }
     return new QueueConsumer<T>({
       preparing: this.#prepare(),
+      flow: seat === undefined ? this.flow : undefined,
       takeSeat: () => seat ?? rules.seats.enter(this.name, false),
       start: (its) => (findLog() ?? this.backend).consume<T>(codec, own, its),
       onMove: (act) => engines.onMove(this.name, act),

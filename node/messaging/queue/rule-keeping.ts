@@ -158,11 +158,16 @@ export class RuleKeeping {
    * Stores a policy and applies it to the existing queues. If `policy` is undefined, removes the policy instead. Fails
    * with `RegistryFull` if the registry has reached its size limit.
    */
-  async setPolicy(namespace: string, name: string, policy: Policy | undefined): Promise<void> {
+  async setPolicy(
+    namespace: string,
+    name: string,
+    policy: Policy | undefined,
+    isOperator = policy?.isOperator,
+  ): Promise<void> {
     const { policies, queues } = this.#options
     await this.catalog.refresh()
     const before = new Map(this.catalog.declared().map((queue) => [queue, this.catalog.rulesOf(queue)]))
-    await policies.write(namespace, name, policy)
+    await policies.write({ namespace, name, isOperator }, policy)
     for (const queue of this.catalog.names().filter((each) => !before.has(each))) {
       await this.applyPolicyTo(queue)
       before.set(queue, undefined)

@@ -36,6 +36,8 @@ export const storedRules = z.object({
   maxPriority: z.int().min(0).max(limits.queueLevelMax).optional(),
   /** A message is dead-lettered after this many deliveries. 0 means no limit. */
   maxReceives: count,
+  /** Set if `maxReceives` is only the protocol's default, which a policy may also raise. */
+  hasDefaultReceives: flag,
   /** If true, a requeued message goes back to its original position instead of to the end of the queue. */
   keepPlace: flag,
   /**

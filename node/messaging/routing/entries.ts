@@ -47,6 +47,7 @@ const storedBinding = z.object({
   headers: z.record(z.string(), z.union([z.string(), z.literal(true)])).optional(),
   match: z.enum(matchKinds).optional(),
   types: z.record(z.string(), z.enum(propertyTypes)).optional(),
+  label: z.string().optional(),
 })
 const exchangeFlags = z.object({
   /** The exchange's original name. Set only if the stored name is a hash, from which the name cannot be recovered. */
@@ -57,6 +58,13 @@ const exchangeFlags = z.object({
   isInternal: z.boolean(),
   /** If true, the exchange is deleted when its last binding is removed. */
   isAutoDelete: z.boolean(),
+  /** If true, a message with the application header `x-delay` is routed only after that many ms. */
+  isDelayed: z.boolean().optional(),
+  /** The application header, or else the standard property, that a consistent-hash exchange hashes. */
+  hashHeader: z.string().optional(),
+  hashProperty: z.string().optional(),
+  /** The gateway's own description, as JSON. Released versions stored neither this field nor the three above. */
+  about: z.string().optional(),
 })
 export type ExchangeFlags = z.infer<typeof exchangeFlags>
 const storedFlags = z.object({ flags: exchangeFlags })
@@ -86,10 +94,10 @@ export function bindingEntryOf(
   { to, name }: Destination | PeerDestination,
   binding: CheckedBinding,
 ): string {
-  const { route, headers = {}, match, types = {} } = binding
+  const { route, headers = {}, match, types = {}, label = '' } = binding
   const sorted = (record: object) => Object.entries(record).sort(([a], [b]) => (a < b ? -1 : 1))
   const about = JSON.stringify([route, match, sorted(headers), ...sorted(types)])
-  return `${bindingEntries}${to}/${name}/${source}/${printOf(about)}`
+  return `${bindingEntries}${to}/${name}/${source}/${printOf(about + label)}`
 }
 
 export function printOf(text: string): string {

@@ -22,13 +22,14 @@ import type {
   TopicName,
 } from '../../base/types.ts'
 import { invalidOption } from '../../base/validate.ts'
-import { nameOf, storedNameOf } from '../../base/wire/namespace.ts'
+import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import { headersOf, headersToResend } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
+import type { Policies } from '../queue/policies.ts'
 import type { Bindings } from '../queue/queue.ts'
 import type { RuleKeeping } from '../queue/rule-keeping.ts'
 import type { TemporaryQueue } from '../queue/temporary/queue.ts'
@@ -65,6 +66,7 @@ export interface RoutingOptions {
   registry: Registry
   topicRegistry: TopicRegistry
   topics: Topics
+  policies: Policies
   clock: Clock
   temporary(): TemporaryQueues
   rules(): Pick<RuleKeeping, 'catalog' | 'intake'>
@@ -118,15 +120,18 @@ export class Routing {
   }
 
   get #table(): RoutingTable {
-    this.#known ??= new RoutingTable(this.#options.registry, this.#existence, (name) =>
-      this.autoDeletion.onUnbound(name),
-    )
+    this.#known ??= new RoutingTable(this.#options.registry, this.#existence, {
+      onUnbound: (name) => this.autoDeletion.onUnbound(name),
+      alternateOf: (name) => this.#options.policies.find(namespaceOf(name), this.nameOf(name), 'exchanges')?.alternate,
+    })
     return this.#known
   }
 
   onEntry(entry: Entry): void {
     this.#known?.onChange(entry.name)
     this.autoDeletion.onEntry(entry)
+    if (entry.name.startsWith(goneExchangeEntries))
+      this.#options.topics.traffic.flows.exchange.delete(entry.name.slice(goneExchangeEntries.length))
     this.temporary.onEntry(entry)
   }
 
@@ -169,13 +174,14 @@ export class Routing {
    * Returns the queues that receive a message, without duplicates. Pass the headers in the form in which they are
    * stored.
    */
-  route({ exchange, namespace, routes }: Address, headers: Headers): Route {
+  route({ exchange, namespace, routes }: Address, headers: Headers, hasDelay = false): Route {
     if (exchange === undefined) return this.#routeByName(namespace, routes)
     const routables = routes.map((route) => ({ route, key: route, headers }))
-    const { queues, temporary } = this.#table.route(exchange, routables)
-    if (temporary.length === 0) return { queues }
+    const { queues, temporary, delayed } = this.#table.route(exchange, routables, hasDelay)
+    if (temporary.length === 0) return { queues, delayed }
     return {
       queues,
+      delayed,
       sendToOthers: (...sent) => [...this.#sendToTemporary(temporary, ...sent)].map(({ copies }) => copies),
     }
   }
@@ -218,8 +224,18 @@ export class Routing {
     const has = this.#table.settings(name)
     const conflict = has && exchangeConflict(name, settings, has)
     if (conflict !== undefined) throw conflict
-    if (has === undefined || (flags !== undefined && this.#table.flags(name) === undefined))
-      await this.#put(`${exchangeEntries}${name}`, { ...settings, flags }, this.#existence.exchange(name))
+    const known = this.#table.flags(name)
+    // An exchange of a released version gets the arguments that the version ignored.
+    const isNews =
+      known === undefined
+        ? flags !== undefined
+        : known.about === undefined && (flags?.hashHeader ?? flags?.hashProperty)
+    if (has === undefined || isNews)
+      await this.#put(
+        `${exchangeEntries}${name}`,
+        { ...settings, flags: flags && { ...flags, ...known } },
+        this.#existence.exchange(name),
+      )
   }
 
   async exchange<T>(text: string, options: ExchangeOptions = {}): Promise<Exchange<T>> {
@@ -255,10 +271,11 @@ export class Routing {
         name,
         ...settings,
         // Temporary queues that share a binding are shown as one queue, whose name is the id of their peer.
-        bindings: [...bindings].map(({ entry: _, source: __, time: ___, to, name, ...binding }) => ({
+        bindings: [...bindings].map(({ entry: _, source: __, time: ___, to, name, label, ...binding }) => ({
           to: to === 'peer' ? 'queue' : to,
           name: name as TopicName,
           ...binding,
+          ...(label && { label }),
         })),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -271,7 +288,8 @@ export class Routing {
     parseTopic(name)
     if (to === 'exchange' && this.#table.settings(name) === undefined) throw noExchange(name)
     const known = this.#table.binding(entry)
-    if (known !== undefined && (known.types !== undefined || binding.types === undefined)) return
+    const adds = (field: 'types' | 'label') => known?.[field] === undefined && binding[field] !== undefined
+    if (known !== undefined && !adds('types') && !adds('label')) return
     if (to === 'queue') await topicRegistry.use(name)
     const after = Math.max(this.#existence[to](name), this.#existence.exchange(parseTopic(source)))
     await this.#put(entry, binding, after)
@@ -279,11 +297,17 @@ export class Routing {
 
   async #unbind(destination: Destination, source: string, options: TypedBindOptions = {}): Promise<void> {
     const { entry, binding } = await this.#bindingOf(destination, source, options)
-    // Version 0.1.0 stored bindings without the types of their header values, so also look for that form.
-    const untyped = bindingEntryOf(parseTopic(source), destination, { ...binding, types: undefined })
-    if (this.#table.binding(entry) !== undefined) await this.#put(entry, undefined, 0)
-    else if (this.#table.binding(untyped)?.types === undefined && this.#table.binding(untyped) !== undefined)
-      await this.#put(untyped, undefined, 0)
+    const [table, { route, label }] = [this.#table, binding]
+    const alike = (lacks: 'types' | 'label') => {
+      const found = table.binding(bindingEntryOf(parseTopic(source), destination, { ...binding, [lacks]: undefined }))
+      return found?.[lacks] === undefined ? found : undefined
+    }
+    // Released versions stored no labels, and version 0.1.0 stored no types of header values.
+    const found = new Set([table.binding(entry) ?? alike('types'), alike('label')].filter((each) => each !== undefined))
+    if (label === undefined && found.size === 0)
+      for (const each of table.bindingsTo(destination))
+        if (each.label && each.source === source && each.route === route) found.add(each)
+    for (const each of found) await this.#put(each.entry, undefined, 0)
     await this.autoDeletion.done()
   }
 
@@ -355,6 +379,7 @@ export class Routing {
       const headers = { ...common, ...headersOf(sending, clock.now()) }
       sent.push(...this.#sendToTemporary(found.temporary, kept, { ...settings, headers, expiresMs }))
     }
+    this.#options.topics.traffic.of('exchange', exchange).onPublished(sent.length, mandatory)
     if (sent.length > 0) return outcomeOf(exchange, sent)
     if (!mandatory) return { queues: 0, copies: 0 }
     const sentence = `no queue is bound to exchange ${exchange} for routing key ${JSON.stringify(route)}, so the message was discarded`
@@ -439,6 +464,8 @@ export interface Address {
 
 export interface Route {
   queues: ReadonlySet<TopicName>
+  /** The exchanges that must get the message after its delay. */
+  delayed?: readonly TopicName[]
   /**
    * Sends the message to the temporary queues. They keep `value` without copying it. The result has one item for each
    * queue or remote peer: a promise, or `'stored'` if the queue has already accepted the message.

@@ -57,14 +57,20 @@ export function checkExchangeChange(change: z.input<typeof changeShape>): z.outp
 
 export function checkBinding(type: ExchangeType, given: TypedBindOptions): CheckedBinding {
   checkObject('options', given)
-  const { types, ...options } = given
+  const { types, label, ...options } = given
   const { route, headers, match } = checkOptions(bindShape, options)
   checkRoute(route)
   if (type === 'consistent-hash' && weightOf(route) === undefined)
     throw invalidOption('route', `is ${shown(route)}: in a consistent-hash exchange it must be a weight from 1 to 9999`)
   if (type !== 'headers' && (headers ?? match) !== undefined)
     throw invalidOption(headers ? 'headers' : 'match', `is for exchanges of type headers, and this one is ${type}`)
-  return { route, ...(headers && { headers }), ...(match && { match }), ...(types && { types }) }
+  return {
+    route,
+    ...(headers && { headers }),
+    ...(match && { match }),
+    ...(types && { types }),
+    ...(label !== undefined && { label }),
+  }
 }
 
 export function checkRouteOptions(options: RouteOptions) {

@@ -1,5 +1,6 @@
 /** An in-memory index of all exchanges and their bindings, for routing. It reads the registry and never writes it. */
 
+import { applicationProperty } from '../../base/message/properties.ts'
 import type { ExchangeSettings, PeerId, TopicName } from '../../base/types.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { goneEntries, type Registry } from '../../cluster/registry/registry.ts'
@@ -26,6 +27,20 @@ interface Known {
   matcher: Matcher | undefined
 }
 
+export interface TableOptions {
+  /** Called when an exchange loses its last binding, unless the only cause is that a peer is absent. */
+  onUnbound(exchange: TopicName): void
+  /** Returns the alternate exchange that a policy gives an exchange. */
+  alternateOf(exchange: string): string | undefined
+}
+
+interface Reached {
+  queues: Set<TopicName>
+  temporary: Binding[]
+  /** The delayed exchanges at which a message with a delay has stopped. */
+  delayed: TopicName[]
+}
+
 export class RoutingTable {
   readonly #registry: Registry
   readonly #existence: Existence
@@ -35,11 +50,10 @@ export class RoutingTable {
   /** The absent peers that have bindings for temporary queues. Those bindings apply again if the peer returns. */
   readonly #absent = new Set<PeerId>()
 
-  readonly #onUnbound: (exchange: TopicName) => void
+  readonly #options: TableOptions
 
-  /** `onUnbound` is called when an exchange loses its last binding, unless the only cause is that a peer is absent. */
-  constructor(registry: Registry, existence: Existence, onUnbound: (exchange: TopicName) => void = () => {}) {
-    this.#onUnbound = onUnbound
+  constructor(registry: Registry, existence: Existence, options: TableOptions) {
+    this.#options = options
     this.#registry = registry
     this.#existence = existence
     for (const prefix of [exchangeEntries, bindingEntries])
@@ -88,6 +102,10 @@ export class RoutingTable {
     return this.#bindings.get(entry)
   }
 
+  bindingsTo({ to, name }: Destination): Binding[] {
+    return [...(this.#byDestination.get(`${to}/${name}`) ?? [])]
+  }
+
   /** Returns the timestamp of the newest binding from or to this queue or exchange, in ms. */
   newestTime({ to, name }: Destination): number {
     let newest = 0
@@ -104,7 +122,8 @@ export class RoutingTable {
    * As in RabbitMQ, an exchange uses its alternate exchange only if none of its own bindings matches. A binding to
    * another exchange counts as a match, even if that exchange then routes the message nowhere.
    */
-  route(exchange: TopicName, routables: readonly Routable[]): { queues: Set<TopicName>; temporary: Binding[] } {
+  route(exchange: TopicName, routables: readonly Routable[], hasDelay = false): Reached {
+    const delayed: TopicName[] = []
     const queues = new Set<TopicName>()
     const temporary: Binding[] = []
     const seen = new Set<string>([exchange])
@@ -112,16 +131,22 @@ export class RoutingTable {
     for (const name of seen) {
       const known = this.#exchanges.get(name)
       if (known?.settings === undefined) continue
+      if (hasDelay && known.flags?.isDelayed) {
+        delayed.push(name as TopicName)
+        continue
+      }
       const found = new Set<Binding>()
-      for (const routable of routables) this.#matcherOf(known, known.settings).match(routable, found)
+      for (const routable of routables)
+        this.#matcherOf(known, known.settings).match(keyed(routable, known.flags), found)
       for (const binding of found) {
         if (binding.to === 'queue') queues.add(binding.name)
         else if (binding.to === 'peer') temporary.push(binding)
         else seen.add(binding.name)
       }
-      if (found.size === 0 && known.settings.alternate !== undefined) seen.add(known.settings.alternate)
+      const alternate = found.size === 0 && (known.settings.alternate ?? this.#options.alternateOf(name))
+      if (alternate) seen.add(alternate)
     }
-    return { queues, temporary }
+    return { queues, temporary, delayed }
   }
 
   #matcherOf(known: Known, { type }: ExchangeSettings): Matcher {
@@ -154,7 +179,7 @@ export class RoutingTable {
     const old = this.#bindings.get(name)
     if (old !== undefined) this.#remove(old)
     if (binding !== undefined) this.#add(binding)
-    if (old !== undefined && !isAway && !this.isBound(old.source)) this.#onUnbound(old.source)
+    if (old !== undefined && !isAway && !this.isBound(old.source)) this.#options.onUnbound(old.source)
   }
 
   #add(binding: Binding): void {
@@ -188,4 +213,10 @@ export class RoutingTable {
     const { settings, bindings } = this.#open(name)
     if (settings === undefined && bindings.size === 0) this.#exchanges.delete(name)
   }
+}
+
+function keyed(message: Routable, flags: ExchangeFlags | undefined): Routable {
+  const { headers } = message
+  if (flags?.hashHeader) return { ...message, key: applicationProperty(headers, flags.hashHeader)?.text ?? '' }
+  return flags?.hashProperty ? { ...message, key: headers[flags.hashProperty] ?? '' } : message
 }

@@ -63,6 +63,7 @@ export interface PublisherOptions {
   meter: Meter | undefined
   /** Called when `auto` has confirmed records that no other peer has. */
   onAlone?: ((count: number) => void) | undefined
+  onConfirmed?(count: number): void
   onFailed(error: unknown): void
   seekCarriers(need: number): void
 }
@@ -304,6 +305,7 @@ export class Publisher implements RecordWriter {
               each.sink.onDone({ feed, seq, index: index + at, copies }, each.count, each.bytes, each.from)
               at += each.count
             }
+            this.#options.onConfirmed?.(at)
             if (copies === 0 && sink.confirm === 'auto') this.#options.onAlone?.(at)
           },
           (error) => {

@@ -153,6 +153,8 @@ export class Publishers {
       announce: (batch, sent) => sync.announce(batch, sent),
       confirmations,
       meter,
+      onConfirmed: (count) =>
+        this.#options.isQueue(topic) && this.#options.traffic.of('queue', topic).add('stored', count),
       onAlone: passingKindOf(topic) ? undefined : (count) => this.#options.secondDisk.onConfirmedAlone(count),
       onFailed: (error) => this.#options.onStorageError(topic, error),
       seekCarriers: (need) => placement.seekCarriers(topic, need),

@@ -53,6 +53,7 @@ import { joinMs, SubscriptionStart } from './subscription-start.ts'
 import { checkName, drainingError, Subscriptions } from './subscriptions.ts'
 import { type FillRequest, TopicFill } from './table-fill.ts'
 import { PublicTopic } from './topic.ts'
+import type { Traffic } from './traffic.ts'
 
 /** Records for the topic go to the queue's log. The log's leader copies them to the topic while it has readers. */
 export interface TopicOfLogQueue {
@@ -76,6 +77,8 @@ export interface TopicsOptions {
   members: Members
   friends: Pick<Friends, 'requestCarry' | 'keep' | 'reach'>
   secondDisk: SecondDisk
+  traffic: Traffic
+  isQueue(topic: TopicName): boolean
   /** Whether the topic stores a queue whose clients expect a second copy of each confirmed message. */
   isStrictQueue(topic: TopicName): boolean
   /** Returns undefined unless the topic has the name of a queue that is on a log. */
@@ -124,8 +127,10 @@ export class Topics {
   #isDiscovering: boolean
   readonly #searched = Promise.withResolvers<void>()
   readonly #offs: (() => void)[]
+  readonly traffic: Traffic
 
   constructor(options: TopicsOptions) {
+    this.traffic = options.traffic
     this.#options = options
     const { clock, presence, placement, registry, discovers, joins } = options
     this.#isDiscovering = discovers

@@ -5,8 +5,10 @@ import { Application } from '../../broker/application.ts'
 import { Broker } from '../../broker/broker.ts'
 import { Connections } from '../../broker/connections.ts'
 import { Endpoints } from '../../broker/endpoints.ts'
+import { Inventory } from '../../broker/inventory.ts'
 import { storedSizes } from '../../broker/namespace-contents.ts'
 import { MeshNamespaces } from '../../broker/namespaces.ts'
+import { Parameters } from '../../broker/parameters.ts'
 import { Scheduler } from '../../broker/schedules.ts'
 import { MeshTenants } from '../../broker/tenants.ts'
 import { UnmetOptions } from '../../broker/unmet-options.ts'
@@ -75,7 +77,22 @@ function withAdministration(
   const namespaces = new MeshNamespaces({ ...rooms, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)
   const unmet = new UnmetOptions(events, options.strict)
-  const administration = { unmet, users, connections, tenancy, usage, hasNamespace }
+  const parameters = new Parameters(entries, users.accounts, tell)
+  const inventory = new Inventory({
+    ...rooms,
+    me: host.id,
+    clock,
+    connections,
+    others: () => others().filter((id) => !members.isUnreachable(id)),
+    members: () => members.entries.peers(),
+    describePeer: async () => ({
+      ...ports.memory?.(),
+      upMs: Math.floor(clock.now()) - logs.run,
+      isDiskFull: events.storage !== 'open',
+      freeBytes: await ports.disk.freeBytes?.().catch(expecting(...diskErrors)),
+    }),
+  })
+  const administration = { unmet, parameters, inventory, users, connections, tenancy, usage, hasNamespace }
   const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,

@@ -1,5 +1,5 @@
 import { sendErrors } from '../../base/tasks.ts'
-import type { PeerId } from '../../base/types.ts'
+import type { PeerId, TopicName } from '../../base/types.ts'
 import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../../base/wire/topic.ts'
 import { MeshSchemas } from '../../broker/schemas.ts'
 import { SecondDisk } from '../../cluster/members/second-disk.ts'
@@ -22,6 +22,7 @@ import { Subjects } from '../../messaging/subject/subjects.ts'
 import { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import { SchemaGate } from '../../messaging/topic/schema-gate.ts'
 import { Topics } from '../../messaging/topic/topics.ts'
+import { Traffic } from '../../messaging/topic/traffic.ts'
 import { ZoneCopy } from '../../messaging/topic/zone-copy.ts'
 import { type Assembly, type MessagingRooms, type NetworkRooms, roomsOf } from './assembly.ts'
 import { queueHostOf } from './queue-host.ts'
@@ -83,6 +84,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   const topics: Topics = new Topics({
     ...base,
     gate,
+    traffic: new Traffic(clock),
+    isQueue: (topic) => !isOwn(topic) && queues.rules.catalog.has(topic),
     isStrictQueue: (topic) => queues.engines.shouldMigrate(topic),
     logQueueOf: (topic) => logs.queues.open(topic),
     logQueueNames: () => logs.queues.names(),
@@ -116,15 +119,16 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     await topics.joined()
     await exchange.level()
   }
+  const policies: Policies = new Policies(entries, tell, (queue) => queues.engines.isQuorum(queue as TopicName))
   const routing: Routing = new Routing({
     ...shared,
+    policies,
     registry: entries,
     temporary: () => temporary,
     rules: () => queues.rules,
     met,
   })
   onClose(() => routing.autoDeletion.close())
-  const policies = new Policies(entries, tell)
   const race = new NameRace({ claims, members, clock: host.clock })
   onClose(() => race.close())
   const bindings = routing.temporary

@@ -5,6 +5,7 @@ import { version } from '../../base/version.ts'
 import { signingKeyOf } from '../../base/wire/key.ts'
 import { endpointKind } from '../../broker/endpoints.ts'
 import { namespaceKind } from '../../broker/namespaces.ts'
+import { parameterKind } from '../../broker/parameters.ts'
 import { quotaKind } from '../../broker/quotas.ts'
 import { cancelledScheduleKind } from '../../broker/schedules.ts'
 import { tenantKind } from '../../broker/tenancy.ts'
@@ -25,7 +26,7 @@ import { logBindingKind } from '../../messaging/log/binding/entries.ts'
 import { growthKind, logKind } from '../../messaging/log/catalog/entries.ts'
 import { logDefaultsKind } from '../../messaging/log/catalog/namespace-defaults.ts'
 import { queueEngineKind } from '../../messaging/queue/engines.ts'
-import { policyKind } from '../../messaging/queue/policies.ts'
+import { policyKinds } from '../../messaging/queue/policies.ts'
 import { soleConsumerKind } from '../../messaging/queue/sole-consumers.ts'
 import { Absences } from '../../messaging/queue/temporary/absences.ts'
 import { routingKinds } from '../../messaging/routing/entries.ts'
@@ -134,7 +135,8 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       ...topicKinds,
       queueKind,
       soleConsumerKind,
-      policyKind,
+      ...policyKinds,
+      parameterKind,
       queueEngineKind,
       clusterSettingKind,
       quotaKind,

@@ -32,6 +32,7 @@ async function onDeleted({ rooms, events }: Assembly, deletion: Deletion): Promi
   const { host, placement, topics, groups } = rooms
   const { topic, by } = deletion
   if (deletion.subscription !== undefined) return topics.onDeleted(deletion)
+  topics.traffic.flows.queue.delete(topic)
   rooms.logs.queues.onDeleted(topic, by === host.id)
   const log = placement.openedLog(topic)
   const event = { topic, by, records: log?.records ?? 0, own: log?.recordsOf(host.id) ?? 0 }

@@ -1,31 +1,12 @@
 /** The management API, asked as `rabbitmqadmin` and the tests of client libraries do. */
-import { request } from 'node:http'
-import { json } from 'node:stream/consumers'
 import * as assert from 'uvu/assert'
-import { type AmqpOptions, serveRabbitmqApi } from '../../../node/amqp.ts'
 import { peerOf } from '../../helper/mesh.ts'
-import { suite, type TestTools } from '../../helper/suite.ts'
+import { suite } from '../../helper/suite.ts'
 import { channelTo, endpointOf, received } from '../amqp091/endpoint.ts'
+import { type Ask, apiOf } from './api.ts'
 import { exported } from './definitions.ts'
 
 const test = suite('gateway')
-
-type Json = ReturnType<typeof JSON.parse>
-type Ask = (method: string, path: string, body?: unknown, headers?: Record<string, string>) => Promise<[number, Json]>
-
-async function apiOf(use: TestTools['use'], options: AmqpOptions): Promise<Ask> {
-  const { endpoint } = use(await serveRabbitmqApi({ listen: '127.0.0.1:0', ...options }))
-  const credentials = Buffer.from('guest:guest').toString('base64')
-  return (method, path, body, headers) =>
-    new Promise((resolve, reject) => {
-      const all = { authorization: `Basic ${credentials}`, 'content-type': 'application/json', ...headers }
-      request(`${endpoint}/api${path}`, { method, headers: all }, async (response) =>
-        resolve([response.statusCode ?? 0, await json(response).catch(() => undefined)]),
-      )
-        .on('error', reject)
-        .end(body === undefined ? '' : JSON.stringify(body))
-    })
-}
 
 test('what is declared over HTTP is there for AMQP, and the other way round', async ({ use }) => {
   const endpoint = await endpointOf(use)

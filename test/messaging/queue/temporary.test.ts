@@ -5,6 +5,7 @@ import type { Rules } from '../../../node/messaging/queue/rules.ts'
 import { SharedMemory } from '../../../node/messaging/queue/temporary/memory.ts'
 import { TemporaryQueue } from '../../../node/messaging/queue/temporary/queue.ts'
 import type { TemporaryConsumer, TemporaryRecord } from '../../../node/messaging/queue/temporary/shared-queue.ts'
+import { Flow } from '../../../node/messaging/topic/traffic.ts'
 import { type HandClock, handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -34,6 +35,7 @@ function open(rules: Rules = {}): Opened {
     name: 'replies',
     rules: () => rules,
     about: '',
+    flow: new Flow(clock),
     onDead: (message, reason) => dead.push(`${textOf(message)} ${reason}`),
     clock,
     memory,

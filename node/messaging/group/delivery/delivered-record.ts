@@ -5,6 +5,7 @@ import { checkExtension } from '../../../base/validate.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { asOriginal } from '../../topic/compaction-copy.ts'
 import { OpenedRecord } from '../../topic/message.ts'
+import type { Flow } from '../../topic/traffic.ts'
 import { checkNackOptions } from '../settings.ts'
 import type { DeliveryId, LoadedRecord, RecordHandler, Settler } from './delivery.ts'
 
@@ -36,16 +37,25 @@ export function decode(
 export class Settlement<D extends DeliveryId> implements Settling {
   readonly #settler: Settler<D>
   readonly #delivery: D
+  #flow: Flow | undefined
 
   constructor(settler: Settler<D>, delivery: D) {
     this.#settler = settler
     this.#delivery = delivery
   }
 
+  /** Makes the first acknowledgement count in a queue's statistics. */
+  countIn(flow: Flow): void {
+    this.#flow = flow
+  }
+
   /** Acknowledges the record. If `isPatient` is true, the write may be delayed by a few milliseconds for batching. */
   ack(isPatient?: boolean): Promise<void> {
     try {
-      return this.#settler.ack(this.#delivery, isPatient)
+      const acked = this.#settler.ack(this.#delivery, isPatient)
+      this.#flow?.add('acked')
+      this.#flow = undefined
+      return acked
     } catch (error) {
       return Promise.reject(error)
     }
@@ -142,6 +152,12 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
 
   get visibilityMs(): number {
     return this.#handler.visibilityMs
+  }
+
+  /** Counts this delivery and its acknowledgement in a queue's statistics. */
+  countIn(flow: Flow): void {
+    flow.onDelivered(this.attempt)
+    this.#settlement.countIn(flow)
   }
 
   isHeld(): boolean {

@@ -22,7 +22,7 @@ export interface TakeRequest {
   readonly runs?: boolean
   readonly where?: string | undefined
   /** Set for a consumer. `room` is its whole credit, which can exceed `max`. */
-  readonly seat?: { readonly isExclusive: boolean; readonly room: number }
+  readonly seat?: { readonly isExclusive: boolean; readonly room: number; readonly priority?: number | undefined }
 }
 
 /** Consecutive messages that have the same facts. The last three are 0 for messages that are only browsed. */

@@ -72,6 +72,7 @@ const request = z.discriminatedUnion('do', [
     options: z.record(z.string(), z.unknown()).transform((options) => options as TypedBindOptions),
     // Added after 0.1.0.
     types: z.record(z.string(), z.enum(propertyTypes)).optional(),
+    label: z.string().optional(),
   }),
 ])
 export type QueueRequest = z.output<typeof request>

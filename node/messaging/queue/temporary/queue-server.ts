@@ -94,7 +94,7 @@ export class QueueServer {
         return { re: 'done', id }
       case 'bind':
       case 'unbind':
-        queue[request.do](request.exchange, { ...request.options, types: request.types }).then(
+        queue[request.do](request.exchange, { ...request.options, types: request.types, label: request.label }).then(
           () => this.#options.reply(from, { re: 'done', id }),
           (error) => this.#options.reply(from, { re: 'failed', id, reason: reasonOf(error) }),
         )

@@ -10,6 +10,7 @@ import type { Selector } from '../../../base/message/selector/selector.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
 import type { DeadReason, Headers } from '../../../base/types.ts'
 import { nameOf } from '../../../base/wire/namespace.ts'
+import type { Flow } from '../../topic/traffic.ts'
 import { isRefusing, type Rules } from '../rules.ts'
 import type { SharedMemory } from './memory.ts'
 import type { TemporaryBindings } from './queues.ts'
@@ -32,6 +33,7 @@ export interface TemporaryQueueParts {
   rules(): Omit<Rules, 'delayMs'>
   about: string
   clock: Clock
+  flow: Flow
   memory: SharedMemory
   bindings: Pick<TemporaryBindings, 'bind' | 'unbind'>
   onDead(message: TemporaryMessage, reason: DeadReason): void
@@ -127,6 +129,10 @@ export class TemporaryQueue implements SharedQueue {
     if (!isRefusing(rules)) this.#enforceLengthLimit()
   }
 
+  get rules(): Rules {
+    return this.#rules
+  }
+
   get ready(): number {
     return this.#waiting.length
   }
@@ -161,6 +167,7 @@ export class TemporaryQueue implements SharedQueue {
     this.#bytes += size
     if (rules.maxPriority !== undefined) record.priority = Math.min(rankIn(headers), rules.maxPriority)
     record.time = clock.now()
+    this.#parts.flow.add('stored', 1, record.time)
     this.#waiting.add(record)
     this.#selections?.onReady(record, 'add')
     this.#newest = record
@@ -293,6 +300,7 @@ export class TemporaryQueue implements SharedQueue {
     this.#inFlight--
     this.#releaseMemory(sizeOf(record))
     if (reason !== undefined) this.#parts.onDead(record, reason)
+    else this.#parts.flow.add('acked')
     this.deliver()
   }
 
@@ -348,7 +356,7 @@ export class TemporaryQueue implements SharedQueue {
     this.#waiting.remove(record)
     this.#selections?.remove(record)
     record.place = 'out'
-    record.attempt++
+    this.#parts.flow.onDelivered(++record.attempt)
     this.#inFlight++
     return record
   }

@@ -207,6 +207,11 @@ export class TemporaryQueues {
     return [...this.#byName.keys(), ...this.#chosenNames().filter((name) => this.has(name))]
   }
 
+  /** Returns the queues in this peer's memory. */
+  own(): MapIterator<TemporaryQueue> {
+    return this.#byName.values()
+  }
+
   #chosenNames(): string[] {
     return [...this.#options.registry.names(temporaryEntries)].map((entry) => entry.slice(temporaryEntries.length))
   }
@@ -373,7 +378,7 @@ export class TemporaryQueues {
   }
 
   #create(name: string, id: string | undefined, options: TemporaryOptions, endClaim: () => void): TemporaryQueue {
-    const { clock, bindings, onDead } = this.#options
+    const { clock, bindings, onDead, topics } = this.#options
     const { about = '' } = options
     const rules = () => this.#options.policies.applyTo(name, options.rules ?? noRules)
     const target = id ?? name
@@ -382,11 +387,13 @@ export class TemporaryQueues {
       rules,
       about,
       clock,
+      flow: topics.traffic.of('queue', name),
       memory: this.#memory,
       bindings,
       onDead: (message, reason) => onDead(name, rules(), message, reason),
       onDeleted: () => {
         endClaim()
+        topics.traffic.flows.queue.delete(name)
         this.#sharedIds.delete(name)
         this.#memory.giveBack(queueBytes)
         this.#byName.delete(name)

@@ -138,12 +138,12 @@ export class RemoteQueue implements SharedQueue {
     await this.#ask({ do: 'delete' })
   }
 
-  async bind(exchange: string, { types, ...options }: TypedBindOptions = {}): Promise<void> {
-    await this.#ask({ do: 'bind', exchange, options, types })
+  async bind(exchange: string, { types, label, ...options }: TypedBindOptions = {}): Promise<void> {
+    await this.#ask({ do: 'bind', exchange, options, types, label })
   }
 
-  async unbind(exchange: string, { types, ...options }: TypedBindOptions = {}): Promise<void> {
-    await this.#ask({ do: 'unbind', exchange, options, types })
+  async unbind(exchange: string, { types, label, ...options }: TypedBindOptions = {}): Promise<void> {
+    await this.#ask({ do: 'unbind', exchange, options, types, label })
   }
 
   #newId(): string {
@@ -185,7 +185,13 @@ export class RemoteQueue implements SharedQueue {
 type RequestBody =
   | { do: 'take' | 'count' | 'purge' | 'delete'; run?: number | undefined }
   | { do: 'browse'; from: number; until: number | undefined; selector: string | undefined }
-  | { do: 'bind' | 'unbind'; exchange: string; options: TypedBindOptions; types: TypedBindOptions['types'] }
+  | {
+      do: 'bind' | 'unbind'
+      exchange: string
+      options: TypedBindOptions
+      types: TypedBindOptions['types']
+      label: string | undefined
+    }
 
 /**
  * Sends acks, nacks and rejects to the other peer. Consecutive calls of the same kind share a message if they are made

@@ -137,7 +137,7 @@ export class LogConsumer<T> extends PullIterator<DeliveredRecord<T>> implements 
     this.#gathering?.cancel()
     this.#gathering = undefined
     if (this.#take !== undefined || this.isOver || this.waiting === 0 || room <= 0) return
-    const seat = { isExclusive: this.#seat.isExclusive, room }
+    const seat = { isExclusive: this.#seat.isExclusive, priority: this.#seat.priority || undefined, room }
     const wanted = { max: Math.min(room, this.#size), waitMs: limits.queuePollMs, where: this.#where, seat }
     const asker = { holder: queue.holderOf(this.#seat), number: ++this.#takes }
     const take = new Take(queue, { ...asker, ...wanted }, queue.settler.returned())

@@ -127,7 +127,11 @@ export class LogQueue implements LogBackend {
 
   async admit(seat: QueueSeat): Promise<void> {
     const holder = this.holderOf(seat)
-    const wanted = { max: 0, waitMs: 0, seat: { isExclusive: seat.isExclusive, room: 0 } }
+    const wanted = {
+      max: 0,
+      waitMs: 0,
+      seat: { isExclusive: seat.isExclusive, priority: seat.priority || undefined, room: 0 },
+    }
     try {
       await new Take(this, { holder, number: 0, ...wanted }, this.settler.done()).result
     } catch (error) {

@@ -107,6 +107,7 @@ export class LogWriter implements RecordWriter {
 
   #onDone({ sink, records, bytes, from }: Write, offset: number, copies: number): void {
     this.#release(bytes)
+    this.#logs.topics.traffic.of('queue', this.#log.name).add('stored', records.length)
     sink.onDone({ feed: this.#log.feed, seq: offset + 1, index: offset, copies }, records.length, bytes, from)
   }
 

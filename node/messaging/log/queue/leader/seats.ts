@@ -7,6 +7,7 @@ import { type Holder, processOf } from '../calls.ts'
 import type { QueueLeader } from './leader.ts'
 
 export interface Seat {
+  readonly priority: number
   /** The credit that the consumer has not used. It counts until `roomUntil`, by when the consumer should ask again. */
   room: number
   roomUntil: number
@@ -25,7 +26,7 @@ export class Seats {
   }
 
   /** Seats a consumer, or returns the consumer with which it conflicts. */
-  enter(holder: Holder, isExclusive: boolean): Seat | Holder {
+  enter(holder: Holder, isExclusive: boolean, priority = 0): Seat | Holder {
     const { book, isFifo } = this.#leader
     const known = this.all.get(holder)
     if (known !== undefined) return known
@@ -34,7 +35,7 @@ export class Seats {
     if (other !== undefined && other !== holder && (isExclusive || sole?.isExclusive)) return other
     if (isExclusive && sole === undefined) book.learn({ sole: { holder, isExclusive } })
     const lanes = [...((!isFifo && book.held.get(holder)) || [])].flatMap((offset) => book.index.laneOf(offset) ?? [])
-    return getOrAdd(this.all, holder, () => ({ room: 0, roomUntil: 0, lanes: new Set(lanes) }))
+    return getOrAdd(this.all, holder, () => ({ priority, room: 0, roomUntil: 0, lanes: new Set(lanes) }))
   }
 
   leave(holder: Holder): void {
@@ -48,14 +49,27 @@ export class Seats {
     return (this.#leader.book.facts.sole?.holder ?? holder) === holder
   }
 
-  /** Applies the rule `singleActive`. */
+  /** Whether a consumer with a higher priority has room, or waits to become the single active consumer. */
+  isOutranked(priority: number): boolean {
+    const { rules, steadyNow } = this.#leader
+    return this.all
+      .values()
+      .some((seat) => seat.priority > priority && (rules.singleActive || (seat.room > 0 && seat.roomUntil > steadyNow)))
+  }
+
+  /** Applies the rule `singleActive`. An outranked consumer stays active until it has settled its messages. */
   chooseActive(): void {
     const { book, rules } = this.#leader
     const { sole } = book.facts
-    if (sole?.isExclusive || (sole !== undefined) === (rules.singleActive === true)) return
-    const [holder] = this.all.keys()
-    if (sole !== undefined) book.learn({ sole: undefined })
-    else if (holder !== undefined) book.learn({ sole: { holder, isExclusive: false } })
+    if (sole?.isExclusive) return
+    if (!rules.singleActive) {
+      if (sole !== undefined) book.learn({ sole: undefined })
+      return
+    }
+    const active = sole && this.all.get(sole.holder)
+    if (sole && (!active || book.held.get(sole.holder)?.size || !this.isOutranked(active.priority))) return
+    const [holder] = this.all.entries().find(([, { priority }]) => !this.isOutranked(priority)) ?? []
+    if (holder !== undefined) book.learn({ sole: { holder, isExclusive: false } })
   }
 
   /**

@@ -52,7 +52,7 @@ export class Takers {
 
   async take(request: TakeRequest, arrivedAt: number): Promise<Taken> {
     const leader = this.#leader
-    const seat = request.seat && leader.seats.enter(request.holder, request.seat.isExclusive)
+    const seat = request.seat && leader.seats.enter(request.holder, request.seat.isExclusive, request.seat.priority)
     const answer =
       typeof seat === 'string'
         ? { ...none, rival: processOf(seat).peer }
@@ -78,9 +78,13 @@ export class Takers {
     const all = [...this.#waiting.values()]
     for (const taker of all) taker.selection = selections.of(taker.request.where, taker.end)
     const mayLend = isServing && !isPaused && book.index.counts.ready > 0
-    let takers = mayLend ? all.filter(({ seat, request }) => !seat || seats.isActive(request.holder)) : []
+    const takers = mayLend ? all.filter(({ seat, request }) => !seat || seats.isActive(request.holder)) : []
     for (const taker of takers) for (const lane of taker.seat?.lanes ?? []) this.#continue(taker, lane)
-    while (takers.length > 0) takers = takers.filter((taker) => this.#takeTurn(taker))
+    const ranks = Map.groupBy(takers, ({ seat }) => seat?.priority ?? 0)
+    for (const [priority, equals] of [...ranks].sort(([a], [b]) => b - a)) {
+      let left = seats.isOutranked(priority) ? equals.filter(({ seat }) => seat === undefined) : equals
+      while (left.length > 0) left = left.filter((taker) => this.#takeTurn(taker))
+    }
     return all.filter(({ offsets, isHurried, selection }) => offsets.length > 0 || (isHurried && selection))
   }
 
