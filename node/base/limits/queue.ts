@@ -125,6 +125,8 @@ export const queueLimits = {
   queueCompactBytesMin: 64 * MiB,
   /** How long a migration waits for the messages in flight. The queue delivers the remaining messages again. */
   queueMigrationWaitMs: 10 * second,
+  /** A peer remembers which queues have got this many waiting dead letters. Beyond that, retries make duplicates. */
+  queuePartlyDeadMax: 200_000,
   /** The default of the rule `backoffMaxMs`. */
   queueBackoffMsMax: 900 * second,
   /** The memory for this peer's temporary queues and their messages. Above the limit, writes fail with `QueueFull`. */

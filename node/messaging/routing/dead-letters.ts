@@ -5,6 +5,7 @@
  */
 
 import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import { isCycle, withDeath } from '../../base/message/deaths.ts'
 import { deadLetterHeaders, deathsHeader, jmsHeaders, routingHeaders, sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
@@ -12,6 +13,7 @@ import { operatingErrors, sendErrors } from '../../base/tasks.ts'
 import type { DeadReason, GroupSettings, Headers, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { jsonOf } from '../../base/wire/json.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import { forwardingQueue, nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
 import { headersWithoutTimes } from '../queue/headers.ts'
@@ -41,6 +43,8 @@ export class DeadLetters {
   readonly #options: DeadLettersOptions
   #met: Promise<void> | undefined
   #isForwarding = false
+  /** For each dead letter that only some of its destinations have taken, those destinations. A retry skips them. */
+  readonly #reached = new Map<string, TopicName[]>()
 
   constructor(options: DeadLettersOptions) {
     this.#options = options
@@ -99,9 +103,14 @@ export class DeadLetters {
       [deathsHeader]: this.#historyOf(name, letter.headers, reason),
     }
     const found = routing.route({ exchange, namespace: namespaceOf(queue), routes }, headers)
+    const index = letter.headers[deadLetterHeaders.index]
+    const key = `${queue} ${letter.headers[deadLetterHeaders.feed]} ${index}`
+    const reached = this.#reached.get(key)
     // Ignore failures of temporary queues, because a full temporary queue is meant to drop the dead letter.
     const others = Promise.allSettled(
-      found.sendToOthers?.(new Uint8Array(letter.value), { headers })?.filter((sent) => sent !== 'stored') ?? [],
+      reached
+        ? []
+        : (found.sendToOthers?.(new Uint8Array(letter.value), { headers })?.filter((sent) => sent !== 'stored') ?? []),
     )
     const targets = [...found.queues].filter((target) => !isCycle(headers, queues.rules.catalog.nameOf(target)))
     const isReplicated = queues.engines.logs.has(queue as TopicName)
@@ -112,7 +121,19 @@ export class DeadLetters {
       throw new GrapevineError('NoExchange', message, { exchange: exchange ?? '' })
     }
     const how = { isReplicated, isForced: !mustArrive }
-    await Promise.all([others, ...targets.map((target) => this.#append(target, { ...letter, headers }, how))])
+    const done = [...(reached ?? [])]
+    const append = (target: TopicName) =>
+      this.#append(target, { ...letter, headers }, how).then(() => done.push(target))
+    const results = await Promise.allSettled([
+      others,
+      ...targets.filter((target) => !done.includes(target)).map(append),
+    ])
+    const failed = results.find((result) => result.status === 'rejected')
+    this.#reached.delete(key)
+    if (failed === undefined) return
+    if (index !== undefined && (done.length > 0 || found.sendToOthers))
+      setBounded(this.#reached, key, done, limits.queuePartlyDeadMax)
+    throw failed.reason
   }
 
   /** Starts to route the dead letters that peers of version 0.1.0 put into the queue `amqp-dead-letters`. */

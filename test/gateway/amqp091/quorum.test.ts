@@ -36,6 +36,34 @@ test(
   { deadlineMs: 90_000 },
 )
 
+test('a dead letter that waits for one full queue reaches its other queues once', async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  await endpoint.peer.namespaces.configure('/', { queueEngine: 'log' })
+  const channel = await channelTo(use, endpoint)
+  const overflow = 'reject-publish'
+  for (const [name, options] of Object.entries({
+    full: { maxLength: 1, overflow },
+    free: {},
+    brief: { durable: false },
+  })) {
+    await channel.assertQueue(name, options)
+    await channel.bindQueue(name, 'amq.fanout', '')
+  }
+  await channel.assertQueue('jobs', {
+    overflow,
+    deadLetterExchange: 'amq.fanout',
+    arguments: { ...quorum, 'x-dead-letter-strategy': 'at-least-once' },
+  })
+  for (const name of ['full', 'jobs']) channel.sendToQueue(name, Buffer.from(name))
+  await channel.waitForConfirms()
+  channel.reject(await channel.get('jobs'), false)
+  const countOf = async (name) => (await channel.checkQueue(name)).messageCount
+  await until(() => countOf('free'))
+  assert.equal(textsOf(await received(channel, 'full', 2)), ['full', 'jobs'])
+  await until(async () => (await endpoint.peer.queue('jobs').stats()).records === 0)
+  assert.equal([await countOf('free'), await countOf('brief')], [1, 1])
+})
+
 test('a quorum queue has two priorities, and without a delivery limit requeues at the back', async ({ use }) => {
   const channel = await channelTo(use, await endpointOf(use))
   await channel.assertQueue('jobs', { arguments: { ...quorum, 'x-delivery-limit': -1 } })
