@@ -80,6 +80,7 @@ const doors = [
   'node/base/diagnosis/diagnosis.ts',
   'node/base/ports.ts',
   'node/base/tasks.ts',
+  'node/base/wire/file-text.ts',
   'node/create.ts',
   'sim/index.ts',
   'node/cluster/registry/entry.ts',

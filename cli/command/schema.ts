@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises'
 import { type Command, Option } from 'commander'
 import type { Compatibility, SchemaFormat, Schemas } from '../../node/index.ts'
 import { atLeastOne } from '../argument.ts'
@@ -7,6 +6,7 @@ import { reportDeleted } from '../existing.ts'
 import type { Noun } from '../noun.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { note, table, write, writeJson } from '../output.ts'
+import { readTextFile } from '../text.ts'
 
 export const schema: Noun = {
   name: 'schema',
@@ -93,7 +93,7 @@ async function create(
   file: string,
   options: PlaceOptions & { schemaFormat: SchemaFormat },
 ): Promise<void> {
-  const definition = { format: options.schemaFormat, schema: await readFile(file, 'utf8') }
+  const definition = { format: options.schemaFormat, schema: await readTextFile(file) }
   const added = await withSchemas(options, (schemas) => schemas.register(subject, definition))
   if (options.json) await writeJson(added)
   else note(`the schema is version ${added.version} of ${subject}, and has the id ${added.id}`)

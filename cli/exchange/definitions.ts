@@ -1,10 +1,9 @@
 /** `grapevine exchange import` and `export`, which use the definitions format of RabbitMQ. */
-import { readFile } from 'node:fs/promises'
 import { GrapevineError } from '../../node/index.ts'
 import { parseExactly, trailingCommaIn } from '../document.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
-import { textOf } from '../text.ts'
+import { readTextFile } from '../text.ts'
 
 export async function exportAll(options: PlaceOptions): Promise<void> {
   const { exportDefinitions } = await import('../../node/amqp.ts')
@@ -27,12 +26,7 @@ export async function importFile(file: string, options: PlaceOptions): Promise<v
 async function definitionsIn(file: string): Promise<unknown> {
   const refuse = (reason: string, cause: unknown) =>
     new GrapevineError('InvalidOption', `${file} ${reason}`, { option: 'file' }, cause)
-  const text = await readFile(file)
-    .then(textOf)
-    .catch((error: NodeJS.ErrnoException) => {
-      const isEncoding = error.code === 'ERR_ENCODING_INVALID_ENCODED_DATA'
-      throw refuse(`cannot be read: ${isEncoding ? 'it is not UTF-8, so save it as UTF-8' : error.message}`, error)
-    })
+  const text = await readTextFile(file)
   try {
     // Long numbers become strings, because header bindings compare strings. The `x-` arguments stay numbers.
     return parseExactly(text, (field) => !field.startsWith('x-'))

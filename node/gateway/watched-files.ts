@@ -6,6 +6,7 @@ import { open } from 'node:fs/promises'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { warnOfFailure } from '../base/tasks.ts'
+import { encodingOf } from '../base/wire/file-text.ts'
 
 export interface WatchedFilesOptions<T> {
   paths: readonly string[]
@@ -125,8 +126,7 @@ async function fileOf(path: string, option: string, isPrivate: boolean): Promise
   }
 }
 
-/** Decodes a file as UTF-8, or as UTF-16 if the file starts with a UTF-16 byte order mark. PowerShell writes UTF-16. */
+/** Released versions read a file with invalid bytes, as in a comment, so such a file is not refused. */
 function textOf(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2)
-  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8').decode(bytes)
+  return new TextDecoder(encodingOf(bytes)).decode(bytes)
 }

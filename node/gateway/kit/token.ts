@@ -6,6 +6,7 @@ import { createHmac, createPublicKey, createSecretKey, type KeyObject, timingSaf
 import { readFile } from 'node:fs/promises'
 import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
+import { encodingOf } from '../../base/wire/file-text.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 
 /** RFC 7518 requires a secret that is at least as long as the hash. */
@@ -27,9 +28,12 @@ export async function tokenKeyOf(source: string | Uint8Array): Promise<KeyObject
     typeof source === 'string'
       ? await readFile(source).catch((error) => Promise.reject(refuse(`cannot read ${source}: ${error.code}`)))
       : Buffer.from(source)
-  const key = publicKeyIn(bytes)
+  // A public key in UTF-16 must not pass for a shared secret, with which anybody could then sign tokens.
+  const text = new TextDecoder(encodingOf(bytes)).decode(bytes)
+  const isPem = text.includes('-----BEGIN')
+  const key = publicKeyIn(isPem ? Buffer.from(text) : bytes)
   if (key !== undefined && familyByKey[key.asymmetricKeyType ?? ''] !== undefined) return key
-  if (key !== undefined || bytes.includes('-----BEGIN')) throw refuse('the public key must be an RSA or ECDSA key')
+  if (key !== undefined || isPem) throw refuse('the public key must be an RSA or ECDSA key')
   if (bytes.length < secretBytesMin) throw refuse(`a secret needs at least ${secretBytesMin} bytes`)
   return createSecretKey(bytes)
 }
