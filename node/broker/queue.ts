@@ -6,15 +6,20 @@ import { isError } from '../base/errors.ts'
 import type { TypedBindOptions } from '../base/message/properties.ts'
 import type { Selector } from '../base/message/selector/selector.ts'
 import type { Headers, TopicName } from '../base/types.ts'
+import { subjectHeaders } from '../base/wire/subject.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
 import type { QueueCounts } from '../messaging/queue/temporary/shared-queue.ts'
 import type { Flow } from '../messaging/topic/traffic.ts'
 import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
+import { brokerErrors } from './errors.ts'
 import { Exchanges } from './exchanges.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 
 export type { QueueCounts }
+
+/** The name of an MQTT shared subscription's queue begins with this. */
+export const sharePrefix = '$share/'
 
 export interface BrowsedMessage {
   readonly value: Uint8Array
@@ -103,19 +108,64 @@ export class BrokerQueue {
   }
 
   async take(): Promise<Delivery | undefined> {
-    return this.#unlessGone(this.#with('read').take())
+    const delivery = await this.#unlessGone(this.#with('read').take())
+    if (delivery === undefined || this.#mayRead(delivery.headers)) return delivery
+    delivery.returnUnused()
+    throw this.#guard.refusal('forbidden', 'queue', this.name)
   }
 
-  /** Resolves when the queue has accepted the consumer. `sink.hasRoom` can be called before then. */
+  /**
+   * Resolves when the queue has accepted the consumer. `sink.hasRoom` can be called before then. The consumer is
+   * cancelled when its user may no longer read the queue.
+   */
   async consume(options: ConsumeOptions, sink: Sink): Promise<Consumer> {
-    const consumer = await this.#unlessGone(this.#with('read').consume(options, sink))
+    const { users, clock } = this.#parts
+    let [unwatch, isCancelled] = [() => {}, false]
+    const guarded: Sink = {
+      hasRoom: () => sink.hasRoom(),
+      mayRead: (headers) => this.#mayRead(headers) && sink.mayRead?.(headers) !== false,
+      onDelivery: (delivery) => sink.onDelivery(delivery),
+      onCancelled() {
+        isCancelled = true
+        unwatch()
+        sink.onCancelled()
+      },
+    }
+    const consumer = await this.#unlessGone(this.#with('read').consume(options, guarded))
     if (consumer === undefined) throw this.#guard.refusal('exclusive-consumer', 'queue', this.name)
-    return consumer
+    const close = () => {
+      unwatch()
+      return consumer.close()
+    }
+    const check = () => {
+      // A user who has lost the whole namespace loses the connection instead.
+      if (this.#guard.may('read', this.name) || !this.#guard.user.mayEnter(this.#guard.namespace)) return
+      close().catch(clock.tasks.reporting('close a consumer', brokerErrors))
+      guarded.onCancelled()
+    }
+    if (!isCancelled) unwatch = users.accounts.watch(check)
+    check()
+    return {
+      grant: (credit, isFirm) => consumer.grant(credit, isFirm),
+      resume: () => consumer.resume(),
+      offered: async (isOver) => consumer.offered?.(isOver),
+      close,
+    }
   }
 
   /** Yields the messages that are in the queue now, without consuming them. */
   browse(selector?: Selector): AsyncIterable<BrowsedMessage> {
-    return this.#with('read').browse(selector)
+    return this.#readable(this.#with('read').browse(selector))
+  }
+
+  async *#readable(messages: AsyncIterable<BrowsedMessage>): AsyncGenerator<BrowsedMessage> {
+    for await (const message of messages) if (this.#mayRead(message.headers)) yield message
+  }
+
+  /** Each member of a shared subscription may read its queue, but only the subjects that the member may read. */
+  #mayRead(headers: Headers): boolean {
+    const subject = this.name.startsWith(sharePrefix) ? headers[subjectHeaders.name] : undefined
+    return subject === undefined || this.#guard.may('read', subject)
   }
 
   /** Removes the messages that are not in flight, and resolves with their number. */

@@ -1,11 +1,13 @@
 /** A wildcard can match subjects that its user may not read. Its subscriptions leave those to other users. */
 
+import { connect as connectAmqp } from 'amqplib'
 import rhea from 'rhea'
 import * as assert from 'uvu/assert'
 import { serveAmqp } from '../../node/amqp.ts'
 import { anybody } from '../../node/broker/permissions.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
 import { connectTo, eventOf } from './amqp10/client.ts'
 import { clusterOf, durable } from './mqtt/client.ts'
 import { StompClient, serverOf } from './stomp/client.ts'
@@ -120,6 +122,31 @@ test('the connections of one user share the binding of a global no-local subscri
     await eventOf((await connectTo(use, server)).open_receiver({ name: 'all', source }), 'receiver_open')
   const [{ queue }] = await peer.subjects().bindings()
   assert.is((await use(peer.broker.enter(anybody, '/')).subjects.bindings(queue)).length, 1)
+})
+
+test('AMQP gets only the readable subjects of a shared subscription, and nothing once its user may not read', async ({
+  use,
+}) => {
+  const { as, publish, peer } = await plantOf(use)
+  const boss = await as('boss', durable('boss'))
+  await boss.subscribe(share)
+  await boss.disconnect()
+  await publish()
+  const { address } = use(await serveAmqp({ peer, listen: '127.0.0.1:0' }))
+  const ann = use(await connectAmqp(`amqp://ann:secret@${address}`))
+  const refused = await (await ann.createChannel())
+    .on('error', () => undefined)
+    .get(share)
+    .catch(({ code }) => code)
+  assert.is(refused, 403)
+  const [channel, got] = [await ann.createChannel(), []]
+  await channel.assertQueue('brief', { durable: false })
+  for (const queue of [share, 'brief'])
+    await channel.consume(queue, (message) => got.push(message?.content.toString() ?? 'cancelled'))
+  await until(() => got.length > 0)
+  await peer.users.setRights('ann', '/', { write: '.*' })
+  await until(() => got.length === 3)
+  assert.equal(got, ['open', 'cancelled', 'cancelled'])
 })
 
 test.run()
