@@ -2,6 +2,10 @@
 import { KiB, MiB } from './units.ts'
 
 export const mqttLimits = {
+  /** A ping waits behind earlier packets for at most this time, or for a quarter of the keep-alive. */
+  mqttPingWaitMs: 1_000,
+  /** How often a shared subscription declares its queue, if another peer keeps deleting the queue as unused. */
+  mqttShareAttemptsMax: 5,
   /**
    * The maximum size of a packet, which leaves room in a record for Grapevine's own headers. A larger packet closes the
    * connection before it is buffered.

@@ -36,4 +36,6 @@ export const subjectLimits = {
   sessionSaveMs: 1 * second,
   /** How long a subscription or a new session waits for a silent peer, before it goes on with what this peer has. */
   subjectAskMs: 2 * second,
+  /** While friends do not answer, a will is retained only after this time. By then a partition has been noticed. */
+  willDoubtMs: 30 * second,
 } as const

@@ -52,8 +52,6 @@ export class MqttClient {
       case 'pubrec':
       case 'pubcomp':
         return deliveries.onAck(packet.cmd, packet.messageId as number, packet.reasonCode)
-      case 'subscribe':
-        return this.#subscribe(packet)
       case 'unsubscribe':
         return this.#unsubscribe(packet)
       case 'pingreq':
@@ -74,29 +72,18 @@ export class MqttClient {
     this.#shares.resume()
   }
 
-  async #subscribe({ messageId, subscriptions, properties }: ISubscribePacket): Promise<void> {
+  /** Executes consecutive requests with one write of the session. Rejects with `MqttError`. */
+  async subscribe(requests: readonly ISubscribePacket[]): Promise<void> {
     const { scope, reading, session, writer } = this.link
-    checkProperties(properties)
-    checkRequest(
-      messageId,
-      subscriptions.map(({ topic }) => topic),
-    )
-    if (
-      properties?.subscriptionIdentifier === 0 ||
-      subscriptions.some(({ topic, nl }) => nl && isShared(topic) && writer.version === 5)
-    )
-      throw new MqttError(
-        'protocolError',
-        'a subscription has the identifier 0, or is shared and has the option No Local',
-      )
+    for (const request of requests) checkSubscribe(request, writer.version)
     // The client's earlier messages must not match the new filters, and its retained messages must.
     await this.publisher.idle()
     const add = await scope.subjects.prepareFilters(
       reading,
-      subscriptions.some(({ rh }) => rh !== 2),
+      requests.some(({ subscriptions }) => subscriptions.some(({ rh }) => rh !== 2)),
     )
     this.deliveries.isPaused = true
-    const grant = async (subscription: ISubscription) => {
+    const grant = async (subscription: ISubscription, { properties }: ISubscribePacket) => {
       try {
         await this.#add(subscription, properties?.subscriptionIdentifier ?? 0, add)
         return subscription.qos
@@ -106,9 +93,12 @@ export class MqttClient {
       }
     }
     // Shared subscriptions wait for other peers, so they are added concurrently.
-    const granted = await Promise.all(subscriptions.map(grant))
+    const granted = await Promise.all(
+      requests.map((request) => Promise.all(request.subscriptions.map((each) => grant(each, request)))),
+    )
     await session.saveIfDurable()
-    writer.packet({ cmd: 'suback', messageId, granted })
+    for (const [at, { messageId }] of requests.entries())
+      writer.packet({ cmd: 'suback', messageId, granted: granted[at] ?? [] })
     this.deliveries.isPaused = false
     this.#onRoom()
   }
@@ -141,6 +131,22 @@ export class MqttClient {
     if (granted.includes(reasons.success)) await session.saveIfDurable()
     writer.packet({ cmd: 'unsuback', messageId, granted })
   }
+}
+
+function checkSubscribe({ messageId, subscriptions, properties }: ISubscribePacket, version: number): void {
+  checkProperties(properties)
+  checkRequest(
+    messageId,
+    subscriptions.map(({ topic }) => topic),
+  )
+  if (
+    properties?.subscriptionIdentifier === 0 ||
+    subscriptions.some(({ topic, nl }) => nl && isShared(topic) && version === 5)
+  )
+    throw new MqttError(
+      'protocolError',
+      'a subscription has the identifier 0, or is shared and has the option No Local',
+    )
 }
 
 /** A wildcard must be a whole level, and `#` must be the last level. */

@@ -1,10 +1,11 @@
 /** An MQTT connection. It executes the client's packets one at a time and in order, and ends the client's session. */
-import type { IConnectPacket, IDisconnectPacket, IPublishPacket, Packet } from 'mqtt-packet'
+import type { IConnectPacket, IDisconnectPacket, IPublishPacket, ISubscribePacket, Packet } from 'mqtt-packet'
 import { limits } from '../../base/limits.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { SubjectSink } from '../../broker/subjects.ts'
+import type { Timer } from '../contract.ts'
 import { type ClientConnection, type Conversation, type ConversationStatus, closingReason } from '../kit/connection.ts'
 import type { Logins } from '../kit/login.ts'
 import { MqttClient } from './client.ts'
@@ -48,6 +49,8 @@ export class Connection implements Conversation {
   /** Resolves when the packet that has to wait is executed. Undefined while no packet has to wait. */
   #working: Promise<void> | undefined
   #isReading = true
+  #keepAliveMs = 0
+  #pingTimer: Timer | undefined
   /** True once further packets are ignored. A client that only closes its socket still has its packets executed. */
   #isFailed = false
   /** Defined once the connection has begun to end. */
@@ -82,6 +85,19 @@ export class Connection implements Conversation {
     this.#writer.version = this.#reader.version || this.#writer.version
     if (this.#working === undefined) this.#work()
     else this.#hold(chunk.length + packetBytes * (this.#inputs.length - waiting))
+    this.#watchPings()
+  }
+
+  /** Clients use a ping to learn that their earlier packets are done, so it overtakes them only after a while. */
+  #watchPings(): void {
+    if (this.#inputs.length === 0 || this.#keepAliveMs === 0 || this.#isEnding) return
+    this.#pingTimer ??= this.#client.clock.after(Math.min(this.#keepAliveMs / 4, limits.mqttPingWaitMs), () => {
+      this.#pingTimer = undefined
+      if (this.#mqtt === undefined) return this.#watchPings()
+      const others = this.#inputs.filter((input) => !('packet' in input) || input.packet.cmd !== 'pingreq')
+      for (let pings = this.#inputs.length - others.length; pings > 0; pings--) this.#writer.packet({ cmd: 'pingresp' })
+      this.#inputs = others
+    })
   }
 
   onRoom(): void {
@@ -111,8 +127,14 @@ export class Connection implements Conversation {
     const following = () =>
       inputs.slice(done).flatMap((each) => ('packet' in each && each.packet.cmd === 'publish' ? [each.packet] : []))
     try {
-      while (done < inputs.length && waiting === undefined && !this.#isFailed)
-        waiting = this.#execute(inputs[done++] as Input, following) ?? undefined
+      while (done < inputs.length && waiting === undefined && !this.#isFailed) {
+        const requests = this.#mqtt && subscribesAt(inputs, done)
+        done += requests?.length ?? 1
+        for (const { cmd } of requests ?? []) this.#client.served.did(cmd)
+        waiting =
+          (requests ? this.#mqtt?.subscribe(requests) : this.#execute(inputs[done - 1] as Input, following)) ??
+          undefined
+      }
     } catch (error) {
       this.#fail(error)
     }
@@ -142,6 +164,7 @@ export class Connection implements Conversation {
     const { broker, logins } = this.#parts
     const client = this.#client
     checkConnect(packet)
+    this.#keepAliveMs = 1_000 * (packet.keepalive ?? 0)
     const { requestProblemInformation = true, maximumPacketSize = Number.POSITIVE_INFINITY } = packet.properties ?? {}
     this.#writer.problemBytesMax = requestProblemInformation ? maximumPacketSize : 0
     const clientId = clientIdOf(packet, broker)
@@ -222,6 +245,7 @@ export class Connection implements Conversation {
 
   #end(): void {
     if (this.#isEnding) return
+    this.#pingTimer?.cancel()
     this.#released = this.#release()
     this.#client.leaving.add(this.#released)
     this.#mqtt?.stop()
@@ -235,6 +259,23 @@ export class Connection implements Conversation {
     if (this.#mqtt?.link.session.will !== undefined) await this.#mqtt.publisher.idle()
     await this.#mqtt?.link.session.release()
   }
+}
+
+/** Returns the `SUBSCRIBE` packets from `at` on, up to one that repeats a filter. Undefined if there is none. */
+function subscribesAt(inputs: readonly Input[], at: number): ISubscribePacket[] | undefined {
+  const packetAt = (index: number, input = inputs[index]) =>
+    input && 'packet' in input && input.packet.cmd === 'subscribe' ? input.packet : undefined
+  if (packetAt(at) === undefined) return undefined
+  const [packets, filters] = [[] as ISubscribePacket[], new Set<string>()]
+  for (
+    let next = packetAt(at);
+    next?.subscriptions.every(({ topic }) => !filters.has(topic));
+    next = packetAt(at + packets.length)
+  ) {
+    packets.push(next)
+    for (const { topic } of next.subscriptions) filters.add(topic)
+  }
+  return packets
 }
 
 function sendNothing(): void {}

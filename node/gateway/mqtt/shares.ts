@@ -3,11 +3,13 @@
  * the queue when its last session has unsubscribed or ended.
  */
 import { createHash } from 'node:crypto'
+import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Headers } from '../../base/types.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Consumer, Sink } from '../../broker/consumer.ts'
-import { brokerErrors } from '../../broker/errors.ts'
+import { BrokerError, brokerErrors } from '../../broker/errors.ts'
+import { sharePrefix } from '../../broker/queue.ts'
 import type { Qos } from '../../broker/subjects.ts'
 import type { Deliveries } from './deliveries.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
@@ -21,10 +23,8 @@ interface Share {
   starting?: Promise<void> | undefined
 }
 
-const prefix = '$share/'
-
 export function isShared(topic: string): boolean {
-  return topic.startsWith(prefix)
+  return topic.startsWith(sharePrefix)
 }
 
 export class Shares {
@@ -97,7 +97,18 @@ export class Shares {
     return share.starting
   }
 
-  async #consume(topic: string, share: Share): Promise<void> {
+  /** A peer that has not heard of this subscription yet can delete the queue as unused at any step. */
+  async #consume(topic: string, share: Share, attempt = 1): Promise<void> {
+    try {
+      await this.#attach(topic, share)
+    } catch (error) {
+      const isGone = error instanceof BrokerError ? error.refusal === 'not-found' : isError(error, 'TopicDeleted')
+      if (!isGone || attempt >= limits.mqttShareAttemptsMax) throw error
+      await this.#consume(topic, share, attempt + 1)
+    }
+  }
+
+  async #attach(topic: string, share: Share): Promise<void> {
     const { scope, fail } = this.#link
     const [name, filter] = [queueNameOf(topic), filterIn(topic)]
     const isWanted = () => !this.#isClosed && this.#shares.get(topic) === share
@@ -143,5 +154,5 @@ function filterIn(topic: string): string {
 
 function queueNameOf(topic: string): string {
   if (Buffer.byteLength(topic) <= limits.routeBytesMax) return topic
-  return `${prefix}${createHash('sha256').update(topic).digest('hex')}`
+  return `${sharePrefix}${createHash('sha256').update(topic).digest('hex')}`
 }

@@ -37,11 +37,14 @@ export class SessionDuties {
     const now = parts.clock.now()
     const due: Row[] = []
     let rank: number | undefined
+    let isCutOff: boolean | undefined
     this.#ticks++
     // Behind a damaged record, the table is outdated, and would send the wills of clients that are connected.
     if (this.#isWorking || table.follower.isBlocked) return
     for (const row of table.watched.values()) {
-      if (!this.#needsWork(row, now)) {
+      const { owner, isWillSent } = row.session ?? {}
+      if (isWillSent) isCutOff ??= this.#sessions.isCutOff()
+      if (!this.#needsWork(row, now) || (isWillSent && isCutOff)) {
         this.#dueSince.delete(row)
         continue
       }
@@ -49,7 +52,7 @@ export class SessionDuties {
       this.#dueSince.set(row, since)
       rank ??= this.#rank()
       // The peer that stored an offline session acts at once, so that a delayed will is on time.
-      const turn = row.author === parts.me && row.session?.owner === undefined ? 0 : 1 + rank
+      const turn = row.author === parts.me && owner === undefined && !isWillSent ? 0 : 1 + rank
       if (this.#ticks - since >= turn * turnTicks && due.push(row) === rowsAtOnce) break
     }
     if (due.length > 0) this.#work(due).catch(parts.clock.tasks.reporting('look after sessions'))

@@ -35,6 +35,8 @@ const storedSession = z.object({
   endedAt: z.number().optional(),
   expiresMs: z.number().nullable(),
   will: storedWill.optional(),
+  /** Set if subscribers have got the will, but it has yet to become the retained value. */
+  isWillSent: z.boolean().optional(),
   filters: z
     .array(
       z.object({

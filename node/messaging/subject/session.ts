@@ -180,6 +180,7 @@ export class Session {
       endedAt: undefined,
       expiresMs: Number.isFinite(this.expiresMs) ? this.expiresMs : null,
       will: this.will,
+      isWillSent: undefined,
       queues: this.#queues.length > 0 ? [...this.#queues] : undefined,
       state: !isDurable ? undefined : this.describe === undefined ? this.resumed?.state : this.describe(),
     }

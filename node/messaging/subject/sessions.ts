@@ -78,20 +78,47 @@ export class Sessions {
     return false
   }
 
-  /** Stores an offline session, after publishing its will if that is due. Deletes the session if it has expired. */
+  /**
+   * Stores an offline session, after publishing its will if that is due. Deletes the session if it has expired. Does
+   * nothing if a later claim has the session.
+   */
   async settle(key: string, version: Version, session: StoredSession): Promise<void> {
     const now = this.parts.clock.now()
-    const isDue = willTimeOf(session) <= now
+    const [isDue, isOver] = [willTimeOf(session) <= now, expiryOf(session) <= now]
+    const isInformed = !isDue || (await this.table.barrier.pass()) || now - willTimeOf(session) > limits.willDoubtMs
+    if ((this.table.get(key)?.claim ?? '') > version.claim) return
+    // The client may be connected beyond a partition, and a retained will would replace its newer value for good.
+    if (isDue && session.will?.subject.retain && (!isInformed || this.isCutOff())) {
+      if (session.isWillSent) return
+      await this.#sendWill(version, session, { retain: false })
+      return this.table.write(key, version, { ...session, isWillSent: true })
+    }
     if (isDue) await this.#sendWill(version, session)
-    const isOver = expiryOf(session) <= now
+    // The client's next connection waits for a session that still has its owner, and so cannot meet the deletion.
+    const kept = isOver ? await this.deleteUnused(session.queues, version.claim) : []
     await this.table.write(key, version, isOver ? undefined : isDue ? { ...session, will: undefined } : session)
-    if (isOver) await this.deleteUnused(session.queues)
+    // The last other member may have left at the same time.
+    await this.deleteUnused(kept)
   }
 
-  /** Deletes the queues of shared subscriptions that have no member left. */
-  async deleteUnused(queues: readonly string[] = []): Promise<void> {
-    if (queues.length === 0 || !(await this.table.barrier.pass())) return
-    for (const queue of queues) if (!this.#isListed(queue)) await this.parts.deleteQueue(queue as TopicName)
+  /** Whether most members of the cluster are out of reach. */
+  isCutOff(): boolean {
+    const { members } = this.parts
+    const known = members.known()
+    // The connections end some time before the presence cards expire.
+    if (known.length > 2 && this.parts.sync.friends().length === 0) return true
+    return 2 * known.filter(({ peer, isPresent }) => isPresent && !members.isUnreachable(peer)).length < known.length
+  }
+
+  /** Deletes the queues of shared subscriptions that have no member but the claim `leaving`. Returns the others. */
+  async deleteUnused(queues: readonly string[] = [], leaving?: string): Promise<readonly string[]> {
+    if (queues.length === 0 || !(await this.table.barrier.pass())) return queues
+    const kept = []
+    for (const queue of queues) {
+      if (this.#isListed(queue, leaving)) kept.push(queue)
+      else await this.parts.deleteQueue(queue as TopicName)
+    }
+    return kept
   }
 
   onEnded(session: Session): void {
@@ -110,8 +137,9 @@ export class Sessions {
     this.table.follower.close()
   }
 
-  #isListed(queue: string): boolean {
-    for (const { session } of this.table.rows.values()) if (session?.queues?.includes(queue)) return true
+  #isListed(queue: string, except: string | undefined): boolean {
+    for (const { session, claim } of this.table.rows.values())
+      if (claim !== except && session?.queues?.includes(queue)) return true
     return false
   }
 
@@ -159,8 +187,8 @@ export class Sessions {
     const now = this.parts.clock.now()
     const isResumed =
       options.resumes === true && previous !== undefined && previous.expiresMs !== 0 && expiryOf(previous) > now
-    // As in mosquitto, a client that resumes its session cancels the will of its previous connection.
-    if (previous !== undefined && (!isResumed || willTimeOf(previous) <= now))
+    // A client that resumes its session cancels only a will whose delay has not passed (MQTT 5, section 3.1.4).
+    if (previous !== undefined && (!isResumed || willTimeOf({ ...previous, endedAt: previous.endedAt ?? now }) <= now))
       await this.#sendWill(row as Row, previous)
     const session = new Session(this, { namespace, key }, options, isResumed ? previous : undefined)
     this.owned.set(key, session)
@@ -176,11 +204,15 @@ export class Sessions {
   }
 
   /** The deduplication id lets subscribers drop the second will if two peers publish it. */
-  async #sendWill({ claim }: Version, { namespace, will }: StoredSession): Promise<void> {
+  async #sendWill(
+    { claim }: Version,
+    { namespace, will, isWillSent }: StoredSession,
+    change?: { retain: false },
+  ): Promise<void> {
     if (will === undefined) return
     const { subject, headers, expiresMs, body } = will
     const publication = {
-      subject,
+      subject: { ...subject, ...change, ...(isWillSent && { retry: 'logged' as const }) },
       headers,
       expiresMs,
       dedupId: `will-${claim}`,

@@ -1,6 +1,8 @@
 /** What a session keeps when its connection ends at an awkward moment. */
 import * as assert from 'uvu/assert'
 import { anybody } from '../../../node/broker/permissions.ts'
+import { Session } from '../../../node/messaging/subject/session.ts'
+import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { clusterOf, durable } from './client.ts'
@@ -191,5 +193,79 @@ for (const origin of ['this release', 'an earlier release'])
     },
     slow,
   )
+
+test(
+  'a takeover publishes a will without a delay, and a moving member keeps its shared subscription',
+  async ({ use }) => {
+    const { connect } = await clusterOf(use)
+    const watcher = await connect(0)
+    await watcher.subscribe('wills')
+    for (const [id, willDelayInterval] of Object.entries({ delayed: 600, prompt: 0 })) {
+      await connect(1, {
+        ...durable(id),
+        will: { topic: 'wills', payload: id, qos: 1, properties: { willDelayInterval } },
+      })
+      await connect(2, durable(id))
+    }
+    assert.equal(await watcher.take(1), ['wills prompt'])
+    for (let round = 0; round < 6; round++) {
+      const worker = await connect(round % 3, { clientId: 'worker' })
+      assert.is(await worker.subscribe('$share/g/jobs'), 1)
+      await watcher.publish('jobs', `${round}`)
+      assert.equal(await worker.take(1), [`jobs ${round}`])
+      worker.close()
+    }
+  },
+  slow,
+)
+
+test('a ping overtakes subscriptions that wait, and these share their writes', async ({ use }) => {
+  const client = await (await clusterOf(use, 1)).connect(0, { ...durable('hub'), keepalive: 60 })
+  const [{ save }, disk] = [Session.prototype, Promise.withResolvers()]
+  let writes = 0
+  use(() => Object.assign(Session.prototype, { save }))
+  Session.prototype.save = function () {
+    writes++
+    return disk.promise.then(() => save.call(this))
+  }
+  for (let id = 1; id <= 500; id++)
+    client.send({ cmd: 'subscribe', messageId: id, subscriptions: [{ topic: `t/${id}`, qos: id % 3 }] })
+  await client.ping()
+  disk.resolve()
+  for (let id = 1; id <= 500; id++) {
+    const { messageId, granted } = await client.next('suback')
+    assert.equal([messageId, granted], [id, [id % 3]])
+  }
+  assert.ok(writes <= 2, `${writes} writes`)
+})
+
+for (const cutMs of [1_000, 25_000])
+  test(`a peer that is cut off for ${cutMs} ms retains the will only of a client that has not connected elsewhere`, () =>
+    withMesh(3, async ({ world, hosts: [a, b, c] }) => {
+      const goOnline = (host, name) =>
+        on(host, async (peer) => {
+          const will = { subject: { name, retain: true }, headers: {}, body: btoa('"offline"'), delayMs: 0 }
+          const { session } = await peer.broker
+            .enter(anybody, '/')
+            .subjects.session(name, { hasRoom: () => false }, { will, takesOver: true, onLost() {} })
+          await peer.subjects().publish(name, 'online', { retain: true })
+          return session
+        })
+      await goOnline(c, 'stays')
+      const sessions = [await goOnline(a, 'moves'), await goOnline(a, 'dies')]
+      await world.sleep(20_000)
+      cutOff(world, a)
+      await goOnline(b, 'moves')
+      const released = on(a, () => Promise.all(sessions.map((session) => session.release())))
+      await world.sleep(cutMs)
+      cutOff(world)
+      await Promise.all([released, world.sleep(60_000)])
+      for (const host of [a, b]) {
+        const values = await on(host, async (peer) =>
+          (await peer.subjects().retained('#')).map(({ subject, value }) => `${subject} ${value}`),
+        )
+        assert.equal(values.sort(), ['dies offline', 'moves online', 'stays online'])
+      }
+    }))
 
 test.run()
