@@ -4,11 +4,13 @@ import { within } from '../base/async.ts'
 import { limits } from '../base/limits.ts'
 import type { PeerId } from '../base/types.ts'
 import { nameOf, namespaceOf } from '../base/wire/namespace.ts'
-import { type FlowCounts, type FlowEvent, type FlowKind, flowKinds } from '../messaging/topic/traffic.ts'
+import type { TemporaryQueue } from '../messaging/queue/temporary/queue.ts'
+import { storedBinding } from '../messaging/routing/entries.ts'
+import { type FlowEvent, type FlowKind, flowKinds } from '../messaging/topic/traffic.ts'
 import { type ConnectionsOptions, channelInfo, consumerInfo } from './connections.ts'
 import type { BrokerParts } from './parts.ts'
 
-export type { FlowCounts, FlowEvent, FlowKind }
+export type { FlowEvent, FlowKind }
 
 const count = z.number()
 const shapes = {
@@ -21,6 +23,7 @@ const shapes = {
     inFlight: count,
     consumers: count,
   }),
+  temporaryBindings: storedBinding.extend({ namespace: z.string(), name: z.string(), source: z.string() }),
   channels: channelInfo,
   consumers: consumerInfo,
   peers: z.object({
@@ -40,7 +43,7 @@ const request = z.object({ from: z.int().min(0), name: z.string().optional() })
 
 export interface InventoryOptions
   extends ConnectionsOptions,
-    Pick<BrokerParts, 'topics' | 'temporary' | 'connections'> {
+    Pick<BrokerParts, 'topics' | 'routing' | 'temporary' | 'connections'> {
   /** Lists the members of the cluster, including the members that are down. */
   members(): PeerId[]
   describePeer(): Promise<Omit<Row<'peers'>, 'connections'>>
@@ -51,17 +54,21 @@ export class Inventory {
   readonly #options: InventoryOptions
 
   constructor(options: InventoryOptions) {
-    const { connections, temporary, describePeer } = options
+    const { connections, temporary, routing, describePeer } = options
     this.#options = options
     this.members = options.members
     this.#serve('flows', (name) => this.#flows(name))
     this.#serve('channels', () => connections.open.values().flatMap((each) => each.conversation?.channels?.() ?? []))
     this.#serve('consumers', () => connections.open.values().flatMap((each) => each.conversation?.consumers?.() ?? []))
     this.#serve('peers', async () => [{ ...(await describePeer()), connections: connections.open.size }])
+    this.#serve('temporaryBindings', () =>
+      routing.temporary
+        .all()
+        .map(([queue, binding]) => ({ ...binding, ...namesOf(queue), source: routing.nameOf(binding.source) })),
+    )
     this.#serve('temporaryQueues', () =>
       temporary.own().map((queue) => ({
-        namespace: namespaceOf(queue.name),
-        name: queue.rules.name ?? nameOf(queue.name),
+        ...namesOf(queue),
         settings: queue.about.length < limits.inventoryPageBytes / 4 ? queue.about : '',
         ...queue.counts(),
       })),
@@ -105,6 +112,10 @@ export class Inventory {
       for (const [name, flow] of topics.traffic.flows[kind])
         if (name === (only ?? name)) yield { kind, name, counts: flow.counts(now) }
   }
+}
+
+function namesOf({ name, rules }: TemporaryQueue): { namespace: string; name: string } {
+  return { namespace: namespaceOf(name), name: rules.name ?? nameOf(name) }
 }
 
 function subjectOf(listing: Listing) {

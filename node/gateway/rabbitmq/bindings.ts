@@ -27,7 +27,7 @@ function jsonOr(text: string): unknown {
   return value === undefined ? text : value
 }
 
-export interface Link {
+interface Link {
   source: string
   vhost: string
   destination: string

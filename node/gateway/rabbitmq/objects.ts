@@ -10,7 +10,7 @@ import type { Scope } from '../../broker/scope.ts'
 import { type QueueSettings, storedSettings } from '../amqp091/arguments.ts'
 import { delayedType, predeclared, types } from '../amqp091/exchanges.ts'
 import { replyTo, settingsOf } from '../amqp091/queues.ts'
-import { describeBinding, type Link } from './bindings.ts'
+import { describeBinding } from './bindings.ts'
 import { metadataOf } from './parameters.ts'
 import { describePolicy, effectiveDefinitionOf, operatorComponent } from './policies.ts'
 import { parametersOf } from './quotas.ts'
@@ -72,7 +72,7 @@ export class Objects {
       return described
     })
     const others = temporary
-      .filter(({ namespace, name }) => this.shows(namespace, vhost) && !name.startsWith(replyTo))
+      .filter((each) => this.#lists(each, vhost))
       .map((each) => {
         const settings = jsonOf(each.settings, storedSettings) ?? { ...defaultSettings, durable: false }
         return describeQueue(this.scope(each.namespace), each.name, settings, each)
@@ -98,11 +98,31 @@ export class Objects {
     return all.map((each, at) => ({ ...each, message_stats: statistics.of(kind, [names[at]]) }))
   }
 
-  bindings(vhost?: string) {
+  async bindings(vhost?: string) {
+    const { inventory } = this.#parts.broker
+    const [durable, queues, bound] = await Promise.all([
+      this.#durableBindings(vhost),
+      inventory.list('temporaryQueues'),
+      inventory.list('temporaryBindings'),
+    ])
+    const temporary = [...queues.map((queue) => ({ ...queue, source: '', route: queue.name })), ...bound].filter(
+      (each) => this.#lists(each, vhost),
+    )
+    return [...durable, ...temporary.map((binding) => describeBinding(binding.namespace, { ...binding, to: 'queue' }))]
+  }
+
+  #durableBindings(vhost?: string) {
     return this.#inEach(vhost, async ({ queues, exchanges, namespace }) => {
-      const direct = (await queues.names()).map((name) => ({ source: '', to: 'queue' as const, name, route: name }))
-      return [...direct, ...(await exchanges.list()).bindings].map((binding) => describeBinding(namespace, binding))
+      const names = new Set(await queues.names())
+      const direct = Array.from(names, (name) => ({ source: '', to: 'queue' as const, name, route: name }))
+      const bound = (await exchanges.list()).bindings.filter(({ to, name }) => to === 'exchange' || names.has(name))
+      return [...direct, ...bound].map((binding) => describeBinding(namespace, binding))
     })
+  }
+
+  /** RabbitMQ has no queue for direct reply-to, so the lists leave out that temporary queue. */
+  #lists({ namespace, name }: { namespace: string; name: string }, vhost: string | undefined): boolean {
+    return this.shows(namespace, vhost) && !name.startsWith(replyTo)
   }
 
   /** Whether the user may see a vhost, and the request asks for that vhost or for all. */
@@ -144,10 +164,8 @@ export class Objects {
       await this.#inEach(vhost, async (scope) =>
         (await durableQueuesIn(scope)).map((queue) => describeQueue(scope, queue.name, settingsOf(queue), {})),
       ),
-      await this.bindings(vhost),
+      await this.#durableBindings(vhost),
     ]
-    const durable = new Set(queues.map(({ vhost, name }) => JSON.stringify([vhost, name])))
-    const isDurable = ({ vhost, destination }: Link) => durable.has(JSON.stringify([vhost, destination]))
     return {
       rabbit_version: rabbitVersion,
       rabbitmq_version: rabbitVersion,
@@ -161,10 +179,7 @@ export class Objects {
         return { name, vhost, durable, auto_delete, arguments: given }
       }),
       policies: await this.policies(vhost),
-      // Omit the bindings of temporary queues, because such a binding is deleted together with its queue.
-      bindings: bindings
-        .filter((each) => each.source !== '' && (each.destination_type === 'exchange' || isDurable(each)))
-        .map(({ properties_key, ...binding }) => binding),
+      bindings: bindings.filter((each) => each.source !== '').map(({ properties_key, ...binding }) => binding),
     }
   }
 }

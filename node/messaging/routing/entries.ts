@@ -42,7 +42,7 @@ export type Binding = CheckedBinding &
   }
 
 const storedExchange = z.object({ type: z.enum(exchangeTypes), alternate: z.string().refine(isName).optional() })
-const storedBinding = z.object({
+export const storedBinding = z.object({
   route: z.string().max(limits.routeBytesMax),
   headers: z.record(z.string(), z.union([z.string(), z.literal(true)])).optional(),
   match: z.enum(matchKinds).optional(),

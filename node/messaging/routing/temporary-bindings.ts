@@ -69,6 +69,14 @@ export class TemporaryBindings implements Contract {
     })
   }
 
+  /** Yields the bindings of this peer's temporary queues. */
+  *all(): Generator<[TemporaryQueue, Binding]> {
+    for (const [entry, { queues }] of this.#bound) {
+      const binding = this.#options.binding(entry)
+      if (binding !== undefined) for (const queue of queues) yield [queue, binding]
+    }
+  }
+
   async unbind(queue: TemporaryQueue, exchange: string, options?: TypedBindOptions): Promise<void> {
     const { entry } = await this.#options.entryOf(queue, exchange, options)
     if (this.#entries.get(queue)?.delete(entry)) await this.#release(queue, entry)

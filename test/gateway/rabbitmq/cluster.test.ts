@@ -78,6 +78,10 @@ test(
       (await get('/channels?sort=consumer_count&columns=confirm,prefetch_count,messages_unacknowledged'))[1],
       { confirm: true, prefetch_count: 7, messages_unacknowledged: 3 },
     )
+    assert.equal(
+      (await get('/queues/%2F/brief/bindings')).map(({ source }) => source),
+      ['', 'amq.fanout'],
+    )
     assert.is((await get('/queues/%2F/log')).consumer_details[0].channel_details.node, b.peer.id)
     assert.equal(
       (await get('/nodes')).map(({ running, mem_used }) => running && mem_used > 0),
