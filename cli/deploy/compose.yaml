@@ -4,7 +4,7 @@
 x-peer: &peer
   # The image has no name, because an image of the same name in a registry would be pulled instead of this build.
   build: { context: ../.., dockerfile: cli/deploy/Containerfile }
-  command: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --expect-peers, '3', --never-alone, --never-drop, --monitor, '0.0.0.0:9464']
+  command: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --expect-peers, '3', --never-alone, --never-drop, --strict, --monitor, '0.0.0.0:9464']
   environment:
     GRAPEVINE_MESH: ${GRAPEVINE_MESH:?the secret that all peers of the mesh share}
   networks: { mesh: { aliases: [grapevine] } }

@@ -54,7 +54,7 @@ spec:
           # Prefix the image with your registry. Keep a tag, because an image without a tag is pulled at each start.
           image: grapevine:0.3.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
-          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --expect-peers, '3', --never-alone, --never-drop, --monitor, '0.0.0.0:9464', --log, info]
+          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --expect-peers, '3', --never-alone, --never-drop, --strict, --monitor, '0.0.0.0:9464', --log, info]
           env:
             - name: GRAPEVINE_MESH
               valueFrom:

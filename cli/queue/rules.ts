@@ -14,6 +14,7 @@ export interface RuleOptions {
   deleteUnused?: number | false
   autoDelete?: boolean
   singleActive?: boolean
+  ignorePriority?: boolean
   backoff?: number | false
   backoffMax?: number | false
 }
@@ -49,6 +50,8 @@ export function addRuleOptions(command: Command): Command {
       'deliver messages to only one consumer in the cluster, while the other consumers stand by',
     )
     .option('--no-single-active', 'deliver messages to all consumers (the default)')
+    .option('--ignore-priority', 'deliver new messages in the order of sending, whatever their priority')
+    .option('--no-ignore-priority', 'deliver by priority (the default)')
     .option(
       '--backoff <duration>',
       'wait up to this long before the second delivery of a message, and twice as long before each further delivery',
@@ -69,6 +72,7 @@ export function rulesChangeOf(options: RuleOptions): QueueRulesChange {
     deadLetterRoute: orNone(options.deadLetterRoute),
     unusedMs: whole(options.deleteUnused),
     autoDelete: options.autoDelete,
+    ignorePriority: options.ignorePriority,
     singleActive: options.singleActive,
     backoffMs: whole(options.backoff),
     backoffMaxMs: whole(options.backoffMax),

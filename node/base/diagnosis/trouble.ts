@@ -37,7 +37,7 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
     case 'option-unmet':
       return risk(
         'option-unmet',
-        `A client of ${trouble.protocol} has set ${trouble.option}, which has no effect. ${trouble.reason}`,
+        `A client of ${trouble.protocol} has used ${trouble.option}, which does not work as it does there. ${trouble.reason}`,
         'Check that the application does not rely on the option. To refuse such options, restart the peer with --strict.',
       )
     case 'task-failed':

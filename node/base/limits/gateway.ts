@@ -145,6 +145,8 @@ export const gatewayLimits = {
   clientConnectionsMax: client.connectionsMax,
   /** The timeout for a client's TLS handshake, for its login, and for sending it the reason why it is disconnected. */
   clientLoginMs: client.loginMs,
+  /** A pool opens OpenWire connections long before they log in. Above this number, the login deadline applies. */
+  clientUnnamedMax: 1_000,
   /** How long a server that is shutting down waits for its clients to disconnect. */
   clientCloseMs: 2 * second,
   /** The idle time after which TCP keep-alive starts checking that the client's machine is still reachable. */

@@ -98,6 +98,8 @@ export interface QueueRules {
   autoDelete?: boolean | undefined
   /** If true, only one `consume()` in the cluster receives messages at a time. The other consumers stand by. */
   singleActive?: boolean | undefined
+  /** If true, new messages are delivered in the order of sending, whatever priority their senders give them. */
+  ignorePriority?: boolean | undefined
   /**
    * The delay before a message's second delivery, in ms. It doubles with each further delivery, up to `backoffMaxMs`
    * (default: 15 minutes), and is shortened at random by up to half. A `nack` with its own delay overrides it.

@@ -92,7 +92,9 @@ export class Destinations {
 
   async declare(name: string, declaration: Declaration): Promise<BrokerQueue> {
     await this.provideDeadLetters()
-    return (await this.#scope.queues.declare(name, declaration)).queue
+    // ActiveMQ delivers by priority only on request, but released versions always did.
+    const rules = { ...declaration.rules, ...(this.#scope.unmet.isStrict && { ignorePriority: true }) }
+    return (await this.#scope.queues.declare(name, { ...declaration, rules })).queue
   }
 
   /** Creates `ActiveMQ.DLQ`, because the core drops a dead letter whose queue does not exist. */

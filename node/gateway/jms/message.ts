@@ -10,6 +10,7 @@ import { subjectHeaders } from '../../base/wire/subject.ts'
 import { type Destination, destinationOf } from './destination.ts'
 import { JmsError } from './errors.ts'
 import { replyToOf, topicOf } from './names.ts'
+import { messageProperties } from './options.ts'
 import type { BodyKind, JmsMessage } from './types.ts'
 
 /** The kind of the body. It ends with `-null` if the body is null. */
@@ -122,10 +123,11 @@ export function originIn(headers: Headers): Destination | undefined {
 /** Reads the properties of ActiveMQ's scheduler. Throws `JmsError`. */
 export function scheduleOf(properties: JmsMessage['properties']): Schedule | undefined {
   if (properties.size === 0) return undefined
-  const delayMs = countIn(properties, 'AMQ_SCHEDULED_DELAY')
-  const periodMs = countIn(properties, 'AMQ_SCHEDULED_PERIOD')
-  const repeat = countIn(properties, 'AMQ_SCHEDULED_REPEAT')
-  const cron = properties.get('AMQ_SCHEDULED_CRON')?.text || undefined
+  const given = optionsIn(properties)
+  const delayMs = messageProperties.read(given, 'AMQ_SCHEDULED_DELAY')
+  const periodMs = messageProperties.read(given, 'AMQ_SCHEDULED_PERIOD')
+  const repeat = messageProperties.read(given, 'AMQ_SCHEDULED_REPEAT')
+  const cron = messageProperties.read(given, 'AMQ_SCHEDULED_CRON') || undefined
   if (!delayMs && !repeat && cron === undefined) return undefined
   return { delayMs: delayMs && Math.max(0, delayMs), periodMs: periodMs && Math.max(0, periodMs), repeat, cron }
 }
@@ -138,9 +140,10 @@ function withoutSchedule(properties: JmsMessage['properties']): JmsMessage['prop
   return new Map([...properties].filter(([name]) => !name.startsWith('AMQ_SCHEDULED_')))
 }
 
-function countIn(properties: JmsMessage['properties'], name: string): number | undefined {
-  const property = properties.get(name)
-  if (property === undefined || property.type === 'null') return undefined
-  if (/^-?\d{1,15}$/.test(property.text)) return Number(property.text)
-  throw new JmsError('invalid-message', `${name} must be a whole number`)
+/** Returns the texts of the properties that `options.ts` lists. */
+export function optionsIn(properties: JmsMessage['properties']): Record<string, string> {
+  const given: Record<string, string> = {}
+  for (const [name, { text, type }] of properties)
+    if (type !== 'null' && messageProperties.find(name)) given[name] = text
+  return given
 }

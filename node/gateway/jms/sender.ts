@@ -8,8 +8,9 @@ import { Steps } from '../kit/steps.ts'
 import { type Destination, isTopic, partsOf } from './destination.ts'
 import { type Destinations, missing } from './destinations.ts'
 import { JmsError, jmsErrorOf } from './errors.ts'
-import { contentOf, scheduleOf } from './message.ts'
+import { contentOf, optionsIn, scheduleOf } from './message.ts'
 import { queueNameOf, subjectOf } from './names.ts'
+import { checkOptions, messageProperties } from './options.ts'
 import type { JmsMessage, SendOptions } from './types.ts'
 
 /** A message for one part of a destination. */
@@ -66,13 +67,16 @@ export class Sender {
     const { scope, origin } = this.#parts
     const { value: body, headers } = contentOf(message)
     const { id, expiration, timestamp } = message
+    const given = { ...optionsIn(message.properties), JMSXGroupSeq: message.groupSequence }
+    checkOptions(messageProperties, given, scope)
+    const retain = messageProperties.read(given, 'ActiveMQ.Retain')
     const schedule = scheduleOf(message.properties)
     // As in ActiveMQ, the time to live of a scheduled message begins when the message is due.
     const from = schedule !== undefined && timestamp > 0 ? timestamp : scope.clock.now()
     const expiresMs = expiration > 0 && expiration < never ? Math.max(1, Math.ceil(expiration - from)) : undefined
     const rank = Math.max(0, Math.min(message.priority, limits.queuePriorityMax))
     return partsOf(to).map((destination, at) => {
-      const subject = isTopic(destination) ? { name: subjectOf(destination), origin: origin() } : undefined
+      const subject = isTopic(destination) ? { name: subjectOf(destination), origin: origin(), retain } : undefined
       const routes = subject === undefined ? [queueNameOf(destination)] : []
       const dedupId = isDeduplicated && id !== undefined ? `${id}${at === 0 ? '' : `/${at}`}` : undefined
       const envelope = { exchange: undefined, routes, headers, expiresMs, rank, subject, dedupId, schedule }

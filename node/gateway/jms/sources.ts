@@ -7,7 +7,7 @@ import type { Selector } from '../../base/message/selector/selector.ts'
 import type { Headers } from '../../base/types.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
-import type { SubjectFilter } from '../../broker/subjects.ts'
+import type { SubjectFilter, SubjectSink } from '../../broker/subjects.ts'
 import { type Destination, destinationOf } from './destination.ts'
 import { jmsErrors } from './errors.ts'
 import { topicOf } from './names.ts'
@@ -16,13 +16,19 @@ import type { Source, Subscription } from './subscription.ts'
 /** A subject cannot tell how many messages are waiting, so `drained` gives them this long to arrive. */
 const arrivalMs = 20
 
-export async function topicSource(scope: Scope, subscription: Subscription, filters: SubjectFilter[]): Promise<Source> {
-  const subscriber = await scope.subjects.subscribe(filters, {
+export async function topicSource(
+  scope: Scope,
+  subscription: Subscription,
+  filters: SubjectFilter[],
+  retained: boolean,
+): Promise<Source> {
+  const sink: SubjectSink = {
     hasRoom: () => subscription.hasRoom(),
     onMessage: (message) => {
       if (!hasExpired(message.headers, scope.clock.now())) subscription.deliver(message, topicOf(message.name))
     },
-  })
+  }
+  const subscriber = await scope.subjects.subscribe(filters, sink, { retained })
   return {
     resume: () => subscriber.resume(),
     drained: () => sleep(scope.clock, arrivalMs),

@@ -24,6 +24,7 @@ import { Exclusives } from './exclusives.ts'
 import type { Holdings } from './holdings.ts'
 import type { NamedSubscriptions } from './named.ts'
 import { isOwnQueue, subjectOf, topicOf } from './names.ts'
+import { checkOptions, consumerOptions, withPrefix } from './options.ts'
 import { QueueSource, type QueueSourceParts } from './queue-source.ts'
 import { browserSource, topicSource, wildcardSource } from './sources.ts'
 import { Subscription } from './subscription.ts'
@@ -46,6 +47,7 @@ interface Request {
   readonly noLocal: boolean
   readonly isExclusive: boolean
   readonly priority: number
+  readonly isRetroactive: boolean
   readonly isShared?: boolean | undefined
 }
 
@@ -64,7 +66,7 @@ export class Subscriptions {
     const { connection, holdings, destinations, newId } = this.#parts
     const { named, isBrowser, credit } = options
     const parts = partsOf(options.destination)
-    const chosen = optionsIn(options)
+    const chosen = optionsIn(options, this.#parts.scope)
     if (this.#open.size >= limits.jmsSubscriptionsMax)
       throw new JmsError('limit', `a connection can have at most ${limits.jmsSubscriptionsMax} consumers`)
     for (const part of parts) {
@@ -150,7 +152,8 @@ export class Subscriptions {
     const { subscription } = request
     const [topics, patterns] = [parts.filter(isTopic), parts.filter(isQueuePattern)]
     const queues = parts.filter((part) => !isTopic(part) && !isQueuePattern(part))
-    if (topics.length > 0) subscription.add(await topicSource(scope, subscription, this.#filtersOf(request, topics)))
+    if (topics.length > 0)
+      subscription.add(await topicSource(scope, subscription, this.#filtersOf(request, topics), request.isRetroactive))
     for (const part of queues)
       await this.#readQueue(
         request,
@@ -197,6 +200,8 @@ export class Subscriptions {
   ): Promise<void> {
     const { subscription } = request
     if (subscription.isClosed) return
+    const refusal = request.isExclusive ? undefined : queue.refusalOfPriority(request.priority, 'ActiveMQ', 'priority')
+    if (refusal !== undefined) throw new JmsError('illegal-state', refusal)
     const leave = () => source.close().then(() => subscription.remove(source))
     const source: QueueSource = new QueueSource({
       ...request,
@@ -225,16 +230,19 @@ function isQueuePattern(destination: Destination): boolean {
   return virtualTopicOf(destination.name) === undefined || /^Consumer\.[*>]\./.test(destination.name)
 }
 
-/** Throws `InvalidSelector`. */
-function optionsIn(options: SubscribeOptions): Omit<Request, 'subscription'> {
-  const given = optionsOf(options.destination)
-  const flag = (name: string, otherwise = false) => (given.get(`consumer.${name}`) ?? String(otherwise)) === 'true'
-  const text = given.get('consumer.selector') ?? options.selector ?? ''
+/** Throws `InvalidSelector` or `JmsError`. */
+function optionsIn(options: SubscribeOptions, scope: Scope): Omit<Request, 'subscription'> {
+  const { selector, noLocal, more, destination } = options
+  const given = { selector, noLocal, ...more, ...withPrefix('consumer.', optionsOf(destination)) }
+  checkOptions(consumerOptions, given, scope)
+  const flag = (name: 'noLocal' | 'exclusive' | 'retroactive') => consumerOptions.read(given, name) === true
+  const text = consumerOptions.read(given, 'selector') ?? ''
   const isConverting = options.convertsText && !text.startsWith(convertingPrefix)
   return {
     selector: text.trim() === '' ? undefined : parseSelector(isConverting ? convertingPrefix + text : text),
-    noLocal: flag('noLocal', options.noLocal),
-    isExclusive: flag('exclusive', options.isExclusive),
-    priority: Number(given.get('consumer.priority') ?? options.priority) | 0,
+    noLocal: flag('noLocal'),
+    isExclusive: flag('exclusive'),
+    isRetroactive: flag('retroactive'),
+    priority: consumerOptions.read(given, 'priority') ?? 0,
   }
 }

@@ -99,10 +99,8 @@ export interface SubscribeOptions {
   readonly noLocal?: boolean | undefined
   /** Delivers the messages that are in the queue now, without consuming them. Settling them only frees credit. */
   readonly isBrowser?: boolean | undefined
-  /** While a queue has exclusive consumers, only the first of them receives messages. All other consumers stand by. */
-  readonly isExclusive?: boolean | undefined
-  /** Decides between exclusive consumers, and between the consumers of a temporary queue. Default: 0. */
-  readonly priority?: number | undefined
+  /** Further consumer options, under their names in `options.ts`. */
+  readonly more?: Readonly<Record<string, unknown>>
   /** Makes a subscription to a topic durable, shared or both. */
   readonly named?: NamedSubscription | undefined
 }

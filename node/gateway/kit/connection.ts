@@ -53,6 +53,8 @@ export interface ConnectionParts {
   served: ServedConnection
   disk: { readonly isFull: boolean }
   leaving: Pending
+  /** The listener's connections that may wait for their login without a deadline. */
+  unnamed: Set<ClientConnection>
   broker: Pick<Broker, 'report' | 'connections' | 'usage' | 'secondDisk' | 'checkConnectionQuota'>
   onClosed(): void
 }
@@ -137,12 +139,25 @@ export class ClientConnection implements OpenConnection {
   open(login: Login, heartbeat?: Heartbeat): void {
     if (this.#isEnding) return
     this.#login = login
+    this.#parts.unnamed.delete(this)
     this.#soleNamespace = this.conversation.describe().namespace
     if (this.#soleNamespace !== '') this.namespaces.add(this.#soleNamespace)
     this.#parts.broker.connections.open.add(this)
+    this.#beat(heartbeat)
+    this.checkLogin()
+  }
+
+  /** Replaces the login deadline with heartbeats, unless too many connections already wait for their login. */
+  awaitLogin(heartbeat: Heartbeat | undefined): void {
+    const { unnamed } = this.#parts
+    if (this.#isEnding || unnamed.size >= limits.clientUnnamedMax) return
+    unnamed.add(this)
+    this.#beat(heartbeat)
+  }
+
+  #beat(heartbeat: Heartbeat | undefined): void {
     this.#timer.cancel()
     if (heartbeat !== undefined) this.#timer = this.clock.every(heartbeat.ms / 2, () => this.#onHeartbeat(heartbeat))
-    this.checkLogin()
   }
 
   /**
@@ -281,6 +296,7 @@ export class ClientConnection implements OpenConnection {
     this.#isEnding = true
     this.#timer.cancel()
     this.#parts.broker.connections.open.delete(this)
+    this.#parts.unnamed.delete(this)
     this.#throttle.release()
     this.outbox.discard()
     this.budget.close()

@@ -50,6 +50,7 @@ export class Listener {
   readonly #served: Served
   readonly #disk: DiskAlarm
   readonly #renewal: Timer
+  readonly #unnamed = new Set<ClientConnection>()
   readonly #leaving: Pending
   #port: { server: Server; destroySockets(): void } | undefined
   #onEmpty: (() => void) | undefined
@@ -102,6 +103,7 @@ export class Listener {
       served,
       disk: this.#disk,
       leaving: this.#leaving,
+      unnamed: this.#unnamed,
       broker,
       onClosed,
     }

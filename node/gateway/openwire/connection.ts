@@ -7,8 +7,8 @@ import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { JmsError } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
-import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
-import type { Login, Logins } from '../kit/login.ts'
+import type { ClientConnection, Conversation, ConversationStatus, Heartbeat } from '../kit/connection.ts'
+import type { Logins } from '../kit/login.ts'
 import { Steps } from '../kit/steps.ts'
 import { decode, encode } from './codec.ts'
 import { ProtocolError, throwableOf } from './errors.ts'
@@ -101,11 +101,12 @@ export class Connection implements Conversation {
   }
 
   #onGreeting(command: Structure): void {
-    const { logins, brokerName } = this.#parts
+    const { connection, logins, brokerName } = this.#parts
     this.#agreement = agreementWith(command)
     this.#send(brokerInfoOf(brokerName))
     // The client logs in only when its application first uses the connection, which can be much later.
-    if (logins.isOpen) this.#open({ user: anybody, isAdministrator: false, isValid: () => true })
+    if (logins.isOpen) connection.open({ user: anybody, isAdministrator: false, isValid: () => true }, this.#heartbeat)
+    else connection.awaitLogin(this.#heartbeat)
   }
 
   /** Returns a promise if the following commands must wait. */
@@ -169,14 +170,14 @@ export class Connection implements Conversation {
     this.#namespace = namespace
     this.#clientId = clientId?.slice(0, limits.servedNameCharsMax)
     connection.served.identify(this.#agreement?.agent ?? '', logins.isOpen ? undefined : login.user.name)
-    this.#open(login)
+    connection.open(login, this.#heartbeat)
     await broker.checkConnectionQuota(namespace)
     if (clientId) await client.claim(clientId)
   }
 
-  #open(login: Login): void {
+  get #heartbeat(): Heartbeat | undefined {
     const ms = this.#agreement?.inactivityMs
-    this.#parts.connection.open(login, ms ? { ms, send: () => this.#send({ kind: 'KeepAliveInfo' }) } : undefined)
+    return ms ? { ms, send: () => this.#send({ kind: 'KeepAliveInfo' }) } : undefined
   }
 
   #wireOf(client: JmsClient): Wire {

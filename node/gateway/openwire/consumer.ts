@@ -57,9 +57,9 @@ export class Consumer implements JmsSink {
 
   async open(): Promise<void> {
     const { wire, info } = this.#parts
-    const { selector, noLocal, priority, subscriptionName: name } = info
+    const name = info.subscriptionName
     const named = name === undefined ? undefined : { name, isDurable: true, isShared: false }
-    const options = { selector, noLocal, priority, named, isBrowser: info.browser, isExclusive: info.exclusive }
+    const options = { named, isBrowser: info.browser, more: info }
     const destination = destinationIn(info.destination)
     this.#subscription = await wire.client.subscribe({ ...options, destination, credit: this.#prefetch }, this)
   }

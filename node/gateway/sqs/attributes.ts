@@ -1,32 +1,14 @@
-/** The queue attributes that a client can set, with their limits and defaults. */
+/** Reads and checks the queue attributes that `options.ts` lists, and has their defaults. */
+
+import type { Broker } from '../contract.ts'
 import { SqsError } from './error.ts'
 import { type Input, textMapIn } from './input.ts'
 import { isFifoName } from './name.ts'
+import { queueAttributes } from './options.ts'
 
 export type Attributes = Readonly<Record<string, string>>
 
-interface Range {
-  min: number
-  max: number
-  usual: number
-}
-
-const numbers: Readonly<Record<string, Range>> = {
-  DelaySeconds: { min: 0, max: 900, usual: 0 },
-  MaximumMessageSize: { min: 1_024, max: 1_048_576, usual: 1_048_576 },
-  MessageRetentionPeriod: { min: 60, max: 1_209_600, usual: 345_600 },
-  ReceiveMessageWaitTimeSeconds: { min: 0, max: 20, usual: 0 },
-  VisibilityTimeout: { min: 0, max: 43_200, usual: 30 },
-  KmsDataKeyReusePeriodSeconds: { min: 60, max: 86_400, usual: 300 },
-}
-const choices: Readonly<Record<string, readonly string[]>> = {
-  FifoQueue: ['true'],
-  ContentBasedDeduplication: ['true', 'false'],
-  DeduplicationScope: ['queue', 'messageGroup'],
-  FifoThroughputLimit: ['perQueue', 'perMessageGroupId'],
-  SqsManagedSseEnabled: ['true', 'false'],
-}
-const texts = ['Policy', 'RedrivePolicy', 'RedriveAllowPolicy', 'KmsMasterKeyId']
+const flags = ['FifoQueue', 'ContentBasedDeduplication', 'SqsManagedSseEnabled']
 const unknownUnlessFifo = ['FifoQueue', 'ContentBasedDeduplication']
 const onlyFifo = ['DeduplicationScope', 'FifoThroughputLimit']
 /** Read-only attributes, which only `GetQueueAttributes` returns. */
@@ -40,11 +22,11 @@ const readOnly = [
 ]
 
 const usual: Attributes = {
-  ...Object.fromEntries(
-    Object.entries(numbers)
-      .filter(([name]) => !name.startsWith('Kms'))
-      .map(([name, range]) => [name, String(range.usual)]),
-  ),
+  DelaySeconds: '0',
+  MaximumMessageSize: '1048576',
+  MessageRetentionPeriod: '345600',
+  ReceiveMessageWaitTimeSeconds: '0',
+  VisibilityTimeout: '30',
   SqsManagedSseEnabled: 'true',
 }
 const fifoDefaults: Attributes = {
@@ -55,7 +37,7 @@ const fifoDefaults: Attributes = {
   FifoThroughputLimit: 'perQueue',
 }
 
-export const isNumber = (name: string): boolean => Object.hasOwn(numbers, name)
+export const isNumber = (name: string): boolean => /(Seconds|Size|Period|Timeout)$/.test(name)
 
 export function usualOf(queue: string): Attributes {
   return isFifoName(queue) ? fifoDefaults : usual
@@ -67,33 +49,27 @@ export function attributesIn(input: Input): Attributes {
   return Object.fromEntries(
     given.map(([name, value]) => [
       name,
-      Object.hasOwn(choices, name) && /^(true|false)$/i.test(value) ? value.toLowerCase() : value,
+      flags.includes(name) && /^(true|false)$/i.test(value) ? value.toLowerCase() : value,
     ]),
   )
 }
 
-export function checkAttributes(queue: string, attributes: Attributes): void {
+export function checkAttributes(queue: string, attributes: Attributes, unmet: Broker['unmet']): void {
   for (const [name, value] of Object.entries(attributes)) {
     if (unknownUnlessFifo.includes(name) && !isFifoName(queue)) throw unknownAttribute(name)
     if (onlyFifo.includes(name) && !isFifoName(queue))
       throw new SqsError('InvalidAttributeName', `You can specify the ${name} only when FifoQueue is set to true.`)
-    const range = isNumber(name) ? numbers[name] : undefined
-    const choice = Object.hasOwn(choices, name) ? choices[name] : undefined
-    const isValid =
-      texts.includes(name) ||
-      choice?.includes(value) ||
-      (range !== undefined && /^\d{1,9}$/.test(value) && Number(value) >= range.min && Number(value) <= range.max)
-    if (isValid) continue
-    if (range === undefined && choice === undefined) throw unknownAttribute(name)
-    const allowed = range
-      ? `It takes whole numbers from ${range.min} to ${range.max}.`
-      : `It takes ${choice?.join(' or ')}.`
+    const option = queueAttributes.find(name)
+    if (option === undefined) throw unknownAttribute(name)
+    const problem = queueAttributes.problemIn({ [name]: value }, unmet)
+    if (problem === undefined) continue
+    const allowed = problem.reason ?? option.shape.description
     throw new SqsError('InvalidAttributeValue', `Invalid value for the parameter ${name}. Reason: ${allowed}`)
   }
 }
 
 export function checkAsked(names: readonly string[]): void {
-  const known = [...Object.keys(numbers), ...Object.keys(choices), ...texts, ...readOnly, 'All']
+  const known = [...Object.keys(queueAttributes.rows), ...readOnly, 'All']
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw unknownAttribute(unknown)
 }

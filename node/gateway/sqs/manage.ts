@@ -1,5 +1,5 @@
 /** The actions that create, list, configure, purge and delete queues. */
-import { namespaceOf } from '../../base/wire/namespace.ts'
+import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { type Attributes, attributesIn, checkAsked } from './attributes.ts'
 import { type Call, queueOf } from './call.ts'
 import { SqsError } from './error.ts'
@@ -85,7 +85,14 @@ export async function deleteQueue(call: Call): Promise<object> {
 }
 
 export async function purgeQueue(call: Call): Promise<object> {
-  await call.queues.purge(await queueOf(call))
+  const [{ queues, user }, queue] = [call, await queueOf(call)]
+  const reason = 'The permission read also allows purging, unless the peer is strict. Then purging needs configure too.'
+  if (
+    !user.may('configure', namespaceOf(queue.name), nameOf(queue.name)) &&
+    !queues.unmet.tolerate('SQS', 'PurgeQueue', reason)
+  )
+    requireRight(call, queue.name, 'configure')
+  await queues.purge(queue)
   return {}
 }
 

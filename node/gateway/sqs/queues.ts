@@ -78,6 +78,7 @@ export class Queues {
    */
   readonly #parsed = new Map<string, { text: string; settings: Settings }>()
   readonly clock: Clock
+  readonly unmet: Broker['unmet']
   /** Recent send responses, by deduplication id. */
   readonly sends: RecentAnswers<SentIds>
   /** Recent receive responses, by `ReceiveRequestAttemptId`. */
@@ -91,6 +92,7 @@ export class Queues {
     this.#catalog = broker.catalog
     broker.adopt(settingsEntry, storedSettings, (_, { attributes = {} }) => rulesOf(attributes))
     this.#registry.expect(tagsEntry, texts)
+    this.unmet = broker.unmet
     this.clock = broker.clock
     this.sends = new RecentAnswers(broker.clock)
     this.attempts = new RecentAnswers(broker.clock)
@@ -135,7 +137,7 @@ export class Queues {
   }
 
   async create(name: string, asked: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
-    checkAttributes(name, asked)
+    checkAttributes(name, asked, this.unmet)
     const known = await this.get(name).catch(expecting(isNoQueue))
     if (known !== undefined) {
       if (this.#difference(name, asked) === undefined) return
@@ -153,7 +155,7 @@ export class Queues {
     this.#broker.checkQueueQuota(name as TopicName)
     const isFifo = isFifoName(name)
     await this.#broker.engines.prepare(name as TopicName, { isFifo, isStrict: isFifo })
-    const attributes = withChanges({}, asked)
+    const attributes = withChanges(this.unmet.isStrict ? { SqsManagedSseEnabled: 'false' } : {}, asked)
     const now = this.clock.now()
     await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked)
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
@@ -168,7 +170,7 @@ export class Queues {
 
   async change(queue: SqsQueue, changes: Attributes): Promise<void> {
     const { name, settings, core } = queue
-    checkAttributes(name, changes)
+    checkAttributes(name, changes, this.unmet)
     checkTogether(settings.attributes, changes)
     await this.#checkPolicies(name, changes)
     const own = this.#catalog.ownRulesOf(name as TopicName) ?? {}

@@ -24,13 +24,15 @@ export async function receiveMessage(call: Call): Promise<object> {
   const attributes = attributesOf(queue)
   const visibilityMs = 1_000 * (visibleAfter ?? Number(attributes.VisibilityTimeout))
   const attempt = queue.isFifo ? idIn(input, 'ReceiveRequestAttemptId') : undefined
+  const isKnown = attempt !== undefined && queues.attempts.get(attemptKey(queue, attempt)) !== undefined
   const again = attempt && (await repeated(call, queue, attempt, visibilityMs))
   if (again) return { Messages: again }
   const waitMs = 1_000 * (waitSeconds ?? Number(attributes.ReceiveMessageWaitTimeSeconds))
   const { room, leftMs } = await roomIn(call, queue, waitMs)
   if (room === 0) return {}
   const how = { max: Math.min(max, room), waitMs: leftMs, signal, runs: queue.isFifo }
-  const records = await queue.core.receive(how, holder)
+  // The leader of a queue on a log also knows the attempts that were made through other peers.
+  const records = await queue.core.receive(how, holder, isKnown ? undefined : attempt)
   const returnAll = () => {
     for (const record of records) record.returnUnused()
   }

@@ -3,6 +3,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock } from '../contract.ts'
 import { type Destination, isTopic } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
+import { withPrefix } from '../jms/options.ts'
 import type { Held, JmsClient, JmsDelivery, JmsSink, JmsSubscription } from '../jms/types.ts'
 import { type Tagged, Unsettled } from '../kit/unsettled.ts'
 import type { Frame, HeaderList, Version } from './frames.ts'
@@ -77,10 +78,8 @@ export class Subscription implements JmsSink {
       credit: this.#prefetch,
       selector: headers.get('selector')?.trim() || undefined,
       convertsText: true,
-      noLocal: headers.get('activemq.noLocal') === 'true',
       isBrowser: headers.get('browser') === 'true',
-      isExclusive: headers.get('activemq.exclusive') === 'true',
-      priority: integerHeader(frame, 'activemq.priority'),
+      more: { ...withPrefix('activemq.', headers), priority: integerHeader(frame, 'activemq.priority') },
       named: name === undefined ? undefined : { name, isDurable: true, isShared: false },
     }
     this.#source = await jms.subscribe(options, this)

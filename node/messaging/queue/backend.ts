@@ -26,7 +26,8 @@ import type { QueueSeat } from './seats.ts'
 import type { checkReceiveOptions } from './settings.ts'
 
 export type SentRecord = Pick<Receipt, 'feed' | 'index'>
-export type Receiving = ReturnType<typeof checkReceiveOptions>
+/** On a log, a call gets the messages that an earlier call with its `attemptId` still has in flight. */
+export type Receiving = ReturnType<typeof checkReceiveOptions> & { attemptId?: string | undefined }
 export type Counts = Pick<QueueStats, 'records' | 'ready' | 'inFlight' | 'delayed'>
 
 export interface LatestDelivery {

@@ -65,8 +65,8 @@ export class Intake {
     const { catalog, clock } = this.#options
     const rules = catalog.rulesOf(queue) ?? noRules
     const { notBefore, expires } = sendHeaders
-    const hasTimes = rules.delayMs || rules.expiresMs !== undefined || hasNoRoom(rules)
-    if (!hasTimes && !records.some(({ headers }) => headers?.[notBefore] === noDelay)) return records
+    const hasRules = rules.ignorePriority || rules.delayMs || rules.expiresMs !== undefined || hasNoRoom(rules)
+    if (!hasRules && !records.some(({ headers }) => headers?.[notBefore] === noDelay)) return records
     const ruled = headersOf(applyRules(rules, {}), clock.now())
     return records.map((record) => {
       const headers: Record<string, string> = { ...ruled, ...record.headers }

@@ -227,12 +227,12 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /** Receives records. `holder` identifies the calling client, so that we can count each client's records in flight. */
-  async receive(options: ReceiveOptions = {}, holder?: object): Promise<DeliveredRecord<T>[]> {
+  async receive(options: ReceiveOptions = {}, holder?: object, attemptId?: string): Promise<DeliveredRecord<T>[]> {
     const checked = checkReceiveOptions(options)
     checkWhere(checked.where)
     const endUse = this.#parts.rules.usage.addReceiver(this.name)
     const records = this.#use(
-      (backend) => backend.receive<T>(checked, this.#parts.codec, holder),
+      (backend) => backend.receive<T>({ ...checked, attemptId }, this.#parts.codec, holder),
       ({ length }) => length > 0,
     )
     const received = await records.finally(endUse)

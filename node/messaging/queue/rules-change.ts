@@ -29,6 +29,7 @@ const shape = z.strictObject({
   unusedMs: z.int().positive().nullish().describe('takes whole milliseconds above 0, or null'),
   autoDelete: flag,
   singleActive: flag,
+  ignorePriority: flag,
   backoffMs: backoff,
   backoffMaxMs: backoff,
   paused: flag,
@@ -61,7 +62,7 @@ export function changedRules(rules: Rules, change: QueueRulesChange): Rules | un
 
 /** Returns the rules in their public form, omitting rules that are not set. */
 export function publicRulesOf(rules: Rules, paused = false): QueueRules {
-  const { expiresMs, delayMs, unusedMs, autoDelete, singleActive, backoffMs, backoffMaxMs } = rules
+  const { expiresMs, delayMs, unusedMs, autoDelete, singleActive, ignorePriority, backoffMs, backoffMaxMs } = rules
   const { exchange: deadLetterExchange, route: deadLetterRoute } = deadLetterRouteOf(rules) ?? {}
   const all = {
     expiresMs,
@@ -71,6 +72,7 @@ export function publicRulesOf(rules: Rules, paused = false): QueueRules {
     unusedMs,
     autoDelete,
     singleActive,
+    ignorePriority,
     backoffMs,
     backoffMaxMs,
     paused,

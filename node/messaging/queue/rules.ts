@@ -67,6 +67,8 @@ export const storedRules = z.object({
   keepsDeadLetters: flag,
   /** If true, as in RabbitMQ's quorum queues, a sender's priority counts only as normal or as high, from 5. */
   hasTwoPriorities: flag,
+  /** If true, all messages get the default priority. */
+  ignorePriority: flag,
   /** See `QueueRules.backoffMs`. */
   backoffMs: count,
   backoffMaxMs: count,
@@ -120,6 +122,8 @@ export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes
     expiresMs: expiresMs === Number.POSITIVE_INFINITY ? undefined : expiresMs,
     ...(rules.hasTwoPriorities && (rank ?? 0) > limits.queuePriority && { priority: limits.queuePriority + 1 }),
     ...(rank !== undefined && rules.maxPriority !== undefined && priorityOf(rank, rules.maxPriority)),
+    // The level decides the order, so a consumer still sees the priority that the sender gave.
+    ...(rules.ignorePriority && { level: limits.queuePriority }),
   }
 }
 

@@ -97,7 +97,7 @@ function tracedQueue<T>(queue: Queue<T>): Queue<T> {
   return withOverrides(queue, {
     send: (value, options = {}) =>
       sending(queue.name, SpanKind.PRODUCER, options, (sent) => queue.send(value, sent), idOf),
-    receive: async (options) => (await queue.receive(options)).map((record) => settling(record)),
+    receive: async (...asked) => (await queue.receive(...asked)).map((record) => settling(record)),
     consume: (options) => mapRecords(queue.consume(options), (record) => settling(record)),
   })
 }

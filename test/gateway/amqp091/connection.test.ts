@@ -5,8 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, credentials } from 'amqplib'
 import * as assert from 'uvu/assert'
 import { type AmqpOptions, serveAmqp } from '../../../node/amqp.ts'
+import { limits } from '../../../node/base/limits.ts'
 import { memoryDisk } from '../../../node/storage/store/memory.ts'
-import { peerOf, peerOn } from '../../helper/mesh.ts'
+import { addressesOf, peerOf, peerOn } from '../../helper/mesh.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { faultyDisk } from '../../storage/store/faulty.ts'
@@ -255,6 +256,21 @@ test('clients that break the rules are told so, or hear nothing more', async ({ 
   assert.is(await closed((client) => client.send('queue.declare', {}, 7)), 504)
   assert.is(await closed((client) => client.send('basic.qos', { prefetchSize: 1 })), 540)
   await (await connect()).open()
+})
+
+test('a publisher learns that its messages wait for a second disk', async ({ use, dir }) => {
+  const { clientRenewMs } = limits
+  limits.clientRenewMs = 50
+  use(() => Object.assign(limits, { clientRenewMs }))
+  const peer = await peerOf(use, { data: dir(), neverAlone: true })
+  const other = await peerOf(use, { data: dir(), join: await addressesOf(peer) })
+  await other.queue('jobs').send(1)
+  const connection = await connectTo(use, await endpointOf(use, peer))
+  const channel = await connection.createConfirmChannel()
+  await channel.assertQueue('jobs')
+  await other.close()
+  channel.sendToQueue('jobs', Buffer.from('2'))
+  assert.match(await new Promise((resolve) => connection.once('blocked', resolve)), 'second copy')
 })
 
 test.run()

@@ -32,6 +32,7 @@ function begin() {
       clock,
       memory,
       served,
+      unnamed: new Set(),
       disk: { isFull: false },
       broker: { report, connections: { open: new Set() } },
       onClosed() {},

@@ -237,4 +237,23 @@ test('the gateway serves a stream that is no socket, and reads a login that arri
   assert.equal(kinds, ['WireFormatInfo', 'BrokerInfo', 'Response'])
 })
 
+test('a limited number of connections may log in long after their greeting', async ({ use }) => {
+  const { clientLoginMs, clientUnnamedMax } = limits
+  use(() => Object.assign(limits, { clientLoginMs, clientUnnamedMax }))
+  Object.assign(limits, { clientLoginMs: 1_000, clientUnnamedMax: 1 })
+  const { address } = await endpointOf(use, { peer: await peerOf(use), users: { ann: 'secret' } })
+  const clients = [new Client(address), new Client(address)]
+  for (const client of clients) client.write({ ...ownFormat, properties: undefined })
+  const kept = await Promise.race(clients.map(({ closed }, at) => closed.then(() => clients[1 - at])))
+  use(() => kept.socket.destroy())
+  await kept.request({
+    kind: 'ConnectionInfo',
+    connectionId: { kind: 'ConnectionId', value: kept.id },
+    userName: 'ann',
+    password: 'secret',
+  })
+  await kept.send('jobs', 'late')
+  assert.equal(await (await kept.consume('jobs')).take(1), ['late'])
+})
+
 test.run()

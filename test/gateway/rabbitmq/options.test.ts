@@ -254,7 +254,7 @@ test('an unmet option is reported, and a strict peer refuses it but takes unknow
     assert.match(await refusalOf(request(channels[1])), `PRECONDITION_FAILED - invalid arg '${option}'`)
     assert.match(
       JSON.stringify((await lenient.peer.status()).troubles.map(troubleFinding)),
-      `has set ${option}, which has no effect`,
+      `has used ${option}, which does not work`,
     )
   }
 })

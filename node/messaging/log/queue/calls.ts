@@ -2,7 +2,10 @@
 import type { PeerId } from '../../../base/types.ts'
 import type { LeaderCall } from '../transport/leader-calls.ts'
 
-/** Names a consumer, or one call of `receive`: `PEER/RUN/NAME`. `RUN` is the start time of the peer's process. */
+/**
+ * Names a consumer, or one call of `receive`: `PEER/RUN/NAME`. `RUN` is the start time of the peer's process. The name
+ * of a call with an attempt id ends with `~` and a hash of that id.
+ */
 export type Holder = `${string}/${number}/${string}`
 
 export function processOf(holder: Holder): { peer: PeerId; run: number } {

@@ -1,4 +1,6 @@
 /** One queue on a log, as any peer uses it. Its methods call the leader, and reject with `NoMajority` without one. */
+
+import { hash } from 'node:crypto'
 import { raceSignal } from '../../../../base/async.ts'
 import { isError } from '../../../../base/errors.ts'
 import { EventStream } from '../../../../base/events.ts'
@@ -104,12 +106,13 @@ export class LogQueue implements LogBackend {
 
   async receive<T>(asked: Receiving, codec: Codec, client?: object): Promise<DeliveredRecord<T>[]> {
     const { steady } = this.logs
-    const { max, runs, where, signal } = asked
+    const { max, runs, where, signal, attemptId } = asked
+    const suffix = attemptId === undefined ? '' : `~${hash('sha256', attemptId, 'base64url').slice(0, 22)}`
     if (this.#host.isDraining()) throw drainingError()
     for (const end = steady.now() + asked.waitMs; ; ) {
       const leftMs = Math.max(0, end - steady.now())
       const wanted = { max, runs, where, waitMs: Math.min(leftMs, limits.queuePollMs) }
-      const take = new Take(this, { holder: this.holderOf(), number: 0, ...wanted }, this.settler.done())
+      const take = new Take(this, { holder: `${this.holderOf()}${suffix}`, number: 0, ...wanted }, this.settler.done())
       this.#polls.add(take)
       try {
         const lent = await raceSignal(take.result, signal)

@@ -101,11 +101,14 @@ export class Takers {
     const known = this.#waiting.get(holder)
     if (known?.request.number === number) return known.result.promise
     if (known !== undefined && known.request.number > number) return Promise.resolve(none)
-    const offsets = isRepeat ? [...(held.get(holder) ?? [])].filter((at) => index.noteOf(at)?.number === number) : []
+    const [attempt] = /~.*/.exec(holder) ?? []
+    const first = (attempt && held.keys().find((each) => each.endsWith(attempt))) || holder
+    const offsets =
+      isRepeat || attempt ? [...(held.get(first) ?? [])].filter((at) => index.noteOf(at)?.number === number) : []
     if (offsets.length === 0) return undefined
     // A leader that has been replaced must not repeat its loans, so prove the leadership with a commit.
     ledger.onChanged()
-    return this.#deliver(holder, number, offsets)
+    return this.#deliver(first, number, offsets)
   }
 
   #wait(request: TakeRequest, seat: Seat | undefined): Promise<Messages> {
