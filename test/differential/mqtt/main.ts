@@ -44,7 +44,7 @@ async function record(missing: number[]): Promise<void> {
   const daemon = new Daemon(program, ['-c', config], {})
   await daemon.ready(async () => (await TestClient.connect(address)).close())
   const recording = eachSeed(missing, jobs, async (seed) => {
-    const trace = await play(seed, [address])
+    const trace = await play(seed, [address], { isMosquitto: true })
     if (trace.at(-1)[0] === 'failed') console.log(JSON.stringify({ what: 'failed on mosquitto', seed, trace }))
     else traces.set(seed, trace)
   })

@@ -22,14 +22,16 @@ class Scenario {
   readonly #random: Rng
   readonly #prefix: string
   readonly #addresses: string[]
+  readonly #isMosquitto: boolean
   readonly #actors
   #observer: TestClient
   #count = 0
 
-  constructor(seed: number, run: string, addresses: string[]) {
+  constructor(seed: number, run: string, addresses: string[], isMosquitto: boolean) {
     this.#random = new Rng(`${seed}/mqtt`)
     this.#prefix = `${run}-${seed}`
     this.#addresses = addresses
+    this.#isMosquitto = isMosquitto
     this.#actors = ['x', 'y', 'z'].map((name) => ({
       name,
       version: this.#random.pick([3, 4, 5, 5, 5]),
@@ -89,6 +91,9 @@ class Scenario {
     const will = random.chance(0.4) ? { topic, payload: payload || 'will', qos, retain, properties } : undefined
     const clientId = `${this.#prefix}-${actor.name}`
     const previous = actor.client
+    // mosquitto 2.0 skips the will when a second connection resumes the session (eclipse-mosquitto/mosquitto#3509). MQTT
+    // treats the first connection as lost, so it is dropped first on mosquitto. The peers get the real takeover.
+    if (this.#isMosquitto && previous && actor.will && !clean) await this.vanish(actor)
     const fields = { protocolVersion: actor.version, clientId, clean, will, properties: { sessionExpiryInterval } }
     actor.client = await TestClient.connect(address, fields)
     await previous?.closed()
@@ -191,8 +196,8 @@ class Scenario {
   }
 }
 
-export async function play(seed: number, addresses: string[]): Promise<unknown[]> {
-  const scenario = new Scenario(seed, Date.now().toString(36), addresses)
+export async function play(seed: number, addresses: string[], { isMosquitto = false } = {}): Promise<unknown[]> {
+  const scenario = new Scenario(seed, Date.now().toString(36), addresses, isMosquitto)
   await scenario.play().catch((error) => scenario.trace.push(['failed', error.message]))
   return JSON.parse(JSON.stringify(scenario.trace))
 }
