@@ -166,6 +166,9 @@ test('an administrator imports and exports every vhost, and needs rights for its
   assert.ok((await ask('POST', 'definitions', { queues })).ok)
   const exported = await (await ask('GET', 'definitions')).json()
   assert.equal([exported.queues, exported.users.map(({ name }) => name)], [queues, ['root']])
+  // As in RabbitMQ, the creator of a vhost has all permissions in it, until they are taken away.
+  assert.is((await ask('DELETE', 'queues/shop/orders/contents')).status, 204)
+  assert.ok((await ask('DELETE', 'permissions/shop/root')).ok)
   assert.is((await ask('DELETE', 'queues/shop/orders/contents')).status, 401)
 })
 
