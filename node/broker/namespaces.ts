@@ -13,7 +13,7 @@ import { type EntryKind, invalidName } from '../cluster/registry/kind.ts'
 import type { Registry } from '../cluster/registry/registry.ts'
 import type { Subjects } from '../messaging/subject/subjects.ts'
 import { type Content, type ContentParts, contentsOf } from './namespace-contents.ts'
-import { changedQuota, quotaChange, quotaOf, quotaOptions } from './quotas.ts'
+import { quotaChange, quotaOf, quotaOptions } from './quotas.ts'
 import { entryNameOf, namesIn } from './user-entries.ts'
 
 const namespaceEntries = 'namespace/'
@@ -130,7 +130,7 @@ export class MeshNamespaces implements Namespaces {
 
   async #changeQuota(name: string, change: z.output<typeof quotaChange>): Promise<void> {
     if (Object.values(change).every((limit) => limit === undefined)) return
-    await this.#parts.users.setQuota(name, changedQuota(quotaOf(this.#parts.entries, name), change))
+    await this.#parts.users.changeQuota(name, change)
   }
 
   async #put(name: string, value: string): Promise<void> {

@@ -7,10 +7,10 @@ import type { PasswordOptions, Quota, Rights, UserOptions, UserSummary, Users } 
 import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../base/validate.ts'
 import { NamePattern } from '../base/wire/name-pattern.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
-import type { Registry } from '../cluster/registry/registry.ts'
+import type { Registry, WriteOptions } from '../cluster/registry/registry.ts'
 import { type Account, Accounts } from './accounts.ts'
 import { type PasswordHash, PasswordHasher, type ScramHash, type ScramKeys } from './passwords.ts'
-import { quotaEntries, quotaOptions, quotasIn } from './quotas.ts'
+import { changedQuota, type quotaChange, quotaEntries, quotaOf, quotaOptions, quotasIn } from './quotas.ts'
 import { type TenantRecord, tenantEntries } from './tenancy.ts'
 import {
   administratorEntries,
@@ -134,9 +134,16 @@ export class MeshUsers implements Users {
     await this.#put(entryNameOf(quotaEntries, namespace), hasLimits ? checked : undefined, 0)
   }
 
+  /** Changes some limits of a namespace. `MeshNamespaces` validates the change. */
+  async changeQuota(namespace: string, change: z.output<typeof quotaChange>): Promise<void> {
+    await this.#ready()
+    const quota = changedQuota(quotaOf(this.#options.registry, namespace), change)
+    await this.#put(entryNameOf(quotaEntries, namespace), quota, 0, {})
+  }
+
   /** Replaces the record of a tenant, or deletes it. `MeshTenants` validates the record. */
   putTenant(name: string, record: TenantRecord | undefined): Promise<void> {
-    return this.#put(entryNameOf(tenantEntries, name), record, 0)
+    return this.#put(entryNameOf(tenantEntries, name), record, 0, { maps: ['quota'] })
   }
 
   /** Derives the SCRAM keys for a password that is not stored in the registry. */
@@ -187,10 +194,10 @@ export class MeshUsers implements Users {
    * Writes an entry with a timestamp later than `after`. If `record` is undefined, writes a removal, which succeeds
    * even if the registry is full.
    */
-  async #put(name: string, record: object | undefined, after: number): Promise<void> {
+  async #put(name: string, record: object | undefined, after: number, fields?: WriteOptions['fields']): Promise<void> {
     const { registry, tell } = this.#options
     const value = record === undefined ? '' : JSON.stringify(record)
-    await tell(await registry.put(name, value, after, { mayOverfill: record === undefined }))
+    await tell(await registry.put(name, value, after, { mayOverfill: record === undefined, fields }))
   }
 }
 

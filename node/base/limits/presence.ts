@@ -39,6 +39,8 @@ export const presenceLimits = {
    * refused.
    */
   registryEntryBytesMax: 96 * KiB,
+  /** The changed fields whose times an entry keeps. An older change no longer merges with a concurrent change. */
+  registryFieldsMax: 200,
   /** The total size of all live registry entries. At the limit, adding an entry fails with `RegistryFull`. */
   registryBytesMax: 256 * MiB,
   /**

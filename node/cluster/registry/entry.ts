@@ -3,7 +3,8 @@
  * 'grapevine entry 1\n' followed by the bytes of the `entry` field.
  *
  *   message SignedEntry { bytes entry = 1; bytes signature = 2; }
- *   message Entry { bytes key = 1; string name = 2; uint64 time = 3; uint32 tick = 4; string value = 5; }
+ *   message Entry { bytes key = 1; string name = 2; uint64 time = 3; uint32 tick = 4; string value = 5;
+ *                   string history = 6; }   // see fields.ts
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
@@ -17,6 +18,8 @@ import type { Stamp } from '../../storage/feed/hlc.ts'
 export interface Entry extends Stamp {
   readonly name: string
   readonly value: string
+  /** When each field of the value last changed. Undefined if the entry replaces all fields. */
+  readonly history?: string | undefined
   readonly author: PeerId
   readonly bytes: Uint8Array
 }
@@ -25,15 +28,16 @@ const domain = Buffer.from('grapevine entry 1\n')
 /** Names must not contain control characters, because they are printed on terminals. */
 const printable = /^\P{C}+$/u
 
-export function signEntry(name: string, value: string, { time, tick }: Stamp, key: SigningKey): Entry {
+export function signEntry(name: string, value: string, stamp: Stamp & Pick<Entry, 'history'>, key: SigningKey): Entry {
+  const { time, tick, history } = stamp
   const body = new MessageWriter().bytes(1, key.publicKey).text(2, name).int(3, time).int(4, tick).text(5, value)
-  const entry = body.finish()
+  const entry = (history === undefined ? body : body.text(6, history)).finish()
   const bytes = new MessageWriter()
     .bytes(1, entry)
     .bytes(2, key.sign(Buffer.concat([domain, entry])))
     .finish()
   // The writer returns a view of a pooled buffer, which the entry would keep in memory.
-  return { name, value, time, tick, author: peerIdOf(key.publicKey), bytes: new Uint8Array(bytes) }
+  return { name, value, history, time, tick, author: peerIdOf(key.publicKey), bytes: new Uint8Array(bytes) }
 }
 
 /**
@@ -58,6 +62,7 @@ export function openEntry(bytes: Uint8Array): Entry {
   const entry = {
     name: fields.text(2),
     value: fields.text(5),
+    history: fields.has(6) ? fields.text(6) : undefined,
     time: fields.int(3),
     tick: fields.int(4),
     author: peerIdOf(fields.bytes(1, 32)),

@@ -193,7 +193,8 @@ export class RegistryExchange {
 
   async #onEntries(link: Link, entries: readonly Uint8Array[], areEnded: boolean): Promise<void> {
     const origin = this.#friendAt(link).contactTime === undefined ? 'unsure' : areEnded ? 'ended' : 'live'
-    const { news, fault } = await this.#options.registry.accept(entries, origin)
+    const { news, merges, fault } = await this.#options.registry.accept(entries, origin)
+    for (const entry of merges) this.#spread([entry])
     if (this.#options.isLarge?.() && !this.#isClosed) this.#forwarding.add(news, link)
     else if (news.length > 0) this.#spread(news, link)
     if (news.some(({ name }) => name === horizonEntry)) this.#tidy()

@@ -6,12 +6,19 @@ import type { TopicName, TopicStatus } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
-import type { Registry } from './registry.ts'
+import type { Registry, WriteOptions } from './registry.ts'
 import { deletionsOf, type TopicRegistry } from './topics.ts'
 
 export type TopicKind = NonNullable<TopicStatus['kinds']>[number]
 
 const queueEntries = 'queue/'
+/** The settings whose fields can be changed separately. */
+const settingFields = new Map<string, WriteOptions['fields']>([
+  ['rules', {}],
+  ['options', {}],
+  ['sqs', { maps: ['attributes'] }],
+  ['sqs-tags', {}],
+])
 
 export const queueKind: EntryKind = {
   prefix: queueEntries,
@@ -76,9 +83,14 @@ export class QueueRegistry {
    * is too large.
    */
   async set(queue: TopicName, about: string, value: string, later?: [about: string, value: string]): Promise<void> {
-    await this.#topics.use(queue)
-    const put = (about: string, value: string, after: number) =>
-      this.#registry.put(`${queueEntries}${queue}/${about}`, value, after)
+    // Without a wait, the value applies before any other caller reads the value that it replaces.
+    if (this.isDeleted(queue)) await this.#topics.use(queue)
+    // Two declarations of a new queue do not merge, because their mixture is a queue that nobody asked for.
+    const isCreation = later !== undefined && this.entry(queue, later[0]) === undefined
+    const put = (about: string, value: string, after: number) => {
+      const fields = isCreation ? undefined : settingFields.get(about)
+      return this.#registry.put(`${queueEntries}${queue}/${about}`, value, after, { fields })
+    }
     const first = put(about, value, this.#topics.deletedAt(queue))
     // `put` applies the entry in memory before its first await. If the value is not there now, the write was refused.
     const written = this.entry(queue, about)

@@ -6,6 +6,7 @@
  * - `table.ts` holds the live entries and the fingerprints in memory, and `stored.ts` holds all entries on disk.
  * - `horizon.ts` forgets old tombstones, and `contact.ts` detects that this peer has missed forgotten deletions.
  * - `exchange.ts` replicates entries between peers.
+ * - `fields.ts` merges concurrent changes of one entry.
  * - `kind.ts` describes the rules for each kind of entry.
  */
 
@@ -22,6 +23,7 @@ import { type AlertOptions, RegistryAlerts } from './alerts.ts'
 import { bucketOf } from './buckets.ts'
 import { Contact } from './contact.ts'
 import { checkOwnEntry, type Entry, isEntrySigned, isNewer, openEntry, signEntry } from './entry.ts'
+import { historyOf, mergeFields } from './fields.ts'
 import { Horizon, horizonEntry } from './horizon.ts'
 import { type EntryKind, EntryKinds } from './kind.ts'
 import { StoredEntries } from './stored.ts'
@@ -45,6 +47,23 @@ export interface RegistryOptions extends AlertOptions {
  * means that the sender runs an older version, which keeps entries that newer peers have forgotten.
  */
 export type Origin = 'live' | 'ended' | 'unsure'
+
+interface Accepted {
+  news: Entry[]
+  merges: Entry[]
+  fault: WireError | undefined
+}
+
+type Verdict = 'live' | 'ended' | 'skip'
+
+export interface WriteOptions {
+  mayOverfill?: boolean
+  /**
+   * Set this for a JSON object of settings. The write then changes only the fields that differ from the known entry,
+   * and concurrent changes of other fields stay. `maps` names the fields that hold further such settings.
+   */
+  fields?: { maps?: readonly string[] } | undefined
+}
 
 /** The prefix of the entries that record the deletion of a topic or a subscription. */
 export const goneEntries = 'gone/'
@@ -155,9 +174,9 @@ export class Registry {
    * Rejects with `RegistryFull` if there is no room, unless `mayOverfill` is set or the entry is a tombstone. Also
    * rejects with `StorageFailed`, `StorageFull` or `InvalidOption`.
    */
-  async put(name: string, value: string, after = 0, { mayOverfill = false } = {}): Promise<Entry> {
+  async put(name: string, value: string, after = 0, options: WriteOptions = {}): Promise<Entry> {
     try {
-      const entry = this.draft(name, value, after, { mayOverfill })
+      const entry = this.draft(name, value, after, options)
       await this.#take(entry, this.#isLive(entry))
       return entry
     } catch (error) {
@@ -166,31 +185,38 @@ export class Registry {
   }
 
   /** Creates and signs an entry like `put`, but does not write it. Any peer can later pass the entry to `accept`. */
-  draft(name: string, value: string, after = 0, { mayOverfill = false } = {}): Entry {
+  draft(name: string, value: string, after = 0, { mayOverfill = false, fields }: WriteOptions = {}): Entry {
     const known = this.#table.find(name)
     const stamp = this.#options.hybrid.stamp()
-    const time = Math.max(stamp.time, Math.max(known?.time ?? 0, after, this.horizon.time) + 1)
-    const entry = signEntry(name, value, { time, tick: stamp.tick }, this.#options.key)
+    const since = Math.max(known?.time ?? 0, after, this.horizon.time)
+    const time = Math.max(stamp.time, since + 1)
+    const revision = { known: this.live(name), since, value, time }
+    const history = fields && value !== '' ? historyOf({ ...revision, maps: fields.maps ?? [] }) : undefined
+    const sign = (history?: string) => signEntry(name, value, { time, tick: stamp.tick, history }, this.#options.key)
+    let entry = sign(history)
+    if (entry.bytes.length > limits.registryEntryBytesMax) entry = sign()
     checkOwnEntry(entry, this.#kinds.problemOf(entry))
     if (this.#isLive(entry) && !mayOverfill && !this.#hasRoomFor(entry, 1)) throw this.alerts.full(name)
     return entry
   }
 
   /**
-   * Stores entries from another peer. Resolves with the entries that were new to us. If any entry was malformed or had
-   * an invalid signature, `fault` is the first such error.
+   * Stores entries from another peer. Resolves with the entries that were new to us, and with the entries that we wrote
+   * to merge concurrent changes. If any entry was malformed or had an invalid signature, `fault` is the first such error.
    */
-  async accept(all: readonly Uint8Array[], origin: Origin): Promise<{ news: Entry[]; fault: WireError | undefined }> {
-    const news: Entry[] = []
+  async accept(all: readonly Uint8Array[], origin: Origin): Promise<Accepted> {
+    const [news, merges] = [[] as Entry[], [] as Entry[]]
     const saving: Promise<void>[] = []
     let fault: WireError | undefined
     for (const bytes of all) {
       try {
         const entry = openEntry(bytes)
         const verdict = this.#judge(entry, origin)
-        if (verdict === 'skip') continue
-        news.push(entry)
-        saving.push(this.#take(entry, verdict === 'live'))
+        const merged = this.#merge(entry, verdict)
+        if (merged !== undefined) merges.push(merged)
+        else if (verdict === 'skip') continue
+        else news.push(entry)
+        saving.push(this.#take(merged ?? entry, verdict !== 'ended'))
       } catch (error) {
         // Skip the entry if the disk cannot be read. A later comparison with a friend brings the entry again.
         if (error instanceof WireError) fault ??= error
@@ -198,7 +224,7 @@ export class Registry {
       }
     }
     await Promise.all(saving.map((each) => each.catch(this.tasks.reporting('apply a registry entry', diskErrors))))
-    return { news, fault }
+    return { news, merges, fault }
   }
 
   /**
@@ -226,7 +252,7 @@ export class Registry {
   }
 
   /** Decides whether to store a received entry as live or as ended, or to skip it. Throws `WireError`. */
-  #judge(entry: Entry, origin: Origin): 'live' | 'ended' | 'skip' {
+  #judge(entry: Entry, origin: Origin): Verdict {
     const known = this.#table.find(entry.name)
     if (known !== undefined && sameBytes(known.bytes, entry.bytes)) this.contact.onConfirmed(known)
     if (!isNewer(entry, known)) return 'skip'
@@ -245,6 +271,24 @@ export class Registry {
     if (isOld && known === undefined && this.contact.isCurrent() && !this.#kinds.isTemporary(entry))
       this.alerts.late(entry)
     return isLive ? 'live' : 'ended'
+  }
+
+  /** Returns an entry with the changes of a received entry and of ours, unless the newer one has them all. */
+  #merge(entry: Entry, verdict: Verdict): Entry | undefined {
+    const known = this.live(entry.name)
+    if (known === undefined || (known.history ?? entry.history) === undefined) return undefined
+    const [newer, older] = isNewer(entry, known) ? [entry, known] : [known, entry]
+    const isUsable = newer === entry ? verdict === 'live' : entry.time > this.horizon.time && this.#isLive(entry)
+    const merged = isUsable && this.#kinds.problemOf(entry) === undefined ? mergeFields(newer, older) : undefined
+    if (merged === undefined || !isEntrySigned(entry)) return undefined
+    // The merge keeps the time of the newer entry, so that it cannot undo a deletion that has not arrived yet.
+    const stamp = { time: newer.time, tick: newer.tick + 1, history: merged.history }
+    const signed = signEntry(entry.name, merged.value, stamp, this.#options.key)
+    const isLarge = signed.bytes.length > limits.registryEntryBytesMax
+    const problem = isLarge ? 'it would be too large' : this.#kinds.problemOf(signed)
+    if (problem === undefined) return signed
+    this.alerts.skipped(older, `it cannot be merged with a later change, because ${problem}`)
+    return undefined
   }
 
   async #take(entry: Entry, isLive: boolean): Promise<void> {

@@ -55,6 +55,7 @@ export const storedSettings = z.looseObject({
   pulsar: z.record(z.string(), z.unknown()).optional(),
 })
 export type StoredSettings = z.infer<typeof storedSettings>
+export const settingFields = { maps: ['properties', 'pulsar'] }
 
 const unset: StoredSettings = {}
 
@@ -155,7 +156,8 @@ export class TopicRegistry {
   }
 
   #write(topic: TopicName, settings: StoredSettings, options?: { mayOverfill: boolean }): Promise<Entry> {
-    return this.#registry.put(`${topicEntries}${topic}`, JSON.stringify(settings), this.deletedAt(topic), options)
+    const [name, text] = [`${topicEntries}${topic}`, JSON.stringify(settings)]
+    return this.#registry.put(name, text, this.deletedAt(topic), { ...options, fields: settingFields })
   }
 }
 

@@ -169,21 +169,27 @@ export class Queues {
   }
 
   async change(queue: SqsQueue, changes: Attributes): Promise<void> {
-    const { name, settings, core } = queue
+    const { name, core } = queue
     checkAttributes(name, changes, this.unmet)
-    checkTogether(settings.attributes, changes)
+    checkTogether(queue.settings.attributes, changes)
     await this.#checkPolicies(name, changes)
+    // Another request may have changed other attributes during the wait.
+    const settings = this.#settingsOf(name) ?? unset
     const own = this.#catalog.ownRulesOf(name as TopicName) ?? {}
     const attributes = withChanges(withRules(settings.attributes, own), changes)
     const now = this.clock.now()
     await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now }, changes)
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
-    const { visibilityMs, maxReceives, deadLetter } = (await core.stats()).settings
+    // Pass only the changed options, because the others would undo a concurrent change.
+    const changed = ({ visibilityMs, maxReceives, deadLetter }: Omit<QueueOptions, 'codec'>) => ({
+      ...(changes.VisibilityTimeout !== undefined && { visibilityMs }),
+      ...(changes.RedrivePolicy !== undefined && { maxReceives, ...(deadLetter !== undefined && { deadLetter }) }),
+    })
     // The core applies the options of `#open` only if they differ from the options of this peer's previous call. Our
     // new options may equal those previous options, even though another peer has changed the queue in between. So open
     // the queue with its current settings first. The core then treats the second call as a change.
-    await this.#open(name, { visibilityMs, maxReceives, deadLetter })
-    await this.#open(name, coreOptionsOf(name, attributes))
+    await this.#open(name, changed((await core.stats()).settings))
+    await this.#open(name, { keepInFlight: true, ...changed(coreOptionsOf(name, attributes)) })
   }
 
   async delete(queue: SqsQueue): Promise<void> {

@@ -1,10 +1,12 @@
 /** Each attribute of a queue has its effect, or is reported or refused. */
+import { isDeepStrictEqual } from 'node:util'
 import { SQS } from '@aws-sdk/client-sqs'
 import * as assert from 'uvu/assert'
 import { queueAttributes } from '../../../node/gateway/sqs/options.ts'
 import { testEffects } from '../../helper/effects.ts'
 import { friendly, meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
 import { endpointOf, refusalOf } from './endpoint.ts'
 
 const test = suite('gateway')
@@ -152,5 +154,38 @@ test('any peer repeats the answer to a receive attempt', async ({ use }) => {
   await b.deleteMessage({ QueueUrl, ReceiptHandle: first.ReceiptHandle })
   assert.is((await receive(b, 'x/3')).Body, 'b')
 })
+
+for (const count of [1, 3])
+  test(`attributes and tags that are set at the same time through ${count} of three peers all take effect`, async ({
+    use,
+  }) => {
+    const peers = await meshOf(use, 3)
+    const clients = await Promise.all(peers.map((peer) => sqsOf(use, peer)))
+    await clients[0].createQueue({ QueueName: 'dead' })
+    const { QueueUrl } = await clients[0].createQueue({ QueueName: 'jobs' })
+    for (const sqs of clients) await sqs.getQueueAttributes({ QueueUrl })
+    const wanted = {
+      VisibilityTimeout: '77',
+      RedrivePolicy: redriveTo('dead'),
+      DelaySeconds: '5',
+      MaximumMessageSize: '2048',
+      MessageRetentionPeriod: '600',
+      ReceiveMessageWaitTimeSeconds: '3',
+    }
+    await Promise.all(
+      Object.entries(wanted).flatMap(([name, value], at) => [
+        clients[at % count].setQueueAttributes({ QueueUrl, Attributes: { [name]: value } }),
+        clients[at % count].tagQueue({ QueueUrl, Tags: { [name]: value } }),
+      ]),
+    )
+    for (const [at, sqs] of clients.entries()) {
+      const stateOf = async () => {
+        const { visibilityMs, maxReceives, deadLetter } = (await peers[at].queue('jobs').stats()).settings
+        const { Attributes } = await sqs.getQueueAttributes({ QueueUrl, AttributeNames: Object.keys(wanted) })
+        return [Attributes, (await sqs.listQueueTags({ QueueUrl })).Tags, visibilityMs, maxReceives, deadLetter]
+      }
+      await until(async () => isDeepStrictEqual(await stateOf(), [wanted, wanted, 77_000, 1, 'dead']))
+    }
+  })
 
 test.run()

@@ -7,7 +7,7 @@ import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { Entry } from '../../../cluster/registry/entry.ts'
 import { type EntryKind, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
 import type { Registry } from '../../../cluster/registry/registry.ts'
-import { type StoredSettings, storedSettings } from '../../../cluster/registry/topics.ts'
+import { type StoredSettings, settingFields, storedSettings } from '../../../cluster/registry/topics.ts'
 
 const prefix = 'log-defaults/'
 const none: StoredSettings = {}
@@ -38,6 +38,8 @@ export class NamespaceDefaults {
   async set(namespace: string, settings: StoredSettings | undefined): Promise<void> {
     if (settings === undefined && this.of(namespace) === none) return
     const value = settings === undefined ? '' : JSON.stringify(settings)
-    await this.#tell(await this.#registry.put(prefix + encodeURIComponent(namespace), value))
+    await this.#tell(
+      await this.#registry.put(prefix + encodeURIComponent(namespace), value, 0, { fields: settingFields }),
+    )
   }
 }
