@@ -2,6 +2,8 @@
 import { KiB, MiB, second } from './units.ts'
 
 export const jmsLimits = {
+  /** The message groups that a consumer is known to have. As in ActiveMQ, a forgotten group is flagged as new again. */
+  jmsGroupsMax: 1_024,
   /** The size of a message's body, plus the properties that do not fit into the headers of a record. */
   jmsMessageBytesMax: 16 * MiB - 80 * KiB,
   /** A shared, non-durable subscription is deleted after this time if its consumers died with their peer. */

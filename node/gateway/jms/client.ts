@@ -101,6 +101,10 @@ class Client implements JmsClient {
     connection.served.holds(() => holdings.unsettled.size)
   }
 
+  get unmet(): Scope['unmet'] {
+    return this.#scope.unmet
+  }
+
   claim(clientId: string): Promise<void> {
     return this.#request(async () => {
       if (!generatedClientId.test(clientId)) {

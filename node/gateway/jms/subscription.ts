@@ -2,12 +2,14 @@
  * A subscription passes the messages of its sources to a gateway's sink, within the client's credit. A source is one
  * queue, one set of topics or one browser. A composite or wildcard destination has several sources.
  */
+import { limits } from '../../base/limits.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 import type { Clock } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Destination } from './destination.ts'
 import type { Holdings, Offered } from './holdings.ts'
 import { messageOf, originIn } from './message.ts'
-import type { JmsSink, JmsSubscription } from './types.ts'
+import type { JmsMessage, JmsSink, JmsSubscription } from './types.ts'
 
 export interface Source {
   /** Called when the subscription may have room again, or its credit has changed. */
@@ -36,6 +38,7 @@ export class Subscription implements JmsSubscription {
   /** True if `hasRoom` has returned false, so that a source waits for `resume`. */
   #isAwaited = false
   #willResume = false
+  #groups: Map<string, true> | undefined
   #closing: Promise<void> | undefined
 
   constructor(parts: SubscriptionParts) {
@@ -83,6 +86,7 @@ export class Subscription implements JmsSubscription {
       destination,
       originalDestination,
       attempt: holdings.parts.redeliveries.attemptOf(record, attempt),
+      isFirstOfGroup: destination.kind === 'queue' && this.#startsGroup(destination.name, message),
       held: holdings.hold(record, this.#onSettled),
     })
   }
@@ -120,6 +124,16 @@ export class Subscription implements JmsSubscription {
     this.#state = 'closed'
     this.#closing = Promise.all(Array.from(this.#sources, (source) => source.close())).then(this.#parts.onClosed)
     return this.#closing
+  }
+
+  #startsGroup(queue: string, { groupId, groupSequence = 0 }: JmsMessage): boolean {
+    if (groupId === undefined) return false
+    this.#groups ??= new Map()
+    const key = `${queue}\n${groupId}`
+    const isNew = !this.#groups.has(key)
+    if (groupSequence < 0) this.#groups.delete(key)
+    else setRecent(this.#groups, key, true, limits.jmsGroupsMax)
+    return isNew
   }
 
   readonly #onSettled = () => {

@@ -4,6 +4,7 @@
  */
 import type { Property } from '../../base/message/properties.ts'
 import type { Headers } from '../../base/types.ts'
+import type { Scope } from '../../broker/scope.ts'
 import type { Destination } from './destination.ts'
 
 /**
@@ -71,6 +72,8 @@ export interface JmsDelivery {
   readonly originalDestination: Destination | undefined
   /** 1 in the first delivery. */
   readonly attempt: number
+  /** True for the first message of a queue's group that this subscription gets, also after the group was closed. */
+  readonly isFirstOfGroup: boolean
   /** Keep this object instead of the delivery, because it does not keep the body in memory. */
   readonly held: Held
 }
@@ -144,6 +147,7 @@ export interface JmsTransaction {
 }
 
 export interface JmsClient {
+  readonly unmet: Scope['unmet']
   /** Reserves the client id in the whole cluster until `close`. Rejects with `client-id-in-use`. */
   claim(clientId: string): Promise<void>
   /**

@@ -124,6 +124,7 @@ export function messageFor(delivery: JmsDelivery, messageId: Draft<'MessageId'>,
     redeliveryCounter: attempt - 1,
     brokerInTime: message.timestamp,
     brokerOutTime: Math.floor(now),
+    groupFirstForConsumer: delivery.isFirstOfGroup,
   }
 }
 

@@ -256,4 +256,22 @@ test('a limited number of connections may log in long after their greeting', asy
   assert.equal(await (await kept.consume('jobs')).take(1), ['late'])
 })
 
+test('the first message of a group is flagged for each consumer that gets the group', async ({ use }) => {
+  const client = await (await endpointOf(use, { peer: await peerOf(use) })).connect()
+  const flagsOf = async (consumer, messages) => {
+    const flags = []
+    for (const [groupId, groupSequence] of messages) {
+      await client.send('jobs', '', { groupId, groupSequence })
+      const message = await consumer.next()
+      await consumer.ack(message)
+      flags.push(message.groupFirstForConsumer)
+    }
+    await consumer.close()
+    return flags
+  }
+  const messages = [['a'], ['a'], [], ['b'], ['b', -1], ['b']]
+  assert.equal(await flagsOf(await client.consume('jobs'), messages), [true, false, false, true, false, true])
+  assert.equal(await flagsOf(await client.consume('jobs'), [['a'], ['a']]), [true, false])
+})
+
 test.run()
