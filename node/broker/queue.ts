@@ -21,6 +21,11 @@ export type { QueueCounts }
 /** The name of an MQTT shared subscription's queue begins with this. */
 export const sharePrefix = '$share/'
 
+/** Each member of a shared subscription may read its queue, but only the subjects that the member may read. */
+export function guardedSubjectIn(queue: string, headers: Headers): string | undefined {
+  return queue.startsWith(sharePrefix) ? headers[subjectHeaders.name] : undefined
+}
+
 export interface BrowsedMessage {
   readonly value: Uint8Array
   readonly headers: Headers
@@ -162,9 +167,8 @@ export class BrokerQueue {
     for await (const message of messages) if (this.#mayRead(message.headers)) yield message
   }
 
-  /** Each member of a shared subscription may read its queue, but only the subjects that the member may read. */
   #mayRead(headers: Headers): boolean {
-    const subject = this.name.startsWith(sharePrefix) ? headers[subjectHeaders.name] : undefined
+    const subject = guardedSubjectIn(this.name, headers)
     return subject === undefined || this.#guard.may('read', subject)
   }
 

@@ -1,10 +1,13 @@
 /** A wildcard can match subjects that its user may not read. Its subscriptions leave those to other users. */
 
+import { SQS } from '@aws-sdk/client-sqs'
 import { connect as connectAmqp } from 'amqplib'
 import rhea from 'rhea'
 import * as assert from 'uvu/assert'
 import { serveAmqp } from '../../node/amqp.ts'
+import { storedNameOf } from '../../node/base/wire/namespace.ts'
 import { anybody } from '../../node/broker/permissions.ts'
+import { serveSqs } from '../../node/sqs.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -147,6 +150,24 @@ test('AMQP gets only the readable subjects of a shared subscription, and nothing
   await peer.users.setRights('ann', '/', { write: '.*' })
   await until(() => got.length === 3)
   assert.equal(got, ['open', 'cancelled', 'cancelled'])
+})
+
+test('SQS gets no forbidden subject from the queue of a shared subscription', async ({ use }) => {
+  const { as, publish, peer } = await plantOf(use)
+  const boss = await as('boss', durable('boss'))
+  await boss.subscribe(share)
+  await boss.disconnect()
+  await publish()
+  const { endpoint } = use(await serveSqs({ peer, listen: '127.0.0.1:0' }))
+  const receiveAs = async (user) => {
+    await peer.users.setPassword(user, 'secret', { sqs: true })
+    const credentials = { accessKeyId: user, secretAccessKey: 'secret' }
+    const sqs = new SQS({ endpoint, region: 'eu-west-1', credentials, maxAttempts: 1 })
+    use(() => sqs.destroy())
+    return (await sqs.receiveMessage({ QueueUrl: storedNameOf('/', share), WaitTimeSeconds: 20 })).Messages[0].Body
+  }
+  assert.match(await receiveAs('ann').catch(String), /AccessDenied/)
+  assert.is(await receiveAs('boss'), 'secret')
 })
 
 test.run()

@@ -5,7 +5,7 @@ import { roomIn } from './in-flight.ts'
 import { idIn, integerIn, textsIn } from './input.ts'
 import { messageOf } from './message.ts'
 import { attributesOf } from './queues.ts'
-import { requireRight } from './rights.ts'
+import { requireRight, requireSubject } from './rights.ts'
 
 const count = { min: 1, max: 10, reason: 'Must be between 1 and 10, if provided.' }
 const wait = { min: 0, max: 20, reason: 'Must be >= 0 and <= 20, if provided.' }
@@ -43,6 +43,7 @@ export async function receiveMessage(call: Call): Promise<object> {
   try {
     // Check again, because the user may have lost the permission while the request waited.
     requireRight(call, queue.name)
+    for (const { headers } of records) requireSubject(call, queue, headers)
   } catch (error) {
     returnAll()
     throw error

@@ -1,7 +1,10 @@
 /** The permission that each action needs. Unlisted actions only read metadata, and need none. See docs/users.md. */
 
+import type { Headers } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import type { Right, User } from '../../broker/permissions.ts'
+import { guardedSubjectIn } from '../../broker/queue.ts'
+import type { Rules } from '../../broker/queue-catalog.ts'
 import { SqsError } from './error.ts'
 
 const rightsByAction: ReadonlyMap<string, Right> = new Map(
@@ -45,6 +48,20 @@ export function maySee(user: User, queue: string): boolean {
  */
 export function requireRight({ user, action }: Caller, queue: string, right = rightsByAction.get(action)): void {
   if (right === undefined ? maySee(user, queue) : user.may(right, namespaceOf(queue), nameOf(queue))) return
+  throw denied({ user, action }, queue)
+}
+
+/** Throws `AccessDeniedException` unless the user may read the subject of a message in the queue. */
+export function requireSubject(
+  caller: Caller,
+  { name, rules }: { name: string; rules: Rules },
+  headers: Headers,
+): void {
+  const subject = guardedSubjectIn(rules.name ?? nameOf(name), headers)
+  if (subject !== undefined && !caller.user.may('read', namespaceOf(name), subject)) throw denied(caller, name)
+}
+
+function denied({ user, action }: Caller, queue: string): SqsError {
   const sentence = `User: ${user.name} is not authorized to perform: sqs:${action.toLowerCase()} on resource: ${queue.slice(0, 300)}`
-  throw new SqsError('AccessDeniedException', sentence)
+  return new SqsError('AccessDeniedException', sentence)
 }
