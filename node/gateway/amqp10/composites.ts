@@ -41,6 +41,7 @@ const composites = {
   flow: [0x13, {
     nextIncomingId: 'uint', incomingWindow: 'uint', nextOutgoingId: 'uint', outgoingWindow: 'uint', handle: 'uint',
     deliveryCount: 'uint', linkCredit: 'uint', available: 'uint', drain: 'boolean', echo: 'boolean',
+    properties: 'any',
   }],
   transfer: [0x14, {
     handle: 'uint', deliveryId: 'uint', deliveryTag: 'binary', messageFormat: 'uint', settled: 'boolean',
@@ -54,7 +55,7 @@ const composites = {
   accepted: [0x24, {}],
   rejected: [0x25, { error: 'any' }],
   released: [0x26, {}],
-  modified: [0x27, { deliveryFailed: 'boolean', undeliverableHere: 'boolean' }],
+  modified: [0x27, { deliveryFailed: 'boolean', undeliverableHere: 'boolean', messageAnnotations: 'any' }],
   source: [0x28, {
     ...terminus, distributionMode: 'symbol', filter: 'any', defaultOutcome: 'any', outcomes: 'symbols',
     capabilities: 'symbols',

@@ -2,6 +2,7 @@
 import type { Held } from '../jms/types.ts'
 import { type Composite, compositeIn, type Fields } from './composites.ts'
 import type { ConnectionState } from './link.ts'
+import { checkOptions, deliveryOptions } from './options.ts'
 import type { OutgoingLink } from './outgoing-link.ts'
 import type { SessionOutput } from './session-output.ts'
 import type { Transaction } from './transactions.ts'
@@ -49,7 +50,9 @@ export class Deliveries {
     const given = compositeIn(state)
     const isTransactional = given?.name === 'transactional-state'
     const named = isTransactional ? given.fields.outcome : state
-    const outcome = outcomeOf(isTransactional ? compositeIn(named) : given)
+    const asked = isTransactional ? compositeIn(named) : given
+    if (asked?.name === 'modified') checkOptions(deliveryOptions, asked.fields, this.#connection.jms)
+    const outcome = outcomeOf(asked)
     if (outcome === undefined && !settled) return
     const transaction = isTransactional ? this.#connection.transactions.find(given.fields.txnId) : undefined
     const links = new Set<OutgoingLink>()

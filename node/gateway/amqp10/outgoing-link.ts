@@ -5,9 +5,11 @@ import { composite, compositeIn, type Fields, fieldsIn } from './composites.ts'
 import { type Outcome, outcomeOf } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
 import { type Ending, Link } from './link.ts'
+import { checkOptions, deliveryOptions, linkOptions } from './options.ts'
 import { messageParts } from './outgoing-message.ts'
 import { Retained } from './retained.ts'
 import { sourceOf, subscriptionNameOf, type Wanted, wantedBy } from './source.ts'
+import { entriesIn } from './values.ts'
 
 const settledMode = 1
 
@@ -24,7 +26,9 @@ export class OutgoingLink extends Link implements JmsSink {
   /** The client's request to use up its credit. A later flow replaces the object, which voids the request. */
   #drain: { isWaitingForRoom: boolean } | undefined
 
-  onFlow({ deliveryCount = 0, linkCredit, drain, echo }: Fields<'flow'>): void {
+  onFlow({ deliveryCount = 0, linkCredit, drain, echo, properties }: Fields<'flow'>): void {
+    if (properties !== undefined)
+      checkOptions(deliveryOptions, { txnId: entriesIn(properties).get('txn-id') }, this.parts.connection.jms)
     if (linkCredit !== undefined) {
       // Deliveries that are on their way to the client have already used some of this credit.
       this.#credit = Math.max(0, linkCredit - ((this.#deliveryCount - deliveryCount) | 0))
@@ -114,6 +118,7 @@ export class OutgoingLink extends Link implements JmsSink {
     const [wanted, source] = await (given === undefined
       ? this.#findDurable(asked)
       : this.#read(given, asked.name ?? ''))
+    if (isTopic(wanted.destination)) checkOptions(linkOptions, { ...asked, ...given }, connection.jms)
     if (wanted.named !== undefined && !wanted.named.isGlobal) await connection.claim()
     this.#isPresettled = asked.senderSettleMode === settledMode
     this.#messageBytesMax = asked.maxMessageSize || Number.POSITIVE_INFINITY

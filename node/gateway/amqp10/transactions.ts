@@ -5,6 +5,7 @@ import type { Held, JmsClient, JmsMessage, JmsTransaction } from '../jms/types.t
 import { composite, compositeIn } from './composites.ts'
 import type { Outcome } from './deliveries.ts'
 import { AmqpError, amqpErrorOf, decodeError } from './errors.ts'
+import { checkOptions, deliveryOptions } from './options.ts'
 import { RetainedMessage } from './retained.ts'
 import { isBody, sectionsIn, valueIn } from './sections.ts'
 import { accepted } from './session-output.ts'
@@ -90,8 +91,7 @@ export class Transactions {
   async execute(message: Buffer, owner: object): Promise<Value> {
     const request = compositeIn(valueIn(sectionsIn(message).find(isBody)))
     if (request?.name === 'declare') {
-      if (request.fields.globalId !== undefined)
-        throw new AmqpError('amqp:not-implemented', 'distributed transactions are not supported')
+      checkOptions(deliveryOptions, { globalId: request.fields.globalId }, this.#jms)
       const key = String(++this.#count)
       this.#open.set(key, new Transaction(this.#jms.begin(), owner))
       return composite('declared', { txnId: Buffer.from(key) })

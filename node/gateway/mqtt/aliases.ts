@@ -2,16 +2,7 @@
 import type { IPublishPacket } from 'mqtt-packet'
 import { limits } from '../../base/limits.ts'
 import { MqttError } from './errors.ts'
-
-const publishProperties = new Set([
-  'payloadFormatIndicator',
-  'messageExpiryInterval',
-  'topicAlias',
-  'responseTopic',
-  'correlationData',
-  'userProperties',
-  'contentType',
-])
+import { messageOptions } from './options.ts'
 
 export class TopicAliases {
   #topics: Map<number, string> | undefined
@@ -37,7 +28,8 @@ export class TopicAliases {
     if (/[+#]/.test(topic) || Buffer.byteLength(topic) > limits.subjectBytesMax)
       throw new MqttError('invalidTopic', 'a topic has wildcards, or is too long')
     for (const name in properties)
-      if (!publishProperties.has(name)) throw new MqttError('protocolError', `PUBLISH cannot have the property ${name}`)
+      if (messageOptions.find(name) === undefined)
+        throw new MqttError('protocolError', `PUBLISH cannot have the property ${name}`)
     const alias = properties?.topicAlias
     if (alias !== undefined && !(alias >= 1 && alias <= limits.mqttAliasMax))
       throw new MqttError('invalidAlias', `a topic alias must be from 1 to ${limits.mqttAliasMax}`)

@@ -3,7 +3,7 @@ import type { IPublishPacket, ISubscribePacket, ISubscription, IUnsubscribePacke
 import type { FilterRequest } from '../../broker/subjects.ts'
 import { type ClientLimits, Deliveries } from './deliveries.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
-import { checkProperties } from './properties.ts'
+import { checkProperties, subscribeOptions } from './options.ts'
 import { Publisher } from './publisher.ts'
 import { isShared, Shares } from './shares.ts'
 import { type Link, stateOf, tagOf } from './state.ts'
@@ -134,19 +134,13 @@ export class MqttClient {
 }
 
 function checkSubscribe({ messageId, subscriptions, properties }: ISubscribePacket, version: number): void {
-  checkProperties(properties)
+  checkProperties(subscribeOptions, properties)
   checkRequest(
     messageId,
     subscriptions.map(({ topic }) => topic),
   )
-  if (
-    properties?.subscriptionIdentifier === 0 ||
-    subscriptions.some(({ topic, nl }) => nl && isShared(topic) && version === 5)
-  )
-    throw new MqttError(
-      'protocolError',
-      'a subscription has the identifier 0, or is shared and has the option No Local',
-    )
+  if (subscriptions.some(({ topic, nl }) => nl && isShared(topic) && version === 5))
+    throw new MqttError('protocolError', 'a shared subscription cannot have the option No Local')
 }
 
 /** A wildcard must be a whole level, and `#` must be the last level. */

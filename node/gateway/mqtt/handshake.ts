@@ -9,7 +9,8 @@ import type { ClientConnection } from '../kit/connection.ts'
 import type { Login, Logins } from '../kit/login.ts'
 import type { ClientLimits } from './deliveries.ts'
 import { MqttError } from './errors.ts'
-import { checkProperties, headersOf } from './properties.ts'
+import { checkProperties, connectOptions } from './options.ts'
+import { headersOf } from './properties.ts'
 
 const neverExpires = 0xffff_ffff
 
@@ -21,11 +22,8 @@ export function expiresMsOf(seconds: number): number {
 export function checkConnect({ protocolId, protocolVersion, clientId, clean, properties, will }: IConnectPacket): void {
   if ((protocolId === 'MQIsdp') !== (protocolVersion === 3))
     throw new MqttError('unsupportedVersion', 'the name of the protocol does not match its level')
-  checkProperties(properties)
-  if (properties?.receiveMaximum === 0 || properties?.maximumPacketSize === 0 || (will?.qos ?? 0) > 2)
-    throw new MqttError('protocolError', 'a limit is 0, or the will has an invalid QoS')
-  if (properties?.authenticationMethod !== undefined)
-    throw new MqttError('badAuthenticationMethod', 'enhanced authentication is not supported')
+  checkProperties(connectOptions, properties)
+  if ((will?.qos ?? 0) > 2) throw new MqttError('protocolError', 'the will has an invalid QoS')
   const needsId = protocolVersion === 3 || (protocolVersion === 4 && !clean)
   if ((clientId === '' && needsId) || Buffer.byteLength(clientId) > limits.mqttClientIdBytesMax)
     throw new MqttError('invalidClientId', 'the client id is missing or too long')

@@ -9,6 +9,7 @@ import { propertiesIn, untypedHeadersOf } from '../../base/message/properties.ts
 import type { Headers } from '../../base/types.ts'
 import { fromDotted, toDotted } from '../../base/wire/subject.ts'
 import { MqttError } from './errors.ts'
+import { checkProperties, messageOptions } from './options.ts'
 import { isSafeText, safeTextOf, safeTopicOf } from './text.ts'
 
 export type MessageProperties = NonNullable<IPublishPacket['properties']>
@@ -31,19 +32,11 @@ const fieldBytesMax = 0xffff
 export const noHeaders: Headers = Object.freeze({})
 export const noBytes: Buffer = Buffer.alloc(0)
 
-/** Throws `MqttError` if a property occurs twice. The parser then reports an array. */
-export function checkProperties(properties: object | undefined): void {
-  for (const [name, value] of Object.entries(properties ?? {}))
-    if (Array.isArray(value)) throw new MqttError('protocolError', `the property ${name} occurs more than once`)
-}
-
 /** `packet` is the encoded `PUBLISH`, which alone has the order of the user properties. A will has none. */
 export function headersOf(properties: MessageProperties | undefined, packet?: Buffer): Headers {
   if (properties === undefined) return noHeaders
-  checkProperties(properties)
+  checkProperties(messageOptions, properties)
   const { contentType, responseTopic, correlationData, userProperties } = properties
-  if (responseTopic !== undefined && /[+#]/.test(responseTopic))
-    throw new MqttError('protocolError', 'a response topic cannot have wildcards')
   const grouped = Object.entries(userProperties ?? {}).flatMap(([name, values]) =>
     [values].flat().map((value): Pair => [name, value]),
   )
