@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { ByteReader, ByteWriter } from '../../../node/gateway/amqp091/bytes.ts'
 import { readMethod, readProperties, writeMethod, writeProperties } from '../../../node/gateway/amqp091/codec.ts'
+import { AmqpError } from '../../../node/gateway/amqp091/errors.ts'
 import {
   type FieldValue,
   readTable,
@@ -13,6 +14,7 @@ import {
 } from '../../../node/gateway/amqp091/field-table.ts'
 import { FrameReader, frameTypes, writeFrame } from '../../../node/gateway/amqp091/frames.ts'
 import { type Fields, type MethodName, methods, type Properties } from '../../../node/gateway/amqp091/methods.ts'
+import { mutated, random } from '../../helper/random.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('gateway')
@@ -202,6 +204,34 @@ test('refuses frames and tables that lie about their size', () => {
     writeTable(to, nested)
   })
   assert.throws(() => readTable(new ByteReader(deep)), /nested too deeply/)
+})
+
+test('damaged methods and properties throw only AmqpError', () => {
+  const table = {
+    text: 'a',
+    number: 1.5,
+    large: 2n ** 62n,
+    time: new Date(1_000),
+    list: [true, null, { bytes: Buffer.of(1) }],
+  }
+  const declaration = { ticket: 0, queue: 'jobs', durable: true, arguments: table }
+  const valid = [
+    [readMethod, amqplib.encodeMethod(50 * 2 ** 16 + 10, 1, { ...declaration, arguments: {} }).subarray(7, -1)],
+    [readMethod, bytesOf((to) => writeMethod(to, 'queue.declare', declaration))],
+    [readProperties, bytesOf((to) => writeProperties(to, { headers: table, priority: 1, timestamp: 1, type: 't' }))],
+  ]
+  const draw = random(1)
+  let refused = 0
+  for (let round = 0; round < 9_000; round++) {
+    const [read, bytes] = valid[round % valid.length]
+    try {
+      read(new ByteReader(Buffer.from(mutated(draw, bytes))))
+    } catch (error) {
+      assert.instance(error, AmqpError, error.stack)
+      refused++
+    }
+  }
+  assert.ok(refused > 1_000 && refused < 8_900, `${refused} were refused`)
 })
 
 /** A table with the single field `a`. */

@@ -1,8 +1,10 @@
 /** The Query protocol, as older SDKs speak it; and requests that no SDK sends. */
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
+import { SqsError } from '../../../node/gateway/sqs/error.ts'
 import { attributesOf, headersOf, md5Of } from '../../../node/gateway/sqs/message-attributes.ts'
 import { query } from '../../../node/gateway/sqs/query.ts'
+import { mutated, random } from '../../helper/random.ts'
 import { suite } from '../../helper/suite.ts'
 import { endpointOf } from './endpoint.ts'
 
@@ -77,6 +79,22 @@ test('forms may name anything, and malformed ones are refused', () => {
   ])
     assert.throws(() => read(form), undefined, form)
   assert.throws(() => read(`Action=X${'&a'.repeat(2_000)}`), /parameters/)
+})
+
+test('damaged forms throw only SqsError', () => {
+  const entry = 'SendMessageBatchRequestEntry.1'
+  const fields = ['Id=a', 'MessageBody=%C3%A4', 'MessageAttribute.1.Name=n', 'MessageAttribute.1.Value.DataType=String']
+  const form = Buffer.from(`Action=SendMessageBatch&Tag.Key=k&${fields.map((field) => `${entry}.${field}`).join('&')}`)
+  const draw = random(1)
+  let refused = 0
+  for (let round = 0; round < 3_000; round++)
+    try {
+      query.read(Buffer.from(mutated(draw, form, form)), {}, '/')
+    } catch (error) {
+      assert.instance(error, SqsError, error.stack)
+      refused++
+    }
+  assert.ok(refused > 300 && refused < 2_900, `${refused} were refused`)
 })
 
 test('requests that no program of this machine sends are refused', async ({ use }) => {
