@@ -201,8 +201,8 @@ export class Registry {
   }
 
   /**
-   * Stores entries from another peer. Resolves with the entries that were new to us, and with the entries that we wrote
-   * to merge concurrent changes. If any entry was malformed or had an invalid signature, `fault` is the first such error.
+   * Stores entries from another peer. Resolves with the entries that were new to us, and with our merges of concurrent
+   * changes. If any entry was malformed or had an invalid signature, `fault` is the first such error.
    */
   async accept(all: readonly Uint8Array[], origin: Origin): Promise<Accepted> {
     const [news, merges] = [[] as Entry[], [] as Entry[]]
