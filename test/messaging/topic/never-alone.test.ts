@@ -1,5 +1,6 @@
 import * as assert from 'uvu/assert'
 import { simulate } from '../../../sim/index.ts'
+import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -22,6 +23,23 @@ test('one peer with neverAlone makes every peer wait for a second disk, also aft
     await Promise.all(writes())
     assert.is((await b.status()).confirmedAlone, 0)
   }))
+
+for (const count of [2, 3])
+  for (const when of ['before', 'after'])
+    test(`among ${count} peers, a log of one replica from ${when} the setting confirms only with a second disk`, () =>
+      withMesh(count, async ({ world, hosts: [a, b] }) => {
+        const turnOn = () => on(a, (peer) => peer.broker.secondDisk.set(true))
+        const append = (host, value) => on(host, (peer) => peer.log('events').append(value))
+        if (when === 'after') await turnOn()
+        await on(a, (peer) => peer.log('events').create({ replicas: 1 }))
+        if (when === 'before') await turnOn()
+        await append(a, 'first')
+        cutOff(world, a)
+        assert.match((await refusal(append(a, 'alone'))).code, /ConfirmTimeout|NoMajority/)
+        if (count === 2) return
+        await world.sleep(20_000)
+        assert.is((await append(b, 'second')).offset, 1)
+      }))
 
 test('a cluster with one disk has no second disk to wait for', () =>
   simulate({ peers: [{ neverAlone: true }] }, async ({ peers: [a] }) => {

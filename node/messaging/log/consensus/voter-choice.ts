@@ -57,7 +57,7 @@ export class VoterChoice {
     candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
     const desired = chooseVoters({
       voters,
-      replicas,
+      replicas: this.#atLeast(replicas),
       candidates,
       awaitsStopped: queue !== undefined,
       isThere,
@@ -76,13 +76,19 @@ export class VoterChoice {
    * Returns the witnesses. A sole voter commits a batch only when a witness has the batch too. Returns undefined if the
    * voter may commit alone.
    */
-  witnesses({ replicas, queue }: Needs): readonly ReplicaId[] | undefined {
+  witnesses({ replicas: asked, queue }: Needs): readonly ReplicaId[] | undefined {
     const { members, remotes, secondDisk } = this.#options
+    const replicas = this.#atLeast(asked)
     const inOtherZones = this.#inOtherZones(replicas)
     const needsDisk = replicas > 1 && (secondDisk.isNeeded || (queue !== undefined && members.expectedDisks >= 3))
     if (!needsDisk) return inOtherZones
     const withDisk = (remotes()?.candidates() ?? []).flatMap(({ replica, hasDisk }) => (hasDisk ? replica : []))
     return withDisk.filter((replica) => inOtherZones?.includes(replica) ?? true)
+  }
+
+  /** A log that was created with one replica gets three while every confirmation needs a second disk. */
+  #atLeast(replicas: number): number {
+    return this.#options.secondDisk.isNeeded ? Math.max(replicas, 3) : replicas
   }
 
   /** With three or more zones, each batch must survive the loss of the voter's zone. */
@@ -135,7 +141,7 @@ export class VoterChoice {
    */
   foundingVoters(topic: TopicName, { replicas, partitions, queue }: LogSettings & Needs): readonly ReplicaId[] {
     const ranked = this.desiredVoters(topic, [], { replicas, queue })
-    const isSpread = replicas === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
+    const isSpread = this.#atLeast(replicas) === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
     return isSpread ? ranked : [this.#options.me()]
   }
 
