@@ -151,6 +151,8 @@ export const logLimits = {
   logCompactBytesMin: 2 * MiB,
   /** How long compaction keeps a tombstone (a record that deletes its key), so that all readers receive it. */
   logRemovalMsMin: 86_400 * second,
+  /** The previous base of a compacted log is deleted when no replica has downloaded a piece for this long (guess). */
+  logFormerBaseMs: 10 * second,
   /** A voter that is silent for this long is replaced. */
   logAbsentMs: 60 * second,
   /**

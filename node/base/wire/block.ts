@@ -11,6 +11,7 @@
 import { createRequire } from 'node:module'
 import { limits } from '../limits.ts'
 import { type BlockCompression, BlockTooLarge, blockCompressions, decompressBlock } from './block-compression.ts'
+import { blockCompressors } from './block-compressors.ts'
 import { type BlockRecord, encodeBlockRecords, RecordCursor } from './block-record.ts'
 import { buffer } from './bytes.ts'
 import { WireError } from './error.ts'
@@ -217,6 +218,19 @@ export function setBlockTime(block: Buffer, timeMax: number, isAppendTime: boole
   block.writeUInt16BE(attributes, at.attributes)
   writeInt64(block, at.timeMax, timeMax)
   block.writeUInt32BE(checksumOf(block), at.checksum)
+}
+
+/** Returns a block of Kafka's records with another compression. Throws `WireError`. */
+export function recompressed(block: Buffer, compression: BlockCompression, level?: number): Buffer {
+  const before = blockHeaderOf(block).compression
+  if (before === compression) return block
+  const data = blockCompressors[compression](decompressBlock(before, block.subarray(blockHeaderBytes)), level)
+  const changed = Buffer.concat([block.subarray(0, blockHeaderBytes), data])
+  const others = block.readUInt16BE(at.attributes) & ~flags.compression
+  changed.writeUInt16BE(others | blockCompressions.indexOf(compression), at.attributes)
+  changed.writeInt32BE(changed.length - at.leaderEpoch, at.length)
+  changed.writeUInt32BE(checksumOf(changed), at.checksum)
+  return changed
 }
 
 export function setBlockTransaction(block: Buffer, transaction: number): void {

@@ -44,8 +44,6 @@ export const storedSettings = z.looseObject({
   /** When retention was last relaxed. Some peers may already have removed records that are older than this. */
   relaxedAt: z.number().optional(),
   ...logCleaning.shape,
-  /** For a log: settings that only a gateway interprets, such as the configs of a Kafka topic. */
-  properties: z.record(z.string(), z.string()).optional(),
   ...backlogRules.shape,
   /** If set, the log takes each setting that it lacks from its namespace, or else from this object. */
   inherits: backlogRules.optional(),
@@ -55,7 +53,7 @@ export const storedSettings = z.looseObject({
   pulsar: z.record(z.string(), z.unknown()).optional(),
 })
 export type StoredSettings = z.infer<typeof storedSettings>
-export const settingFields = { maps: ['properties', 'pulsar'] }
+export const settingFields = { maps: ['properties', 'defaults', 'pulsar'] }
 
 const unset: StoredSettings = {}
 

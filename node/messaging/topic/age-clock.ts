@@ -31,9 +31,12 @@ export class AgeClock {
     if (time > 0) this.#trusted = Math.min(this.#trusted, time)
   }
 
-  /** Returns the time against which the age of records is measured. Call it every few seconds. */
-  look(now: number): number {
-    const stepMs = Math.min(Math.max(0, now - this.#lookedAt), stepMsMax)
+  /**
+   * Returns the time against which the age of records is measured. Call it every few seconds, or else pass the time
+   * that a monotonic clock has measured since the previous call.
+   */
+  look(now: number, elapsedMs = 0): number {
+    const stepMs = Math.min(Math.max(0, now - this.#lookedAt), Math.max(stepMsMax, elapsedMs))
     this.#lookedAt = now
     this.#trusted += stepMs
     this.#doubtedMs += stepMs

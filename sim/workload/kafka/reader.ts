@@ -113,7 +113,8 @@ export class Reader {
       for (const { producerId, firstOffset } of listed) if (firstOffset < first + span) aborting.add(producerId)
       listed = listed.filter(({ firstOffset }) => firstOffset >= first + span)
       if (marker === 'abort') aborting.delete(producer)
-      if (marker !== undefined) history.place(partition, first, marker)
+      // The marker of no producer only stands for a gap, which the judge checks like any other gap.
+      if (marker !== undefined && producer >= 0) history.place(partition, first, marker)
       for (const { offset, key, value } of marker === undefined ? recordsOfBlock(block) : []) {
         const text = Buffer.from(value ?? []).toString()
         const record = history.records[Number.parseInt(text, 10)]

@@ -10,12 +10,19 @@ import { beginning } from '../../../node/messaging/log/consensus/position.ts'
 import { replicaIdOf } from '../../../node/messaging/log/consensus/replica-id.ts'
 import { BaseMove } from '../../../node/messaging/log/snapshot/base-move.ts'
 import { type BaseFiles, StoredBase } from '../../../node/messaging/log/snapshot/stored-base.ts'
-import { encodeNotes, nothingRemoved, type Removal } from '../../../node/messaging/log/state/batch-notes.ts'
+import {
+  decodeRemoval,
+  encodeNotes,
+  encodeRemoval,
+  nothingRemoved,
+  type Removal,
+  removesMore,
+} from '../../../node/messaging/log/state/batch-notes.ts'
 import { Chain } from '../../../node/messaging/log/state/chain.ts'
 import { Contents } from '../../../node/messaging/log/state/contents.ts'
 import { type KeptPart, keptPartOf } from '../../../node/messaging/log/state/log-part.ts'
 import { Producers } from '../../../node/messaging/log/state/producers.ts'
-import { StorageTimes } from '../../../node/messaging/log/state/storage-times.ts'
+import { endStoredBy, StorageTimes } from '../../../node/messaging/log/state/storage-times.ts'
 import { FeedWriter } from '../../../node/storage/feed/writer.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -128,17 +135,26 @@ test('of each key the newest record stays, and a removed key is forgotten after 
   assert.equal(await keptUpTo(4, 3), { kept: [3, 4, 5], forgotten: [{ key: 'gone', offset: 1 }] })
 })
 
-test('a tombstone in a block expires a day after it was stored, however often the base is rewritten', () => {
-  const [day, hour] = [limits.logRemovalMsMin, limits.logRemovalMsMin / 24]
+test('a base knows when its records were stored, to an eighth of their age, however often it is rewritten', () => {
+  const minute = 60_000
   let times = new StorageTimes()
-  for (let time = 0; time <= 3 * day; time += hour / 4) {
-    // Each batch has one offset for each minute, so offsets are comparable with times.
-    times.add(time / 60_000, time)
+  // Each batch has one offset for each minute, so offsets are comparable with times.
+  for (let now = 1; now <= 20_000; now++) {
+    times.add(now, now * minute)
     times = new StorageTimes(times.entries)
-    const expiredMs = times.expiredEnd * 60_000
-    assert.ok(expiredMs <= Math.max(0, time - day) && expiredMs >= time - day - hour, `at ${time}`)
-    assert.ok(times.entries.length <= 26)
+    assert.ok(times.entries.length <= 512)
+    for (const age of now % 1_000 === 0 ? [0, 10, 100, 800] : []) {
+      const end = endStoredBy(times.entries, (now - age) * minute)
+      assert.ok(end <= now - age && end >= now - age * 1.125 - 1, `at ${now}`)
+    }
   }
+})
+
+test('tombstones that a leader of an earlier release has forgotten do not undo its later offsets', () => {
+  const earlier = { ...nothingRemoved, compacted: 5, tombstones: { end: 3, nextEnd: 4, since: 9 } }
+  const later = { ...nothingRemoved, compacted: 6 }
+  assert.equal(decodeRemoval(encodeRemoval(earlier)), earlier)
+  assert.equal([removesMore(later, earlier), removesMore(earlier, later)], [true, false])
 })
 
 test.run()

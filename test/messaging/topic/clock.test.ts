@@ -150,4 +150,14 @@ test('records grow old by a clock that jumped ahead once that has lasted, and at
   assert.is(look(2_000), now)
 })
 
+test('a peer that has long had no log does not take that time for a jump of its clock', () =>
+  simulate({ peers: 1 }, async (world) => {
+    await world.sleep(125_000)
+    const log = world.peers[0].log<number>('short', { retention: { maxAgeMs: 2_000 } })
+    await log.create()
+    await log.append(1, { key: 'a' })
+    await world.sleep(10_000)
+    assert.is(await log.latest('a'), undefined)
+  }))
+
 test.run()

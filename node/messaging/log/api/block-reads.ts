@@ -1,6 +1,6 @@
 /** Reads a replica's records as blocks, and finds records by time. See docs/architecture/log-blocks.md, "Reading". */
 import type { CodecName } from '../../../base/types.ts'
-import { blockAt, blockHeaderOf, encodeBlock, entryIn, recordsOfBlock } from '../../../base/wire/block.ts'
+import { blockAt, blockHeaderOf, encodeBlock, encodeMarker, entryIn, recordsOfBlock } from '../../../base/wire/block.ts'
 import type { Partition } from '../replica/partition.ts'
 import { exactRecordOf } from '../state/block-part.ts'
 import { blocksOf, type LogPart } from '../state/log-part.ts'
@@ -38,8 +38,6 @@ interface Found {
   readonly parts: readonly Uint8Array[]
   readonly next: number
 }
-
-const spanMax = 2 ** 31 - 1
 
 export function boundsOf({ start, stored }: Partition): Bounds {
   return { start, end: stored.chain.committedEnd, stable: stored.stableEnd }
@@ -105,9 +103,7 @@ function forKafka(block: Uint8Array, first: number): Uint8Array[] {
   return [encodeBlock(recordsOfBlock(block, first), { first, next: first + span, ...transaction })]
 }
 
-/**
- * Encodes records that are not stored as a producer's block: appended records, and records that compaction has kept.
- */
+/** Reads records that are not stored as a producer's block: appended records, and records that compaction has kept. */
 async function encodedFrom(
   partition: Partition,
   offset: number,
@@ -115,12 +111,20 @@ async function encodedFrom(
 ): Promise<Found | undefined> {
   const part = await partition.read(offset, partition.stored.chain.committedEnd)
   if (part === undefined) return undefined
-  const records = []
-  for (let at = part.indexFrom(offset); at < part.count; at++) records.push(exactRecordOf(part, at, tombstones))
-  const first = records[0]?.offset ?? offset
-  // A block without records tells a consumer to skip offsets that compaction has emptied.
-  const next = Math.min(part.next, first + spanMax)
+  const from = part.indexFrom(offset)
+  if (from === part.count) return { parts: fillerAt(part.next - 1), next: part.next }
+  const [first, next] = [part.offsetOf(from), part.offsetOf(part.count - 1) + 1]
+  if (part.block !== undefined) return { parts: [part.block], next }
+  const records = Array.from({ length: part.count - from }, (_, at) => exactRecordOf(part, from + at, tombstones))
   return { parts: [encodeBlock(records, { first, next })], next }
+}
+
+/**
+ * Moves a consumer past offsets that compaction has emptied. The block is the commit marker of no producer, because
+ * librdkafka and KafkaJS do not advance their position for a block without records.
+ */
+function fillerAt(offset: number): Uint8Array[] {
+  return blockAt(encodeMarker({ producer: -1, epoch: -1, transaction: 0, marker: 'commit' }, -1), offset)
 }
 
 /**
@@ -131,12 +135,11 @@ export async function findByTime(
   partition: Partition,
   time: number | 'latest',
 ): Promise<TimedOffset | null | undefined> {
-  const { chain, times } = partition.stored
-  const inBase = { from: 0, to: chain.endOf(chain.base), timeMax: Number.POSITIVE_INFINITY }
-  const ranges = [inBase, ...times.ranges]
+  const ranges = [...partition.kept.ranges, ...partition.stored.times.ranges]
   if (time === 'latest') ranges.sort((a, b) => b.timeMax - a.timeMax)
-  let best: TimedOffset | null = null
+  let best = null as TimedOffset | null
   for (const { from, to, timeMax } of ranges) {
+    if (best !== null && timeMax === best.time && from > best.offset) continue
     const wanted = () => (time === 'latest' ? (best?.time ?? -1) : time)
     for (let next = Math.max(from, partition.start); next < to && timeMax >= wanted(); ) {
       const read = await timesFrom(partition, next, wanted())

@@ -20,6 +20,7 @@ import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { PartitionSizes } from '../retention/backlogs.ts'
 import { bytesFrom, type LogRule, type Release, removalBy } from '../retention/removal.ts'
 import { Backlog, type BacklogSources } from '../retention/unacknowledged.ts'
+import type { Kept } from '../snapshot/base-keeper.ts'
 import type { Finished } from '../snapshot/base-move.ts'
 import type { BaseFiles } from '../snapshot/stored-base.ts'
 import { nothingRemoved, removesMore } from '../state/batch-notes.ts'
@@ -196,7 +197,13 @@ export class Partition {
 
   /** The size on disk of the records that can be read. */
   get bytes(): number {
-    return this.#loader.bases.bytes + bytesFrom(this.stored, this.#options.log, this.start)
+    const { bytes, ranges } = this.kept
+    const removed = ranges.reduce((sum, range) => sum + (range.to <= this.start ? range.bytes : 0), 0)
+    return bytes - removed + bytesFrom(this.stored, this.#options.log, this.start)
+  }
+
+  get kept(): Kept {
+    return this.#loader.bases.kept
   }
 
   get sizes(): PartitionSizes {
@@ -441,7 +448,7 @@ export class Partition {
     const lead = this.#lead
     const remove = (release?: Release) => {
       if (lead !== this.#lead || !lead?.isOpeningCommitted || lead.isPaused) return
-      const removal = removalBy(this.stored, log, rule, now, this.#loader.bases.bytes, release)
+      const removal = removalBy(this.stored, log, rule, now, this.kept, release)
       if (removesMore(removal, this.stored.contents.newestRemoval)) lead.remove(removal)
     }
     const rules = lead && this.#backlog.rules

@@ -5,6 +5,7 @@ import { limits } from '../../../base/limits.ts'
 import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import { coordinatorLog } from '../../../base/wire/topic.ts'
+import { paceOf } from '../../../cluster/registry/log-cleaning.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { queueGroup } from '../../group/settings.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
@@ -32,11 +33,14 @@ export class Replicas {
   readonly #opening = new Map<TopicName, Promise<Partition>>()
   readonly #fetching = new Set<TopicName>()
   readonly #voterChoice: VoterChoice
+  /** When the age clock was last read, on the monotonic clock. A peer without replicas does not read it. */
+  #agedAt: number
 
   constructor(logs: Logs, options: ReplicasOptions) {
     this.#logs = logs
     this.#options = options
     this.ageClock = new AgeClock(options.clock.now())
+    this.#agedAt = options.host.clock.now()
     const reach = (peer: PeerId) => options.friends.reach(peer)
     this.#voterChoice = new VoterChoice({ ...options, hasDisk: !options.isMemory, reach })
   }
@@ -149,14 +153,14 @@ export class Replicas {
       save: (next) => savePromise(store.state, topic, next),
       baseFiles: baseFilesOf(store.state, topic),
       retention: () => {
-        const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs } =
-          this.#logs.backlogs.settingsOf(entry)
+        const settings = this.#logs.backlogs.settingsOf(entry)
+        const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs } = settings
         const rule = { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs }
-        return { rule, now: this.ageClock.look(clock.now()) }
+        return { rule: { ...rule, ...paceOf(settings) }, now: this.#ageNow() }
       },
       backlog: {
         rules: () => this.#logs.backlogs.rulesOf(entry),
-        now: () => this.ageClock.look(clock.now()),
+        now: () => this.#ageNow(),
         neededElsewhere: () => this.#logs.backlogs.neededElsewhere(entry, topic),
       },
       others: () => presence.carriersOf(topic).flatMap((peer) => this.#logs.remotes?.replicaOf(peer) ?? []),
@@ -198,6 +202,12 @@ export class Replicas {
     this.#logs.beginTicking()
     this.#logs.changed(topic)
     return partition
+  }
+
+  #ageNow(): number {
+    const before = this.#agedAt
+    this.#agedAt = this.#logs.steady.now()
+    return this.ageClock.look(this.#options.clock.now(), this.#agedAt - before)
   }
 
   async #copiesFetched(log: TopicLog): Promise<void> {

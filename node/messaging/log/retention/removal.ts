@@ -2,14 +2,17 @@
 import { limits } from '../../../base/limits.ts'
 import type { CodecName } from '../../../base/types.ts'
 import { bisect } from '../../../base/wire/bisect.ts'
+import type { CleaningPace } from '../../../cluster/registry/log-cleaning.ts'
 import type { RetentionRule } from '../../../storage/store/topic-log.ts'
-import type { Removal } from '../state/batch-notes.ts'
+import type { Kept } from '../snapshot/base-keeper.ts'
+import type { Removal, TombstoneRemoval } from '../state/batch-notes.ts'
+import { endStoredBy } from '../state/storage-times.ts'
 import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
 
 /** The maximum number of batches that one call of `endOfArrived` examines. Later calls handle the rest. */
 const batchesMax = 100_000
 
-export interface LogRule extends RetentionRule {
+export interface LogRule extends RetentionRule, CleaningPace {
   /**
    * If set, the log keeps the newest record of each key, and the retention limits apply only to records without a key.
    */
@@ -32,34 +35,94 @@ export interface Release {
 
 const noRelease: Release = { end: 0, limitsCompaction: false }
 
+type RuledLog = Pick<PartitionLog, 'offsetAt' | 'offsetOf' | 'removable' | 'bytes' | 'bytesFrom'>
+
+interface Situation {
+  readonly stored: StoredChain
+  readonly log: RuledLog
+  readonly rule: LogRule
+  readonly now: number
+  readonly kept: Kept
+}
+
 /**
  * Applies `rule` to compute how far the log must be trimmed, and how far it must be compacted. Both results are
- * offsets. `keptBytes` is the total size of the records that survived earlier compactions.
+ * offsets. `kept` describes the records that survived earlier compactions.
  */
 export function removalBy(
   stored: StoredChain,
-  log: Pick<PartitionLog, 'offsetAt' | 'offsetOf' | 'removable' | 'bytes'>,
+  log: RuledLog,
   rule: LogRule,
   now: number,
-  keptBytes: number,
+  kept: Kept,
   release: Release = noRelease,
 ): Removal {
+  const situation = { stored, log, rule, now, kept }
   const before = stored.contents.newestRemoval
-  if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, Math.max(before.start, release.end)) }
-  const keylessStart = startBy(stored, log, rule, now, Math.max(before.start, before.keylessStart, release.end))
+  const expired = !rule.compact || rule.expiresKeys ? expiredEndOf(situation) : 0
+  const removed = Math.max(before.start, release.end, expired)
+  if (!rule.compact) return { ...before, start: startBy(stored, log, rule, now, removed) }
+  const keylessStart = startBy(stored, log, rule, now, Math.max(removed, before.keylessStart))
   const start = rule.expiresKeys ? keylessStart : before.start
-  const from = Math.max(before.start, before.compacted)
-  const isOverdue = endOfArrived(stored, log, from, endOfOlder(log, rule.compactWithinMs, now)) > from
-  const isDue = log.bytes > Math.max(limits.logCompactBytesMin, keptBytes)
-  // A log that has grown is compacted except for its last segment. An overdue log is compacted to its end.
-  const finished = isDue ? log.removable({ maxBytes: 0 }, now) : 0
-  const due = isOverdue ? Number.POSITIVE_INFINITY : finished
-  const arrived = due > 0 && rule.compactAfterMs ? Math.min(due, log.offsetAt(now - rule.compactAfterMs)) : due
-  const reached = endOfArrived(stored, log, from, arrived)
+  const tombstones = tombstonesBy(situation, before)
+  // Removing tombstones rewrites the base snapshot, which is possible only if the snapshot advances.
+  const isForced = (tombstones?.end ?? 0) > (before.tombstones?.end ?? 0)
+  const reached = compactionEndOf(situation, Math.max(before.start, before.compacted), isForced)
   // Compaction must know whether each record's transaction was aborted.
   const end = release.limitsCompaction ? Math.min(release.end, stored.stableEnd) : stored.stableEnd
   const compacted = Math.max(before.compacted, Math.min(reached, end))
-  return { start, keylessStart, compacted, isJson: rule.compact === 'json' }
+  return { start, keylessStart, compacted, isJson: rule.compact === 'json', ...(tombstones && { tombstones }) }
+}
+
+/** Returns the offset up to which the log is due for compaction. The records before `from` are compacted. */
+function compactionEndOf({ stored, log, rule, now, kept }: Situation, from: number, isForced: boolean): number {
+  const { compactWithinMs, compactAfterMs, segmentMs, dirtyRatio = 0.5 } = rule
+  const endOf = (due: number) => {
+    const arrived = due > 0 && compactAfterMs ? Math.min(due, log.offsetAt(now - compactAfterMs)) : due
+    return endOfArrived(stored, log, from, arrived)
+  }
+  const isOverdue = endOfArrived(stored, log, from, endOfOlder(log, compactWithinMs, now)) > from
+  if (isOverdue || isForced) return endOf(Number.POSITIVE_INFINITY)
+  const isWorthwhile = (bytes: number) => bytes * (1 - dirtyRatio) > kept.bytes * dirtyRatio
+  // A log that has grown is compacted except for its last segment.
+  const hasGrown = log.bytes > limits.logCompactBytesMin && isWorthwhile(log.bytes)
+  const grown = hasGrown ? endOf(log.removable({ maxBytes: 0 }, now)) : from
+  if (segmentMs === undefined) return grown
+  const aged = endOf(endOfOlder(log, segmentMs, now))
+  return aged > grown && isWorthwhile(bytesFrom(stored, log, from) - bytesFrom(stored, log, aged)) ? aged : grown
+}
+
+/**
+ * A tombstone's time starts when a compaction has kept it, as in Kafka. A reader that has seen the deleted value just
+ * before that compaction thus has the whole time to reach the tombstone.
+ */
+function tombstonesBy({ stored, rule, now, kept }: Situation, before: Removal): TombstoneRemoval | undefined {
+  if (before.tombstones === undefined && rule.tombstoneMs === undefined && !stored.hasBlocks) return undefined
+  const { end = 0, nextEnd = 0, since = 0 } = before.tombstones ?? {}
+  const isOver = now - since >= (rule.tombstoneMs ?? limits.logRemovalMsMin)
+  if (nextEnd > end) return { end: isOver ? nextEnd : end, nextEnd, since }
+  const last = kept.ranges.findLast(({ lastTombstone }) => lastTombstone >= end)?.lastTombstone
+  return last === undefined ? { end, nextEnd, since } : { end, nextEnd: last + 1, since: Math.ceil(now) }
+}
+
+/** Applies the limits that the store cannot apply: to the records in the base snapshot, and to producers' times. */
+function expiredEndOf({ stored, log, rule, now, kept }: Situation): number {
+  const { maxAgeMs = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = rule
+  const baseEnd = stored.chain.endOf(stored.chain.base)
+  let end = 0
+  if (rule.expiresByRecordTime)
+    for (const { to, timeMax } of [...kept.ranges, ...stored.times.ranges]) {
+      if (to > stored.contents.start && (timeMax < 0 || timeMax >= now - maxAgeMs)) break
+      end = to
+    }
+  if (kept.ranges.length === 0) return end
+  let bytes = bytesFrom(stored, log, baseEnd)
+  const excess = kept.ranges.findLast((range) => {
+    const isExcess = bytes >= maxBytes
+    bytes += range.bytes
+    return isExcess
+  })
+  return Math.max(end, excess?.to ?? 0, endStoredBy(kept.storageTimes, now - maxAgeMs))
 }
 
 /** Returns the size on disk of the committed batch that contains the log offset `from`, and of all later batches. */

@@ -13,11 +13,12 @@ import { beginning, isLater, latest, type Position } from '../consensus/position
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { PartitionOptions } from '../replica/partition.ts'
 import { keptPartOf, type LogPart } from '../state/log-part.ts'
+import type { StorageTime } from '../state/storage-times.ts'
 import type { StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage } from '../transport/message.ts'
 import { type Base, type BaseState, decodeBase, encodeBase, isBaseElected, openingOf } from './base.ts'
 import { BaseMove } from './base-move.ts'
-import { type BaseFiles, type BaseWriter, StoredBase } from './stored-base.ts'
+import { type BaseFiles, type BaseWriter, type KeptRange, StoredBase } from './stored-base.ts'
 
 export interface BaseKeeperOptions
   extends Pick<
@@ -29,6 +30,13 @@ export interface BaseKeeperOptions
   onTaken(base: Base): void
 }
 
+/** What retention and lookups know about a snapshot's records without reading them. */
+export interface Kept {
+  readonly bytes: number
+  readonly ranges: readonly KeptRange[]
+  readonly storageTimes: readonly StorageTime[]
+}
+
 /** The state of a snapshot download, which proceeds one piece at a time. */
 interface Fetching {
   readonly from: ReplicaId
@@ -38,6 +46,8 @@ interface Fetching {
   writer: BaseWriter | undefined
   /** The metadata pieces that have arrived so far. The pieces that contain records are not kept here. */
   readonly state: Uint8Array[]
+  /** From the metadata, which precedes the records. */
+  isJson?: boolean
 }
 
 export class BaseKeeper {
@@ -46,6 +56,8 @@ export class BaseKeeper {
   #base: BaseState | undefined
   #fetching: Fetching | undefined
   #tries = 0
+  /** When a replica may last have needed the previous snapshot. Undefined once that snapshot is deleted. */
+  #formerUsedAt: number | undefined = 0
   #working: Promise<void> | undefined
 
   constructor(options: BaseKeeperOptions) {
@@ -53,9 +65,9 @@ export class BaseKeeper {
     this.#stored = new StoredBase(options.files)
   }
 
-  /** The size of the base snapshot on disk. */
-  get bytes(): number {
-    return this.#stored.bytes
+  get kept(): Kept {
+    const { bytes, ranges } = this.#stored
+    return { bytes, ranges, storageTimes: this.#base?.storageTimes ?? [] }
   }
 
   /** Loads the base snapshot. Returns undefined if this replica has no snapshot or the snapshot is damaged. */
@@ -131,17 +143,40 @@ export class BaseKeeper {
     // Choose the position at which the next snapshot ends. Retention advances that position only if a segment can then
     // be deleted. Compaction always advances it. All replicas must compact up to the same offset, so that readers get
     // the same records from every replica.
-    const to = latest((isWorthwhile && removed) || beginning, endBefore(stored, compacted) ?? this.#endOfLoans(stored))
+    const compactedTo = this.#hasExpiredRecords(stored)
+      ? positionBefore(stored, Math.max(start, compacted))
+      : endBefore(stored, compacted)
+    const to = latest((isWorthwhile && removed) || beginning, compactedTo ?? this.#endOfLoans(stored))
     if (to.term > 0) await this.#move(stored, to)
+    else await this.#dropFormerIfUnused()
     const needed = stored.neededFrom(stored.chain.base)
     await log.retain({ ...rule, beforeOffset: needed, keepFrom: needed }, now)
+  }
+
+  /** Whether the snapshot should be rewritten although it would cover no further records. */
+  #hasExpiredRecords({ contents }: StoredChain): boolean {
+    if (this.#options.finishedIn !== undefined) return false
+    const { start, tombstones } = contents.removal
+    const { bytes, ranges } = this.#stored
+    const expiredBytes = ranges.reduce((sum, range) => sum + (range.to <= start ? range.bytes : 0), 0)
+    const isEmptied = (ranges.at(-1)?.to ?? Number.POSITIVE_INFINITY) <= start
+    return isEmptied || 2 * expiredBytes > bytes || (tombstones?.end ?? 0) > (this.#base?.removal.tombstones?.end ?? 0)
+  }
+
+  /** The previous snapshot of a compacted log would double its size, and still has the records that were removed. */
+  async #dropFormerIfUnused(): Promise<void> {
+    const { clock, finishedIn } = this.#options
+    if (this.#formerUsedAt === undefined || finishedIn !== undefined || !this.#base?.removal.compacted) return
+    if (clock.now() - this.#formerUsedAt < limits.logFormerBaseMs) return
+    await this.#stored.dropFormer()
+    this.#formerUsedAt = undefined
   }
 
   /** A queue that only redelivers its messages writes batches without records, which no offset can remove. */
   #endOfLoans({ chain }: StoredChain): Position {
     const { finishedIn, log } = this.#options
     if (finishedIn === undefined || chain.committedEnd > chain.endOf(chain.base)) return beginning
-    if (log.bytes < limits.queueCompactBytesMin + 2 * this.bytes || !isLater(chain.committed, chain.base))
+    if (log.bytes < limits.queueCompactBytesMin + 2 * this.#stored.bytes || !isLater(chain.committed, chain.base))
       return beginning
     const before = chain.before(chain.committed)
     return isLater(before, chain.base) ? before : beginning
@@ -167,9 +202,13 @@ export class BaseKeeper {
     if (state === undefined) return
     const writer = await this.#stored.write()
     for (const piece of encodeBase(state)) await writer.add(piece)
-    for await (const piece of move.kept(this.#stored.parts())) await writer.add(piece.encode(), piece.first)
+    for await (const piece of move.kept(this.#stored.parts())) {
+      const bytes = piece.encode()
+      await writer.add(bytes, keptPartOf(bytes, 0), removal.isJson)
+    }
     await writer.finish(to, state.offset)
     this.#base = state
+    this.#formerUsedAt = clock.now()
     stored.startAfter(to)
     for (const { key, offset } of move.forgotten) contents.forgetKey(key, offset)
   }
@@ -196,6 +235,7 @@ export class BaseKeeper {
   async onBehind(from: ReplicaId, { held, base, piece: at }: LogMessage & { type: 'behind' }): Promise<void> {
     const asked = base.term > 0 ? await this.#stored.piece(base, at) : undefined
     if (asked !== undefined) {
+      if (this.#formerUsedAt !== undefined) this.#formerUsedAt = this.#options.clock.now()
       this.#options.send(from, { type: 'base', base, piece: at, ...asked })
       return
     }
@@ -223,7 +263,8 @@ export class BaseKeeper {
     this.#work(async () => {
       fetching.writer ??= await this.#stored.write()
       const { writer } = fetching
-      await writer.add(bytes, part?.offsetOf(0))
+      if (part !== undefined) fetching.isJson ??= decodeBase(fetching.state).removal.isJson
+      await writer.add(bytes, part, fetching.isJson)
       if (writer.bytes > limits.logBaseBytesMax || this.#fetching !== fetching) return
       if (writer.count === count) await this.#take(fetching, writer, chain.held)
       else this.#options.send(from, { type: 'behind', held: chain.held, base: position, piece: at + 1 })
@@ -238,6 +279,7 @@ export class BaseKeeper {
     if (!isRight || !isBaseElected(topic, creator, base) || !isLater(position, held)) return
     await writer.finish(position, base.offset)
     this.#base = base
+    this.#formerUsedAt = this.#options.clock.now()
     onTaken({ ...base, keys: await this.#keys() })
   }
 }
@@ -248,9 +290,14 @@ export class BaseKeeper {
  *
  * A snapshot never includes the newest committed batch, because new replicas learn the term from that batch.
  */
-function endBefore({ chain }: StoredChain, offset: number): Position | undefined {
-  const first = chain.find(offset)?.position ?? chain.committed
-  if (offset <= chain.endOf(chain.base) || !isLater(first, chain.base)) return undefined
+function endBefore(stored: StoredChain, offset: number): Position | undefined {
+  return offset <= stored.chain.endOf(stored.chain.base) ? undefined : positionBefore(stored, offset)
+}
+
+/** Like `endBefore`, but also advances over batches without records. */
+function positionBefore({ chain }: StoredChain, offset: number): Position | undefined {
+  const first = chain.find(Math.max(offset, chain.endOf(chain.base)))?.position ?? chain.committed
+  if (!isLater(first, chain.base)) return undefined
   const before = chain.before(first)
   return isLater(before, chain.base) ? before : undefined
 }

@@ -4,14 +4,13 @@ import { DamageError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { FeedId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
-import { isRemoval } from '../../topic/compaction-scan.ts'
 import type { Opening } from '../consensus/opening.ts'
 import { beginning, type Position } from '../consensus/position.ts'
 import type { Removal } from '../state/batch-notes.ts'
 import { exactRecordOf } from '../state/block-part.ts'
 import type { Chain } from '../state/chain.ts'
 import { Contents } from '../state/contents.ts'
-import { KeptBlock, type KeptPart, KeptPiece, partsOf } from '../state/log-part.ts'
+import { isTombstoneIn, KeptBlock, type KeptPart, KeptPiece, partsOf } from '../state/log-part.ts'
 import { Producers } from '../state/producers.ts'
 import type { RegisterChange } from '../state/registers.ts'
 import { StorageTimes } from '../state/storage-times.ts'
@@ -127,7 +126,7 @@ export class BaseMove {
           const record = exactRecordOf(part, at, this.#codec)
           if (block?.hasRoomFor(record) === false) yield block
           if (!block?.hasRoomFor(record)) block = new KeptBlock(record)
-          block.add(record)
+          block.add(record, part.compression)
           continue
         }
         const { records } = part
@@ -174,17 +173,17 @@ export class BaseMove {
   /** Yields the indexes of the records that compaction keeps. */
   *#survivorsOf(part: KeptPart): Generator<number> {
     const { finished, removal } = this.#options
-    const { start, keylessStart } = removal
+    const { start, keylessStart, tombstones, isJson } = removal
     for (let at = part.indexFrom(start); at < part.count; at++) {
       const [offset, key] = [part.offsetOf(at), part.records.key(at)]
       if (finished?.isDone(offset) === false) yield at
       if (finished !== undefined) continue
       if (key === undefined ? offset < keylessStart : (this.#newest.get(key) ?? offset) > offset) continue
-      const isTombstone = part.exact ? part.exact[at]?.value === null : isRemoval(part.records.value(at), this.#codec)
-      const isOver = this.#hasBlocks
-        ? offset < this.#times.expiredEnd
-        : part.timeOf(at) < this.#endTime - limits.logRemovalMsMin
-      if (key !== undefined && isOver && isTombstone) this.forgotten.push({ key, offset })
+      // The time of a record in a block comes from its producer, and says nothing about the record's age.
+      const isOver = tombstones
+        ? offset < tombstones.end
+        : !this.#hasBlocks && part.timeOf(at) < this.#endTime - limits.logRemovalMsMin
+      if (key !== undefined && isOver && isTombstoneIn(part, at, isJson)) this.forgotten.push({ key, offset })
       else yield at
     }
   }

@@ -6,7 +6,7 @@
 import { crc32 } from 'node:zlib'
 import { DamageError } from '../../../base/errors.ts'
 import type { Position } from '../consensus/position.ts'
-import { type KeptPart, keptPartOf } from '../state/log-part.ts'
+import { isTombstoneIn, type KeptPart, keptPartOf } from '../state/log-part.ts'
 
 /** A small durable key-value store for the pieces of snapshots. */
 export interface BaseFiles {
@@ -28,6 +28,21 @@ interface Index {
   readonly end: number
   /** The total size of all pieces. */
   readonly bytes: number
+  /** One for each of `firsts`. Missing if an earlier release wrote the snapshot. */
+  readonly summaries?: readonly Summary[]
+}
+
+interface Summary {
+  readonly bytes: number
+  readonly timeMax: number
+  /** The offset of the piece's last tombstone, or -1. */
+  readonly lastTombstone: number
+}
+
+/** Describes the piece that has the records from the offset `from` up to `to`. */
+export interface KeptRange extends Summary {
+  readonly from: number
+  readonly to: number
 }
 
 export interface Piece {
@@ -40,6 +55,7 @@ export class StoredBase {
   readonly #files: BaseFiles
   #present: Index | undefined
   #former: Index | undefined
+  #ranges: { of: Index; all: readonly KeptRange[] } | undefined
 
   constructor(files: BaseFiles) {
     this.#files = files
@@ -51,6 +67,31 @@ export class StoredBase {
 
   get bytes(): number {
     return this.#present?.bytes ?? 0
+  }
+
+  /** Without summaries, a piece may have any time and any tombstone. */
+  get ranges(): readonly KeptRange[] {
+    const index = this.#present
+    if (index === undefined) return []
+    if (this.#ranges?.of === index) return this.#ranges.all
+    const { firsts, end, summaries, bytes } = index
+    const all = firsts.map((from, at) => {
+      const to = firsts[at + 1] ?? end
+      const unknown = {
+        bytes: Math.ceil(bytes / firsts.length),
+        timeMax: Number.POSITIVE_INFINITY,
+        lastTombstone: to - 1,
+      }
+      return { from, to, ...(summaries?.[at] ?? unknown) }
+    })
+    this.#ranges = { of: index, all }
+    return all
+  }
+
+  /** Deletes the previous snapshot. */
+  async dropFormer(): Promise<void> {
+    this.#former = undefined
+    if (this.#present !== undefined) await this.#files.clear(`${this.#present.generation - 1}/`)
   }
 
   /** Loads the snapshot's index. Returns whether a snapshot exists. */
@@ -133,6 +174,7 @@ export class BaseWriter {
   readonly #onFinished: (index: Index) => void
   readonly #sums: number[] = []
   readonly #firsts: number[] = []
+  readonly #summaries: Summary[] = []
   #bytes = 0
 
   constructor(files: BaseFiles, generation: number, onFinished: (index: Index) => void) {
@@ -150,10 +192,13 @@ export class BaseWriter {
     return this.#sums.length
   }
 
-  /** Writes the next piece. If the piece contains records, `first` is the offset of its first record. */
-  async add(piece: Uint8Array, first?: number): Promise<void> {
+  /** Writes the next piece. `part` has the piece's records, if any. `isJson` says how to recognise tombstones. */
+  async add(piece: Uint8Array, part?: KeptPart, isJson = false): Promise<void> {
     const at = this.#sums.push(crc32(piece)) - 1
-    if (first !== undefined) this.#firsts.push(first)
+    if (part !== undefined) {
+      this.#firsts.push(part.offsetOf(0))
+      this.#summaries.push({ bytes: piece.length, ...summaryOf(part, isJson) })
+    }
     this.#bytes += piece.length
     await this.#files.put(`${this.#generation}/${at}`, piece)
   }
@@ -167,9 +212,19 @@ export class BaseWriter {
       firsts: this.#firsts,
       end,
       bytes: this.#bytes,
+      summaries: this.#summaries,
     }
     await this.#files.put('index', Buffer.from(JSON.stringify(index)))
     this.#onFinished(index)
     await this.#files.clear(`${this.#generation - 2}/`)
   }
+}
+
+function summaryOf(part: KeptPart, isJson: boolean): Omit<Summary, 'bytes'> {
+  let [timeMax, lastTombstone] = [-1, -1]
+  for (let at = 0; at < part.count; at++) {
+    timeMax = Math.max(timeMax, part.timeOf(at))
+    if (isTombstoneIn(part, at, isJson)) lastTombstone = part.offsetOf(at)
+  }
+  return { timeMax, lastTombstone }
 }

@@ -35,10 +35,20 @@ export interface Removal {
   /** Before this offset, only the newest record of each key is kept. */
   readonly compacted: number
   /**
-   * Whether the log uses the `json` codec. Compaction needs to know this in order to recognise tombstones, which it
-   * removes after a day. A tombstone has the value `null` with that codec, and an empty value otherwise.
+   * Whether the log uses the `json` codec. Compaction needs to know this in order to recognise tombstones.
+   * A tombstone has the value `null` with that codec, and an empty value otherwise.
    */
   readonly isJson: boolean
+  /** Set if the leader decides when tombstones go. Otherwise a tombstone goes a day after it was appended. */
+  readonly tombstones?: TombstoneRemoval | undefined
+}
+
+export interface TombstoneRemoval {
+  /** The tombstones before this offset are removed. */
+  readonly end: number
+  /** The tombstones before `nextEnd` go next. They were already compacted at the time `since`. */
+  readonly nextEnd: number
+  readonly since: number
 }
 
 export const nothingRemoved: Removal = { start: 0, keylessStart: 0, compacted: 0, isJson: false }
@@ -107,17 +117,29 @@ export function decodeNotes(bytes: Uint8Array): BatchNotes {
   }
 }
 
-export function encodeRemoval({ start, keylessStart, compacted, isJson }: Removal): Uint8Array {
-  return new MessageWriter().int(1, start).int(2, keylessStart).int(3, compacted).bool(4, isJson).finish()
+export function encodeRemoval({ start, keylessStart, compacted, isJson, tombstones }: Removal): Uint8Array {
+  const out = new MessageWriter().int(1, start).int(2, keylessStart).int(3, compacted).bool(4, isJson)
+  if (tombstones !== undefined)
+    out.bool(5, true).int(6, tombstones.end).int(7, tombstones.nextEnd).int(8, tombstones.since)
+  return out.finish()
 }
 
 /** Throws `WireError`. */
 export function decodeRemoval(bytes: Uint8Array): Removal {
   const m = new MessageReader(bytes)
-  return { start: m.int(1), keylessStart: m.int(2), compacted: m.int(3), isJson: m.bool(4) }
+  const tombstones = m.bool(5) && { tombstones: { end: m.int(6), nextEnd: m.int(7), since: m.int(8) } }
+  return { start: m.int(1), keylessStart: m.int(2), compacted: m.int(3), isJson: m.bool(4), ...tombstones }
 }
 
-/** Whether the first argument removes any records that the second argument keeps. */
+/** Whether the first argument removes any records that the second argument keeps, or schedules more tombstones. */
 export function removesMore(removal: Removal, than: Removal): boolean {
+  if (hasLaterOffset(removal, than)) return true
+  // A leader of an earlier release drops `tombstones`, so that field decides only between equal offsets.
+  const { tombstones: own } = removal
+  if (own === undefined || hasLaterOffset(than, removal)) return false
+  return own.end > (than.tombstones?.end ?? 0) || own.nextEnd > (than.tombstones?.nextEnd ?? 0)
+}
+
+function hasLaterOffset(removal: Removal, than: Removal): boolean {
   return removal.start > than.start || removal.keylessStart > than.keylessStart || removal.compacted > than.compacted
 }

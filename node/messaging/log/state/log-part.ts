@@ -5,7 +5,8 @@
 import { limits } from '../../../base/limits.ts'
 import type { Headers, PeerId } from '../../../base/types.ts'
 import { bisect } from '../../../base/wire/bisect.ts'
-import { type BlockHeader, blockHeaderOf, encodeBlock, recordsOfBlock } from '../../../base/wire/block.ts'
+import { type BlockHeader, blockHeaderOf, encodeBlock, recompressed, recordsOfBlock } from '../../../base/wire/block.ts'
+import type { BlockCompression } from '../../../base/wire/block-compression.ts'
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
 import { BodyBuilder, recordSize } from '../../../base/wire/body.ts'
 import { WireError } from '../../../base/wire/error.ts'
@@ -13,6 +14,7 @@ import type { Batch } from '../../../base/wire/head.ts'
 import { MessageReader, MessageWriter } from '../../../base/wire/protobuf.ts'
 import { openRecords, type RecordBatch } from '../../../base/wire/record.ts'
 import type { Codec } from '../../topic/codec.ts'
+import { isRemoval } from '../../topic/compaction-scan.ts'
 import { recordsOf } from '../../topic/message.ts'
 import { decodeNotes } from './batch-notes.ts'
 import { partOfRecords } from './block-part.ts'
@@ -23,6 +25,10 @@ export interface LogPart {
   readonly records: RecordView
   /** The records exactly as their producer sent them. Set only for records that were stored as a block. */
   readonly exact?: readonly BlockRecord[]
+  /** How the block of these records is compressed. */
+  readonly compression?: BlockCompression
+  /** Set for a piece of a snapshot that is a block. Consumers can receive the block as it is. */
+  readonly block?: Uint8Array
   /** The number of records that are visible to readers. */
   readonly count: number
   /** The offset at which a reader continues after this part. */
@@ -71,6 +77,7 @@ export function* partsOf(
     if (next > from)
       yield {
         ...partOfRecords(isHidden(header, first) ? [] : recordsOfBlock(block, first), next),
+        compression: header.compression,
         author,
         seq: fields.seq,
       }
@@ -98,6 +105,11 @@ function partOf(batch: Batch, offset: number): LogPart | undefined {
 }
 
 export type KeptPart = Omit<LogPart, 'author'>
+
+export function isTombstoneIn(part: KeptPart, at: number, isJson: boolean): boolean {
+  if (part.exact) return part.exact[at]?.value === null && part.exact[at].key !== null
+  return part.records.key(at) !== undefined && isRemoval(part.records.value(at), isJson ? 'json' : 'bytes')
+}
 
 interface KeptRecord {
   readonly offset: number
@@ -143,12 +155,16 @@ export class KeptPiece {
   }
 }
 
-/** Like `KeptPiece`, for a partition with blocks. The piece is itself a block, so that no record loses anything. */
+/**
+ * Like `KeptPiece`, for a partition with blocks. The piece is itself a block, so that no record loses anything. It has
+ * the compression of its last record that was compressed, which the consumers of these records can therefore read.
+ */
 export class KeptBlock {
   readonly first: number
   readonly #records: BlockRecord[] = []
   #bytes = 0
   #items = 0
+  #compression: BlockCompression = 'none'
 
   constructor({ offset }: BlockRecord) {
     this.first = offset
@@ -159,7 +175,8 @@ export class KeptBlock {
     return isNear && this.#bytes < limits.logBasePieceBytes && this.#items + headers.length < limits.blockItemsMax
   }
 
-  add({ offset, time, key, value, headers }: BlockRecord): void {
+  add({ offset, time, key, value, headers }: BlockRecord, compression: BlockCompression = 'none'): void {
+    if (compression !== 'none') this.#compression = compression
     // Copy the fields, because each of them would keep a whole decompressed block in memory.
     const copyOf = <B extends Uint8Array | null>(bytes: B) => {
       this.#bytes += 2 + (bytes?.length ?? 0)
@@ -172,7 +189,7 @@ export class KeptBlock {
 
   encode(): Uint8Array {
     const block = encodeBlock(this.#records, { first: this.first, next: (this.#records.at(-1)?.offset ?? 0) + 1 })
-    return new MessageWriter().bytes(fields.block, block).finish()
+    return new MessageWriter().bytes(fields.block, recompressed(block, this.#compression)).finish()
   }
 }
 
@@ -182,7 +199,10 @@ export class KeptBlock {
  */
 export function keptPartOf(piece: Uint8Array, next: number): KeptPart | undefined {
   const m = new MessageReader(piece)
-  if (m.has(fields.block)) return partOfRecords(recordsOfBlock(m.bytes(fields.block)), next)
+  if (m.has(fields.block)) {
+    const block = m.bytes(fields.block)
+    return { ...partOfRecords(recordsOfBlock(block), next), block, compression: blockHeaderOf(block).compression }
+  }
   if (!m.has(fields.records)) return undefined
   const count = m.int(fields.count)
   const time = m.int(fields.time)

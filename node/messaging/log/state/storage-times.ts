@@ -1,17 +1,17 @@
-/**
- * Records roughly when each part of a log was stored. A tombstone in a block has its producer's timestamp, which can be
- * far in the past, so compaction takes the tombstone's age from here.
- */
-import { limits } from '../../../base/limits.ts'
+/** Records roughly when each part of a log was stored, so that retention can expire the records in a base snapshot. */
 
 /** All records before `offset` were stored at or before `time`. */
 export type StorageTime = readonly [offset: number, time: number]
 
-const periodsPerRemoval = 24
+/** A record seems younger than it is by at most this share of its age, or by `errorMsMin`. */
+const errorShare = 1 / 8
+const errorMsMin = 1_000
+/** Ten years need fewer than 350 entries. */
+const entriesMax = 512
 
 export class StorageTimes {
-  /** Oldest first, with one entry per period. Only the first entry can be older than `limits.logRemovalMsMin`. */
-  readonly entries: StorageTime[]
+  /** Oldest first. */
+  entries: StorageTime[]
 
   constructor(entries: readonly StorageTime[] = []) {
     this.entries = [...entries]
@@ -19,25 +19,24 @@ export class StorageTimes {
 
   /** Adds a batch that ends at the offset `end`. */
   add(end: number, batchTime: number): void {
-    const { entries } = this
-    const last = entries.at(-1)?.[1]
-    const time = Math.max(batchTime, last ?? 0)
-    if (last !== undefined && periodOf(last) === periodOf(time)) entries.pop()
-    entries.push([end, time])
-    while (this.#isExpired(entries[1])) entries.shift()
+    const [lastEnd = 0, lastTime = 0] = this.entries.at(-1) ?? []
+    if (end <= lastEnd) return
+    const time = Math.max(batchTime, lastTime)
+    if (this.entries.push([end, time]) > entriesMax) this.#thin(time)
   }
 
-  /** The tombstones before this offset are old enough to be removed. */
-  get expiredEnd(): number {
-    const [first] = this.entries
-    return this.#isExpired(first) ? first[0] : 0
-  }
-
-  #isExpired(entry: StorageTime | undefined): entry is StorageTime {
-    return entry !== undefined && entry[1] < (this.entries.at(-1)?.[1] ?? 0) - limits.logRemovalMsMin
+  #thin(now: number): void {
+    const kept: StorageTime[] = []
+    for (const entry of this.entries) {
+      const [, since = Number.NEGATIVE_INFINITY] = kept.at(-2) ?? []
+      if (entry[1] - since <= Math.max(errorMsMin, (now - entry[1]) * errorShare)) kept.pop()
+      kept.push(entry)
+    }
+    this.entries = kept
   }
 }
 
-function periodOf(time: number): number {
-  return Math.floor((time * periodsPerRemoval) / limits.logRemovalMsMin)
+/** Returns the offset before which all records were stored at or before `time`. */
+export function endStoredBy(entries: readonly StorageTime[], time: number): number {
+  return entries.findLast(([, storedAt]) => storedAt <= time)?.[0] ?? 0
 }
