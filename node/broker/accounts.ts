@@ -5,7 +5,8 @@ import type { NamePattern } from '../base/wire/name-pattern.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
 import { parseValue } from '../cluster/registry/kind.ts'
 import type { Registry } from '../cluster/registry/registry.ts'
-import type { PasswordHasher } from './passwords.ts'
+import { Acls } from './acls.ts'
+import { type PasswordHasher, type ScramHash, type ScramKeys, scramKeys } from './passwords.ts'
 import type { Right, User } from './permissions.ts'
 import { Tenancy } from './tenancy.ts'
 import {
@@ -16,6 +17,7 @@ import {
   passwordRecord,
   rightsEntries,
   rightsRecord,
+  scramEntries,
   userEntries,
   userRecord,
 } from './user-entries.ts'
@@ -25,12 +27,13 @@ interface Known {
   account?: Account | undefined
   administrator?: { readonly time: number; readonly isSet: boolean }
   password?: { readonly time: number; readonly record: PasswordRecord | undefined }
+  readonly scram: Map<string, { readonly time: number; readonly keys: ScramKeys | undefined }>
   readonly rights: Map<string, { readonly time: number; readonly patterns: Record<Right, NamePattern> }>
   /** The timestamp of the newest of these entries. */
   latest: number
 }
 
-const prefixes = [userEntries, passwordEntries, rightsEntries, administratorEntries]
+const prefixes = [userEntries, passwordEntries, scramEntries, rightsEntries, administratorEntries]
 
 /** One user, from its creation until its deletion. A user that is recreated with the same name gets a new `Account`. */
 export class Account implements User {
@@ -64,6 +67,12 @@ export class Account implements User {
     return password !== undefined && password.time > this.since ? password.record : undefined
   }
 
+  scramKeys(hash: ScramHash): ScramKeys | undefined {
+    const own = this.#known.scram.get(hash)
+    const isNewer = own !== undefined && own.time > Math.max(this.since, this.#known.password?.time ?? 0)
+    return isNewer ? own.keys : this.password?.scram?.[hash]
+  }
+
   get namespaces(): string[] {
     return [...this.#known.rights.keys()].filter((namespace) => this.#patternsIn(namespace)).sort()
   }
@@ -79,6 +88,10 @@ export class Account implements User {
 
   may(right: Right, namespace: string, name: string): boolean {
     return this.#patternsIn(namespace)?.[right].matches(name) === true || this.administers(namespace)
+  }
+
+  readPattern(namespace: string): string | undefined {
+    return this.administers(namespace) ? undefined : (this.#patternsIn(namespace)?.read.text ?? '')
   }
 
   summary(): UserSummary {
@@ -115,10 +128,12 @@ export class Accounts {
   readonly #known = new Map<string, Known>()
   readonly #listeners = new Set<() => void>()
   readonly tenancy: Tenancy
+  readonly acls: Acls
 
   constructor(options: AccountsOptions) {
     this.#options = options
     this.tenancy = new Tenancy(options.registry)
+    this.acls = new Acls(options.registry)
     for (const prefix of prefixes) for (const name of options.registry.names(prefix)) this.onEntry(name)
   }
 
@@ -143,6 +158,26 @@ export class Accounts {
     return [...this.#known.keys()].sort().flatMap((name) => this.find(name) ?? [])
   }
 
+  /** Returns the user of a Kafka connection from the address `host`. ACLs apply only to the users of the cluster. */
+  withAcls(user: User, host: string): User {
+    if (!(user instanceof Account)) return user
+    const { name } = user
+    const allowedIn = (who: string) => this.acls.of(who).flatMap((acl) => (acl.isAllowed ? acl.namespace : []))
+    const namespaces = () => [...new Set([...user.namespaces, ...allowedIn(name)])].sort()
+    return {
+      name,
+      get namespaces() {
+        return namespaces()
+      },
+      // An ACL for all users must not draw a user away from the user's own namespace.
+      mayEnter: (namespace) =>
+        user.mayEnter(namespace) || (namespaces().length > 0 ? namespaces() : allowedIn('*')).includes(namespace),
+      may: (right, namespace, resource) => user.may(right, namespace, resource),
+      readPattern: (namespace) => user.readPattern(namespace),
+      acls: this.acls.rulingsFor(name, host),
+    }
+  }
+
   /** Returns the timestamp of the newest registry entry about this user name, in ms. */
   changedAt(name: string): number {
     return this.#known.get(name)?.latest ?? 0
@@ -163,25 +198,27 @@ export class Accounts {
 
   /** Call this with the name of each registry entry that was written or dropped. */
   onEntry(entryName: string): void {
-    if (this.tenancy.onEntry(entryName)) for (const listener of this.#listeners) listener()
+    if (this.tenancy.onEntry(entryName) || this.acls.onEntry(entryName))
+      for (const listener of this.#listeners) listener()
     const prefix = prefixes.find((each) => entryName.startsWith(each))
     if (prefix === undefined) return
-    const [name, namespace = ''] = namesIn(entryName.slice(prefix.length))
+    const [name, part = ''] = namesIn(entryName.slice(prefix.length))
     if (name === undefined) return
     const entry = this.#options.registry.get(entryName)
     const { time = 0, value = '' } = entry ?? {}
-    const known: Known = this.#known.get(name) ?? { rights: new Map(), latest: 0 }
+    const known: Known = this.#known.get(name) ?? { rights: new Map(), scram: new Map(), latest: 0 }
     this.#known.set(name, known)
     known.latest = Math.max(known.latest, time)
     if (prefix === userEntries)
       known.account = entry && value !== '' ? new Account(name, entry, known, this.tenancy) : undefined
     else if (prefix === passwordEntries) known.password = { time, record: parseValue(passwordRecord, value) }
+    else if (prefix === scramEntries) known.scram.set(part, { time, keys: parseValue(scramKeys, value) })
     else if (prefix === administratorEntries)
       known.administrator = { time, isSet: parseValue(userRecord, value)?.isAdministrator === true }
     else {
       const patterns = parseValue(rightsRecord, value)
-      if (patterns === undefined) known.rights.delete(namespace)
-      else known.rights.set(namespace, { time, patterns })
+      if (patterns === undefined) known.rights.delete(part)
+      else known.rights.set(part, { time, patterns })
     }
     for (const listener of this.#listeners) listener()
   }

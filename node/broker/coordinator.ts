@@ -1,17 +1,20 @@
 /**
  * One client's access to the groups and transactions of its namespace. Using the group NAME needs the `read` permission
  * on `group:NAME`. Using the transactional id NAME needs the `write` permission on `transaction:NAME`.
+ * Kafka's ACLs grant single operations instead.
  */
 import { limits } from '../base/limits.ts'
 import type { PeerId } from '../base/types.ts'
+import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import {
   type AnswerOf,
   coordinatedNameOf,
   type Operation,
   type RequestOf,
 } from '../messaging/log/coordination/coordination.ts'
+import type { Readable } from '../messaging/log/coordination/member.ts'
 import type { Logs } from '../messaging/log/logs.ts'
-import { Account } from './accounts.ts'
+import type { AclOperation } from './acls.ts'
 import type { Guard } from './parts.ts'
 
 type Kind = 'group' | 'transaction'
@@ -20,6 +23,22 @@ type GroupOperation = Exclude<
   Operation,
   TransactionOperation | 'commitInTransaction' | 'list' | 'groupsOn' | 'transactions'
 >
+
+/** All other operations on a group need `read`. */
+const groupOperations: Partial<Record<GroupOperation, AclOperation>> = {
+  describe: 'describe',
+  offsets: 'describe',
+  deleteGroup: 'delete',
+  deleteOffsets: 'delete',
+}
+
+export interface Quorum {
+  readonly leader: PeerId | undefined
+  readonly term: number
+  readonly end: number
+  /** `end` is -1 for a voter that has acknowledged nothing. */
+  readonly replicas: readonly { peer: PeerId; end: number; isVoter: boolean }[]
+}
 
 export type TransactionSummary = AnswerOf<'transactions'>['transactions'][number]
 
@@ -33,11 +52,23 @@ export class ScopeCoordinator {
     this.#guard = guard
   }
 
-  /** The pattern for the names that the user may read, or undefined if the user may read everything. */
-  get readable(): string | undefined {
+  get readable(): Readable {
     const { user, namespace } = this.#guard
-    if (!(user instanceof Account) || user.administers(namespace)) return undefined
-    return user.summary().rights.find((rights) => rights.namespace === namespace)?.read ?? ''
+    return { readable: user.readPattern?.(namespace), acls: user.acls?.readable(namespace) }
+  }
+
+  /** Describes the replicas of the coordinator's log. */
+  async quorum(): Promise<Quorum> {
+    const topic = await this.#logs.coordination.open()
+    const view = await this.#logs.view(topic)
+    if (view === undefined) throw this.#logs.noMajority(topic)
+    const { leader, term, end, voters, copies } = view
+    const replicas = [...new Set([...voters, ...copies.map(({ replica }) => replica)])].map((replica) => ({
+      peer: peerOf(replica),
+      end: copies.find((copy) => copy.replica === replica)?.end ?? -1,
+      isVoter: voters.includes(replica),
+    }))
+    return { leader: leader && peerOf(leader), term, end, replicas }
   }
 
   /** Resolves with an id that is the same on all peers of the cluster. */
@@ -45,9 +76,19 @@ export class ScopeCoordinator {
     return (await this.#logs.coordination.open()).split('.')[1] as string
   }
 
-  /** Checks the permission for a group or a transactional id, and returns the coordinator's peer if it is known. */
-  async locate(kind: Kind, name: string): Promise<PeerId | undefined> {
-    this.#nameOf(kind, name)
+  require(kind: Kind, name: string, operation: AclOperation): void {
+    this.#nameOf(kind, name, operation)
+  }
+
+  may(kind: Kind, name: string, operation: AclOperation): boolean {
+    const { user, namespace } = this.#guard
+    const ruling = user.acls?.on(namespace, operation, kind, name)
+    const right = operation === 'alterConfigs' ? 'configure' : kind === 'group' ? 'read' : 'write'
+    return ruling ?? this.#guard.may(right, `${kind}:${name}`)
+  }
+
+  /** Returns the coordinator's peer if it is known. */
+  async locate(): Promise<PeerId | undefined> {
     return this.#logs.leaderOf(await this.#logs.coordination.open())
   }
 
@@ -61,7 +102,7 @@ export class ScopeCoordinator {
     request: Omit<RequestOf<O>, 'group'>,
     timeoutMs?: number,
   ): Promise<AnswerOf<O>> {
-    const group = this.#nameOf('group', name)
+    const group = this.#nameOf('group', name, groupOperations[operation] ?? 'read')
     return this.#logs.coordination.ask(operation, { ...request, group } as RequestOf<O>, timeoutMs)
   }
 
@@ -70,7 +111,10 @@ export class ScopeCoordinator {
     operation: O,
     request: Omit<RequestOf<O>, 'id'>,
   ): Promise<AnswerOf<O>> {
-    return this.#logs.coordination.ask(operation, { ...request, id: this.#nameOf('transaction', name) } as RequestOf<O>)
+    return this.#logs.coordination.ask(operation, {
+      ...request,
+      id: this.#nameOf('transaction', name, 'write'),
+    } as RequestOf<O>)
   }
 
   async commitInTransaction(
@@ -78,36 +122,32 @@ export class ScopeCoordinator {
     group: string,
     request: Omit<RequestOf<'commitInTransaction'>, 'id' | 'group'>,
   ): Promise<object> {
-    const names = { id: this.#nameOf('transaction', transaction), group: this.#nameOf('group', group) }
+    const names = { id: this.#nameOf('transaction', transaction, 'write'), group: this.#nameOf('group', group, 'read') }
     return this.#logs.coordination.ask('commitInTransaction', { ...request, ...names })
   }
 
-  /** Lists the groups that the user may use. */
-  async groups(): Promise<AnswerOf<'list'>['groups']> {
+  /** Lists the groups that the user may describe, or with `isAll` every group. */
+  async groups(isAll = false): Promise<AnswerOf<'list'>['groups']> {
     const { groups } = await this.#logs.coordination.ask('list', { prefix: this.#prefix })
     const named = groups.map((each) => ({ ...each, group: each.group.slice(this.#prefix.length) }))
-    return named.filter(({ group }) => this.#may('group', group))
+    return named.filter(({ group }) => isAll || this.may('group', group, 'describe'))
   }
 
-  /** Lists the transactional ids that the user may use. */
+  /** Lists the transactional ids that the user may describe. */
   async transactions(): Promise<TransactionSummary[]> {
     const { transactions } = await this.#logs.coordination.ask('transactions', { prefix: this.#prefix })
     const named = transactions.map((each) => ({ ...each, id: each.id.slice(this.#prefix.length) }))
-    return named.filter(({ id }) => this.#may('transaction', id))
+    return named.filter(({ id }) => this.may('transaction', id, 'describe'))
   }
 
   get #prefix(): string {
     return coordinatedNameOf(this.#guard.namespace, '')
   }
 
-  #may(kind: Kind, name: string): boolean {
-    return this.#guard.may(kind === 'group' ? 'read' : 'write', `${kind}:${name}`)
-  }
-
-  #nameOf(kind: Kind, name: string): string {
+  #nameOf(kind: Kind, name: string, operation: AclOperation): string {
     if (name === '' || name.length > limits.kafkaNameCharsMax)
       throw this.#guard.refusal('invalid-name', kind, name.slice(0, 100))
-    if (!this.#may(kind, name)) throw this.#guard.refusal('forbidden', kind, name)
+    if (!this.may(kind, name, operation)) throw this.#guard.refusal('forbidden', kind, name)
     return this.#prefix + name
   }
 }

@@ -58,6 +58,11 @@ export class Endpoints {
     return this.#put(protocol, '')
   }
 
+  zoneOf(peer: PeerId): string | undefined {
+    const { presence } = this.#options
+    return (peer === this.me ? presence.self() : presence.card(peer))?.zone
+  }
+
   /** Lists the other peers that have announced an address for the protocol, and have not withdrawn it. */
   others(protocol: string): Endpoint[] {
     const { registry, presence, isRunning } = this.#options

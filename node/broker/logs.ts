@@ -11,10 +11,12 @@ import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import { type PartitionKey, partitionKeyOf } from '../messaging/log/coordination/member.ts'
 import type { Logs } from '../messaging/log/logs.ts'
 import type { PartitionSizes } from '../messaging/log/retention/backlogs.ts'
+import { type AclOperation, clusterName } from './acls.ts'
 import { PartitionGroups } from './log-groups.ts'
 import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 
+export { retentionTime, segmentMsDefault } from '../cluster/registry/log-cleaning.ts'
 export { BlockRefused } from '../messaging/log/api/appender.ts'
 export { murmur3 } from '../messaging/log/api/key-hash.ts'
 export { partitionKeyOf, placeOf } from '../messaging/log/coordination/member.ts'
@@ -29,13 +31,23 @@ export interface NewLog extends Pick<LogSettings, 'partitions' | 'replicas'> {
   readonly settings: StoredSettings
 }
 
-/** `create` is granted by `configure` on the log's name or on `NAME:create`. `see` is granted by any permission. */
-type Wanted = Right | 'create' | 'see'
+/** The permission `configure` grants all changes, while each of Kafka's ACLs grants one of them. */
+type Change = 'delete' | 'alter' | 'alterConfigs'
+export type Wanted = Right | Change | 'create' | 'see' | 'describeConfigs'
 
 function may(guard: Guard, wanted: Wanted, name: string): boolean {
-  if (wanted === 'see') return (['read', 'write', 'create'] as const).some((each) => may(guard, each, name))
+  const { user, namespace } = guard
+  const operation: AclOperation = wanted === 'see' ? 'describe' : wanted === 'configure' ? 'all' : wanted
+  if (wanted === 'create' && user.acls?.on(namespace, 'create', 'cluster', clusterName)) return true
+  return user.acls?.on(namespace, operation, 'topic', name) ?? isPermitted(guard, wanted, name)
+}
+
+/** `create` is granted by `configure` on the log's name or on `NAME:create`. Any permission lets a user see a log. */
+function isPermitted(guard: Guard, wanted: Wanted, name: string): boolean {
+  if (wanted === 'see' || wanted === 'describeConfigs')
+    return (['read', 'write', 'create'] as const).some((each) => isPermitted(guard, each, name))
   if (wanted === 'create') return guard.may('configure', name) || guard.may('configure', `${name}:create`)
-  return guard.may(wanted, name)
+  return guard.may(wanted === 'read' || wanted === 'write' ? wanted : 'configure', name)
 }
 
 /** The methods throw `BrokerError` if the user lacks a permission, whether or not the log exists. */
@@ -156,8 +168,8 @@ export class BrokerLog {
   }
 
   partition(number: number): BrokerPartition | undefined {
-    const require = (right: Right) => {
-      this.#guard.require(right, 'log', this.name)
+    const require = (right: Wanted) => {
+      this.#require(right)
       if (right === 'write') this.#guard.requireStorage()
     }
     return number >= 0 && number < this.partitions
@@ -175,24 +187,28 @@ export class BrokerLog {
   }
 
   async configure(settings: StoredSettings): Promise<void> {
-    this.#guard.require('configure', 'log', this.name)
+    this.#require('alterConfigs')
     await this.#logs.store(this.#entry, settings)
   }
 
   /** Resolves with the end offset of each partition. */
   async terminate(): Promise<number[]> {
-    this.#guard.require('configure', 'log', this.name)
+    this.#require('configure')
     return this.#logs.backlogs.terminate(this.#entry)
   }
 
   async grow(partitions: number): Promise<void> {
-    this.#guard.require('configure', 'log', this.name)
+    this.#require('alter')
     await this.#logs.grow(this.#entry, partitions)
   }
 
   async delete(): Promise<void> {
-    this.#guard.require('configure', 'log', this.name)
+    this.#require('delete')
     await this.#logs.delete(this.#entry)
+  }
+
+  #require(wanted: Wanted): void {
+    if (!this.may(wanted)) throw this.#guard.refusal('forbidden', 'log', this.name)
   }
 }
 
@@ -202,9 +218,9 @@ export class BrokerPartition {
   readonly groups: PartitionGroups
   readonly #logs: Logs
   readonly #topic: TopicName
-  readonly #require: (right: Right) => void
+  readonly #require: (right: Wanted) => void
 
-  constructor(logs: Logs, id: string, number: number, require: (right: Right) => void) {
+  constructor(logs: Logs, id: string, number: number, require: (right: Wanted) => void) {
     this.key = partitionKeyOf(id, number)
     this.#logs = logs
     this.#topic = logTopicOf(id, number)
@@ -215,6 +231,11 @@ export class BrokerPartition {
   /** The first offset on this peer's replica, or -1 if this peer has no replica. */
   get start(): number {
     return this.#logs.partition(this.#topic)?.start ?? -1
+  }
+
+  /** The size of this peer's replica, or undefined if this peer has no replica. */
+  get localBytes(): number | undefined {
+    return this.#logs.partition(this.#topic)?.bytes
   }
 
   get isOffline(): boolean {
@@ -244,9 +265,12 @@ export class BrokerPartition {
     return this.#logs.copies.has(this.#topic, { end: offset + 1, count, timeoutMs })
   }
 
-  read(query: BlockQuery, options: Parameters<Blocks['read']>[2]): ReturnType<Blocks['read']> {
+  async read(query: BlockQuery, options: Parameters<Blocks['read']>[2]): ReturnType<Blocks['read']> {
     this.#require('read')
-    return this.#logs.blocks.read(this.#topic, query, options)
+    const range = await this.#logs.blocks.read(this.#topic, query, options)
+    // The right may have been revoked while the leader was asked.
+    this.#require('read')
+    return range
   }
 
   watch(awaited: Parameters<Blocks['watch']>[1], act: () => void): () => void {
@@ -266,7 +290,7 @@ export class BrokerPartition {
   }
 
   removeBefore(offset: number | 'end'): ReturnType<Blocks['removeBefore']> {
-    this.#require('configure')
+    this.#require('delete')
     return this.#logs.blocks.removeBefore(this.#topic, offset, limits.coordinatorCallMs)
   }
 

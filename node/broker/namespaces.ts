@@ -90,6 +90,7 @@ export class MeshNamespaces implements Namespaces {
       await Promise.all(kind.map((content) => content.delete()))
     await deleteSubjects?.()
     const { users, logs, queues } = this.#parts
+    await users.removeAcls(users.accounts.acls.all().filter(({ namespace }) => namespace === name))
     await queues.engines.setDefault(name, undefined)
     await Promise.all([users.setQuota(name, {}), logs.backlogs.defaults.set(name, undefined), this.#put(name, '')])
   }

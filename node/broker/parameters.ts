@@ -27,6 +27,10 @@ const shapes = {
   /** Namespace, and a field of RabbitMQ's metadata of a vhost. */
   vhost: z.unknown(),
   global: z.unknown(),
+  /** Namespace, and the name of a config. */
+  kafkaBroker: z.string(),
+  /** Namespace, group, and the name of a config. */
+  kafkaGroup: z.string(),
 }
 export type ParameterKind = keyof typeof shapes
 export type Parameter<Kind extends ParameterKind> = z.infer<(typeof shapes)[Kind]>
@@ -46,7 +50,7 @@ export class Parameters {
 
   get<Kind extends ParameterKind>(kind: Kind, ...names: string[]): Parameter<Kind> | undefined {
     const since = this.#sinceOf(kind, names)
-    const entry = since === undefined ? undefined : this.#registry.get(entryNameOf(prefix, kind, ...names))
+    const entry = since === undefined ? undefined : this.#registry.live(entryNameOf(prefix, kind, ...names))
     if (!entry?.value || entry.time <= (since ?? 0)) return undefined
     return getOrAdd(this.#parsed, entry, () => parseValue<unknown>(shapes[kind], entry.value)) as Parameter<Kind>
   }

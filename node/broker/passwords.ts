@@ -34,6 +34,15 @@ export type ScramKeys = z.infer<typeof scramKeys>
 /** Twice the minimum. Each client repeats this work for every connection. */
 const scramIterations = 8_192
 
+export function scramKeysFrom(
+  hash: ScramHash,
+  { salt, iterations, saltedPassword }: { salt: Buffer; iterations: number; saltedPassword: Buffer },
+): ScramKeys {
+  const keyOf = (name: string) => createHmac(hash, saltedPassword).update(name).digest()
+  const storedKey = createHash(hash).update(keyOf('Client Key')).digest('base64')
+  return { salt: salt.toString('base64'), iterations, storedKey, serverKey: keyOf('Server Key').toString('base64') }
+}
+
 export class PasswordHasher {
   readonly #random: Random
   readonly #clock: Clock
@@ -66,15 +75,8 @@ export class PasswordHasher {
 
   scramKeysOf(password: string, hash: ScramHash): ScramKeys {
     const salt = Buffer.from(this.#random.bytes(16))
-    const salted = pbkdf2Sync(password, salt, scramIterations, hash === 'sha256' ? 32 : 64, hash)
-    const keyOf = (name: string) => createHmac(hash, salted).update(name).digest()
-    const storedKey = createHash(hash).update(keyOf('Client Key')).digest('base64')
-    return {
-      salt: salt.toString('base64'),
-      iterations: scramIterations,
-      storedKey,
-      serverKey: keyOf('Server Key').toString('base64'),
-    }
+    const saltedPassword = pbkdf2Sync(password, salt, scramIterations, hash === 'sha256' ? 32 : 64, hash)
+    return scramKeysFrom(hash, { salt, iterations: scramIterations, saltedPassword })
   }
 
   /** Resolves with whether the password is correct. Also resolves with false if too many checks are already queued. */

@@ -1,4 +1,5 @@
 /** The interface for checking which queues and exchanges a user may configure, write and read. See docs/users.md. */
+import type { Rulings } from './acls.ts'
 
 /** `configure` allows declaring and deleting, `write` allows sending, and `read` allows receiving and purging. */
 export type Right = 'configure' | 'write' | 'read'
@@ -14,6 +15,10 @@ export interface User {
   mayEnter(namespace: string): boolean
   /** `name` is the name of the queue or exchange as the client knows it, without the namespace's prefix. */
   may(right: Right, namespace: string, name: string): boolean
+  /** Set for a connection to which Kafka's ACLs apply. */
+  readonly acls?: Rulings
+  /** Returns the regular expression of the read permission, or undefined if the user may read everything. */
+  readPattern?(namespace: string): string | undefined
 }
 
 /** A user with all permissions. It stands for clients of a port that requires no login, and for the peer's own code. */

@@ -14,6 +14,8 @@ import { passwordHash, scramHashes, scramKeys } from './passwords.ts'
 
 export const userEntries = 'user/'
 export const passwordEntries = 'password/'
+/** `scram/NAME/HASH` overrides the SCRAM keys in an older password entry. */
+export const scramEntries = 'scram/'
 export const rightsEntries = 'rights/'
 /**
  * `administrator/NAME` overrides the flag in `user/NAME`. Rewriting `user/NAME` instead would make that entry newer
@@ -71,5 +73,6 @@ export const userKinds: readonly EntryKind[] = [
   kindOf(userEntries, 1, userRecord),
   kindOf(administratorEntries, 1, userRecord),
   kindOf(passwordEntries, 1, passwordRecord),
+  kindOf(scramEntries, 2, scramKeys),
   kindOf(rightsEntries, 2, rightsRecord),
 ]

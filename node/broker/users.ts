@@ -9,7 +9,8 @@ import { NamePattern } from '../base/wire/name-pattern.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
 import type { Registry, WriteOptions } from '../cluster/registry/registry.ts'
 import { type Account, Accounts } from './accounts.ts'
-import { type PasswordHash, PasswordHasher, type ScramHash, type ScramKeys } from './passwords.ts'
+import { type Acl, aclEntryNameOf } from './acls.ts'
+import { type PasswordHash, PasswordHasher, type ScramHash, type ScramKeys, scramHashes } from './passwords.ts'
 import { changedQuota, type quotaChange, quotaEntries, quotaOf, quotaOptions, quotasIn } from './quotas.ts'
 import { type TenantRecord, tenantEntries } from './tenancy.ts'
 import {
@@ -18,6 +19,7 @@ import {
   type PasswordRecord,
   passwordEntries,
   rightsEntries,
+  scramEntries,
   userEntries,
 } from './user-entries.ts'
 
@@ -79,7 +81,12 @@ export class MeshUsers implements Users {
     const entries = [this.#put(entryNameOf(userEntries, name), undefined, account.since)]
     // Also clear the password entry, so that no peer keeps the hash or the plain password.
     if (account.password !== undefined) entries.push(this.#put(entryNameOf(passwordEntries, name), undefined, 0))
-    // A later user with the same name must not inherit the tenants.
+    for (const hash of scramHashes) {
+      const entry = entryNameOf(scramEntries, name, hash)
+      if (this.#options.registry.get(entry)?.value) entries.push(this.#put(entry, undefined, 0))
+    }
+    // A later user with the same name must not inherit the ACLs or the tenants.
+    entries.push(this.removeAcls(this.#grantsTo(name)))
     for (const [tenant, { administrators, quota }] of [...this.accounts.tenancy.records])
       if (administrators.includes(name))
         entries.push(this.putTenant(tenant, { administrators: administrators.filter((each) => each !== name), quota }))
@@ -92,7 +99,28 @@ export class MeshUsers implements Users {
     const account = await this.#find(name)
     const record = await this.#recordOf(name, password, sqs ?? account.password?.secret !== undefined)
     if (account.isRemoved) throw noUser(name)
-    await this.#put(entryNameOf(passwordEntries, name), record, account.since)
+    await this.#put(entryNameOf(passwordEntries, name), record, this.accounts.changedAt(name))
+  }
+
+  /** Sets or removes SCRAM keys, and leaves the password as it is. Creates the user if necessary. */
+  async setScramKeys(name: string, keys: ReadonlyMap<ScramHash, ScramKeys | undefined>): Promise<void> {
+    checkUserName(name)
+    await this.#ready()
+    if (this.accounts.find(name) === undefined) await this.#add(name, false, undefined)
+    const after = this.accounts.changedAt(name)
+    await Promise.all([...keys].map(([hash, its]) => this.#put(entryNameOf(scramEntries, name, hash), its, after)))
+  }
+
+  /** Rejects with `InvalidOption` at the limit of ACLs. */
+  async addAcl(acl: Acl): Promise<void> {
+    const { acls } = this.accounts
+    if (acls.count >= limits.kafkaAclsMax && !acls.has(acl))
+      throw invalidOption('acl', `exceeds the limit of ${limits.kafkaAclsMax} ACLs: use prefixes, or delete some`)
+    await this.#put(aclEntryNameOf(acl), acl, 0)
+  }
+
+  async removeAcls(acls: readonly Acl[]): Promise<void> {
+    await Promise.all(acls.map((acl) => this.#put(aclEntryNameOf(acl), undefined, 0)))
   }
 
   /** Like `setPassword`, with the hash of the password. Without a hash, the user has no password. */
@@ -118,6 +146,7 @@ export class MeshUsers implements Users {
     checkNamespace(namespace)
     // Write the removal even if we know of no permissions, because a grant from another peer may not have arrived yet.
     await this.#put(entryNameOf(rightsEntries, name, namespace), undefined, (await this.#find(name)).since)
+    await this.removeAcls(this.#grantsTo(name).filter((acl) => acl.namespace === namespace))
   }
 
   async quotas(): Promise<Record<string, Quota>> {
@@ -153,6 +182,10 @@ export class MeshUsers implements Users {
 
   close(): void {
     this.#isClosed = true
+  }
+
+  #grantsTo(name: string): Acl[] {
+    return name === '*' ? [] : this.accounts.acls.of(name).filter(({ isAllowed }) => isAllowed)
   }
 
   async #add(name: string, isAdministrator: boolean, password: PasswordRecord | undefined): Promise<void> {

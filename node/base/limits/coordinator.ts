@@ -10,6 +10,7 @@ export const coordinatorLimits = {
   coordinatorOffsetsMax: 1_000_000,
   /** The offsets that one transaction commits. They are written in one batch. */
   coordinatorCommitMax: 10_000,
+  /** At the limit, a new transactional id replaces the idle id that was used least recently. */
   coordinatorTransactionsMax: 100_000,
   /** How long the offsets of an empty group and an unused transactional id are kept. Kafka has the same default. */
   coordinatorKeepMs: 7 * 86_400 * second,

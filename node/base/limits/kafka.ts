@@ -9,8 +9,10 @@ export const kafkaLimits = {
   kafkaFetchBytesMax: 16 * MiB,
   /** The length of a group id, a transactional id or a member id. */
   kafkaNameCharsMax: 1_000,
+  /** The ACLs of the cluster. Each is a registry entry. */
+  kafkaAclsMax: 20_000,
   kafkaOffsetMetadataMax: 4_096,
-  /** The range of session timeouts, and the longest transaction timeout. Kafka has the same defaults. */
+  /** Kafka's defaults for the range of session timeouts and the longest transaction timeout. Configs change them. */
   kafkaSessionMsMin: 6 * second,
   kafkaSessionMsMax: 1_800 * second,
   kafkaTransactionMsMax: 900 * second,

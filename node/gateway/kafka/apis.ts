@@ -1132,4 +1132,172 @@ export const apis = {
       nextCursor: ['{}? default=null', { topicName: 'string', partitionIndex: 'int32' }],
     },
   },
+  describeLogDirs: {
+    key: 35,
+    min: 1,
+    max: 4,
+    flexible: 2,
+    request: { topics: ['[]?', { topic: 'string', partitions: '[]int32' }] },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16 from=3',
+      results: [
+        '[]',
+        {
+          errorCode: 'int16',
+          logDir: 'string',
+          topics: [
+            '[]',
+            {
+              name: 'string',
+              partitions: [
+                '[]',
+                { partitionIndex: 'int32', partitionSize: 'int64', offsetLag: 'int64', isFutureKey: 'bool' },
+              ],
+            },
+          ],
+          totalBytes: 'int64 from=4 default=-1',
+          usableBytes: 'int64 from=4 default=-1',
+        },
+      ],
+    },
+  },
+  alterReplicaLogDirs: {
+    key: 34,
+    min: 1,
+    max: 2,
+    flexible: 2,
+    request: { dirs: ['[]', { path: 'string', topics: ['[]', { name: 'string', partitions: '[]int32' }] }] },
+    response: {
+      throttleTimeMs: 'int32',
+      results: ['[]', { topicName: 'string', partitions: ['[]', { partitionIndex: 'int32', errorCode: 'int16' }] }],
+    },
+  },
+  electLeaders: {
+    key: 43,
+    min: 0,
+    max: 2,
+    flexible: 2,
+    request: {
+      electionType: 'int8 from=1',
+      topicPartitions: ['[]?', { topic: 'string', partitions: '[]int32' }],
+      timeoutMs: 'int32 default=60000',
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16 from=1',
+      replicaElectionResults: [
+        '[]',
+        {
+          topic: 'string',
+          partitionResult: ['[]', { partitionId: 'int32', errorCode: 'int16', errorMessage: 'string?' }],
+        },
+      ],
+    },
+  },
+  describeQuorum: {
+    key: 55,
+    min: 0,
+    max: 2,
+    flexible: 0,
+    request: { topics: ['[]', { topicName: 'string', partitions: ['[]', { partitionIndex: 'int32' }] }] },
+    response: {
+      errorCode: 'int16',
+      errorMessage: 'string? from=2',
+      topics: [
+        '[]',
+        {
+          topicName: 'string',
+          partitions: [
+            '[]',
+            {
+              partitionIndex: 'int32',
+              errorCode: 'int16',
+              errorMessage: 'string? from=2',
+              leaderId: 'int32',
+              leaderEpoch: 'int32',
+              highWatermark: 'int64',
+              currentVoters: [
+                '[]',
+                {
+                  replicaId: 'int32',
+                  replicaDirectoryId: 'uuid from=2',
+                  logEndOffset: 'int64',
+                  lastFetchTimestamp: 'int64 from=1 default=-1',
+                  lastCaughtUpTimestamp: 'int64 from=1 default=-1',
+                },
+              ],
+              observers: [
+                '[]',
+                {
+                  replicaId: 'int32',
+                  replicaDirectoryId: 'uuid from=2',
+                  logEndOffset: 'int64',
+                  lastFetchTimestamp: 'int64 from=1 default=-1',
+                  lastCaughtUpTimestamp: 'int64 from=1 default=-1',
+                },
+              ],
+            },
+          ],
+        },
+      ],
+      nodes: [
+        '[] from=2',
+        {
+          nodeId: 'int32 from=2',
+          listeners: ['[] from=2', { name: 'string from=2', host: 'string from=2', port: 'uint16 from=2' }],
+        },
+      ],
+    },
+  },
+  describeUserScramCredentials: {
+    key: 50,
+    min: 0,
+    max: 0,
+    flexible: 0,
+    request: { users: ['[]?', { name: 'string' }] },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string?',
+      results: [
+        '[]',
+        {
+          user: 'string',
+          errorCode: 'int16',
+          errorMessage: 'string?',
+          credentialInfos: ['[]', { mechanism: 'int8', iterations: 'int32' }],
+        },
+      ],
+    },
+  },
+  alterUserScramCredentials: {
+    key: 51,
+    min: 0,
+    max: 0,
+    flexible: 0,
+    request: {
+      deletions: ['[]', { name: 'string', mechanism: 'int8' }],
+      upsertions: [
+        '[]',
+        { name: 'string', mechanism: 'int8', iterations: 'int32', salt: 'bytes', saltedPassword: 'bytes' },
+      ],
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      results: ['[]', { user: 'string', errorCode: 'int16', errorMessage: 'string?' }],
+    },
+  },
+  listConfigResources: {
+    key: 74,
+    min: 0,
+    max: 1,
+    flexible: 0,
+    request: { resourceTypes: '[]int8 from=1' },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      configResources: ['[]', { resourceName: 'string', resourceType: 'int8 from=1 default=16' }],
+    },
+  },
 } as const

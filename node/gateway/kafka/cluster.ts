@@ -15,7 +15,6 @@ import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import { type ListenAddress, parseHostPort } from '../http/guard.ts'
 import type { StreamEnds } from '../kit/stream.ts'
-import { settingsOf } from './configs.ts'
 import { Departures } from './departures.ts'
 import { fail } from './errors.ts'
 
@@ -27,16 +26,14 @@ export interface ClusterOptions {
 
 export interface Node extends Pick<ListenAddress, 'host' | 'port'> {
   readonly nodeId: number
+  /** The peer's zone. */
+  readonly rack: string | null
 }
 
 export const protocol = 'kafka'
 
 export function nodeIdOf(peer: PeerId): number {
   return crc32(peer) & 0x7fffffff
-}
-
-function nodeOf({ peer, address }: Endpoint): Node {
-  return { nodeId: nodeIdOf(peer), ...parseHostPort(address, 'advertise') }
 }
 
 /** Clients ask again after any refusal by the core. */
@@ -76,15 +73,28 @@ export class Cluster {
   nodes({ localHost, localPort }: StreamEnds): [Node, ...Node[]] {
     const { broker } = this.options
     const [nodeId, advertised] = [this.nodeId, this.#advertised]
-    if (advertised === undefined) return [{ nodeId, host: localHost.replace(/^::ffff:/, ''), port: localPort }]
+    const rack = broker.endpoints.zoneOf(broker.endpoints.me) ?? null
+    if (advertised === undefined) return [{ nodeId, rack, host: localHost.replace(/^::ffff:/, ''), port: localPort }]
     const others = broker.endpoints.others(protocol).filter(({ isRunning }) => isRunning)
-    return [{ nodeId, ...advertised }, ...others.map(nodeOf)]
+    return [{ nodeId, rack, ...advertised }, ...others.map(this.#nodeOf)]
+  }
+
+  /** All brokers name the same coordinator, even if the real one is not listed, so that each group has one broker. */
+  async coordinator(scope: Scope, ends: StreamEnds): Promise<Node> {
+    const leader = await scope.coordinator.locate()
+    const nodes = this.nodes(ends)
+    // During an election, any other broker may be the one that has failed.
+    if (leader === undefined) return nodes[0]
+    const real = nodes.find(({ nodeId }) => nodeId === nodeIdOf(leader))
+    return real ?? nodes.reduce((a, b) => (b.nodeId < a.nodeId ? b : a))
   }
 
   /** Lists the brokers that have just become unreachable. They must not be named as leaders or coordinators. */
   departed(): Node[] {
     const { host, port } = this.#advertised ?? {}
-    return (this.#departures?.recent() ?? []).map(nodeOf).filter((node) => node.host !== host || node.port !== port)
+    return (this.#departures?.recent() ?? [])
+      .map(this.#nodeOf)
+      .filter((node) => node.host !== host || node.port !== port)
   }
 
   /** Resolves with null while the cluster has no majority to agree on its id. */
@@ -95,12 +105,11 @@ export class Cluster {
     return id === undefined ? null : Buffer.from(id).toString('base64url')
   }
 
-  /** Creates a topic with the default settings. Throws if that takes long, and the client then asks again. */
-  async createOnFirstUse(scope: Scope, name: string): Promise<BrokerLog> {
+  /** Throws if creating the topic takes long, and the client then asks again. */
+  async createOnFirstUse(scope: Scope, name: string, log: NewLog): Promise<BrokerLog> {
     const key = `${scope.namespace}\n${name}`
     let creating = this.#creating.get(key)
     if (creating === undefined && this.#creating.size < limits.kafkaCreatingMax) {
-      const log: NewLog = { partitions: this.options.defaultPartitions, replicas: 3, settings: settingsOf(new Map()) }
       creating = scope.logs
         .create(name, log)
         .catch(scope.clock.tasks.reporting('create a topic', refusals))
@@ -109,6 +118,11 @@ export class Cluster {
     }
     if (creating !== undefined) await this.#briefly(creating)
     return scope.logs.find(name, 'see') ?? fail('LEADER_NOT_AVAILABLE')
+  }
+
+  readonly #nodeOf = ({ peer, address }: Endpoint): Node => {
+    const rack = this.options.broker.endpoints.zoneOf(peer) ?? null
+    return { nodeId: nodeIdOf(peer), rack, ...parseHostPort(address, 'advertise') }
   }
 
   #briefly<R>(result: Promise<R>): Promise<R | undefined> {

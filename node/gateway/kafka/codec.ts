@@ -71,6 +71,7 @@ const fixed: Readonly<Record<string, Coder>> = {
     read: (input) => (input.short() << 16) >> 16,
     write: (out, value: number) => out.short(value & 65_535),
   },
+  uint16: { initial: 0, read: (input) => input.short(), write: (out, value: number) => out.short(value) },
   int32: { initial: 0, read: (input) => input.long() | 0, write: (out, value: number) => out.long(value >>> 0) },
   int64: { initial: 0, read: (input) => input.int64(), write: (out, value: number) => out.int64(value) },
   uuid: {
@@ -135,6 +136,13 @@ export function readResponse<A extends ApiName>(api: A, version: number, input: 
 /** Reads a structure that is not flexible, such as the member data of consumers. Throws `MalformedRequest`. */
 export function readStruct<const S extends Struct>(struct: S, input: Reader): Decoded<S> {
   return structCoder(struct, { version: 0, isFlexible: false }).read(input) as Decoded<S>
+}
+
+/** The inverse of `readStruct`. */
+export function structBytes<const S extends Struct>(struct: S, value: Given<S>): Uint8Array[] {
+  const out = new Writer()
+  structCoder(struct, { version: 0, isFlexible: false }).write(out, value as never)
+  return out.frame().slice(1)
 }
 
 /** A client must be able to read the response to `ApiVersions` before it knows the server's versions. */

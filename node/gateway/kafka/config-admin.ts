@@ -1,11 +1,13 @@
-/** The requests that describe and change configs. The configs of a broker are read-only. */
+/** The requests that list, describe and change the configs of topics, brokers and groups. */
 
 import { limits } from '../../base/limits.ts'
-import type { LogStoredSettings } from '../../broker/logs.ts'
+import { type LogStoredSettings, retentionTime } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
-import { configOf, configsOf, configTypes, listIn, settingsOf, topicConfigs } from './configs.ts'
+import { type Configs, type ConfigTable, checked, configOf, configsOf, consistent, settingsOf } from './configs.ts'
 import { attempt, fail, ofAdministration } from './errors.ts'
-import { each, type Handlers, isTopicName, type Session, topicOf } from './session.ts'
+import { brokerConfigs, configTypes, groupConfigs, listIn, topicConfigs } from './options.ts'
+import { each, type Handlers, isTopicName, mayOnCluster, requireCluster, type Session, topicOf } from './session.ts'
+import { alterBrokerConfigs, alterGroupConfigs, brokerConfigsOf, groupConfigsOf } from './shared-configs.ts'
 
 interface Resource {
   readonly resourceType: number
@@ -22,67 +24,146 @@ interface Described {
 
 type Change = Request<'incrementalAlterConfigs'>['resources'][number]['configs'][number]
 
-const resourceTypes = { topic: 2, broker: 4 } as const
-const sources = { topic: 1, staticBroker: 4, default: 5 } as const
-const changes = { set: 0, delete: 1, append: 2, subtract: 3 } as const
+interface Alteration {
+  readonly changes: readonly Change[]
+  /** If true, the configs that `changes` omits get their defaults. */
+  readonly isWhole: boolean
+  readonly isOnlyChecked: boolean
+}
 
-export const configAdminHandlers: Handlers<'describeConfigs' | 'alterConfigs' | 'incrementalAlterConfigs'> = {
+const resourceTypes = { topic: 2, broker: 4, group: 32 } as const
+const sources = { topic: 1, brokerDefault: 3, staticBroker: 4, default: 5, group: 8 } as const
+const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const
+
+export const configAdminHandlers: Handlers<
+  'describeConfigs' | 'alterConfigs' | 'incrementalAlterConfigs' | 'listConfigResources'
+> = {
   describeConfigs: async ({ resources, includeSynonyms }, { session }) => ({
     results: await eachResource(distinct(resources), (resource) => {
       const keys = new Set(resource.configurationKeys)
-      const all =
-        resource.resourceType === resourceTypes.broker
-          ? brokerConfigs(session, resource)
-          : describeConfigs(logOf(session, resource, 'see').settings)
-      const configs = all
+      const configs = describe(session, resource)
         .filter(({ name }) => keys.size === 0 || keys.has(name))
         .map((config) => {
-          return {
-            ...config,
-            documentation: null,
-            synonyms: includeSynonyms ? [{ ...config, source: config.configSource }] : [],
-          }
+          const synonyms = includeSynonyms ? [{ ...config, source: config.configSource }] : []
+          return { ...config, documentation: null, synonyms }
         })
       return { configs }
     }),
   }),
 
-  alterConfigs: async ({ resources, validateOnly }, { session }) => ({
+  alterConfigs: async ({ resources, validateOnly: isOnlyChecked }, { session }) => ({
     responses: await eachResource(resources, (resource) => {
-      const all = resource.configs.map((config) => ({ ...config, configOperation: changes.set }))
-      return alter(session, resource, () => changed(new Map(), all), validateOnly)
+      const changes = resource.configs.map((config) => ({ ...config, configOperation: operations.set }))
+      return alter(session, resource, { changes, isWhole: true, isOnlyChecked })
     }),
   }),
 
-  incrementalAlterConfigs: async ({ resources, validateOnly }, { session }) => ({
+  incrementalAlterConfigs: async ({ resources, validateOnly: isOnlyChecked }, { session }) => ({
     responses: await eachResource(resources, (resource) =>
-      alter(session, resource, (current) => changed(current, resource.configs), validateOnly),
+      alter(session, resource, { changes: resource.configs, isWhole: false, isOnlyChecked }),
     ),
   }),
+
+  /** Version 0 lists only subscriptions to client metrics, which do not exist. */
+  listConfigResources: ({ resourceTypes: asked }, { session, version }) =>
+    attempt(() => {
+      requireCluster(session, 'describeConfigs')
+      const { scope, cluster, client, broker } = session
+      const names = {
+        topic: scope.logs.list().flatMap(({ name }) => (isTopicName(name) ? name : [])),
+        broker: cluster.nodes(client.ends).map(({ nodeId }) => String(nodeId)),
+        group: broker.parameters.list('kafkaGroup', scope.namespace).map(({ names: [, group = ''] }) => group),
+      }
+      const configResources = (['topic', 'broker', 'group'] as const)
+        .filter((type) => version > 0 && (asked.length === 0 || asked.includes(resourceTypes[type])))
+        .flatMap((type) =>
+          [...new Set(names[type])].map((resourceName) => ({ resourceName, resourceType: resourceTypes[type] })),
+        )
+      return { configResources }
+    }),
 }
 
-async function alter(
-  session: Session,
-  resource: Resource,
-  change: (current: Map<string, string>) => Map<string, string>,
-  isOnlyChecked: boolean,
-): Promise<object> {
+function describe(session: Session, resource: Resource): Described[] {
   const { resourceType, resourceName: name } = resource
-  // Like Kafka, report an invalid config even if the topic does not exist.
-  if (resourceType === resourceTypes.topic && isTopicName(name) && !session.scope.logs.find(name, 'configure'))
-    settingsOf(change(new Map()))
-  const log = logOf(session, resource, 'configure')
-  const settings = settingsOf(change(configsOf(log.settings)), log.settings)
-  if (!isOnlyChecked) await log.configure(settings)
+  if (resourceType === resourceTypes.broker) return describeBroker(session, name)
+  if (resourceType !== resourceTypes.group) return describeTopic(logOf(session, resource, 'describeConfigs').settings)
+  session.scope.coordinator.require('group', name, 'describeConfigs')
+  const given = groupConfigsOf(session, name)
+  return described(groupConfigs, [[sources.group, given]])
+}
+
+async function alter(session: Session, resource: Resource, alteration: Alteration): Promise<object> {
+  const { resourceType, resourceName: name } = resource
+  const { changes, isWhole, isOnlyChecked } = alteration
+  const changed = (table: ConfigTable, current: Configs) =>
+    applied(session, table, isWhole ? new Map() : current, changes)
+  if (resourceType === resourceTypes.broker) {
+    requireCluster(session, 'alterConfigs')
+    if (name !== '') fail('INVALID_REQUEST', 'All brokers have the same configs: change them with --entity-default.')
+    await alterBrokerConfigs(session, changed(brokerConfigs, brokerConfigsOf(session)), isOnlyChecked)
+  } else if (resourceType === resourceTypes.group) {
+    session.scope.coordinator.require('group', name, 'alterConfigs')
+    const configs = changed(groupConfigs, groupConfigsOf(session, name))
+    if (!isOnlyChecked) await alterGroupConfigs(session, name, configs)
+  } else {
+    // Like Kafka, report an invalid config even if the topic does not exist.
+    if (resourceType === resourceTypes.topic && isTopicName(name) && !session.scope.logs.find(name, 'alterConfigs'))
+      consistent(settingsOf(changed(topicConfigs, new Map()), {}))
+    const log = logOf(session, resource, 'alterConfigs')
+    const settings = consistent(settingsOf(changed(topicConfigs, configsOf(log.settings)), log.settings))
+    if (!isOnlyChecked) await log.configure(settings)
+  }
   return {}
 }
 
-export function describeConfigs(settings: LogStoredSettings): Described[] {
-  const given = configsOf(settings)
-  return Object.entries(topicConfigs).map(([name, { initial, type }]) => {
-    const configSource = given.has(name) ? sources.topic : sources.default
-    return { name, value: given.get(name) ?? initial, readOnly: false, configSource, configType: configTypes[type] }
+/** Grapevine's own config is shown only if it is set, so that tools can copy a topic's configs to Kafka. */
+export function describeTopic(settings: LogStoredSettings): Described[] {
+  return described(topicConfigs, [
+    [sources.topic, configsOf(settings)],
+    [sources.brokerDefault, new Map(Object.entries(settings.defaults ?? {}))],
+  ]).filter(({ name, configSource }) => name !== retentionTime || configSource !== sources.default)
+}
+
+/** Each config gets its value from the first source that has one. Configs that are always refused are left out. */
+function described(table: ConfigTable, layers: readonly (readonly [source: number, Configs])[]): Described[] {
+  const rows = Object.entries(table.rows).filter(([, row]) => row.treatment !== 'refused' || row.initial !== '')
+  return rows.map(([name, { initial, type }]) => {
+    const [configSource = sources.default, configs] = layers.find(([, its]) => its.has(name)) ?? []
+    return { name, value: configs?.get(name) ?? initial, readOnly: false, configSource, configType: configTypes[type] }
   })
+}
+
+function describeBroker(session: Session, id: string): Described[] {
+  const { cluster, client } = session
+  if (mayOnCluster(session, 'describeConfigs') === false) fail('CLUSTER_AUTHORIZATION_FAILED')
+  const given = brokerConfigsOf(session)
+  const options = new Map([
+    ['auto.create.topics.enable', String(cluster.options.autoCreate)],
+    ['num.partitions', String(cluster.options.defaultPartitions)],
+  ])
+  const settable = described(brokerConfigs, [
+    [sources.brokerDefault, given],
+    [sources.staticBroker, options],
+  ])
+  // The empty name stands for the changed defaults of all brokers.
+  if (id === '') return settable.filter(({ name }) => given.has(name))
+  const node =
+    cluster.nodes(client.ends).find(({ nodeId }) => String(nodeId) === id) ??
+    fail('INVALID_REQUEST', `There is no broker with the id ${id}.`)
+  const values = {
+    'node.id': id,
+    'broker.id': id,
+    'broker.rack': node.rack ?? '',
+    'advertised.listeners': `CLIENT://${node.host}:${node.port}`,
+    'delete.topic.enable': true,
+    'socket.request.max.bytes': limits.kafkaRequestBytesMax,
+    'offsets.retention.minutes': limits.coordinatorKeepMs / 60_000,
+  }
+  const fixed = { readOnly: true, configSource: sources.staticBroker, configType: configTypes.string }
+  return [
+    ...Object.entries(values).map(([name, value]) => ({ name, value: String(value), ...fixed })),
+    ...settable.filter(({ value }) => value !== ''),
+  ]
 }
 
 /** Keeps one entry for each resource, so that a small request cannot ask for a huge response. */
@@ -100,63 +181,33 @@ function eachResource<T extends Resource, R extends object>(
   })
 }
 
-function logOf(session: Session, { resourceType, resourceName: name }: Resource, right: 'see' | 'configure') {
-  if (resourceType !== resourceTypes.topic) fail('INVALID_REQUEST', 'Only topics have configs that can be changed.')
-  return isTopicName(name) ? topicOf(session, { name }, right) : fail('INVALID_TOPIC_EXCEPTION')
+function logOf(
+  session: Session,
+  { resourceType, resourceName: name }: Resource,
+  wanted: 'describeConfigs' | 'alterConfigs',
+) {
+  if (resourceType !== resourceTypes.topic) fail('INVALID_REQUEST', 'Only topics, brokers and groups have configs.')
+  return isTopicName(name) ? topicOf(session, { name }, wanted) : fail('INVALID_TOPIC_EXCEPTION')
 }
 
-function changed(configs: Map<string, string>, all: readonly Change[]): Map<string, string> {
-  if (new Set(all.map(({ name }) => name)).size < all.length)
+/** Validates only the changed configs, so that a config that was once accepted does not block other changes. */
+function applied({ scope }: Session, table: ConfigTable, current: Configs, changes: readonly Change[]): Configs {
+  if (new Set(changes.map(({ name }) => name)).size < changes.length)
     fail('INVALID_REQUEST', 'Error due to duplicate config keys')
-  for (const { name, configOperation: change, value } of all) {
-    if (change === changes.delete) configs.delete(name)
+  const [kept, given] = [new Map(current), new Map<string, string>()]
+  for (const { name, configOperation: operation, value } of changes) {
+    if (operation === operations.delete) kept.delete(name)
     else if (value === null) fail('INVALID_REQUEST', `Null value not supported for : ${name}`)
-    else if (change === changes.set) configs.set(name, value)
+    else if (operation === operations.set) given.set(name, value)
     else {
-      const { type, initial } = configOf(name)
-      if (type !== 'list' || change > changes.subtract || change < 0)
+      const { type, initial } = configOf(table, name)
+      if (type !== 'list' || operation > operations.subtract || operation < 0)
         fail('INVALID_CONFIG', `The config ${name} is not a list.`)
-      const [had, given] = [listIn(configs.get(name) ?? initial), listIn(value)]
+      const [had, items] = [listIn(current.get(name) ?? initial), listIn(value)]
       const list =
-        change === changes.append ? [...new Set([...had, ...given])] : had.filter((item) => !given.includes(item))
-      configs.set(name, list.join(','))
+        operation === operations.append ? [...new Set([...had, ...items])] : had.filter((item) => !items.includes(item))
+      given.set(name, list.join(','))
     }
   }
-  return configs
-}
-
-/** The broker configs that clients and tools look for. */
-function brokerConfigs({ cluster, client }: Session, { resourceName }: Resource): Described[] {
-  // The empty name stands for the changed defaults of all brokers.
-  if (resourceName === '') return []
-  if (!cluster.nodes(client.ends).some(({ nodeId }) => String(nodeId) === resourceName))
-    fail('INVALID_REQUEST', `There is no broker with the id ${resourceName}.`)
-  const ofTopic = (name: string) => configOf(name).initial
-  const values = {
-    'node.id': cluster.nodeId,
-    'broker.id': cluster.nodeId,
-    'auto.create.topics.enable': cluster.options.autoCreate,
-    'delete.topic.enable': true,
-    'num.partitions': cluster.options.defaultPartitions,
-    'default.replication.factor': 3,
-    'log.cleanup.policy': ofTopic('cleanup.policy'),
-    'log.retention.ms': ofTopic('retention.ms'),
-    'log.retention.bytes': ofTopic('retention.bytes'),
-    'log.message.timestamp.type': ofTopic('message.timestamp.type'),
-    'message.max.bytes': ofTopic('max.message.bytes'),
-    'socket.request.max.bytes': limits.kafkaRequestBytesMax,
-    'group.min.session.timeout.ms': limits.kafkaSessionMsMin,
-    'group.max.session.timeout.ms': limits.kafkaSessionMsMax,
-    'offsets.retention.minutes': limits.coordinatorKeepMs / 60_000,
-    'transaction.max.timeout.ms': limits.kafkaTransactionMsMax,
-  }
-  return Object.entries(values).map(([name, value]) => {
-    return {
-      name,
-      value: String(value),
-      readOnly: true,
-      configSource: sources.staticBroker,
-      configType: configTypes.string,
-    }
-  })
+  return new Map([...kept, ...checked(table, given, scope.unmet)])
 }

@@ -81,10 +81,11 @@ export class Gate {
     return { errorMessage: null, authBytes: step.reply }
   }
 
-  async #enter(login: Login | undefined): Promise<void> {
-    if (login === undefined) return
+  async #enter(proven: Login | undefined): Promise<void> {
+    if (proven === undefined) return
     const { broker, client, logins } = this.#parts
-    const { user } = login
+    const user = broker.users.accounts.withAcls(proven.user, client.ends.remoteHost)
+    const login = { ...proven, user }
     try {
       this.namespace = broker.namespaceFor(user)
       const scope = broker.enter(user, this.namespace)

@@ -1,10 +1,10 @@
 /** The requests that list, describe and delete consumer groups. */
+import { clusterName } from '../../broker/acls.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
-import { byTopic } from './groups.ts'
-import { bitsOf, each, type Handlers, uuidOf } from './session.ts'
+import { byTopic } from './member-data.ts'
+import { bitsOf, each, type Handlers, ifCoordinator, type Session, uuidOf } from './session.ts'
 
-const authorized = bitsOf('read', 'describe', 'delete')
-const consumerMember = 1
+const memberTypes = { classic: 0, consumer: 1 } as const
 
 export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'consumerGroupDescribe' | 'deleteGroups'> =
   {
@@ -15,7 +15,8 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
         )
         const isIn = (filter: Set<string> | undefined, value: string) =>
           !filter?.size || filter.has(value.toLowerCase())
-        const groups = (await session.scope.coordinator.groups()).filter(
+        const isAll = session.login.user.acls?.on(session.scope.namespace, 'describe', 'cluster', clusterName)
+        const groups = (await ifCoordinator(session, await session.scope.coordinator.groups(isAll))).filter(
           ({ state, type }) => isIn(states, state) && isIn(types, type),
         )
         return {
@@ -47,7 +48,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
           groupState: group.state,
           protocolType: group.protocolType,
           protocolData: isStable ? group.protocol : '',
-          authorizedOperations: includeAuthorizedOperations ? authorized : undefined,
+          authorizedOperations: includeAuthorizedOperations ? operationsOn(session, groupId) : undefined,
           members: group.members.map(({ id, instance, client, host, protocols, assignment }) => ({
             memberId: id,
             groupInstanceId: instance,
@@ -82,7 +83,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
           groupEpoch: group.generation,
           assignmentEpoch: group.generation,
           assignorName: group.assignor,
-          authorizedOperations: includeAuthorizedOperations ? authorized : undefined,
+          authorizedOperations: includeAuthorizedOperations ? operationsOn(session, groupId) : undefined,
           members: group.members.map((member) => ({
             memberId: member.id,
             instanceId: member.instance,
@@ -93,7 +94,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
             subscribedTopicRegex: member.pattern || null,
             assignment: assignmentOf(member.partitions),
             targetAssignment: assignmentOf(member.target),
-            memberType: consumerMember,
+            memberType: member.classic ? memberTypes.classic : memberTypes.consumer,
           })),
         }
       }),
@@ -108,3 +109,9 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
       }),
     }),
   }
+
+function operationsOn({ scope }: Session, group: string): number {
+  return bitsOf(
+    ...(['read', 'describe', 'delete'] as const).filter((each) => scope.coordinator.may('group', group, each)),
+  )
+}

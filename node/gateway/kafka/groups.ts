@@ -1,15 +1,11 @@
 /** The requests with which members join, keep and leave their consumer groups, in both of Kafka's protocols. */
 
 import { limits } from '../../base/limits.ts'
-import { partitionKeyOf, placeOf } from '../../broker/logs.ts'
-import { readStruct } from './codec.ts'
+import { partitionKeyOf } from '../../broker/logs.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
-import { type Call, each, type Handlers, logIdOf, type Session, uuidOf } from './session.ts'
-import { MalformedRequest, Reader } from './wire.ts'
-
-/** The beginnings of the member data of Kafka's consumers. Later versions only add fields. */
-const subscription = { version: 'int16', topics: '[]string' } as const
-const assignment = { version: 'int16', topics: ['[]', { name: 'string', partitions: '[]int32' }] } as const
+import { assignmentOf, byTopic, shareIn, subscriptionIn } from './member-data.ts'
+import { type Call, each, type Handlers, logIdOf, uuidOf } from './session.ts'
+import { brokerLimitOf, groupConfigOf } from './shared-configs.ts'
 
 export const groupHandlers: Handlers<
   'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | 'consumerGroupHeartbeat'
@@ -19,11 +15,11 @@ export const groupHandlers: Handlers<
     const { memberId, groupInstanceId, sessionTimeoutMs: sessionMs, protocolType } = request
     const rebalanceMs = request.rebalanceTimeoutMs < 0 ? sessionMs : request.rebalanceTimeoutMs
     const joined = await attempt(() => {
-      if (sessionMs < limits.kafkaSessionMsMin || sessionMs > limits.kafkaSessionMsMax) fail('INVALID_SESSION_TIMEOUT')
-      const topics =
-        protocolType === 'consumer'
-          ? parsed(() => readStruct(subscription, new Reader(request.protocols[0]?.metadata ?? Buffer.alloc(0))).topics)
-          : []
+      const min = brokerLimitOf(session, 'group.min.session.timeout.ms', limits.kafkaSessionMsMin)
+      const max = brokerLimitOf(session, 'group.max.session.timeout.ms', limits.kafkaSessionMsMax)
+      if (sessionMs < min || sessionMs > max) fail('INVALID_SESSION_TIMEOUT')
+      const metadata = protocolType === 'consumer' ? request.protocols[0]?.metadata : undefined
+      const subscription = metadata && subscriptionIn(session, metadata)
       const join = {
         ...infoOf(call, memberId, groupInstanceId),
         newId: `${(groupInstanceId ?? call.clientId).slice(0, limits.servedNameCharsMax)}-${session.broker.randomId()}`,
@@ -32,7 +28,8 @@ export const groupHandlers: Handlers<
         rebalanceMs,
         protocolType,
         protocols: request.protocols.map(({ name, metadata }) => ({ name, metadata: metadata.toString('base64') })),
-        logs: topics.flatMap((name) => session.scope.logs.idOf(name) ?? []),
+        logs: subscription?.names.flatMap((name) => session.scope.logs.idOf(name) ?? []) ?? [],
+        ...subscription,
       }
       return session.scope.coordinator.forGroup(request.groupId, 'join', join, rebalanceMs + limits.coordinatorCallMs)
     }, ofCoordinator)
@@ -61,7 +58,7 @@ export const groupHandlers: Handlers<
       return {
         id: share.memberId,
         assignment: share.assignment.toString('base64'),
-        partitions: partitionsIn(session, share.assignment),
+        ...shareIn(session, share.assignment),
       }
     })
     const sync = { id, instance, generation, protocolType, protocol: request.protocolName, shares }
@@ -73,7 +70,9 @@ export const groupHandlers: Handlers<
     return {
       protocolType: synced.protocolType,
       protocolName: synced.protocol,
-      assignment: Buffer.from(synced.assignment, 'base64'),
+      assignment: synced.partitions
+        ? assignmentOf(session, synced.partitions)
+        : Buffer.from(synced.assignment, 'base64'),
     }
   },
 
@@ -117,7 +116,9 @@ export const groupHandlers: Handlers<
           generation,
           names,
           pattern,
-          readable: coordinator.readable,
+          ...coordinator.readable,
+          sessionMs: groupConfigOf(call.session, request.groupId, 'consumer.session.timeout.ms'),
+          intervalMs: groupConfigOf(call.session, request.groupId, 'consumer.heartbeat.interval.ms'),
           rebalanceMs: request.rebalanceTimeoutMs < 0 ? null : request.rebalanceTimeoutMs,
           assignor: request.serverAssignor,
           owned:
@@ -141,35 +142,9 @@ export const groupHandlers: Handlers<
   },
 }
 
-/** Groups partitions by the id of their log. */
-export function byTopic(keys: readonly string[]): { log: string; partitions: number[] }[] {
-  const places = Map.groupBy(keys.map(placeOf), ({ log }) => log)
-  return [...places].map(([log, all]) => ({
-    log,
-    partitions: all.map(({ partition }) => partition).sort((a, b) => a - b),
-  }))
-}
-
 function infoOf({ session, clientId }: Call, id: string, instance: string | null) {
   if (Math.max(id.length, instance?.length ?? 0) > limits.kafkaNameCharsMax)
     fail('INVALID_REQUEST', 'a member id is too long')
   const client = clientId.slice(0, limits.kafkaNameCharsMax)
   return { id, instance, client, host: `/${session.client.ends.remoteHost}`, peer: session.broker.endpoints.me }
-}
-
-function partitionsIn({ scope }: Session, bytes: Buffer): string[] {
-  return parsed(() => readStruct(assignment, new Reader(bytes)).topics).flatMap(({ name, partitions }) => {
-    const log = scope.logs.idOf(name)
-    return log === undefined ? [] : partitions.map((partition) => partitionKeyOf(log, partition))
-  })
-}
-
-/** Returns no items for data in another format, such as that of Kafka Connect. */
-function parsed<T>(parse: () => readonly T[]): readonly T[] {
-  try {
-    return parse()
-  } catch (error) {
-    if (error instanceof MalformedRequest) return []
-    throw error
-  }
 }

@@ -9,6 +9,8 @@ import { groupHandlers } from './groups.ts'
 import { metadataHandlers } from './metadata.ts'
 import { offsetHandlers } from './offsets.ts'
 import { produceHandlers } from './produce.ts'
+import { replicaAdminHandlers } from './replica-admin.ts'
+import { scramHandlers } from './scram-admin.ts'
 import type { Handlers } from './session.ts'
 import { topicAdminHandlers } from './topic-admin.ts'
 import { transactionHandlers } from './transactions.ts'
@@ -26,6 +28,8 @@ export const handlers: Handlers<SessionApi> = {
   ...topicAdminHandlers,
   ...configAdminHandlers,
   ...aclHandlers,
+  ...scramHandlers,
+  ...replicaAdminHandlers,
 }
 
 export const apiNames: ReadonlyMap<number, ApiName> = new Map(

@@ -5,13 +5,24 @@ import type { BrokerLog } from '../../broker/logs.ts'
 import { type Node, nodeIdOf } from './cluster.ts'
 import { noUuid } from './codec.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
-import { bitsOf, each, type Handlers, isTopicName, type Session, type TopicRef, topicOf, uuidOf } from './session.ts'
+import {
+  bitsOf,
+  each,
+  type Handlers,
+  isTopicName,
+  mayOnCluster,
+  type Session,
+  type TopicRef,
+  topicOf,
+  uuidOf,
+} from './session.ts'
+import { brokerConfigOf, newTopicOf } from './shared-configs.ts'
 
 const [groupKeys, transactionKeys] = [0, 1]
 const brokerEndpoints = 1
 
 export const metadataHandlers: Handlers<
-  'metadata' | 'describeCluster' | 'describeTopicPartitions' | 'findCoordinator' | 'listPartitionReassignments'
+  'metadata' | 'describeCluster' | 'describeTopicPartitions' | 'findCoordinator'
 > = {
   async metadata(request, { session, version }) {
     const { cluster, scope, client } = session
@@ -75,17 +86,13 @@ export const metadataHandlers: Handlers<
       const found = await attempt(async () => {
         if (keyType !== groupKeys && keyType !== transactionKeys)
           fail('INVALID_REQUEST', 'share groups are not supported')
-        const leader = await scope.coordinator.locate(keyType === groupKeys ? 'group' : 'transaction', name)
-        const nodes = cluster.nodes(client.ends)
-        return nodes.find(({ nodeId }) => leader !== undefined && nodeId === nodeIdOf(leader)) ?? nodes[0]
+        scope.coordinator.require(keyType === groupKeys ? 'group' : 'transaction', name, 'describe')
+        return cluster.coordinator(scope, client.ends)
       }, ofCoordinator)
       return { key: name, nodeId: -1, port: -1, errorMessage: null, ...found }
     }
     return version < 4 ? find(key) : { coordinators: await each(coordinatorKeys, find) }
   },
-
-  /** Peers choose and move replicas themselves, so there are never any reassignments. Kafka's tools ask for them. */
-  listPartitionReassignments: () => ({ errorMessage: null }),
 }
 
 function visibleTopics({ scope }: Session): BrokerLog[] {
@@ -97,10 +104,11 @@ async function findOrCreate(session: Session, ref: TopicRef, mayCreate: boolean)
   const { name, topicId = noUuid } = ref
   if (topicId !== noUuid || typeof name !== 'string') return topicOf(session, ref, 'see')
   if (!isTopicName(name)) fail('INVALID_TOPIC_EXCEPTION')
-  const isCreated = mayCreate && cluster.options.autoCreate && scope.logs.find(name, 'see') === undefined
+  const autoCreate = brokerConfigOf(session, 'auto.create.topics.enable') ?? String(cluster.options.autoCreate)
+  const isCreated = mayCreate && autoCreate === 'true' && scope.logs.find(name, 'see') === undefined
   if (!isCreated) return topicOf(session, ref, 'see')
   scope.logs.find(name, 'create')
-  return cluster.createOnFirstUse(scope, name)
+  return cluster.createOnFirstUse(scope, name, newTopicOf(session, new Map()))
 }
 
 /** Describes the partitions from `from` up to `to`. The leader is the real leader, a voter, or else this peer. */
@@ -130,17 +138,12 @@ function describe(log: BrokerLog, nodes: readonly [Node, ...Node[]], from: numbe
 }
 
 function operationsOn(log: BrokerLog): number {
-  const configures = log.may('configure') ? (['delete', 'alter', 'alterConfigs'] as const) : []
-  const others = (['read', 'write', 'create'] as const).filter((right) => log.may(right))
-  return bitsOf('describe', 'describeConfigs', ...others, ...configures)
+  const all = ['read', 'write', 'create', 'delete', 'alter', 'describeConfigs', 'alterConfigs'] as const
+  return bitsOf('describe', ...all.filter((operation) => log.may(operation)))
 }
 
-function clusterOperationsOf({ login }: Session): number {
-  return bitsOf(
-    'describe',
-    'describeConfigs',
-    'idempotentWrite',
-    login.isAdministrator && 'alter',
-    login.isAdministrator && 'create',
-  )
+function clusterOperationsOf(session: Session): number {
+  const restricted = ['describe', 'alter', 'alterConfigs', 'create'] as const
+  const mayDescribeConfigs = mayOnCluster(session, 'describeConfigs') !== false && 'describeConfigs'
+  return bitsOf('idempotentWrite', mayDescribeConfigs, ...restricted.filter((each) => mayOnCluster(session, each)))
 }

@@ -4,7 +4,7 @@ import { limits } from '../../base/limits.ts'
 import { type CommittedOffset, placeOf } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
 import { attempt, codes, type Failure, fail, failureOf, isFailure, ofCoordinator, type Replacements } from './errors.ts'
-import { byTopic } from './groups.ts'
+import { byTopic } from './member-data.ts'
 import { each, type Handlers, partitionOf, type Session, topicOf } from './session.ts'
 import { meantTransactionOf, ofTransactions } from './transactions.ts'
 
@@ -133,10 +133,10 @@ async function commit(
   store: (offsets: CommittedOffset[]) => Promise<object>,
 ) {
   const checked = await each(topics, ({ name, partitions }) =>
-    each(partitions, ({ partitionIndex, committedOffset: offset, committedMetadata }) =>
+    each(partitions, ({ partitionIndex, committedOffset: offset, committedMetadata, committedLeaderEpoch: epoch }) =>
       attempt((): CommittedOffset => {
         const { key } = partitionOf(topicOf(session, { name }, 'read'), partitionIndex)
-        return { partition: key, offset, metadata: committedMetadata ?? '' }
+        return { partition: key, offset, metadata: committedMetadata ?? '', ...(epoch >= 0 && { epoch }) }
       }),
     ),
   )
@@ -199,8 +199,8 @@ async function committedOf(
       const key = keyOf(name, partitionIndex)
       const errorCode = isFailure(allowed) ? allowed.errorCode : pending.has(key) ? codes.UNSTABLE_OFFSET_COMMIT : 0
       const none = errorCode === codes.UNSTABLE_OFFSET_COMMIT ? unstableOffset : -1
-      const { offset = none, metadata = '' } = (errorCode === 0 && offsets.get(key)) || {}
-      return { partitionIndex, committedOffset: offset, metadata, errorCode }
+      const { offset = none, metadata = '', epoch = -1 } = (errorCode === 0 && offsets.get(key)) || {}
+      return { partitionIndex, committedOffset: offset, committedLeaderEpoch: epoch, metadata, errorCode }
     }
     return { name, partitions: partitionIndexes.map(partitionOf) }
   })

@@ -1,4 +1,4 @@
-/** The `Produce` request. Each batch is validated, and then appended to its partition unchanged. */
+/** The `Produce` request. Each batch is validated, compressed as its topic asks, and appended to its partition. */
 
 import { limits } from '../../base/limits.ts'
 import {
@@ -7,11 +7,13 @@ import {
   blockHeaderOf,
   checkBlock,
   hasWholeBlock,
+  recompressed,
   recordsOfBlock,
   setBlockTime,
   setBlockTransaction,
 } from '../../base/wire/block.ts'
-import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
+import { blockCompressions } from '../../base/wire/block-compression.ts'
+import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
 import { propertyOf } from './configs.ts'
 import { attempt, codes, type Failure, fail, isFailure, type Replacements } from './errors.ts'
@@ -113,8 +115,27 @@ function checkedOf(
   if (copiesMin > 1 && partition.lacksReplicas(copiesMin))
     fail('NOT_ENOUGH_REPLICAS', `min.insync.replicas is ${copiesMin}, and fewer replicas are running`)
   setBlockTime(block, isAppendTime ? now : timeMax, isAppendTime)
-  const header = blockHeaderOf(block)
-  return { partition, block, header, copiesMin, logAppendTimeMs: isAppendTime ? now : -1 }
+  const stored = compressedFor(settings, block)
+  if (stored.length > bytesMax)
+    fail(
+      'MESSAGE_TOO_LARGE',
+      `the batch has ${stored.length} bytes with the topic's compression, and ${bytesMax} are allowed`,
+    )
+  return {
+    partition,
+    block: stored,
+    header: blockHeaderOf(stored),
+    copiesMin,
+    logAppendTimeMs: isAppendTime ? now : -1,
+  }
+}
+
+function compressedFor(settings: LogStoredSettings, block: Buffer): Buffer {
+  const type = propertyOf(settings, 'compression.type')
+  if (type === 'producer') return block
+  const level =
+    type === 'gzip' || type === 'zstd' ? Number(propertyOf(settings, `compression.${type}.level`)) : undefined
+  return recompressed(block, blockCompressions.find((each) => each === type) ?? 'none', level)
 }
 
 /** Names the records without a key, so that the producer can tell them from the valid records of the same batch. */

@@ -1,6 +1,6 @@
 /** The state that the request handlers of one connection share, and the lookup of topics. */
-import type { BrokerLog, BrokerPartition } from '../../broker/logs.ts'
-import type { Right } from '../../broker/permissions.ts'
+import { type AclOperation, clusterName } from '../../broker/acls.ts'
+import type { BrokerLog, BrokerPartition, Wanted } from '../../broker/logs.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
@@ -60,10 +60,33 @@ export interface TopicRef {
 }
 
 /** Finds a topic on which the user has the permission. `see` accepts any permission. */
-export function topicOf({ scope }: Session, { name, topicId = noUuid }: TopicRef, right: Right | 'see'): BrokerLog {
+export function topicOf({ scope }: Session, { name, topicId = noUuid }: TopicRef, right: Wanted): BrokerLog {
   if (topicId !== noUuid) return scope.logs.byId(logIdOf(topicId), right) ?? fail('UNKNOWN_TOPIC_ID')
   const log = name && isTopicName(name) ? scope.logs.find(name, right) : undefined
   return log ?? fail('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
+}
+
+/** Also notices a change since the login. */
+export function isAdministrator({ broker, login }: Session): boolean {
+  const { name, acls } = login.user
+  return acls === undefined ? login.isAdministrator : broker.users.accounts.find(name)?.isAdministrator === true
+}
+
+/** Returns undefined if the user is no administrator, and no ACL applies. */
+export function mayOnCluster(session: Session, operation: AclOperation): boolean | undefined {
+  return (
+    isAdministrator(session) || session.login.user.acls?.on(session.scope.namespace, operation, 'cluster', clusterName)
+  )
+}
+
+export function requireCluster(session: Session, operation: AclOperation): void {
+  if (!mayOnCluster(session, operation))
+    fail('CLUSTER_AUTHORIZATION_FAILED', `This needs an administrator, or an ACL for ${operation} on the cluster.`)
+}
+
+/** Clients ask every broker for its groups and transactions, so only the coordinator may list them. */
+export async function ifCoordinator<T>({ cluster, scope, client }: Session, items: T[]): Promise<T[]> {
+  return (await cluster.coordinator(scope, client.ends)).nodeId === cluster.nodeId ? items : []
 }
 
 export function partitionOf(log: BrokerLog, number: number): BrokerPartition {
@@ -92,9 +115,11 @@ export const operations = {
   delete: 6,
   alter: 7,
   describe: 8,
+  clusterAction: 9,
   describeConfigs: 10,
   alterConfigs: 11,
   idempotentWrite: 12,
+  twoPhaseCommit: 15,
 } as const
 
 /** Encodes a set of operations as bits, for the fields `authorizedOperations`. */

@@ -1,10 +1,12 @@
 /** The requests that create, grow, trim and delete topics. */
 import { limits } from '../../base/limits.ts'
 import { noUuid, type Request } from './codec.ts'
-import { describeConfigs } from './config-admin.ts'
-import { settingsOf } from './configs.ts'
+import { describeTopic } from './config-admin.ts'
+import { checked, consistent } from './configs.ts'
 import { attempt, fail, isFailure, ofAdministration } from './errors.ts'
+import { topicConfigs } from './options.ts'
 import { each, type Handlers, isTopicName, partitionOf, type Session, topicOf, uuidOf } from './session.ts'
+import { newTopicOf } from './shared-configs.ts'
 
 type NewTopic = Request<'createTopics'>['topics'][number]
 type Deleted = Request<'deleteTopics'>['topics'][number]
@@ -25,7 +27,7 @@ export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'cre
     const remove = async (ref: Deleted, isRepeated: boolean) => {
       if (isRepeated) fail('INVALID_REQUEST', 'The request names the topic twice.')
       if (!isClear(ref)) fail('INVALID_REQUEST', 'Give either a name or an id.')
-      const log = topicOf(session, ref, 'configure')
+      const log = topicOf(session, ref, 'delete')
       await log.delete()
       return { name: log.name, topicId: uuidOf(log.id) }
     }
@@ -39,7 +41,7 @@ export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'cre
 
   createPartitions: async ({ topics, validateOnly }, { session }) => ({
     results: await eachOnce(topics, async ({ name, count, assignments }) => {
-      const log = topicOf(session, { name }, 'configure')
+      const log = topicOf(session, { name }, 'alter')
       if (count <= log.partitions)
         fail('INVALID_PARTITIONS', `The topic ${name} currently has ${log.partitions} partition(s), and can only grow.`)
       checkPartitions(count)
@@ -55,7 +57,7 @@ export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'cre
       name,
       partitions: await each(partitions, async ({ partitionIndex, offset }) => {
         const removed = await attempt(async () => {
-          const log = topicOf(session, { name }, 'configure')
+          const log = topicOf(session, { name }, 'delete')
           const partition = partitionOf(log, partitionIndex)
           if (log.settings.compact && !log.settings.expiresKeys) fail('POLICY_VIOLATION')
           if (offset < -1) fail('OFFSET_OUT_OF_RANGE')
@@ -88,16 +90,18 @@ async function eachOnce<T extends { name: string }, R extends object>(
   return results
 }
 
-async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecked: boolean) {
+async function create(session: Session, topic: NewTopic, isOnlyChecked: boolean) {
+  const { scope } = session
   const { name, assignments, configs } = topic
   const exists = () => fail('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
   if (!isTopicName(name)) fail('INVALID_TOPIC_EXCEPTION', 'A topic name has 1 to 249 characters from A-Z a-z 0-9 . _ -')
   if (scope.logs.find(name, 'create') !== undefined) exists()
   if (assignments.length > 0 && (topic.numPartitions !== -1 || topic.replicationFactor !== -1))
     fail('INVALID_REQUEST', 'A topic cannot have both an assignment and a number of partitions or replicas.')
-  const partitions =
-    assignments.length || (topic.numPartitions === -1 ? cluster.options.defaultPartitions : topic.numPartitions)
-  const factor = assignments[0]?.brokerIds.length ?? (topic.replicationFactor === -1 ? 3 : topic.replicationFactor)
+  const asked = {
+    partitions: assignments.length || topic.numPartitions,
+    factor: assignments[0]?.brokerIds.length ?? topic.replicationFactor,
+  }
   if (
     assignments
       .map(({ partitionIndex }) => partitionIndex)
@@ -105,16 +109,17 @@ async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecke
       .some((index, at) => index !== at)
   )
     fail('INVALID_REPLICA_ASSIGNMENT', 'The partitions of an assignment must be numbered consecutively from 0.')
-  checkPartitions(partitions)
-  if (factor < 1 || factor > 5) fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
+  if (asked.partitions !== -1) checkPartitions(asked.partitions)
+  if (asked.factor === 0 || asked.factor < -1 || asked.factor > 5)
+    fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
   const given = new Map(
     configs.map(({ name, value }) => [
       name,
       value ?? fail('INVALID_CONFIG', `Null value not supported for topic configs: ${name}`),
     ]),
   )
-  const settings = settingsOf(given)
-  const replicas = factor === 1 ? 1 : factor <= 3 ? 3 : 5
+  const { partitions, replicas, settings } = newTopicOf(session, checked(topicConfigs, given, scope.unmet), asked)
+  consistent(settings)
   const log = isOnlyChecked
     ? undefined
     : ((await scope.logs.create(name, { partitions, replicas, settings })) ?? exists())
@@ -123,7 +128,7 @@ async function create({ scope, cluster }: Session, topic: NewTopic, isOnlyChecke
     numPartitions: partitions,
     replicationFactor: replicas,
     // Kafka repeats the values as they were given.
-    configs: describeConfigs(settings).map((config) => ({ ...config, value: given.get(config.name) ?? config.value })),
+    configs: describeTopic(settings).map((config) => ({ ...config, value: given.get(config.name) ?? config.value })),
   }
 }
 

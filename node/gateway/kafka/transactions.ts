@@ -4,8 +4,9 @@ import { limits } from '../../base/limits.ts'
 import { NamePattern } from '../../base/wire/name-pattern.ts'
 import type { TransactionSummary } from '../../broker/coordinator.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator, type Replacements } from './errors.ts'
-import { byTopic } from './groups.ts'
-import { type Call, each, type Handlers, partitionOf, topicOf } from './session.ts'
+import { byTopic } from './member-data.ts'
+import { type Call, each, type Handlers, ifCoordinator, partitionOf, topicOf } from './session.ts'
+import { brokerLimitOf } from './shared-configs.ts'
 
 const states = [
   'Empty',
@@ -58,7 +59,11 @@ export const transactionHandlers: Handlers<
       () => {
         if ((producerId === -1) !== (producerEpoch === -1)) fail('INVALID_REQUEST')
         if (transactionalId === null) return { producer: coordinator.newProducer(), epoch: 0 }
-        if (timeoutMs <= 0 || timeoutMs > limits.kafkaTransactionMsMax) fail('INVALID_TRANSACTION_TIMEOUT')
+        if (
+          timeoutMs <= 0 ||
+          timeoutMs > brokerLimitOf(session, 'transaction.max.timeout.ms', limits.kafkaTransactionMsMax)
+        )
+          fail('INVALID_TRANSACTION_TIMEOUT')
         return coordinator.forTransaction(transactionalId, 'startProducer', {
           timeoutMs,
           producer: producerId,
@@ -109,7 +114,7 @@ export const transactionHandlers: Handlers<
     attempt(
       async () => {
         const { coordinator } = session.scope
-        await coordinator.locate('group', groupId)
+        coordinator.require('group', groupId, 'read')
         await coordinator.forTransaction(transactionalId, 'addPartitions', {
           producer,
           epoch,
@@ -185,7 +190,7 @@ export const transactionHandlers: Handlers<
       const pattern = patternOf(transactionalIdPattern || '.*')
       const now = session.scope.clock.now()
       const [wantedStates, wantedProducers] = [new Set(stateFilters), new Set(producerIdFilters)]
-      const transactionStates = (await session.scope.coordinator.transactions())
+      const transactionStates = (await ifCoordinator(session, await session.scope.coordinator.transactions()))
         .filter(({ id, startedAt }) => pattern.matches(id) && (durationFilter < 0 || now - startedAt > durationFilter))
         .map(summaryOf)
         .filter(({ transactionState }) => wantedStates.size === 0 || wantedStates.has(transactionState))

@@ -129,7 +129,7 @@ export class Logins {
       return keys
     }
     const account = this.#accounts.find(name)
-    const keys = account?.password?.scram?.[hash]
+    const keys = account?.scramKeys(hash)
     const reason =
       account === undefined ? 'there is no such user' : 'the user has no SCRAM keys: set the password again'
     if (keys === undefined) this.reportRefusal(name, address, reason)

@@ -135,7 +135,10 @@ test(
         { ...ofAlice, resourceType: AclResourceTypes.GROUP, resourceName: 'billing', operation: AclOperationTypes.ALL },
       ],
     })
-    await rightsBecome({ configure: '', write: '^transaction:', read: '^group:|^group:billing$' })
+    const filter = { ...ofAlice, resourceType: AclResourceTypes.GROUP, operation: AclOperationTypes.ANY }
+    const listed = async () => (await admin.describeAcls(filter)).resources.map(({ resourceName }) => resourceName)
+    await until(async () => isDeepStrictEqual((await listed()).sort(), ['*', 'billing']), waitMs)
+    await rightsBecome({ configure: '', write: '^transaction:', read: '^group:' })
   },
   limits,
 )
@@ -188,13 +191,14 @@ test(
     await root.createAcls({ acl: [{ ...entry, operation: AclOperationTypes.CREATE }] })
     await until(async () => isDeepStrictEqual(await listed(), [AclOperationTypes.CREATE]), waitMs)
     await until(async () => !(await isRefused(create('shop.orders'))), waitMs)
-    await until(async () => (await alice.listTopics()).includes('shop.orders'), waitMs)
+    await until(async () => (await root.listTopics()).includes('shop.orders'), waitMs)
+    assert.equal(await alice.listTopics(), [])
     assert.ok(await isRefused(create('bills')))
     assert.ok(await isRefused(alice.createPartitions({ topicPartitions: [{ topic: 'shop.orders', count: 2 }] })))
     assert.ok(await isRefused(alice.deleteTopics({ topics: ['shop.orders'] })))
 
     await root.deleteAcls({ filters: [filter] })
-    await until(async () => (await listed()).length === 0 && (await alice.listTopics()).length === 0, waitMs)
+    await until(async () => (await listed()).length === 0 && (await isRefused(create('shop.bills'))), waitMs)
   },
   limits,
 )

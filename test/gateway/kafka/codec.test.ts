@@ -50,6 +50,7 @@ function drawValue(rng: Rng, type: string, drawStruct: () => unknown): unknown {
     bool: () => rng.chance(0.5),
     int8: () => whole(8),
     int16: () => whole(16),
+    uint16: () => rng.int(0, 65_535),
     int32: () => whole(32),
     int64: () => whole(54),
     uuid: () => Buffer.from(rng.bytes(16)).toString('hex'),

@@ -53,7 +53,9 @@ test('a commit request whose client has given up does not commit the next transa
 test('the offset of a transaction does not overwrite a later commit', async ({ use }) => {
   const { client } = await clientOf(use, await peerOf(use))
   const { ref, begin } = await producerOf(client)
-  const topicsAt = (committedOffset: number) => [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
+  const topicsAt = (committedOffset: number) => [
+    { name, partitions: [{ partitionIndex: 0, committedOffset, committedLeaderEpoch: 7 }] },
+  ]
   await begin()
   const staged = await client.send('txnOffsetCommit', { ...ref, groupId, topics: topicsAt(1) }, 3)
   assert.is(staged.topics[0].partitions[0].errorCode, 0)
@@ -61,6 +63,7 @@ test('the offset of a transaction does not overwrite a later commit', async ({ u
   assert.is((await client.send('endTxn', { ...ref, committed: true }, 3)).errorCode, 0)
   const { topics } = await client.send('offsetFetch', { groupId, topics: [{ name, partitionIndexes: [0] }] }, 7)
   assert.is(topics[0].partitions[0].committedOffset, 2)
+  assert.is(topics[0].partitions[0].committedLeaderEpoch, 7)
 })
 
 test("an application's null is a tombstone in a compacted topic", async ({ use }) => {

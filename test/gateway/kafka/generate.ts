@@ -13,7 +13,8 @@ const served =
   AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeAcls CreateAcls DeleteAcls DescribeConfigs
   AlterConfigs SaslAuthenticate CreatePartitions DeleteGroups IncrementalAlterConfigs ListPartitionReassignments
   OffsetDelete DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupHeartbeat
-  ConsumerGroupDescribe DescribeTopicPartitions`.split(/\s+/)
+  ConsumerGroupDescribe DescribeTopicPartitions DescribeLogDirs AlterReplicaLogDirs ElectLeaders DescribeQuorum
+  DescribeUserScramCredentials AlterUserScramCredentials ListConfigResources`.split(/\s+/)
 /** Only brokers send the later versions. */
 const versionMax: Record<string, number> = { AddPartitionsToTxn: 3 }
 

@@ -1,24 +1,27 @@
 /**
  * A group whose assignment the coordinator computes (Kafka's consumer protocol, KIP-848). Each member moves towards its
- * target with its own heartbeats, and gets a partition only after the previous owner has released it. This file does no
- * IO. See docs/architecture/coordinator.md, "Groups".
+ * target with its own heartbeats, and gets a partition only after the previous owner has released it. Members of the
+ * classic protocol take the same steps with their joins. This file does no IO.
+ * See docs/architecture/coordinator.md, "Groups".
  */
 import { limits } from '../../../base/limits.ts'
 import { assignors } from './assignors.ts'
-import type { GroupParts, MemberInfo, MemberRef, PartitionKey } from './member.ts'
+import type { Joined, JoinRequest, Synced, SyncRequest } from './classic-group.ts'
+import type { GroupParts, MemberInfo, MemberRef, PartitionKey, Readable } from './member.ts'
 import { refuse } from './refusal.ts'
 
-export interface Subscription {
+export interface Subscription extends Readable {
   /** The names of logs, as the member knows them. */
   readonly names: readonly string[]
   /** A regular expression that selects further logs, or an empty text. */
   readonly pattern: string
-  /** The pattern for the names that the member's user may read. Undefined if the user may read everything. */
-  readonly readable?: string | undefined
 }
 
 /** A field that is null has not changed since the previous heartbeat. */
-export interface Heartbeat extends MemberInfo, Pick<Subscription, 'readable'> {
+export interface Heartbeat extends MemberInfo, Readable {
+  /** The group's configs, if they are set. */
+  readonly sessionMs?: number | undefined
+  readonly intervalMs?: number | undefined
   /** The member's epoch. 0 joins the group, and -1 leaves it. -2 says that a static member will return. */
   readonly generation: number
   readonly rebalanceMs: number | null
@@ -44,6 +47,9 @@ interface StoredMember extends MemberInfo, Subscription {
   /** The partitions that the member must give up before it reaches the group's epoch. */
   readonly revoking: readonly PartitionKey[]
   readonly target: readonly PartitionKey[]
+  readonly sessionMs?: number | undefined
+  /** Set for a member of the classic protocol. */
+  readonly classic?: Pick<JoinRequest, 'protocols' | 'logs'> | undefined
 }
 
 export interface StoredAssignedGroup {
@@ -66,6 +72,8 @@ interface Member {
   heardAt: number
   /** The time at which the member was told to give up partitions. */
   revokedAt: number
+  /** The time at which a classic member was first told to join again. */
+  calledAt?: number | undefined
   /** The partitions that the member last reported. Undefined before its first report to this coordinator. */
   owned?: readonly PartitionKey[] | undefined
 }
@@ -98,6 +106,11 @@ export class AssignedGroup {
     return this.#members.size === 0
   }
 
+  /** Whether all members use the classic protocol. */
+  get isClassic(): boolean {
+    return this.#members.values().every(({ stored }) => stored.classic !== undefined)
+  }
+
   heartbeat(beat: Heartbeat): HeartbeatAnswer {
     if (beat.generation < 0) return this.#leave(beat)
     const member = beat.generation === joins ? this.#join(beat) : this.#currentMemberOf(beat)
@@ -110,8 +123,52 @@ export class AssignedGroup {
     if (isReassigned || beat.generation === joins || JSON.stringify(member.stored) !== before) this.#parts.save()
     const { generation, partitions } = member.stored
     const isConfirmed = beat.generation === generation && member.owned !== undefined && isSame(member.owned, partitions)
-    const intervalMs = this.#isStable ? limits.coordinatorBeatMs : limits.coordinatorBeatSoonMs
+    const intervalMs = this.#isStable ? (beat.intervalMs ?? limits.coordinatorBeatMs) : limits.coordinatorBeatSoonMs
     return { generation, intervalMs, partitions: isConfirmed ? null : partitions }
+  }
+
+  /** Takes a classic member one step towards its target. The member then fetches its partitions with `sync`. */
+  join(request: JoinRequest): Joined {
+    const { protocols, logs, names, owned, instance, protocolType } = request
+    const isShared = ({ name }: { name: string }) =>
+      [...this.#members.values()].every(
+        ({ stored }) => stored.classic?.protocols.some((its) => its.name === name) ?? true,
+      )
+    if (names === undefined || owned === undefined || !protocols.some(isShared)) refuse('other-protocol')
+    if (JSON.stringify(protocols).length > limits.coordinatorGroupBytesMax / Math.max(16, this.#members.size))
+      refuse('full')
+    const id = request.id || request.newId
+    const answer = { id, protocolType, protocol: protocols[0]?.name ?? '', leader: '', members: [] }
+    if (request.id === '' && request.confirmsId && instance === null) return { ...answer, generation: -1 }
+    const isKnown = request.id !== '' && (instance !== null || this.#members.has(id))
+    const member = isKnown ? this.#memberOf(request) : this.#join({ ...request, id })
+    member.stored = { ...member.stored, classic: { protocols, logs } }
+    Object.assign(member, { heardAt: this.#parts.now(), calledAt: undefined })
+    this.#subscribe(member, { ...request, names, pattern: '', assignor: null })
+    this.#assignIfStale()
+    // The member takes no partitions while it joins, so its report also answers a revocation that begins now.
+    for (const _ of ['revoke', 'release']) {
+      member.owned = owned
+      this.#reconcile(member)
+    }
+    this.#parts.save()
+    return { ...answer, generation: member.stored.generation }
+  }
+
+  sync(request: SyncRequest): Synced {
+    const { partitions, classic } = this.#classicMemberOf(request).stored
+    return { protocolType: 'consumer', protocol: classic?.protocols[0]?.name ?? '', assignment: '', partitions }
+  }
+
+  /** Throws `rebalancing` if the classic member must join again to take its next step. */
+  classicHeartbeat(ref: MemberRef): void {
+    const member = this.#classicMemberOf(ref)
+    if (this.#assignIfStale()) this.#parts.save()
+    const { generation, partitions, target } = member.stored
+    const isBehind = generation !== this.#generation
+    if (!isBehind && (partitions.length === target.length || this.#freeFor(member).length < target.length)) return
+    member.calledAt ??= this.#parts.now()
+    refuse('rebalancing')
   }
 
   /** An administrator can remove a static member by its instance id alone. */
@@ -123,15 +180,16 @@ export class AssignedGroup {
   checkCommit({ id, generation }: MemberRef, isTransactional: boolean): void {
     if (generation < 0 && (this.isEmpty || (isTransactional && id === ''))) return
     const member = this.#members.get(id) ?? refuse('unknown-member')
-    if (generation !== member.stored.generation) refuse(isTransactional ? 'wrong-generation' : 'stale-epoch')
+    if (generation !== member.stored.generation)
+      refuse(isTransactional || member.stored.classic ? 'wrong-generation' : 'stale-epoch')
   }
 
   /** Removes the members that are silent, or that have not given up their partitions in time. */
   tick(): void {
     const now = this.#parts.now()
-    const lost = [...this.#members.values()].filter(({ stored, heardAt, revokedAt }) => {
-      const isLate = stored.revoking.length > 0 && now - revokedAt > stored.rebalanceMs
-      return isLate || now - heardAt > limits.coordinatorSessionMs
+    const lost = [...this.#members.values()].filter(({ stored, heardAt, revokedAt, calledAt = now }) => {
+      const isLate = now - (stored.revoking.length > 0 ? revokedAt : calledAt) > stored.rebalanceMs
+      return isLate || now - heardAt > (stored.sessionMs ?? limits.coordinatorSessionMs)
     })
     if (lost.length > 0) this.#remove(lost)
   }
@@ -149,14 +207,18 @@ export class AssignedGroup {
     return countOf('range') > countOf('uniform') ? 'range' : 'uniform'
   }
 
-  #join({ id, instance, client, host, peer }: Heartbeat): Member {
+  #join(request: Heartbeat | JoinRequest): Member {
+    const { id, instance, client, host, peer } = request
     const old = this.#staticMember(instance) ?? this.#members.get(id)
-    if (old !== undefined && old.stored.id !== id && old.stored.generation !== returns) refuse('instance-in-use')
+    // A static member of the classic protocol does not say that it leaves, so its successor fences it.
+    const isFenced = old?.stored.classic !== undefined || 'protocols' in request
+    if (old !== undefined && old.stored.id !== id && old.stored.generation !== returns && !isFenced)
+      refuse('instance-in-use')
     if (old === undefined && this.#members.size >= limits.coordinatorMembersMax) refuse('full')
     if (old === undefined) this.#assignedFor = undefined
     else this.#members.delete(old.stored.id)
     const fresh = { names: [], pattern: '', rebalanceMs: 0, assignor: null, partitions: [], target: [] }
-    const info = { id, instance, client, host, peer }
+    const info = { id, instance, client, host, peer, classic: undefined }
     return this.#add({ ...fresh, ...old?.stored, ...info, generation: joins, previous: joins, revoking: [] })
   }
 
@@ -170,7 +232,7 @@ export class AssignedGroup {
     return { generation: beat.generation, intervalMs: 0, partitions: null }
   }
 
-  #subscribe(member: Member, beat: Heartbeat): void {
+  #subscribe(member: Member, beat: Omit<Heartbeat, 'generation' | 'owned'>): void {
     const { stored } = member
     const names = beat.names ?? stored.names
     if (JSON.stringify(names).length > limits.coordinatorGroupBytesMax / Math.max(16, this.#members.size))
@@ -182,6 +244,8 @@ export class AssignedGroup {
       ...stored,
       ...changed,
       readable: beat.readable,
+      acls: changed.pattern === '' ? undefined : beat.acls,
+      sessionMs: beat.sessionMs,
       rebalanceMs: beat.rebalanceMs ?? stored.rebalanceMs,
     }
   }
@@ -222,13 +286,16 @@ export class AssignedGroup {
       member.owned = undefined
       return
     }
-    const others = isSame(stored.partitions, stored.target)
-      ? []
-      : [...this.#members.values()].filter((each) => each !== member)
-    const taken = new Set(others.flatMap(({ stored }) => [...stored.partitions, ...stored.revoking]))
     const previous = stored.generation === this.#generation ? stored.previous : stored.generation
-    const partitions = stored.target.filter((key) => !taken.has(key))
-    member.stored = { ...stored, generation: this.#generation, previous, revoking, partitions }
+    member.stored = { ...stored, generation: this.#generation, previous, revoking, partitions: this.#freeFor(member) }
+  }
+
+  /** Returns the partitions of the member's target that no other member has. */
+  #freeFor(member: Member): PartitionKey[] {
+    const { partitions, target } = member.stored
+    const others = isSame(partitions, target) ? [] : [...this.#members.values()].filter((each) => each !== member)
+    const taken = new Set(others.flatMap(({ stored }) => [...stored.partitions, ...stored.revoking]))
+    return target.filter((key) => !taken.has(key))
   }
 
   #add(stored: StoredMember): Member {
@@ -250,7 +317,15 @@ export class AssignedGroup {
       : [...this.#members.values()].find(({ stored }) => stored.instance === instance)
   }
 
-  #memberOf({ id, instance }: Heartbeat): Member {
+  /** Finds the member and renews its session. */
+  #classicMemberOf(ref: MemberRef): Member {
+    const member = this.#memberOf(ref)
+    if (member.stored.classic === undefined) refuse('unknown-member')
+    member.heardAt = this.#parts.now()
+    return ref.generation === member.stored.generation ? member : refuse('wrong-generation')
+  }
+
+  #memberOf({ id, instance }: Omit<MemberRef, 'generation'>): Member {
     if (instance !== null && (this.#staticMember(instance) ?? refuse('unknown-member')).stored.id !== id)
       refuse('replaced')
     return this.#members.get(id) ?? refuse('unknown-member')

@@ -19,6 +19,9 @@ export interface JoinRequest extends MemberInfo {
   readonly protocols: readonly { readonly name: string; readonly metadata: string }[]
   /** The ids of the logs that the member reads, if the caller understands the member's metadata. */
   readonly logs: readonly string[]
+  /** Likewise their names, and the partitions that the member still reads. A consumer group needs both. */
+  readonly names?: readonly string[] | undefined
+  readonly owned?: readonly PartitionKey[] | undefined
 }
 
 export interface Joined {
@@ -36,8 +39,10 @@ export interface Joined {
 
 export interface Share {
   readonly assignment: string
-  /** The partitions in `assignment`, if the caller understands it. They are only shown in the group's status. */
+  /** The partitions in `assignment`, if the caller understands it. */
   readonly partitions: readonly PartitionKey[]
+  /** Whether the assignment has more than partitions, so that the coordinator cannot compute it. */
+  readonly isCustom?: boolean | undefined
 }
 
 export interface SyncRequest extends MemberRef {
@@ -46,9 +51,12 @@ export interface SyncRequest extends MemberRef {
   readonly shares: readonly (Share & { readonly id: string })[]
 }
 
-export type Synced = Pick<Joined, 'protocolType' | 'protocol'> & Pick<Share, 'assignment'>
+/** If the coordinator has computed the assignment, the caller must encode `partitions` instead. */
+export type Synced = Pick<Joined, 'protocolType' | 'protocol'> &
+  Pick<Share, 'assignment'> &
+  Partial<Pick<Share, 'partitions'>>
 
-type StoredMember = Omit<JoinRequest, 'newId' | 'confirmsId'> & Share
+type StoredMember = Omit<JoinRequest, 'newId' | 'confirmsId' | 'owned'> & Share
 
 export interface StoredClassicGroup {
   readonly type: 'classic'
@@ -67,7 +75,7 @@ interface Member {
   syncing?: PromiseWithResolvers<Synced> | undefined
 }
 
-const noShare: Share = { assignment: '', partitions: [] }
+const noShare: Share = { assignment: '', partitions: [], isCustom: false }
 
 export class ClassicGroup {
   readonly #parts: GroupParts
@@ -112,7 +120,7 @@ export class ClassicGroup {
   /** Resolves when the first phase of the rebalance ends, or immediately if the request needs no rebalance. */
   join(request: JoinRequest): Promise<Joined> | Joined {
     const id = request.id || request.newId
-    const { newId: _, confirmsId, ...given } = { ...request, id }
+    const { newId: _, owned: __, confirmsId, ...given } = { ...request, id }
     const known = this.#members.get(id)
     const replaced = request.id === '' ? this.#staticMember(request.instance) : undefined
     this.#checkJoin(given, known ?? replaced)
@@ -163,6 +171,11 @@ export class ClassicGroup {
   leave({ id, instance }: Omit<MemberRef, 'generation'>): void {
     if (this.#expected.delete(id)) this.#completeJoinIfReady()
     else this.#remove([(id === '' ? this.#staticMember(instance) : undefined) ?? this.#memberOf({ id, instance })])
+  }
+
+  /** Makes the waiting members join again. Call this when the group changes its protocol. */
+  close(): void {
+    for (const member of this.#members.values()) interrupt(member, 'rebalancing')
   }
 
   /** Throws unless the sender may commit offsets for the group. */
@@ -325,8 +338,8 @@ function metadataOf({ stored }: Member, protocol: string): string | undefined {
   return stored.protocols.find(({ name }) => name === protocol)?.metadata
 }
 
-function bytesOf({ protocols, logs, client }: Omit<StoredMember, keyof Share>): number {
-  const fixed = 6 * client.length + 20 * logs.length
+function bytesOf({ protocols, logs, client, names }: Omit<StoredMember, keyof Share>): number {
+  const fixed = 6 * client.length + 20 * logs.length + JSON.stringify(names ?? []).length
   return protocols.reduce((sum, { name, metadata }) => sum + 6 * name.length + metadata.length + 32, fixed)
 }
 

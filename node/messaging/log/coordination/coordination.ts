@@ -26,7 +26,7 @@ import { type CoordinatorRefusal, CoordinatorRefused, refuse } from './refusal.t
 import { CoordinatorState, type StateParts } from './state.ts'
 import { Handover, handoverCall, isSuperseded, sealKey, Takeover } from './takeover.ts'
 
-export type Operation = Exclude<keyof CoordinatorState, 'tick' | 'adopt'>
+export type Operation = Exclude<keyof CoordinatorState, 'tick' | 'adopt' | 'isSaved'>
 export type RequestOf<O extends Operation> = Parameters<CoordinatorState[O]>[0]
 export type AnswerOf<O extends Operation> = Awaited<ReturnType<CoordinatorState[O]>>
 
@@ -42,8 +42,8 @@ interface Running {
 
 const operationCall: LeaderCall<{ operation: Operation; request: unknown }, Outcome> = { name: 'coordinate' }
 /**
- * These frequent operations are answered without a commit if nothing has changed. A deposed coordinator may then answer
- * them for a few seconds, which does no harm: the next change or commit fails.
+ * These frequent operations are answered without a commit if nothing has changed. A coordinator that no longer hears a
+ * majority must commit for them too, so it stops answering before another voter can replace it.
  */
 const unconfirmed: readonly Operation[] = ['heartbeat', 'beat', 'addPartitions', 'latestTransaction', 'groupsOn']
 /** These operations wait for a takeover, because they depend on the superseded coordinator's state. */
@@ -163,7 +163,11 @@ export class Coordination {
       if (!(error instanceof CoordinatorRefused)) throw error
       outcome = { refusal: error.refusal }
     }
-    if (journal.isDirty || 'refusal' in outcome || !unconfirmed.includes(operation)) await journal.confirmed()
+    // A heartbeat depends only on its own group, so it does not wait for the commits of other requests.
+    const isHeartbeat = operation === 'heartbeat' || operation === 'beat'
+    const isPending = isHeartbeat ? !state.isSaved(request as { group: string }) : journal.isDirty
+    const isSure = unconfirmed.includes(operation) && this.#logs.hearsMajority(partition)
+    if (isPending || 'refusal' in outcome || !isSure) await journal.confirmed()
     return journal.isCurrent ? outcome : undefined
   }
 
@@ -209,16 +213,21 @@ export class Coordination {
     }
   }
 
-  #logsOf(namespace: string, { names, pattern, readable }: Subscription): Map<string, number> {
+  #logsOf(namespace: string, { names, pattern, readable, acls }: Subscription): Map<string, number> {
     const { entries } = this.#logs
     const named = names.flatMap((name) => entries.find(storedNameOf(namespace, name) ?? '') ?? [])
-    const patterns =
+    const [wanted, permitted] =
       pattern === '' ? [] : [patternOf(`^(?:${pattern})$`), patternOf(readable ?? '^', limits.permissionCharsMax)]
+    const isIn = (list: readonly string[] | undefined, name: string) =>
+      list?.some((each) => (each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name))
+    const mayRead = (name: string) =>
+      !isIn(acls?.denied, name) && (permitted?.matches(name) || isIn(acls?.allowed, name))
     const isSelected = (entry: LogEntry) =>
       entry.name !== logName &&
       entries.find(entry.name) === entry &&
       namespaceOf(entry.name) === namespace &&
-      patterns.every((each) => each.matches(nameOf(entry.name)))
+      wanted?.matches(nameOf(entry.name)) &&
+      mayRead(nameOf(entry.name))
     const selected = pattern === '' ? [] : entries.all().filter(isSelected)
     return new Map([...named, ...selected].map(({ id, partitions }) => [id, partitions]))
   }

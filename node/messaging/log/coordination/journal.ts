@@ -39,7 +39,17 @@ export class Journal {
     return this.#committed < this.#written
   }
 
-  /** Returns the newest value of each key, or undefined if the records cannot be read now. */
+  /** The number of changes so far. */
+  get written(): number {
+    return this.#written
+  }
+
+  /** Whether the first `count` changes are committed. */
+  hasCommitted(count: number): boolean {
+    return this.#committed >= count
+  }
+
+  /** Returns the newest value of each key in the order of writing, or undefined if the records cannot be read now. */
   async load(): Promise<Map<string, unknown> | undefined> {
     const partition = this.#partition
     await this.confirmed()
@@ -49,8 +59,8 @@ export class Journal {
       if (part === undefined) return undefined
       for (let at = part.indexFrom(offset); at < part.count; at++) {
         const [key = '', value] = [part.records.key(at), part.records.value(at)]
-        if (value.length === 0) texts.delete(key)
-        else texts.set(key, Buffer.from(value).toString())
+        texts.delete(key)
+        if (value.length > 0) texts.set(key, Buffer.from(value).toString())
       }
       offset = part.next
     }

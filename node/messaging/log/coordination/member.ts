@@ -29,6 +29,14 @@ export interface MemberRef {
   readonly generation: number
 }
 
+/** Says which logs a member's regular expression may select. */
+export interface Readable {
+  /** The pattern of the user's read permission. Undefined if the user may read everything. */
+  readonly readable?: string | undefined
+  /** The names that ACLs allow and deny. A name that ends with `*` is a prefix. */
+  readonly acls?: { readonly allowed: readonly string[]; readonly denied: readonly string[] } | undefined
+}
+
 export interface GroupParts {
   /** Returns the time on a monotonic clock. */
   now(): number

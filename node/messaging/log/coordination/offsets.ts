@@ -10,6 +10,8 @@ export interface CommittedOffset {
   readonly offset: number
   /** A text that the application stores with the offset. */
   readonly metadata: string
+  /** Kafka's leader epoch, if the client has sent one. */
+  readonly epoch?: number | undefined
 }
 
 export interface StoredOffset extends CommittedOffset {
@@ -41,8 +43,8 @@ export class Offsets {
   }
 
   commit(group: string, offsets: readonly CommittedOffset[], time: number): Change[] {
-    return offsets.map(({ partition, offset, metadata }) => {
-      const stored = { group, partition, offset, metadata, time }
+    return offsets.map(({ partition, offset, metadata, epoch }) => {
+      const stored = { group, partition, offset, metadata, epoch, time }
       this.#set(stored)
       return [keyOf(group, partition), stored]
     })

@@ -21,6 +21,7 @@ import {
   type Synced,
   type SyncRequest,
 } from './classic-group.ts'
+import { downgraded, upgraded } from './conversion.ts'
 import type { Journal, JournalRecord } from './journal.ts'
 import { type MemberRef, type PartitionKey, placeOf } from './member.ts'
 import { type CommittedOffset, Offsets, offsetPrefix, type StoredOffset } from './offsets.ts'
@@ -59,6 +60,8 @@ interface Named {
 interface Known {
   readonly group: ClassicGroup | AssignedGroup
   changedAt: number
+  /** The number of changes in the journal after the group was last written. */
+  written?: number
 }
 
 type None = Record<string, never>
@@ -87,15 +90,24 @@ export class CoordinatorState {
 
   async join({ group, ...request }: Named & JoinRequest): Promise<Joined> {
     if (request.id !== '' && !this.#groups.has(group)) refuse('unknown-member')
-    return this.#classic(group).join(request)
+    const known = this.#groups.get(group)?.group
+    return (known?.isEmpty === false ? known : this.#classic(group)).join(request)
   }
 
   async sync({ group, ...request }: Named & SyncRequest): Promise<Synced> {
-    return this.#existingClassic(group).sync(request)
+    return this.#existing(group).sync(request)
   }
 
-  heartbeat({ group, ...member }: Named & MemberRef): None {
-    this.#existingClassic(group).heartbeat(member)
+  heartbeat({ group: name, ...member }: Named & MemberRef): None {
+    const group = this.#existing(name)
+    if (group instanceof ClassicGroup) group.heartbeat(member)
+    else {
+      group.classicHeartbeat(member)
+      const classic = group.isClassic ? downgraded(group.stored) : undefined
+      if (classic === undefined) return {}
+      this.#addClassic(name, classic)
+      this.#save(name)
+    }
     return {}
   }
 
@@ -106,13 +118,19 @@ export class CoordinatorState {
     if (beat.pattern) this.#parts.logsOf(name, { names: [], pattern: beat.pattern })
     const group = this.#groups.get(name)?.group
     if (group instanceof AssignedGroup) return group.heartbeat(beat)
-    if (group?.isEmpty === false) refuse('other-protocol')
-    if (beat.generation !== 0) refuse('unknown-member')
-    return this.#addAssigned(name).heartbeat(beat)
+    if (beat.generation !== 0) refuse(group?.isEmpty === false ? 'other-protocol' : 'unknown-member')
+    const stored = group?.isEmpty === false ? upgraded(group.stored) : undefined
+    group?.close()
+    return this.#addAssigned(name, stored).heartbeat(beat)
+  }
+
+  /** Whether the group's last change is committed. */
+  isSaved({ group }: Named): boolean {
+    return this.#journal.hasCommitted(this.#groups.get(group)?.written ?? 0)
   }
 
   leave({ group, ...member }: Named & Omit<MemberRef, 'generation'>): None {
-    ;(this.#groups.get(group)?.group ?? refuse('unknown-member')).leave(member)
+    this.#existing(group).leave(member)
     return {}
   }
 
@@ -291,16 +309,17 @@ export class CoordinatorState {
     for (const change of this.#offsets.remove(group, isRemoved)) this.#journal.write(change)
   }
 
-  #existingClassic(name: string): ClassicGroup {
-    const group = this.#groups.get(name)?.group
-    return group instanceof ClassicGroup ? group : refuse('unknown-member')
+  #existing(name: string): Known['group'] {
+    return this.#groups.get(name)?.group ?? refuse('unknown-member')
   }
 
   /** Returns the classic group with this name. An empty group of the other kind is converted, and keeps its offsets. */
-  #classic(name: string, stored?: StoredClassicGroup): ClassicGroup {
+  #classic(name: string): ClassicGroup {
     const group = this.#groups.get(name)?.group
-    if (group instanceof ClassicGroup) return group
-    if (group?.isEmpty === false) refuse('other-protocol')
+    return group instanceof ClassicGroup ? group : this.#addClassic(name)
+  }
+
+  #addClassic(name: string, stored?: StoredClassicGroup): ClassicGroup {
     return this.#add(
       name,
       new ClassicGroup({ now: () => this.#parts.steady.now(), save: () => this.#save(name) }, stored),
@@ -323,7 +342,7 @@ export class CoordinatorState {
   }
 
   #restore(name: string, stored: StoredGroup): void {
-    const group = stored.type === 'classic' ? this.#classic(name, stored) : this.#addAssigned(name, stored)
+    const group = stored.type === 'classic' ? this.#addClassic(name, stored) : this.#addAssigned(name, stored)
     this.#groups.set(name, { group, changedAt: stored.changedAt })
   }
 
@@ -332,6 +351,7 @@ export class CoordinatorState {
     if (known === undefined) return
     known.changedAt = this.#parts.clock.now()
     this.#journal.write([groupPrefix + name, { ...known.group.stored, changedAt: known.changedAt }])
+    known.written = this.#journal.written
   }
 
   #forget(name: string): void {
@@ -340,6 +360,6 @@ export class CoordinatorState {
   }
 }
 
-function plain({ partition, offset, metadata }: CommittedOffset): CommittedOffset {
-  return { partition, offset, metadata }
+function plain({ partition, offset, metadata, epoch }: CommittedOffset): CommittedOffset {
+  return { partition, offset, metadata, ...(epoch !== undefined && { epoch }) }
 }

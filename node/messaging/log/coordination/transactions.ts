@@ -67,6 +67,7 @@ const epochMax = 2 ** 15 - 2
 
 export class Transactions {
   readonly #parts: TransactionsParts
+  /** The id that was used least recently comes first. */
   readonly #all = new Map<string, StoredTransaction>()
   /** The transactions that are open or ending. */
   readonly #active = new Map<string, StoredTransaction>()
@@ -118,7 +119,7 @@ export class Transactions {
     await this.#awaitMarkers(id)
     const known = this.#settled(id)
     if (known === undefined) {
-      if (this.#all.size >= limits.coordinatorTransactionsMax) refuse('full')
+      if (this.#all.size >= limits.coordinatorTransactionsMax) this.#forgetOldest()
       const empty = { number: 0, state: 'none', partitions: [], offsets: [], startedAt: 0 } as const
       return this.#save({ ...empty, id, timeoutMs, startedBy, producer: this.#parts.newProducer(), epoch: 0 })
     }
@@ -206,10 +207,18 @@ export class Transactions {
   /** Forgets the ids that have not been used for a long time. */
   sweep(): void {
     for (const { id, changedAt } of this.#all.values()) {
-      if (this.#active.has(id) || this.#now - changedAt < limits.coordinatorKeepMs) continue
-      this.#all.delete(id)
-      this.#parts.journal.write([transactionPrefix + id, undefined])
+      if (!this.#active.has(id) && this.#now - changedAt >= limits.coordinatorKeepMs) this.#forget(id)
     }
+  }
+
+  /** Throws if every id has an unfinished transaction. */
+  #forgetOldest(): void {
+    this.#forget(this.#all.keys().find((id) => !this.#active.has(id)) ?? refuse('full'))
+  }
+
+  #forget(id: string): void {
+    this.#all.delete(id)
+    this.#parts.journal.write([transactionPrefix + id, undefined])
   }
 
   get #now(): number {
@@ -296,6 +305,7 @@ export class Transactions {
   }
 
   #set(stored: StoredTransaction): void {
+    this.#all.delete(stored.id)
     this.#all.set(stored.id, stored)
     if (stored.state === 'open' || stored.state === 'ending') this.#active.set(stored.id, stored)
     else this.#active.delete(stored.id)
