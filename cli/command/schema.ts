@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import type { Compatibility, SchemaFormat, Schemas } from '../../node/index.ts'
+import type { Compatibility, RequireOptions, SchemaFormat, Schemas } from '../../node/index.ts'
 import { atLeastOne } from '../argument.ts'
 import { mayDelete } from '../confirm.ts'
 import { reportDeleted } from '../existing.ts'
@@ -51,9 +51,23 @@ export const schema: Noun = {
     },
     require: {
       description: 'Make a topic, queue or log refuse values that do not fit its schema.',
-      define: requiring(true),
+      define: (command) =>
+        named(command)
+          .addOption(
+            new Option('--json-values <choice>', 'whether an Avro or Protobuf schema admits JSON').choices([
+              'accept',
+              'refuse',
+            ]),
+          )
+          .action(enforce),
     },
-    release: { description: 'Make a topic, queue or log accept all values again.', define: requiring(false) },
+    release: {
+      description: 'Make a topic, queue or log accept all values again.',
+      define: (command) =>
+        named(command).action((name: string, options: PlaceOptions) =>
+          withSchemas(options, (schemas) => schemas.setRequired(name, false)),
+        ),
+    },
   },
 }
 
@@ -61,13 +75,20 @@ function withSchemas<R>(options: PlaceOptions, act: (schemas: Schemas) => Promis
   return withPeer(options, ({ peer }) => act(peer.schemas()))
 }
 
-function requiring(isRequired: boolean): (command: Command) => Command {
-  return (command) =>
-    command
-      .argument('<name>', 'the name of the topic, queue or log')
-      .action((name: string, options: PlaceOptions) =>
-        withSchemas(options, (schemas) => schemas.setRequired(name, isRequired)),
-      )
+function named(command: Command): Command {
+  return command.argument('<name>', 'the name of the topic, queue or log')
+}
+
+async function enforce(name: string, options: PlaceOptions & { jsonValues?: RequireOptions['json'] }): Promise<void> {
+  const all = await withSchemas(options, async (schemas) => {
+    await schemas.setRequired(name, true, options.jsonValues && { json: options.jsonValues })
+    return schemas.list()
+  })
+  const { format, json } = all.find(({ subject }) => subject === `${name}-value`) ?? {}
+  if (json === undefined && (format === 'avro' || format === 'protobuf'))
+    note(
+      `${name} also accepts JSON, which ${format} consumers cannot decode: choose with --json-values accept or refuse`,
+    )
 }
 
 async function list(options: PlaceOptions): Promise<void> {

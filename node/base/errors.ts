@@ -137,7 +137,7 @@ export interface ErrorData {
   IncompatibleSchema: { subject: string; reasons: string[] }
   NoSchema: { subject: string; missing: 'subject' | 'version' | 'schema' }
   /** The version is still in use, the subject's mode forbids the change, or a limit is reached. */
-  SchemaRefused: { subject: string; reason: 'referenced' | 'required' | 'mode' | 'taken' | 'full' }
+  SchemaRefused: { subject: string; reason: 'referenced' | 'required' | 'mode' | 'taken' | 'full'; version?: number }
   /** The value does not fit the required schema, and was not stored. `field` is empty for the value as a whole. */
   SchemaViolation: { name: string; field: string; reason: string }
   NoResponders: { topic: string }

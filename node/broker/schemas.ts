@@ -10,20 +10,24 @@ import type { SchemaGate } from '../messaging/topic/schema-gate.ts'
 import type { Content } from './namespace-contents.ts'
 import type { Guard } from './parts.ts'
 import type { ScopeSchemas } from './scope-schemas.ts'
+import type { UnmetOptions } from './unmet-options.ts'
 
 export interface MeshSchemasParts {
   readonly logs: Logs
   readonly gate: SchemaGate
+  readonly unmet: UnmetOptions
   met(): Promise<void> | undefined
 }
 
 export class MeshSchemas {
   readonly gate: SchemaGate
+  readonly unmet: UnmetOptions
   readonly #parts: MeshSchemasParts
   readonly #open = new Map<string, NamespaceSchemas>()
 
   constructor(parts: MeshSchemasParts) {
     this.gate = parts.gate
+    this.unmet = parts.unmet
     this.#parts = parts
   }
 
@@ -34,8 +38,10 @@ export class MeshSchemas {
     const { NamespaceSchemas } = await import('../messaging/schema/schema.ts')
     const { logs, met } = this.#parts
     const isRequired = (subject: string) => this.requiredIn(namespace).some(([, each]) => each === subject)
+    const toleratesJson = () => this.unmet.tolerate('Avro or Protobuf', 'JSON', jsonWarning)
     const schemas =
-      this.#open.get(namespace) ?? new NamespaceSchemas(log, { logs, met, isRequired, now: () => logs.clock.now() })
+      this.#open.get(namespace) ??
+      new NamespaceSchemas(log, { logs, met, isRequired, toleratesJson, now: () => logs.clock.now() })
     // A client can name any number of namespaces, so those without schemas are dropped.
     if (!this.#open.has(namespace) && this.#open.size >= idleMax)
       for (const [name, { journal }] of this.#open) if (!journal.exists) this.#open.delete(name)
@@ -79,6 +85,8 @@ export class MeshSchemas {
 }
 
 const idleMax = 1_000
+const jsonWarning =
+  'A required schema has admitted a value in JSON, which consumers of its format cannot decode. Choose with `grapevine schema require NAME --json-values accept` or `refuse`.'
 
 function logOf(namespace: string): TopicName | undefined {
   const stored = storedNameOf(namespace, 'log')

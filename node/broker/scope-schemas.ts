@@ -5,18 +5,28 @@
 import { types } from 'node:util'
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
-import type { Compatibility, SchemaDefinition, SchemaSummary, Schemas, SchemaVersion } from '../base/types.ts'
+import type {
+  Compatibility,
+  RequireOptions,
+  SchemaDefinition,
+  SchemaSummary,
+  Schemas,
+  SchemaVersion,
+} from '../base/types.ts'
 import { checkObject, checkOptions, invalidArgument } from '../base/validate.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import { framedIdOf, ownerOf, schemaVersionHeader, subjectOf } from '../base/wire/schema.ts'
 import type { Settings, Version } from '../messaging/schema/catalog.ts'
 import type { Source } from '../messaging/schema/compiled.ts'
-import type { CheckOptions, DeleteOptions, NamespaceSchemas, RegisterOptions } from '../messaging/schema/schema.ts'
+import { metadataShape, propertyOf, ruleSetShape, rulesIn } from '../messaging/schema/contract.ts'
+import type { RegisterOptions } from '../messaging/schema/registration.ts'
+import type { CheckOptions, DeleteOptions, FindOptions, NamespaceSchemas } from '../messaging/schema/schema.ts'
 import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 import type { MeshSchemas } from './schemas.ts'
 
 export type { Settings, Version }
+export { metadataShape, propertyOf, ruleSetShape, rulesIn }
 
 export const levels: readonly Compatibility[] = [
   'none',
@@ -42,6 +52,11 @@ const definitionShape = z.strictObject({
     .max(limits.schemaReferencesMax)
     .default([])
     .describe(`takes up to ${limits.schemaReferencesMax} objects with a name, a subject and a version`),
+  metadata: metadataShape.optional().describe(metadataShape.description ?? ''),
+  ruleSet: ruleSetShape.optional().describe(ruleSetShape.description ?? ''),
+})
+const requireOptions = z.strictObject({
+  json: z.enum(['accept', 'refuse']).optional().describe('takes accept or refuse'),
 })
 const deleteOptions = z.strictObject({
   version: number.optional().describe('takes the number of a version, from 1'),
@@ -98,13 +113,13 @@ export class ScopeSchemas {
     return referrers.filter((each) => !each.isDeleted && this.may('see', each.subject))
   }
 
-  serialized(version: Version): Promise<string> {
-    return this.#schemas.serialized(version)
+  written(version: Version, notation: 'descriptor' | 'text'): Promise<string> {
+    return this.#schemas.written(version, notation)
   }
 
-  async find(subject: string, definition: SchemaDefinition, withDeleted = false): Promise<Version | undefined> {
+  async find(subject: string, definition: SchemaDefinition, options?: FindOptions): Promise<Version | undefined> {
     this.#require('see', subject)
-    return this.#schemas.find(subject, this.#sourceOf(definition), withDeleted)
+    return this.#schemas.find(subject, this.#sourceOf(definition), options)
   }
 
   async register(subject: string, definition: SchemaDefinition, options?: RegisterOptions): Promise<Version> {
@@ -119,7 +134,7 @@ export class ScopeSchemas {
 
   async delete(subject: string, options?: DeleteOptions): Promise<number[]> {
     this.#require('configure', subject)
-    return this.#schemas.delete(subject, options)
+    return this.#schemas.delete(subject, { ...options, isVisible: (other) => this.may('see', other) })
   }
 
   /** Returns the settings of the namespace, or of a subject. `all` includes those that the subject inherits. */
@@ -127,6 +142,21 @@ export class ScopeSchemas {
     if (subject !== undefined) this.#require('see', subject)
     const catalog = await this.#schemas.current()
     return { own: catalog.settings.get(subject ?? '') ?? {}, all: catalog.settingsOf(subject ?? '') }
+  }
+
+  /** Returns the subject that an alias stands for, or else the given subject. */
+  async resolved(subject: string): Promise<string> {
+    return (await this.settings(subject)).own.alias ?? subject
+  }
+
+  /** Returns the aliases that the user may see, each with its subject. */
+  async aliases(): Promise<[alias: string, subject: string][]> {
+    const { settings } = await this.#schemas.current()
+    return [...settings].flatMap(([name, { alias }]) => (name && alias && this.may('see', name) ? [[name, alias]] : []))
+  }
+
+  async lastId(): Promise<number> {
+    return (await this.#schemas.current()).lastId
   }
 
   /** Changes the named settings of a subject, or of the namespace. Undefined removes a setting. */
@@ -140,12 +170,14 @@ export class ScopeSchemas {
     return this.#mesh.gate.required.has(storedNameOf(this.#guard.namespace, name) ?? '')
   }
 
-  async setRequired(name: string, isRequired: boolean): Promise<void> {
+  async setRequired(name: string, isRequired: boolean, options: RequireOptions = {}): Promise<void> {
     const stored = typeof name === 'string' ? storedNameOf(this.#guard.namespace, name) : undefined
     if (stored === undefined) throw invalidArgument('name', name, 'a text of 1 to 255 bytes')
     if (typeof isRequired !== 'boolean') throw invalidArgument('isRequired', isRequired, 'true or false')
+    checkObject('options', options)
+    const { json } = checkOptions(requireOptions, options)
     this.#require('configure', subjectOf(name))
-    if (isRequired) await this.#schemas.get(subjectOf(name))
+    if (isRequired) await this.#chooseJson(await this.#schemas.get(subjectOf(name)), json)
     await this.#mesh.gate.require(stored, isRequired ? subjectOf(name) : '')
   }
 
@@ -171,21 +203,32 @@ export class ScopeSchemas {
           throw invalidArgument('level', level, `one of ${levels.join(', ')}`)
         await this.configure(subject, { compatibility: level ?? undefined, isFrozen: undefined })
       },
-      setRequired: (name, isRequired) => this.setRequired(name, isRequired),
+      setRequired: (name, isRequired, options) => this.setRequired(name, isRequired, options),
       decode: (name, records) => this.#decode(name, records),
     }
+  }
+
+  /** A strict peer stores its default, so that the other peers apply it too. */
+  async #chooseJson({ subject, format }: Version, given: RequireOptions['json']): Promise<void> {
+    const before = this.#schemas.journal.catalog.settings.get(subject)?.json
+    const json = given ?? before ?? (this.#mesh.unmet.isStrict && format !== 'json' ? 'refuse' : undefined)
+    if (json !== before) await this.#schemas.configure(subject, { json })
   }
 
   async #summaries(): Promise<SchemaSummary[]> {
     const subjects = await this.subjects()
     const required = new Set(this.#mesh.requiredIn(this.#guard.namespace).map(([, subject]) => subject))
-    return subjects.map(([subject, versions]) => ({
-      subject,
-      format: (versions.at(-1) as Version).format,
-      versions: versions.map(({ version }) => version),
-      compatibility: this.#schemas.journal.catalog.settingsOf(subject).compatibility ?? 'backward',
-      isRequired: required.has(subject),
-    }))
+    return subjects.map(([subject, versions]) => {
+      const { compatibility = 'backward', json } = this.#schemas.journal.catalog.settingsOf(subject)
+      return {
+        subject,
+        format: (versions.at(-1) as Version).format,
+        versions: versions.map(({ version }) => version),
+        compatibility,
+        isRequired: required.has(subject),
+        ...(json && { json }),
+      }
+    })
   }
 
   async #decode(name: string, records: Parameters<Schemas['decode']>[1]): Promise<(string | null)[]> {
@@ -223,6 +266,7 @@ export class ScopeSchemas {
   }
 }
 
-function shown({ subject, version, id, format, schema, references }: Version): SchemaVersion {
-  return { subject, version, id, format, schema, references: structuredClone(references) }
+function shown({ subject, version, id, format, schema, references, metadata, ruleSet }: Version): SchemaVersion {
+  const contract = { ...(metadata && { metadata }), ...(ruleSet && { ruleSet }) }
+  return { subject, version, id, format, schema, ...structuredClone({ references, ...contract }) }
 }

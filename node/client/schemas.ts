@@ -16,8 +16,8 @@ export function remoteSchemas(owner: RemoteOwner, namespace: string): Schemas {
     async setCompatibility(level, subject) {
       await owner.ask('POST /v1/schema/compatibility', { namespace, level, subject })
     },
-    async setRequired(name, isRequired) {
-      await owner.ask('POST /v1/schema/require', { namespace, name, isRequired })
+    async setRequired(name, isRequired, options) {
+      await owner.ask('POST /v1/schema/require', { namespace, name, isRequired, options })
     },
     decode(name, records) {
       if (!Array.isArray(records) || !records.every((record) => types.isUint8Array(record?.value)))

@@ -1,4 +1,4 @@
-import { MiB } from './units.ts'
+import { KiB, MiB } from './units.ts'
 
 /** A schema that exceeds a limit is refused with `InvalidSchema`, and a change with `SchemaRefused`. */
 export const schemaLimits = {
@@ -6,8 +6,10 @@ export const schemaLimits = {
   schemaBytesMax: MiB,
   /** The schemas that one schema may refer to, directly or indirectly. Guess. */
   schemaReferencesMax: 200,
-  /** The subschemas of a JSON Schema with its references. Ajv compiles about 5,000 of them in a second. */
-  schemaPartsMax: 10_000,
+  /** The metadata and rules of one schema, or the settings of one subject, as JSON. Guess. */
+  schemaContractBytesMax: 256 * KiB,
+  /** A request to Confluent's API. JSON can take six bytes for one byte of a schema. A larger request gets 413. */
+  schemaRequestBytesMax: 8 * MiB,
   /** The length of a subject's name. It leaves room for a topic's name and a record's name. */
   schemaSubjectBytesMax: 1_024,
   /** The versions in one namespace, and the size of their schemas. Every peer that uses them has them in memory. */

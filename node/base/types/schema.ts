@@ -25,11 +25,33 @@ export interface SchemaReference {
   version: number
 }
 
+/** Describes a schema, as in Confluent's data contracts. */
+export interface SchemaMetadata {
+  /** The tags of fields, by path. */
+  tags?: Readonly<Record<string, readonly string[]>>
+  properties?: Readonly<Record<string, string>>
+  /** The names of confidential properties. Grapevine stores them like the others. */
+  sensitive?: readonly string[]
+}
+
+/** Rules that Confluent's serializers run, such as the encryption of a field. Grapevine only stores them. */
+export type SchemaRuleSet = {
+  [List in 'migrationRules' | 'domainRules' | 'encodingRules']?: readonly {
+    name: string
+    type: string
+    [attribute: string]: unknown
+  }[]
+}
+
 export interface SchemaDefinition {
   format: SchemaFormat
   /** The text of the schema. An Avro schema or a JSON Schema may also be an object. */
   schema: string | object
   references?: readonly SchemaReference[] | undefined
+  /** Default: that of the latest version. */
+  metadata?: SchemaMetadata | undefined
+  /** Default: that of the latest version. */
+  ruleSet?: SchemaRuleSet | undefined
 }
 
 export interface SchemaVersion {
@@ -41,6 +63,8 @@ export interface SchemaVersion {
   format: SchemaFormat
   schema: string
   references: readonly SchemaReference[]
+  metadata?: SchemaMetadata | undefined
+  ruleSet?: SchemaRuleSet | undefined
 }
 
 export interface SchemaSummary {
@@ -51,6 +75,16 @@ export interface SchemaSummary {
   compatibility: Compatibility
   /** Whether the topic, queue or log of this subject refuses values that do not fit. */
   isRequired: boolean
+  /** The choice that `setRequired` has stored, if any. */
+  json?: RequireOptions['json']
+}
+
+export interface RequireOptions {
+  /**
+   * Whether an Avro or Protobuf schema admits values in JSON, which consumers of these formats cannot decode. The
+   * subject keeps the choice. Without a choice, a strict peer refuses them, and other peers accept them and warn.
+   */
+  json?: 'accept' | 'refuse' | undefined
 }
 
 export interface SchemasOptions {
@@ -96,7 +130,7 @@ export interface Schemas {
    * Makes the topic, queue and log called `name` refuse values that fit no version of `NAME-value`, or accept all
    * values again. Resolves when the connected peers know the change. Rejects with `NoSchema`.
    */
-  setRequired(name: string, isRequired: boolean): Promise<void>
+  setRequired(name: string, isRequired: boolean, options?: RequireOptions): Promise<void>
   /**
    * Decodes values of the topic, queue or log `name` with the schemas that they name, and returns each value as JSON
    * text. The result is null for a value that names no known schema or does not fit it.

@@ -10,7 +10,8 @@ import { brokerOf } from '../contract.ts'
 import { refusalOf } from '../http/guard.ts'
 import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import { Served } from '../served.ts'
-import { answer, fail, RegistryError, SchemaText } from './routes.ts'
+import { fail, queryOf, RegistryError } from './request.ts'
+import { answer, SchemaText } from './routes.ts'
 
 export interface SchemaRegistryOptions extends Partial<AccessOptions> {
   peer: Peer
@@ -36,9 +37,10 @@ export async function serveSchemaRegistry({
     const user = await userOf(access, request)
     served.connectionOf(request, access.isOpen ? undefined : user.name).did(method)
     const schemas = await broker.enter(user, broker.namespaceFor(user)).schemas()
-    const { pathname, searchParams: query } = new URL(`http://localhost${url}`)
+    const { pathname, searchParams } = new URL(`http://localhost${url}`)
     const path = pathname.split('/').filter(Boolean).map(decodeURIComponent)
-    return answer(schemas, { method, path, query, body: await bodyOf(request) })
+    const { unmet } = broker
+    return answer({ schemas, unmet, method, path, body: await bodyOf(request), query: queryOf(searchParams, unmet) })
   }
   const onRequest = (request: IncomingMessage, response: ServerResponse) => {
     const send = (status: number, body: unknown) => {
@@ -46,7 +48,7 @@ export async function serveSchemaRegistry({
       // The rest of an oversized request is not read, so the connection cannot be used again.
       if (status === 413) response.setHeader('connection', 'close')
       const text = body instanceof SchemaText ? body.text : JSON.stringify(body)
-      response.writeHead(status, { 'content-type': 'application/vnd.schemaregistry.v1+json' }).end(text)
+      response.writeHead(status, { 'content-type': mediaTypeFor(request.headers.accept) }).end(text)
     }
     handle(request).then(
       (body) => send(200, body),
@@ -58,6 +60,14 @@ export async function serveSchemaRegistry({
     access.close()
   }
   return serveHttpApi({ broker, access, served, onRequest, connectionsMax: limits.schemaRegistryConnectionsMax, close })
+}
+
+const mediaTypes = ['vnd.schemaregistry.v1+json', 'vnd.schemaregistry+json', 'json'].map(
+  (each) => `application/${each}`,
+)
+
+function mediaTypeFor(accept = ''): string | undefined {
+  return mediaTypes.find((each) => accept.includes(each)) ?? mediaTypes[0]
 }
 
 async function userOf(access: Access, { headers, socket }: IncomingMessage): Promise<User> {
@@ -73,7 +83,7 @@ async function userOf(access: Access, { headers, socket }: IncomingMessage): Pro
 }
 
 async function bodyOf(request: IncomingMessage): Promise<unknown> {
-  const text = (await readBody(request, 2 * limits.schemaBytesMax)) ?? fail(413, 'The request is too large')
+  const text = (await readBody(request, limits.schemaRequestBytesMax)) ?? fail(413, 'The request is too large')
   return text === '' ? undefined : JSON.parse(text)
 }
 
@@ -81,8 +91,8 @@ function codeOf(error: unknown): number {
   if (error instanceof RegistryError) return error.code
   if (error instanceof BrokerError) return 40301
   if (error instanceof SyntaxError || error instanceof URIError) return 400
-  if (isError(error, 'NoSchema')) return { subject: 40401, version: 40402, schema: 40403 }[error.data.missing]
   if (isError(error, 'IncompatibleSchema')) return 409
+  if (isError(error, 'InvalidOption') && error.data.option === 'subject') return 42208
   if (isError(error, 'InvalidSchema') || isError(error, 'InvalidOption')) return 42201
   if (isError(error, 'SchemaRefused')) return error.data.reason === 'referenced' ? 42206 : 42205
   return 50001

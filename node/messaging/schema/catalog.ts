@@ -1,14 +1,18 @@
 /** The subjects, versions and settings of one namespace, as the result of the changes in its schema log. Pure. */
-import type { Compatibility, SchemaVersion } from '../../base/types.ts'
+import type { Compatibility, RequireOptions, SchemaMetadata, SchemaRuleSet, SchemaVersion } from '../../base/types.ts'
 import type { Source } from './compiled.ts'
+import { contractBytesOf } from './contract.ts'
 
-export interface StoredSchema extends Source {
-  /** A hash of the canonical form and the references. Schemas with the same hash share their id. */
+interface Hashes {
+  /** A hash of the canonical form and the references. Earlier releases give one id to all schemas with this hash. */
   readonly print: string
+  /** Hashes of the schema's `Forms`. Earlier releases wrote none. `exact` is missing if spelling does not count. */
+  readonly forms?: { readonly normal: string; readonly exact?: string } | undefined
 }
 
-export interface Version extends SchemaVersion {
-  readonly print: string
+export interface StoredSchema extends Source, Hashes {}
+
+export interface Version extends SchemaVersion, Hashes {
   /** When the version was registered, in ms since 1970. */
   readonly time: number
   /** The name and the properties that a Pulsar client has given to the schema. */
@@ -26,6 +30,20 @@ export interface Settings {
   readonly compatibility?: Compatibility | undefined
   /** In the mode `import`, a new version may bring its own numbers, and is not compared with earlier versions. */
   readonly mode?: 'read-write' | 'read-only' | 'import' | undefined
+  /** Whether the namespace's mode `read-only` also holds for subjects with a mode of their own. */
+  readonly isModeForced?: boolean | undefined
+  /** Whether a required Avro or Protobuf schema admits values in JSON. */
+  readonly json?: RequireOptions['json']
+  /** These have the names and the meanings that they have in Confluent's registry. */
+  readonly alias?: string | undefined
+  readonly normalize?: boolean | undefined
+  readonly validateFields?: boolean | undefined
+  readonly validateRules?: boolean | undefined
+  readonly compatibilityGroup?: string | undefined
+  readonly defaultMetadata?: SchemaMetadata | undefined
+  readonly overrideMetadata?: SchemaMetadata | undefined
+  readonly defaultRuleSet?: SchemaRuleSet | undefined
+  readonly overrideRuleSet?: SchemaRuleSet | undefined
   /** Pulsar's policies. A frozen subject takes no further version. */
   readonly isFrozen?: boolean | undefined
   readonly isAutoUpdated?: boolean | undefined
@@ -46,7 +64,6 @@ export class Catalog {
   readonly subjects = new Map<string, readonly Version[]>()
   readonly settings = new Map<string, Settings>()
   readonly #byId = new Map<number, Version[]>()
-  readonly #ids = new Map<string, number>()
   /** Ids are never used again, because old records may still name them. */
   lastId = 0
   versionCount = 0
@@ -66,13 +83,16 @@ export class Catalog {
     return this.#byId.get(id) ?? []
   }
 
-  idOf(print: string): number | undefined {
-    return this.#ids.get(print)
+  /** Returns one version for each id. */
+  schemas(): Version[] {
+    return Array.from(this.#byId.values(), ([first]) => first as Version)
   }
 
   /** Returns the settings of the subject on top of those of the namespace. */
   settingsOf(subject: string): Settings {
-    return { ...this.settings.get(''), ...this.settings.get(subject) }
+    const common = this.settings.get('')
+    const isForced = common?.isModeForced === true && common.mode === 'read-only'
+    return { ...common, ...this.settings.get(subject), ...(isForced && { mode: 'read-only', isModeForced: true }) }
   }
 
   /** Returns the versions that refer to a version, including the deleted ones. */
@@ -97,6 +117,7 @@ export class Catalog {
       if (kept.length > 0) this.subjects.set(subject, kept)
       else this.subjects.delete(subject)
     } else if (change.type === 'settings') {
+      this.bytes += settingsBytesOf(change.settings) - settingsBytesOf(this.settings.get(subject))
       if (Object.keys(change.settings).length > 0) this.settings.set(subject, change.settings)
       else this.settings.delete(subject)
     }
@@ -106,31 +127,34 @@ export class Catalog {
     const others = this.withId(id)
     const stored = others[0] ?? given
     if (stored === undefined) return
-    const { format, schema, references, print } = stored
-    const added = { subject, version, id, format, schema, references, print, time, label, isDeleted: false }
+    const added = { ...stored, subject, version, id, time, label, isDeleted: false }
     const all = [...(this.subjects.get(subject) ?? []), added]
     this.subjects.set(
       subject,
       all.sort((one, other) => one.version - other.version),
     )
     this.#byId.set(id, [...others, added])
-    this.#ids.set(print, id)
     this.lastId = Math.max(this.lastId, id)
     this.versionCount++
     this.bytes += sizeOf(added, others.length === 0)
   }
 
   #forget(version: Version): void {
-    const { id, print } = version
+    const { id } = version
     const others = this.withId(id).filter((each) => each !== version)
     this.versionCount--
     this.bytes -= sizeOf(version, others.length === 0)
     if (others.length > 0) this.#byId.set(id, others)
     else this.#byId.delete(id)
-    if (others.length === 0 && this.#ids.get(print) === id) this.#ids.delete(print)
   }
 }
 
-function sizeOf({ schema, references, label }: Version, isOnlyUse: boolean): number {
-  return JSON.stringify(label ?? '').length + (isOnlyUse ? schema.length + JSON.stringify(references).length : 0)
+function sizeOf(version: Version, isOnlyUse: boolean): number {
+  const { schema, references, label } = version
+  const shared = isOnlyUse ? schema.length + JSON.stringify(references).length + contractBytesOf(version) : 0
+  return JSON.stringify(label ?? '').length + shared
+}
+
+export function settingsBytesOf(settings: Settings = {}): number {
+  return Buffer.byteLength(JSON.stringify(settings)) - '{}'.length
 }

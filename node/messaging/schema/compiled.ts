@@ -3,8 +3,9 @@ import { isUtf8 } from 'node:buffer'
 import { limits } from '../../base/limits.ts'
 import type { SchemaFormat, SchemaReference } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
+import type { Contract } from './contract.ts'
 
-export interface Source {
+export interface Source extends Contract {
   readonly format: SchemaFormat
   readonly schema: string
   readonly references: readonly SchemaReference[]
@@ -19,12 +20,22 @@ export interface Imported {
 /** Pulsar compares schemas more leniently than Avro's specification and Confluent do. */
 export type Dialect = 'standard' | 'pulsar'
 
+/** Two texts that identify a schema. Only `exact` depends on the order of keys, fields and options. */
+export interface Forms {
+  readonly exact: string
+  readonly normal: string
+}
+
 /** The methods that read a value throw `Misfit`, and return a value for `JSON.stringify`. */
 export interface Compiled {
   /** Only schemas of the same kind can be compared. */
   readonly kind: string
-  /** Equal for schemas that differ only in spelling. */
+  /** The basis of a version's `print`. It must not change, because peers of earlier releases find schemas by it. */
   readonly canonical: string
+  /** Default: `canonical` for both. */
+  forms?(): Forms
+  /** Returns the names of the fields at the top level. */
+  fieldNames?(): string[]
   /** Reads a value in the format's own encoding. `isFramed` means that Confluent's id was in front of the payload. */
   read(payload: Buffer, budget: Budget, isFramed?: boolean): unknown
   /** Checks a value that was sent as JSON, although the format has another encoding. */
@@ -43,6 +54,12 @@ export class Misfit {
     this.reason = reason
   }
 
+  /** Adds an outer step to the path. */
+  at(part: string | number): this {
+    this.path.push(part)
+    return this
+  }
+
   /** A path such as `items[2].price`. Empty for the value as a whole. */
   get field(): string {
     const parts = this.path.toReversed().map((part) => (typeof part === 'number' ? `[${part}]` : `.${part}`))
@@ -52,8 +69,7 @@ export class Misfit {
 
 /** Adds a step to the path of a `Misfit`. Returns the error, so that the caller can throw it again. */
 export function within(error: unknown, part: string | number): unknown {
-  if (error instanceof Misfit) error.path.push(part)
-  return error
+  return error instanceof Misfit ? error.at(part) : error
 }
 
 export class TooComplex extends Error {}
@@ -84,6 +100,11 @@ export function sortedJson(value: unknown): string {
   return `{${members.map((key) => `${JSON.stringify(key)}:${sortedJson(value[key])}`).join()}}`
 }
 
+/** Whether a Protobuf schema is a descriptor in base64, instead of the text of a file. */
+export function isDescriptor(schema: string): boolean {
+  return /^[A-Za-z0-9+/]+={0,2}$/.test(schema)
+}
+
 export function textIn(bytes: Uint8Array): string {
   if (!isUtf8(bytes)) throw new Misfit('is not UTF-8')
   return buffer(bytes).toString()
@@ -101,6 +122,13 @@ export function jsonIn(bytes: Uint8Array): unknown {
 export function exactly(integer: bigint): unknown {
   const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
   return Number.isSafeInteger(Number(integer)) ? Number(integer) : rawJSON(String(integer))
+}
+
+/** Parses JSON. An integer beyond 2^53 becomes an object with its digits, so that its neighbours stay different. */
+export function parsedExactly(text: string): unknown {
+  return JSON.parse(text, (_, value: unknown, context?: { source?: string }) =>
+    Number.isInteger(value) && !Number.isSafeInteger(value) ? { digits: context?.source } : value,
+  )
 }
 
 export function isIntegerOf(bits: number, value: unknown): boolean {

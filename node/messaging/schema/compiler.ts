@@ -4,21 +4,27 @@ import { limits } from '../../base/limits.ts'
 import type { SchemaReference } from '../../base/types.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import type { Catalog, Version } from './catalog.ts'
-import type { Compiled, Imported, Source } from './compiled.ts'
+import type { Compiled, Forms, Imported, Source } from './compiled.ts'
+import { contractBytesOf } from './contract.ts'
 import { invalidSchema } from './errors.ts'
 
 export interface Candidate {
   readonly compiled: Compiled
   readonly print: string
+  /** As hashes, which include the references. */
+  readonly forms: Forms
 }
 
 export class Compiler {
-  /** By print, and in the order in which they were added. */
-  readonly #cache = new Map<string, { compiled: Compiled; bytes: number }>()
+  /** By id, and in the order in which they were added. */
+  readonly #cache = new Map<number, { version: Version; compiled: Compiled; bytes: number }>()
+  readonly #forms = new WeakMap<Version, Forms>()
   #bytes = 0
 
-  cached({ print }: Version): Compiled | undefined {
-    return this.#cache.get(print)?.compiled
+  cached({ id, print, schema }: Version): Compiled | undefined {
+    const entry = this.#cache.get(id)
+    // After a recovery of the log, an id can belong to another schema.
+    return entry?.version.print === print && entry.version.schema === schema ? entry.compiled : undefined
   }
 
   async of(version: Version, catalog: Catalog): Promise<Compiled> {
@@ -28,26 +34,50 @@ export class Compiler {
     const compiled = await compile(version, imported)
     // Even a small schema needs several kilobytes when it is compiled.
     const bytes = imported.reduce((sum, { schema }) => sum + schema.length, version.schema.length + 2_000)
-    for (const [print, each] of this.#cache) {
-      if (print !== version.print && this.#bytes + bytes <= limits.schemaCompiledBytesMax) break
-      this.#cache.delete(print)
-      this.#bytes -= each.bytes
+    for (const id of [version.id, ...this.#cache.keys()]) {
+      this.#bytes -= this.#cache.get(id)?.bytes ?? 0
+      this.#cache.delete(id)
+      if (this.#bytes + bytes <= limits.schemaCompiledBytesMax) break
     }
-    if (!this.#cache.has(version.print)) this.#bytes += bytes
-    this.#cache.set(version.print, { compiled, bytes })
+    this.#bytes += bytes
+    this.#cache.set(version.id, { version, compiled, bytes })
     return compiled
+  }
+
+  /** Computes the forms of a version that was stored without them. */
+  async formsOf(version: Version, catalog: Catalog): Promise<Forms> {
+    const forms = this.#forms.get(version) ?? candidateOf(await this.of(version, catalog), version, catalog).forms
+    this.#forms.set(version, forms)
+    return forms
   }
 
   /** Compiles a schema that a client has sent. Rejects with `InvalidSchema`. */
   async candidate(source: Source, catalog: Catalog): Promise<Candidate> {
     if (Buffer.byteLength(source.schema) > limits.schemaBytesMax)
       throw invalidSchema(`it has more than ${limits.schemaBytesMax} bytes`)
+    if (contractBytesOf(source) > limits.schemaContractBytesMax)
+      throw invalidSchema(`its metadata and rules have more than ${limits.schemaContractBytesMax} bytes`)
     const compiled = await compile(source, importsOf(source, catalog))
-    const references = source.references.map(({ name, subject, version }) =>
-      JSON.stringify([name, subject, version, catalog.find(subject, version)?.id]),
-    )
-    return { compiled, print: hash('sha256', JSON.stringify([compiled.kind, compiled.canonical, references.sort()])) }
+    try {
+      return candidateOf(compiled, source, catalog)
+    } catch (error) {
+      throw asInvalid(error)
+    }
   }
+}
+
+function asInvalid(error: unknown): Error {
+  return invalidSchema(error instanceof RangeError ? 'it nests too deeply' : reasonOf(error), error)
+}
+
+function candidateOf(compiled: Compiled, source: Source, catalog: Catalog): Candidate {
+  const { kind, canonical } = compiled
+  const references = source.references.map(({ name, subject, version }) =>
+    JSON.stringify([name, subject, version, catalog.find(subject, version)?.id]),
+  )
+  const hashOf = (text: string, used = references.toSorted()) => hash('sha256', JSON.stringify([kind, text, used]))
+  const { exact, normal } = compiled.forms?.() ?? { exact: canonical, normal: canonical }
+  return { compiled, print: hashOf(canonical), forms: { exact: hashOf(exact, references), normal: hashOf(normal) } }
 }
 
 async function compile({ format, schema }: Source, imported: readonly Imported[]): Promise<Compiled> {
@@ -55,7 +85,7 @@ async function compile({ format, schema }: Source, imported: readonly Imported[]
   try {
     return await build(schema, imported)
   } catch (error) {
-    throw invalidSchema(error instanceof RangeError ? 'it nests too deeply' : reasonOf(error), error)
+    throw asInvalid(error)
   }
 }
 

@@ -24,6 +24,15 @@ export function noId(id: number): GrapevineError<'NoSchema'> {
   return new GrapevineError('NoSchema', `there is no schema with the id ${id}`, { subject: '', missing: 'schema' })
 }
 
+export function referenced(
+  subject: string,
+  version: number | undefined,
+  referrer: string,
+): GrapevineError<'SchemaRefused'> {
+  const sentence = `${referrer} refers to ${subject}: delete that version first`
+  return new GrapevineError('SchemaRefused', sentence, { subject, reason: 'referenced', version })
+}
+
 export function refused(
   subject: string,
   reason: ErrorData['SchemaRefused']['reason'],

@@ -4,43 +4,43 @@
  *
  * - `journal.ts` keeps the changes in an ordered log, and `catalog.ts` is their result.
  * - `compiler.ts` turns a schema into a `Compiled`, which `avro/`, `json/`, `protobuf/` and `pulsar.ts` implement.
+ * - `registration.ts` decides about a new schema, with `identity.ts`, `compatibility.ts` and `contract.ts`.
  * - `values.ts` checks and decodes values. `topic/schema-gate.ts` calls it for the names that require a schema.
  */
 import { limits } from '../../base/limits.ts'
 import type { Compatibility, TopicName } from '../../base/types.ts'
 import type { AvroSchema } from './avro/avro.ts'
-import type { Catalog, Label, Settings, Version } from './catalog.ts'
-import { Budget, type Compiled, type Dialect, type Source, TooComplex } from './compiled.ts'
+import { type Catalog, type Settings, settingsBytesOf, type Version } from './catalog.ts'
+import { isDescriptor, type Source } from './compiled.ts'
 import { type Candidate, Compiler } from './compiler.ts'
-import { incompatible, invalidSchema, noId, noSubject, noVersion, refused } from './errors.ts'
-import { type Decision, Journal, type JournalParts } from './journal.ts'
+import { invalidSchema, noId, noSubject, noVersion, referenced, refused } from './errors.ts'
+import { Journal, type JournalParts } from './journal.ts'
 import type { ProtobufSchema } from './protobuf/protobuf.ts'
-import { Values } from './values.ts'
+import { type RegisterOptions, Registration, requireWritable } from './registration.ts'
+import { Values, type ValuesParts } from './values.ts'
 
-export interface NamespaceSchemasParts extends JournalParts {
+export interface NamespaceSchemasParts extends JournalParts, ValuesParts {
   now(): number
   /** Whether a topic, queue or log requires this subject. */
   isRequired(subject: string): boolean
 }
 
-export interface CheckOptions {
-  /** Pulsar's dialect also has another default level, `full`. */
-  readonly dialect?: Dialect | undefined
+export interface CheckOptions extends Pick<RegisterOptions, 'dialect'> {
   /** Replaces the level of the subject. */
   readonly level?: Compatibility | undefined
   /** Compares the schema with this version only. */
   readonly version?: number | undefined
 }
 
-export interface RegisterOptions extends Pick<CheckOptions, 'dialect'> {
-  readonly label?: Label | undefined
-  /** The numbers that the version had in another registry. They need the mode `import`. */
-  readonly imported?: { readonly id: number; readonly version?: number | undefined } | undefined
+export interface FindOptions extends Pick<RegisterOptions, 'isExact'> {
+  readonly withDeleted?: boolean | undefined
 }
 
 export interface DeleteOptions {
   readonly version?: number | undefined
   readonly permanent?: boolean | undefined
+  /** Whether an error may name this subject. */
+  isVisible?(subject: string): boolean
 }
 
 export class NamespaceSchemas {
@@ -51,7 +51,7 @@ export class NamespaceSchemas {
 
   constructor(log: TopicName, parts: NamespaceSchemasParts) {
     this.journal = new Journal(log, parts)
-    this.values = new Values(this.journal, this.#compiler)
+    this.values = new Values(this.journal, this.#compiler, parts)
     this.#parts = parts
   }
 
@@ -95,39 +95,52 @@ export class NamespaceSchemas {
   }
 
   /** Returns the version of the subject that has this schema. Rejects with `InvalidSchema`. */
-  async find(subject: string, source: Source, withDeleted = false): Promise<Version | undefined> {
-    const { print } = await this.#compiler.candidate(source, await this.current())
-    const matches = (version: Version) => version.print === print && (withDeleted || !version.isDeleted)
-    return this.lookUp((catalog) => catalog.subjects.get(subject)?.findLast(matches))
+  async find(subject: string, source: Source, options: FindOptions = {}): Promise<Version | undefined> {
+    const candidate = await this.#compiler.candidate(source, await this.current())
+    return this.lookUp((catalog) =>
+      this.#registration(catalog, { subject, source, candidate }, options).found(
+        options.withDeleted ? catalog.subjects.get(subject) : undefined,
+      ),
+    )
   }
 
   /** Rejects with `InvalidSchema`, `IncompatibleSchema` or `SchemaRefused`. */
-  async register(subject: string, source: Source, options: RegisterOptions = {}): Promise<Version> {
+  async register(subject: string, given: Source, options: RegisterOptions = {}): Promise<Version> {
     const before = await this.current()
-    const first = await this.#compiler.candidate(source, before)
+    const first = await this.#compiler.candidate(given, before)
     // Producers register their schema at each start. That must work while the log has no majority.
-    const known = before.versionsOf(subject).findLast(({ print }) => print === first.print)
-    if (known !== undefined && (options.imported?.id ?? known.id) === known.id) return known
-    if (source.format === 'avro' && options.dialect !== 'pulsar') checkDefaults(first.compiled as AvroSchema)
+    const known = await this.#registration(before, { subject, source: given, candidate: first }, options).known()
+    if (known !== undefined) return known
+    const isNormalized = !options.isExact || before.settingsOf(subject).normalize === true
+    // Confluent checks defaults only when it normalizes, and generators such as Debezium rely on that.
+    if (given.format === 'avro' && isNormalized && options.dialect !== 'pulsar' && options.id === undefined)
+      checkDefaults(first.compiled as AvroSchema)
+    const isRewritten =
+      isNormalized && options.isExact !== undefined && given.format === 'protobuf' && !isDescriptor(given.schema)
+    const source = isRewritten
+      ? { ...given, schema: (first.compiled as ProtobufSchema).text(true) ?? given.schema }
+      : given
     return this.journal.change(async (catalog) => {
-      const candidate = source.references.length > 0 ? await this.#compiler.candidate(source, catalog) : first
-      return this.#addition(catalog, { ...options, ...candidate, subject, source })
+      const candidate =
+        isRewritten || source.references.length > 0 ? await this.#compiler.candidate(source, catalog) : first
+      return this.#registration(catalog, { subject, source, candidate }, options).decide(Math.floor(this.#parts.now()))
     })
   }
 
   /** Returns the reasons why the schema is not compatible. Rejects with `InvalidSchema` or `NoSchema`. */
-  async check(subject: string, source: Source, options: CheckOptions = {}): Promise<string[]> {
-    const only = options.version === undefined ? undefined : await this.get(subject, options.version)
+  async check(subject: string, source: Source, { dialect, level, version }: CheckOptions = {}): Promise<string[]> {
+    const only = version === undefined ? undefined : await this.get(subject, version)
     const catalog = await this.current()
     const candidate = await this.#compiler.candidate(source, catalog)
-    const versions = catalog.versionsOf(subject)
+    const registration = this.#registration(catalog, { subject, source, candidate }, { dialect })
     // `register` accepts a schema that the subject has, whatever came later.
-    if ((only ?? options.level) === undefined && versions.some(({ print }) => print === candidate.print)) return []
-    return this.#problems(candidate, only ? [only] : versions, catalog, options)
+    if ((only ?? level) === undefined && (await registration.known()) !== undefined) return []
+    return registration.problems(only && [only], level)
   }
 
   /** Resolves with the numbers of the deleted versions. Rejects with `NoSchema` or `SchemaRefused`. */
-  delete(subject: string, { version, permanent: isPermanent = false }: DeleteOptions = {}): Promise<number[]> {
+  delete(subject: string, options: DeleteOptions = {}): Promise<number[]> {
+    const { version, permanent: isPermanent = false, isVisible = () => true } = options
     return this.journal.change((catalog) => {
       const all = isPermanent ? (catalog.subjects.get(subject) ?? []) : catalog.versionsOf(subject)
       const versions = all.map((each) => each.version).filter((each) => (version ?? each) === each)
@@ -140,8 +153,10 @@ export class NamespaceSchemas {
         .flat()
         .find((each) => isKept(each) && (isPermanent || !each.isDeleted) && !each.references.every(isKept))
       if (referrer !== undefined) {
-        const sentence = `version ${referrer.version} of ${referrer.subject} refers to ${subject}: delete that version first`
-        throw refused(subject, 'referenced', sentence)
+        const name = isVisible(referrer.subject)
+          ? `version ${referrer.version} of ${referrer.subject}`
+          : 'another subject'
+        throw referenced(subject, referrer.references.find((each) => !isKept(each))?.version, name)
       }
       if (this.#parts.isRequired(subject) && !catalog.versionsOf(subject).some(isKept))
         throw refused(subject, 'required', `subject ${subject} is required: run \`grapevine schema release\` first`)
@@ -157,81 +172,29 @@ export class NamespaceSchemas {
       if (JSON.stringify(settings) === JSON.stringify(before ?? {})) return { result: undefined }
       if (before === undefined && catalog.settings.size >= limits.schemaVersionsMax)
         throw refused(subject, 'full', 'too many subjects have settings: remove some settings')
+      const growth = settingsBytesOf(settings) - settingsBytesOf(before)
+      if (settingsBytesOf(settings) > limits.schemaContractBytesMax)
+        throw refused(subject, 'full', `the settings have more than ${limits.schemaContractBytesMax} bytes`)
+      if (growth > 0 && catalog.bytes + growth > limits.schemaTotalBytesMax)
+        throw refused(subject, 'full', 'the namespace is full: delete unused versions permanently')
       return { result: undefined, change: { type: 'settings', subject, settings } }
     })
   }
 
-  /** Returns a Protobuf schema as its descriptor in base64. */
-  async serialized(version: Version): Promise<string> {
-    if (version.format !== 'protobuf' || /^[A-Za-z0-9+/]+={0,2}$/.test(version.schema)) return version.schema
-    return ((await this.#compiler.of(version, this.journal.catalog)) as ProtobufSchema).serialized()
+  /** Returns a Protobuf schema as its descriptor in base64, or as text. Other schemas have only one notation. */
+  async written(version: Version, notation: 'descriptor' | 'text'): Promise<string> {
+    const isBinary = isDescriptor(version.schema)
+    if (version.format !== 'protobuf' || isBinary === (notation === 'descriptor')) return version.schema
+    const compiled = (await this.#compiler.of(version, this.journal.catalog)) as ProtobufSchema
+    return isBinary ? (compiled.text() ?? version.schema) : compiled.serialized()
   }
 
-  async #addition(
+  #registration(
     catalog: Catalog,
-    asked: RegisterOptions & Candidate & { subject: string; source: Source },
-  ): Promise<Decision<Version>> {
-    const { subject, source, print, label, imported } = asked
-    const versions = catalog.versionsOf(subject)
-    const known = versions.findLast((each) => each.print === print && (imported?.id ?? each.id) === each.id)
-    if (known !== undefined) return { result: known }
-    requireWritable(catalog, subject)
-    const isImport = catalog.settingsOf(subject).mode === 'import'
-    if (imported !== undefined && !isImport)
-      throw refused(subject, 'mode', `subject ${subject} is not in the mode IMPORT, so it chooses its own numbers`)
-    const reasons = isImport ? [] : await this.#problems(asked, versions, catalog, asked)
-    if (reasons.length > 0) throw incompatible(subject, reasons)
-    const bytes = source.schema.length + JSON.stringify(label ?? '').length
-    if (catalog.versionCount >= limits.schemaVersionsMax || catalog.bytes + bytes > limits.schemaTotalBytesMax)
-      throw refused(subject, 'full', 'the namespace has too many schemas: delete unused versions permanently')
-    const id = imported?.id ?? catalog.idOf(print) ?? catalog.lastId + 1
-    const version = imported?.version ?? (catalog.subjects.get(subject)?.at(-1)?.version ?? 0) + 1
-    const [other] = catalog.withId(id)
-    if ((other !== undefined && other.print !== print) || catalog.find(subject, version) !== undefined)
-      throw refused(subject, 'taken', `the id ${id} or version ${version} of ${subject} belongs to another schema`)
-    const added = { subject, version, id, time: Math.floor(this.#parts.now()), label }
-    const schema = { ...source, print }
-    return {
-      result: { ...schema, ...added, schema: (other ?? source).schema, isDeleted: false },
-      change: { type: 'add', ...added, schema: other === undefined ? schema : undefined },
-    }
-  }
-
-  async #problems(
-    { compiled, print }: Candidate,
-    versions: readonly Version[],
-    catalog: Catalog,
-    { dialect = 'standard', level: asked }: CheckOptions,
-  ): Promise<string[]> {
-    const latest = versions.at(-1)
-    if (latest === undefined) return []
-    const { compatibility, isFrozen } = catalog.settingsOf(latest.subject)
-    if (isFrozen && asked === undefined) return ["Pulsar's strategy ALWAYS_INCOMPATIBLE allows no further version"]
-    const level = asked ?? compatibility ?? (dialect === 'pulsar' ? 'full' : 'backward')
-    const budget = new Budget()
-    const compare = (reader: Compiled, writer: Compiled, lead: string) =>
-      problemsOf(reader, writer, budget, dialect).map((problem) => `${lead}: ${problem.slice(0, 500)}`)
-    for (const version of level === 'none' ? [] : level.endsWith('transitive') ? versions.toReversed() : [latest]) {
-      if (version.print === print) continue
-      const earlier = await this.#compiler.of(version, catalog)
-      const name = `version ${version.version}`
-      if (earlier.kind !== compiled.kind) return [`${name} is of type ${earlier.kind}, not ${compiled.kind}`]
-      const problems = [
-        ...(level.startsWith('forward') ? [] : compare(compiled, earlier, `it cannot read values of ${name}`)),
-        ...(level.startsWith('backward') ? [] : compare(earlier, compiled, `${name} cannot read its values`)),
-      ]
-      if (problems.length > 0) return problems.slice(0, limits.schemaReasonsMax)
-    }
-    return []
-  }
-}
-
-function problemsOf(reader: Compiled, writer: Compiled, budget: Budget, dialect: Dialect): string[] {
-  try {
-    return reader.problemsReading(writer, budget, dialect)
-  } catch (error) {
-    if (error instanceof TooComplex || error instanceof RangeError) return ['the schemas are too complex to compare']
-    throw error
+    asked: { subject: string; source: Source; candidate: Candidate },
+    options: RegisterOptions,
+  ): Registration {
+    return new Registration({ ...asked, catalog, compiler: this.#compiler }, options)
   }
 }
 
@@ -241,9 +204,4 @@ function checkDefaults(schema: AvroSchema): void {
   } catch (error) {
     throw invalidSchema((error as Error).message, error)
   }
-}
-
-function requireWritable(catalog: Catalog, subject: string): void {
-  if (catalog.settingsOf(subject).mode === 'read-only')
-    throw refused(subject, 'mode', `subject ${subject} is in the mode READONLY: change the mode first`)
 }

@@ -15,20 +15,27 @@ interface Attempt {
   readonly isFramed: boolean
 }
 
+export interface ValuesParts {
+  /** Decides about JSON for an Avro or Protobuf schema, if the subject has no setting for that. */
+  toleratesJson(): boolean
+}
+
 export class Values implements SchemaJudge {
   readonly #journal: Journal
   readonly #compiler: Compiler
+  readonly #parts: ValuesParts
 
-  constructor(journal: Journal, compiler: Compiler) {
+  constructor(journal: Journal, compiler: Compiler, parts: ValuesParts) {
     this.#journal = journal
     this.#compiler = compiler
+    this.#parts = parts
   }
 
   fitsNow(subject: string, value: Uint8Array, named?: number): boolean {
     const budget = new Budget()
-    return this.#attemptsFor(subject, value, named).some(({ version, isFramed }) => {
-      const compiled = this.#compiler.cached(version)
-      return compiled !== undefined && misfitOf(compiled, value, isFramed, budget) === undefined
+    return this.#attemptsFor(subject, value, named).some((attempt) => {
+      const compiled = this.#compiler.cached(attempt.version)
+      return compiled !== undefined && this.#misfitOf(compiled, value, attempt, budget) === undefined
     })
   }
 
@@ -65,8 +72,8 @@ export class Values implements SchemaJudge {
     const attempts = this.#attemptsFor(subject, value, named)
     const budget = new Budget()
     let first: Violation | undefined
-    for (const { version, isFramed } of attempts) {
-      const misfit = misfitOf(await this.#compiler.of(version, catalog), value, isFramed, budget)
+    for (const attempt of attempts) {
+      const misfit = this.#misfitOf(await this.#compiler.of(attempt.version, catalog), value, attempt, budget)
       if (misfit === undefined) return undefined
       first ??= { field: misfit.field, reason: misfit.reason }
     }
@@ -93,17 +100,22 @@ export class Values implements SchemaJudge {
     }
     return attempts
   }
-}
 
-function misfitOf(compiled: Compiled, value: Uint8Array, isFramed: boolean, budget: Budget): Misfit | undefined {
-  const bytes = buffer(value)
-  try {
-    const json = isFramed || compiled.checkJson === undefined ? undefined : parsed(bytes)
-    if (json === undefined) compiled.read(bytes.subarray(isFramed ? framingBytes : 0), budget, isFramed)
-    else if (typeof json === 'object' || !isReadable(compiled, bytes, budget)) compiled.checkJson?.(json, budget)
-    return undefined
-  } catch (error) {
-    return asMisfit(error)
+  #misfitOf(compiled: Compiled, value: Uint8Array, { version, isFramed }: Attempt, budget: Budget): Misfit | undefined {
+    const bytes = buffer(value)
+    try {
+      const json = isFramed || compiled.checkJson === undefined ? undefined : parsed(bytes)
+      if (json === undefined) compiled.read(bytes.subarray(isFramed ? framingBytes : 0), budget, isFramed)
+      else if (typeof json === 'object' || !isReadable(compiled, bytes, budget)) {
+        compiled.checkJson?.(json, budget)
+        const choice = this.#journal.catalog.settings.get(version.subject)?.json
+        if (choice === undefined ? !this.#parts.toleratesJson() : choice === 'refuse')
+          return new Misfit(`is JSON, which consumers of ${compiled.kind} cannot decode`)
+      }
+      return undefined
+    } catch (error) {
+      return asMisfit(error)
+    }
   }
 }
 

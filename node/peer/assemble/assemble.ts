@@ -11,7 +11,6 @@ import { MeshNamespaces } from '../../broker/namespaces.ts'
 import { Parameters } from '../../broker/parameters.ts'
 import { Scheduler } from '../../broker/schedules.ts'
 import { MeshTenants } from '../../broker/tenants.ts'
-import { UnmetOptions } from '../../broker/unmet-options.ts'
 import { Usage } from '../../broker/usage.ts'
 import { MeshUsers } from '../../broker/users.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -33,10 +32,7 @@ export async function assemble(assembly: Assembly): Promise<void> {
   await resume(assembly, assembly.rooms)
 }
 
-function withAdministration(
-  { options, ports, events, peer, onClose }: Assembly,
-  rooms: NetworkRooms & MessagingRooms,
-): Rooms {
+function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
   const { clock, random } = ports
   const { store, host, presence, entries, exchange, calls, members, friends, sync } = rooms
   const { placement, topics, groups, logs } = rooms
@@ -76,7 +72,6 @@ function withAdministration(
   const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
   const namespaces = new MeshNamespaces({ ...rooms, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)
-  const unmet = new UnmetOptions(events, options.strict)
   const parameters = new Parameters(entries, users.accounts, tell)
   const inventory = new Inventory({
     ...rooms,
@@ -92,7 +87,7 @@ function withAdministration(
       freeBytes: await ports.disk.freeBytes?.().catch(expecting(...diskErrors)),
     }),
   })
-  const administration = { unmet, parameters, inventory, users, connections, tenancy, usage, hasNamespace }
+  const administration = { parameters, inventory, users, connections, tenancy, usage, hasNamespace }
   const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,

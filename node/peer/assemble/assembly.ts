@@ -9,6 +9,7 @@ import type { Application } from '../../broker/application.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Scheduler } from '../../broker/schedules.ts'
 import type { MeshSchemas } from '../../broker/schemas.ts'
+import type { UnmetOptions } from '../../broker/unmet-options.ts'
 import type { PinningDisk } from '../../cluster/backup/pins.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
@@ -106,6 +107,7 @@ export interface MessagingRooms {
   queues: Queues
   earlySends: EarlySends
   secondDisk: SecondDisk
+  unmet: UnmetOptions
   requests: Requests
   logs: Logs
   subjects: Subjects

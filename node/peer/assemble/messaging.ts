@@ -2,6 +2,7 @@ import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../../base/wire/topic.ts'
 import { MeshSchemas } from '../../broker/schemas.ts'
+import { UnmetOptions } from '../../broker/unmet-options.ts'
 import { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { Commits } from '../../messaging/commit/commits.ts'
@@ -184,7 +185,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => logs.close())
   onClose(() => logs.bindings.close())
-  const schemas: MeshSchemas = new MeshSchemas({ logs, gate, met: () => queues.rules.catalog.refresh() })
+  const unmet = new UnmetOptions(events, options.strict)
+  const schemas: MeshSchemas = new MeshSchemas({ logs, gate, unmet, met: () => queues.rules.catalog.refresh() })
   const subjects: Subjects = new Subjects({
     ...shared,
     race,
@@ -214,5 +216,5 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => commits.close())
   const rooms = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...rooms, earlySends, subjects, schemas, commits, secondDisk }
+  return { ...rooms, earlySends, subjects, schemas, commits, secondDisk, unmet }
 }

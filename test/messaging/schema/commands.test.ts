@@ -30,12 +30,14 @@ test(
       await run(`schema create ${format}-value ${join(folder, format)} --schema-format ${format}`)
     }
     await run('schema set avro-value --compatibility full')
-    await run('schema require avro')
+    assert.match((await ok(peer.run('schema require avro --namespace shop'.split(' ')))).stderr, 'also accepts JSON')
     assert.match(await run('schema list'), /^avro-value +avro +1 +full +yes\njson-value +json +1 +backward +no$/m)
     assert.is(await run('schema show avro-value --number 1'), `${order()}\n`)
     const refused = await peer.run(['pub', 'avro', '{"id":"x"}', '--namespace', 'shop'])
     assert.match(refused.stderr, 'field id is not of type int')
     assert.is(refused.code, 1)
+    await run('schema require avro --json-values refuse')
+    assert.match((await peer.run(['pub', 'avro', '{"id":1}', '--namespace', 'shop'])).stderr, 'is JSON')
     await run('schema release avro')
 
     const shop = peer.client.namespace('shop')
@@ -78,7 +80,9 @@ test(
   'schemas survive a crash of all peers, and `log recover` makes them changeable after the loss of two peers',
   async (tools) => {
     const { peers, restart } = await clusterOf(tools)
-    const added = await peers[0].client.schemas().register('orders-value', avro())
+    const metadata = { properties: { owner: 'shop' } }
+    const added = await peers[0].client.schemas().register('orders-value', { ...avro(), metadata })
+    assert.equal(added.metadata, metadata)
     await peers[1].client.schemas().setRequired('orders', true)
     const hasVoters = async () => {
       const [{ voters }] = (await peers[0].client.log('$schemas.log').status()).state

@@ -63,6 +63,13 @@ const changes: [string, SchemaDefinition, SchemaDefinition, string][] = [
   ['a field is renamed and widened', proto('int32 a = 1;'), proto('int64 b = 1;'), 'backward forward'],
   ['a field changes its encoding', proto('int32 a = 1;'), proto('sint32 a = 1;'), ''],
   ['a number becomes repeated', proto('int32 a = 1;'), proto('repeated int32 a = 1;'), 'backward'],
+  ['an optional number becomes repeated', proto('optional int32 a = 1;'), proto('repeated int32 a = 1;'), ''],
+  [
+    'a oneof is renamed and shrinks',
+    proto('oneof o { int32 a = 1; bool b = 2; }'),
+    proto('oneof p { int32 a = 1; }'),
+    'forward',
+  ],
   ['a message is added', proto(''), proto('', 'message N {}'), 'backward'],
   ['a required field is added', proto('', '', 2), proto('required int32 a = 1;', '', 2), ''],
   [
@@ -132,6 +139,23 @@ for (const [format, { name, parts, whole }] of Object.entries(referring))
     assert.is((await refusal(schemas.delete('money'))).data.reason, 'referenced')
     assert.equal(await schemas.delete('money', { version: 2 }), [2])
   })
+
+test('an imported Protobuf message may move to another package, but must keep its encoding', async ({ use }) => {
+  const schemas = (await peerOf(use)).schemas()
+  const from = async (name: string, type: string) => {
+    await schemas.register(name, {
+      format: 'protobuf',
+      schema: `syntax = "proto3"; package ${name}; message N { ${type} a = 1; }`,
+    })
+    return {
+      ...proto(`map<string, ${name}.N> n = 1;`, 'import "n.proto";'),
+      references: [{ name: 'n.proto', subject: name, version: 1 }],
+    }
+  }
+  await schemas.register('m', await from('a', 'int32'))
+  assert.equal(await schemas.check('m', await from('b', 'int64')), [])
+  assert.match((await schemas.check('m', await from('c', 'string'))).join(), 'written as int32 but read as string')
+})
 
 test("Avro schemas may have the names that Apache Avro's Java library accepts", async ({ use }) => {
   const schemas = (await peerOf(use)).schemas()

@@ -53,7 +53,8 @@ test('bad requests get the errors of the API', async ({ use }) => {
     ['POST', 'subjects/a/versions', undefined, 42201],
     ['GET', 'subjects/a/versions/first', undefined, 42202],
     ['GET', 'subjects/%zz/versions', undefined, 400],
-    ['GET', 'schemas/ids/one', undefined, 40403],
+    ['GET', 'schemas/ids/one', undefined, 404],
+    ['GET', 'schemas/ids/1', undefined, 40403],
     ['PUT', 'config', { compatibility: 'SOME' }, 42203],
     ['PUT', 'mode', { mode: 'SOME' }, 42204],
     ['GET', 'exporters', undefined, 404],
@@ -88,6 +89,23 @@ test('a user logs in, sees only its own namespace, and needs permissions on the 
     ann('PUT', 'config', { compatibility: 'NONE' }),
     ann('PUT', 'mode/orders-value', { mode: 'IMPORT' }),
   ]
+  await peer.users.add('root', { password: 'password of root' })
+  await peer.users.setRights('root', 'shop', { configure: '^orders$', write: '', read: '' })
+  const root = login('root')
+  const references = [{ name: 'a', subject: 'orders-value', version: 1 }]
+  await peer.schemas({ namespace: 'shop' }).register('secret-value', { format: 'avro', schema: '"int"', references })
+  assert.match(
+    (await root('DELETE', 'subjects/orders-value')).message,
+    /^One or more references exist .*=orders-value,version=1}.$/,
+  )
+  assert.is((await root('PUT', 'config/orders-key', { alias: 'wages-value' })).alias, 'wages-value')
+  forbidden.push(
+    ann('GET', 'subjects/orders-key/versions'),
+    ann('POST', 'subjects/orders-key/versions', int),
+    root('DELETE', 'subjects/orders-key'),
+    root('POST', 'subjects/orders-value/versions', int),
+    root('PUT', 'config', { normalize: true }),
+  )
   for (const { error_code: code } of await Promise.all(forbidden)) assert.is(code, 40301)
 })
 
@@ -113,27 +131,14 @@ test("deleted schemas, pages and missing settings get Confluent's answers", asyn
     ['GET', 'mode/live', 40409],
     ['DELETE', 'config/unknown', 40401],
     ['DELETE', 'mode/live', 40401],
-    ['PUT', 'config/live', { compatibility: 'full' }, { compatibility: 'full' }],
-    ['GET', 'config/live', { compatibilityLevel: 'FULL' }],
+    ['PUT', 'config/live', { normalize: true, compatibility: 'FULL' }, { compatibility: 'full' }],
+    ['GET', 'config/live', { normalize: true, compatibilityLevel: 'FULL' }],
     ['PUT', 'mode/live', { mode: 'READONLY' }, { mode: 'readonly' }],
   ]
   for (const [method, path, right, body] of table) {
     const answer = await ask(method, path, body)
     assert.equal(answer.error_code ?? answer, right, `${method} ${path}`)
   }
-})
-
-test('rules and metadata are refused instead of dropped, unless they are empty', async ({ use }) => {
-  const { endpoint } = use(await serveSchemaRegistry({ peer: await peerOf(use), listen: '127.0.0.1:0' }))
-  const ask = clientOf(endpoint)
-  const register = (more: object) => ask('POST', 'subjects/a/versions', { schema: '"int"', ...more })
-  const ruleSet = { domainRules: [{ name: 'hide', type: 'ENCRYPT' }] }
-  for (const more of [{ ruleSet }, { metadata: { tags: { a: ['PRIVATE'] } } }, { metadata: { properties: { a: '' } } }])
-    assert.is((await register(more)).error_code, 42201)
-  for (const more of [{ defaultRuleSet: ruleSet }, { alias: 'b' }])
-    assert.is((await ask('PUT', 'config', { compatibility: 'NONE', ...more })).error_code, 42205)
-  assert.equal([await ask('GET', 'subjects'), await ask('GET', 'config')], [[], { compatibilityLevel: 'BACKWARD' }])
-  assert.is((await register({ metadata: null, ruleSet: { domainRules: [], migrationRules: null } })).id, 1)
 })
 
 test.run()

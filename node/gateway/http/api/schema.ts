@@ -1,6 +1,6 @@
 /** Defines the routes for schemas. */
 import { z } from 'zod'
-import type { SchemaDefinition, SchemaSummary, SchemaVersion } from '../../../base/types.ts'
+import type { RequireOptions, SchemaDefinition, SchemaSummary, SchemaVersion } from '../../../base/types.ts'
 import { answer, type Definitions, type Given } from './definition.ts'
 
 const inNamespace = z.strictObject({ namespace: z.string().optional() })
@@ -9,6 +9,7 @@ const defined = named.extend({
   definition: z.looseObject({ format: z.string(), schema: z.unknown() }) as z.ZodType as Given<SchemaDefinition>,
 })
 const record = z.strictObject({ value: z.base64(), headers: z.record(z.string(), z.string()).optional() })
+const requireOptions = z.looseObject({}) as z.ZodType as Given<RequireOptions>
 
 export const schemaApi = {
   'GET /v1/schemas': {
@@ -47,7 +48,7 @@ export const schemaApi = {
   },
   'POST /v1/schema/require': {
     summary: 'Makes a topic, queue or log refuse values that do not fit its schema, or accept all values again.',
-    body: inNamespace.extend({ name: z.string(), isRequired: z.boolean() }),
+    body: inNamespace.extend({ name: z.string(), isRequired: z.boolean(), options: requireOptions.optional() }),
   },
   'POST /v1/schema/decode': {
     summary: 'Decodes values, given as base64, with the schemas that they name. Returns JSON text or null for each.',

@@ -14,7 +14,7 @@ export function schemaHandlers(peer: Peer): Handlers<typeof schemaApi> {
     'POST /v1/schema/delete': ({ body }) => schemasOf(body).delete(body.subject, body.options),
     'POST /v1/schema/compatibility': ({ body }) =>
       schemasOf(body).setCompatibility(body.level as Compatibility | null, body.subject),
-    'POST /v1/schema/require': ({ body }) => schemasOf(body).setRequired(body.name, body.isRequired),
+    'POST /v1/schema/require': ({ body }) => schemasOf(body).setRequired(body.name, body.isRequired, body.options),
     'POST /v1/schema/decode': ({ body }) =>
       schemasOf(body).decode(
         body.name,

@@ -1,6 +1,16 @@
 /** The format `avro`. */
-import { Budget, type Compiled, type Dialect, type Imported, isObject, Misfit, sortedJson } from '../compiled.ts'
+import {
+  Budget,
+  type Compiled,
+  type Dialect,
+  type Forms,
+  type Imported,
+  isObject,
+  Misfit,
+  sortedJson,
+} from '../compiled.ts'
 import { Cursor } from '../cursor.ts'
+import { avroForms } from './forms.ts'
 import { avroProblems } from './resolution.ts'
 import { type AvroRecord, type AvroType, defaultOf, parseAvro } from './types.ts'
 import { checkAvroJson, readAvro } from './values.ts'
@@ -8,15 +18,25 @@ import { checkAvroJson, readAvro } from './values.ts'
 export class AvroSchema implements Compiled {
   readonly kind = 'Avro'
   readonly canonical: string
+  readonly #text: string
   readonly #type: AvroType
   readonly #records: readonly AvroRecord[]
 
   /** Throws if the schema is invalid. */
   constructor(text: string, imported: readonly Imported[] = []) {
     const { type, records } = parseAvro(text, imported)
+    this.#text = text
     this.#type = type
     this.#records = records
     this.canonical = sortedJson(JSON.parse(text, simplified))
+  }
+
+  forms(): Forms {
+    return avroForms(this.#text)
+  }
+
+  fieldNames(): string[] {
+    return 'fields' in this.#type ? this.#type.fields.map(({ name }) => name) : []
   }
 
   /** Throws if a default does not fit its field. Pulsar's clients generate such schemas, so this is a separate step. */

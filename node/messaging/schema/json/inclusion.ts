@@ -1,33 +1,33 @@
 /**
  * Decides whether a reader's JSON Schema accepts every value that a writer's schema accepts. That question has no
- * practical general answer, so these rules are cautious: a keyword without a rule must be equal in both schemas.
+ * practical general answer, so these rules are cautious. As at Confluent, there are two exceptions: a reader's
+ * `oneOf` counts as `anyOf`, and a required property with a default may be missing.
  */
 import { limits } from '../../../base/limits.ts'
-import { type Budget, isObject, type JsonObject, placeOf, sortedJson } from '../compiled.ts'
+import { type Budget, placeOf } from '../compiled.ts'
+import { below, type Part } from './documents.ts'
+import { listOf, objectOf } from './keywords.ts'
+import { narrowingsOf, stricter, typesOf } from './narrowing.ts'
+import {
+  branchesOf,
+  closureOf,
+  conditionals,
+  conjunctsOf,
+  dynamicTargetsOf,
+  isSame,
+  partsAt,
+  partsIn,
+  type Slot,
+} from './structure.ts'
 
-export interface JsonDocument {
-  readonly root: unknown
-  /** The referenced schemas, by the names of the references. */
-  readonly others: ReadonlyMap<string, unknown>
+export function jsonProblems(reader: Part, writer: Part, budget: Budget): string[] {
+  return new Inclusion(budget).of(reader, writer, '')
 }
 
-/** A subschema, and the document in which its references are resolved. */
-interface Part {
-  readonly schema: unknown
-  readonly document: JsonDocument
-}
-
-const lowerBounds = ['minimum', 'exclusiveMinimum', 'minLength', 'minItems', 'minProperties']
-const upperBounds = ['maximum', 'exclusiveMaximum', 'maxLength', 'maxItems', 'maxProperties']
-const mustBeEqual = `pattern uniqueItems not if then else contains minContains maxContains propertyNames dependencies
-  dependentRequired dependentSchemas patternProperties unevaluatedProperties unevaluatedItems $dynamicRef
-  $recursiveRef`.split(/\s+/)
-const allTypes = ['null', 'boolean', 'object', 'array', 'number', 'string']
-
-export function jsonProblems(reader: JsonDocument, writer: JsonDocument, budget: Budget): string[] {
-  const whole = (document: JsonDocument) => ({ schema: document.root, document })
-  return new Inclusion(budget).of(whole(reader), whole(writer), '')
-}
+const fewest = (all: string[][]) => all.reduce((one, other) => (other.length < one.length ? other : one))
+const keysIn = (parts: Part[], keyword: string) => [
+  ...new Set(parts.flatMap(({ keywords }) => Object.keys(objectOf(keywords[keyword])))),
+]
 
 class Inclusion {
   readonly #budget: Budget
@@ -39,10 +39,11 @@ class Inclusion {
   }
 
   of(reader: Part, writer: Part, path: string): string[] {
-    this.#budget.spend(50 + this.#open.length, this.#open.length)
-    if (reader.schema === true || reader.schema === undefined || writer.schema === false) return []
+    this.#budget.spend(50 + this.#open.length)
+    if (reader.schema === true || writer.schema === false) return []
     if (reader.schema === false) return [`${placeOf(path)} can be written, but the reader does not allow it`]
     if (this.#open.some(([one, other]) => one === reader.schema && other === writer.schema)) return []
+    if (isSame(reader, writer, this.#budget)) return []
     this.#open.push([reader.schema, writer.schema])
     const problems = this.#compare(reader, writer, path)
     this.#open.pop()
@@ -50,144 +51,145 @@ class Inclusion {
   }
 
   #compare(reader: Part, writer: Part, path: string): string[] {
-    const [read, written] = [keywordsOf(reader), keywordsOf(writer)]
-    const fewest = (all: string[][]) => all.reduce((one, other) => (other.length < one.length ? other : one))
+    const choicesOf = (part: Part, keywords = ['anyOf', 'oneOf']) =>
+      keywords.filter((keyword) => keyword in part.keywords).map((keyword) => partsIn(part, keyword))
     // A writer's value satisfies all of these parts, so it is enough if the reader includes one of them.
-    const narrower = conjunctsOf(writer).map((part) => this.of(reader, part, path))
-    const ways = alternativesOf(writer)
-    if (ways.length > 0) narrower.push(ways.flatMap((way) => this.of(reader, way, path)))
+    const narrower = [
+      ...conjunctsOf(writer).map((part) => this.of(reader, part, path)),
+      ...choicesOf(writer).map((ways) => ways.flatMap((way) => this.of(reader, way, path))),
+    ]
     if (narrower.some(({ length }) => length === 0)) return []
-    const choices = alternativesOf(reader).map((way) => this.of(way, writer, path))
+    const types = typesOf(writer.keywords)
+    const texts = [
+      ...narrowingsOf(reader.keywords, writer.keywords, this.#budget),
+      ...this.#stricterApplicators(reader, writer, types).map(stricter),
+    ]
+    const changed = ['anyOf', 'oneOf'].filter((keyword) => !isSame(reader, writer, this.#budget, [keyword]))
     const problems = [
       ...conjunctsOf(reader).flatMap((part) => this.of(part, writer, path)),
-      ...(choices.length > 0 ? fewest(choices) : []),
-      ...this.#keywordProblems(read, written).map((text) => `${placeOf(path)} ${text}`),
-      ...(typesOf(written).includes('object') ? this.#propertyProblems(reader, writer, path) : []),
-      ...(typesOf(written).includes('array') ? this.#itemProblems(reader, writer, path) : []),
+      ...choicesOf(reader, changed).flatMap((ways) => fewest(ways.map((way) => this.of(way, writer, path)))),
+      ...texts.map((text) => `${placeOf(path)} ${text}`),
+      ...(types.includes('object') ? this.#propertyProblems(reader, writer, path) : []),
+      ...(types.includes('array') ? this.#itemProblems(reader, writer, path) : []),
     ]
-    if (typeof read.$ref === 'string' && targetOf(reader) === undefined && read.$ref !== written.$ref)
-      problems.push(`${placeOf(path)} refers to ${read.$ref}, which cannot be compared`)
-    return problems.length > 0 && narrower.length > 0 && written.type === undefined ? fewest(narrower) : problems
+    return problems.length > 0 && narrower.length > 0 && !writer.keywords.type ? fewest(narrower) : problems
   }
 
-  #keywordProblems(read: JsonObject, written: JsonObject): string[] {
-    const textOf = (value: unknown) => {
-      const text = sortedJson(value)
-      this.#budget.spend(text.length)
-      return text
+  /** Returns the reader's keywords that are compared only with the same keyword of the writer, and are stricter. */
+  #stricterApplicators(reader: Part, writer: Part, types: readonly string[]): string[] {
+    const [read, written] = [reader.keywords, writer.keywords]
+    const includes = (one: Part, other: Part) => this.of(one, other, '').length === 0
+    const widens = (keyword: string) => includes(below(reader, read[keyword]), below(writer, written[keyword]))
+    const narrows = (keyword: string) => includes(below(writer, written[keyword]), below(reader, read[keyword]))
+    const isKept = (keyword: string) => isSame(reader, writer, this.#budget, [keyword])
+    const [isObject, isArray] = [types.includes('object'), types.includes('array')]
+    const rules: Record<string, () => boolean> = {
+      $dynamicRef: () => dynamicTargetsOf(reader).length === 1 || isKept('$dynamicRef'),
+      not: () => 'not' in written && narrows('not'),
+      if: () => !('then' in read || 'else' in read) || (isKept('if') && widens('then') && widens('else')),
+      propertyNames: () => !isObject || widens('propertyNames'),
+      dependentSchemas: () =>
+        !isObject ||
+        Object.entries(objectOf(read.dependentSchemas)).every(([name, schema]) =>
+          includes(below(reader, schema), below(writer, objectOf(written.dependentSchemas)[name])),
+        ),
+      // Confluent compares this keyword even where it has no effect.
+      additionalItems: () => !isArray || 'items' in read || widens('additionalItems'),
+      contains: () => {
+        const [min, sent] = [
+          Number(read.minContains ?? 1),
+          'contains' in written ? Number(written.minContains ?? 1) : 0,
+        ]
+        return !isArray || min === 0 || (sent >= min && widens('contains'))
+      },
+      maxContains: () =>
+        !isArray ||
+        !('contains' in read) ||
+        ('contains' in written && Number(written.maxContains) <= Number(read.maxContains) && narrows('contains')),
     }
-    const [types, accepted] = [typesOf(written), typesOf(read)]
-    const lost = types.filter(
-      (type) => !accepted.includes(type) && (type !== 'integer' || !accepted.includes('number')),
-    )
-    if (lost.length > 0) return [`is written as ${lost.join(' or ')} but read as ${accepted.join(' or ')}`]
-    const problems: string[] = []
-    const [values, allowed] = [valuesOf(written)?.map(textOf), valuesOf(read)?.map(textOf)]
-    const known = new Set(allowed)
-    const missing = allowed && (values?.filter((value) => !known.has(value)) ?? ['any value'])
-    if (missing?.length) problems.push(`can be ${missing.slice(0, 20).join(', ')}, which the reader does not allow`)
-    for (const [keyword, value] of Object.entries(read)) {
-      if (!appliesTo(keyword, types)) continue
-      const other = written[keyword]
-      const isNumber = typeof value === 'number'
-      const isStricter =
-        (isNumber && lowerBounds.includes(keyword) && !(Number(other) >= value)) ||
-        (isNumber && upperBounds.includes(keyword) && !(Number(other) <= value)) ||
-        (isNumber && keyword === 'multipleOf' && Number(other) % value !== 0) ||
-        (mustBeEqual.includes(keyword) &&
-          !(keyword === 'uniqueItems' && value === false) &&
-          textOf(value) !== textOf(other))
-      if (isStricter) problems.push(`has a stricter or different \`${keyword}\` in the reader`)
-    }
-    return problems
+    return Object.keys(rules).filter((keyword) => keyword in read && !rules[keyword]?.())
   }
 
   #propertyProblems(reader: Part, writer: Part, path: string): string[] {
-    const [read, written] = [keywordsOf(reader), keywordsOf(writer)]
-    const [declared, sent] = [objectOf(read.properties), objectOf(written.properties)]
-    const isSent = new Set(listOf(written.required))
-    this.#budget.spend(isSent.size + listOf(read.required).length)
-    const problems = listOf(read.required)
-      .filter((name) => !isSent.has(name) && !Object.hasOwn(objectOf(declared[String(name)]), 'default'))
+    const { required, properties } = reader.keywords
+    const isSent = new Set(this.#always(writer).flatMap(({ keywords }) => listOf(keywords.required)))
+    this.#budget.spend(isSent.size + listOf(required).length)
+    const problems = listOf(required)
+      .filter((name) => !isSent.has(name) && !Object.hasOwn(objectOf(objectOf(properties)[String(name)]), 'default'))
       .map((name) => `${placeOf(`${path}.${name}`)} is required by the reader, but may not be written`)
-    const partOf = (part: Part, name: string | undefined): Part => {
-      const { properties, additionalProperties, patternProperties } = keywordsOf(part)
-      if (name !== undefined && Object.hasOwn(objectOf(properties), name))
-        return { ...part, schema: objectOf(properties)[name] }
-      // The writer may have allowed this name through a pattern.
-      const isUnknown = part === writer && patternProperties && (name !== undefined || !read.patternProperties)
-      return { ...part, schema: isUnknown ? true : additionalProperties }
-    }
-    for (const name of new Set([...Object.keys(declared), ...Object.keys(sent)])) {
-      const other = partOf(writer, name)
-      const found = this.of(partOf(reader, name), other, `${path}.${name}`)
-      const isOpen = found.length > 0 && (other.schema ?? true) === true && !Object.hasOwn(sent, name)
-      const text = 'is new in the reader, but the writer allows any value there: set `additionalProperties` to false'
-      problems.push(...(isOpen ? [`${placeOf(`${path}.${name}`)} ${text}`] : found))
-    }
-    return [...problems, ...this.of(partOf(reader, undefined), partOf(writer, undefined), `${path}.*`)]
+    const all = closureOf([reader, writer], branchesOf, this.#budget)
+    const slots = [
+      ...keysIn(all, 'properties'),
+      ...[...keysIn(all, 'patternProperties'), undefined].map((pattern) => ({ pattern })),
+    ]
+    // A name can match a new pattern of the reader together with any pattern of the writer.
+    const overlaps = Object.entries(objectOf(reader.keywords.patternProperties))
+      .filter(([pattern]) => !Object.hasOwn(objectOf(writer.keywords.patternProperties), pattern))
+      .flatMap(([, schema]) =>
+        partsIn(writer, 'patternProperties').flatMap((sent) => this.of(below(reader, schema), sent, `${path}.*`)),
+      )
+    return [...problems, ...this.#slotProblems({ reader, writer, path }, slots, 'unevaluatedProperties'), ...overlaps]
   }
 
   #itemProblems(reader: Part, writer: Part, path: string): string[] {
-    const itemsOf = (part: Part) => {
-      const { items, prefixItems, additionalItems } = keywordsOf(part)
-      const first = listOf(prefixItems ?? items)
-      const others = Array.isArray(items) ? additionalItems : items
-      return { count: first.length, at: (at: number): Part => ({ ...part, schema: first[at] ?? others }) }
-    }
-    const [read, written] = [itemsOf(reader), itemsOf(writer)]
-    const count = Math.max(read.count, written.count)
-    return Array.from({ length: count + 1 }, (_, at) =>
-      this.of(read.at(at), written.at(at), `${path}[${at < count ? at : ''}]`),
-    ).flat()
+    const all = closureOf([reader, writer], branchesOf, this.#budget)
+    const listed = all.reduce((most, { keywords }) => Math.max(most, listOf(keywords.prefixItems).length), 0)
+    const length = Math.min(listed + 1, Number(writer.keywords.maxItems ?? listed + 1))
+    return this.#slotProblems(
+      { reader, writer, path },
+      Array.from({ length }, (_, at) => at),
+      'unevaluatedItems',
+    )
   }
-}
 
-const objectOf = (value: unknown): JsonObject => (isObject(value) ? value : {})
-const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : [])
-const keywordsOf = ({ schema }: Part): JsonObject => objectOf(schema)
+  #slotProblems(
+    { reader, writer, path }: { reader: Part; writer: Part; path: string },
+    slots: Slot[],
+    rest: string,
+  ): string[] {
+    const at = (parts: Part[], slot: Slot) => parts.flatMap((part) => partsAt(part, slot, this.#budget))
+    const [read, written] = [this.#always(reader), this.#always(writer)]
+    const leftBy = (part: Part, next: (part: Part) => Part[], isContainsShared = false) => {
+      const inner = rest in part.keywords ? closureOf(next(part), branchesOf, this.#budget) : []
+      const takesAny = (each: Part) => rest === 'unevaluatedItems' && 'contains' in each.keywords
+      const isTaken =
+        inner.some((each) => rest in each.keywords || takesAny(each)) || (takesAny(part) && !isContainsShared)
+      return (slot: Slot) => (isTaken || at([part, ...inner], slot).length > 0 ? [] : partsIn(part, rest))
+    }
+    const left = written.filter(({ keywords }) => rest in keywords).map((part) => leftBy(part, branchesOf))
+    // Conditions that both sides share leave the same members to the `unevaluated` keyword of both.
+    const isShared = rest in reader.keywords && isSame(reader, writer, this.#budget, [...conditionals, 'contains'])
+    const leftByBoth = isShared ? leftBy(writer, conjunctsOf, true) : () => []
+    const isLeftInside = read.some((part) => part !== reader && rest in part.keywords)
+    return slots.flatMap((slot) => {
+      const sent = [...at(written, slot), ...left.flatMap((each) => each(slot))]
+      const step =
+        typeof slot === 'number'
+          ? `[${slot === slots.length - 1 ? '' : slot}]`
+          : typeof slot === 'string'
+            ? `.${slot}`
+            : '.*'
+      const against = (needs: Part[], parts: Part[]) =>
+        needs.flatMap((need) => this.#memberProblems(need, parts, path + step))
+      const isEvaluated = isLeftInside || at(read, slot).length > 0
+      return [
+        ...against(at([reader], slot), sent),
+        ...against(isEvaluated ? [] : partsIn(reader, rest), [...sent, ...leftByBoth(slot)]),
+      ]
+    })
+  }
 
-function valuesOf(schema: JsonObject): unknown[] | undefined {
-  return 'const' in schema ? [schema.const] : Array.isArray(schema.enum) ? schema.enum : undefined
-}
+  /** A member of a written value satisfies all parts in `sent`. */
+  #memberProblems(need: Part, sent: readonly Part[], path: string): string[] {
+    if (sent.length > 0) return fewest(sent.map((part) => this.of(need, part, path)))
+    const problems = this.of(need, below(need, true), path)
+    if (problems.length === 0 || /[*\]]$/.test(path)) return problems
+    return [
+      `${placeOf(path)} is new in the reader, but the writer allows any value there: set \`additionalProperties\` to false`,
+    ]
+  }
 
-function typesOf(schema: JsonObject): string[] {
-  if (schema.type !== undefined) return [schema.type].flat().map(String)
-  const typeOf = (value: unknown) => (value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value)
-  return [...new Set(valuesOf(schema)?.map(typeOf) ?? allTypes)]
-}
-
-/** Whether a keyword constrains any value of these types. */
-function appliesTo(keyword: string, types: readonly string[]): boolean {
-  if (/imum$|^multipleOf$/.test(keyword)) return types.includes('number') || types.includes('integer')
-  if (/Length$|^pattern$/.test(keyword)) return types.includes('string')
-  if (/Items$|ontains$/.test(keyword)) return types.includes('array')
-  return !/ropert|^dependen/.test(keyword) || types.includes('object')
-}
-
-function alternativesOf(part: Part): Part[] {
-  const { anyOf, oneOf } = keywordsOf(part)
-  return listOf(anyOf ?? oneOf).map((schema) => ({ ...part, schema }))
-}
-
-function conjunctsOf(part: Part): Part[] {
-  const { allOf, anyOf, oneOf } = keywordsOf(part)
-  const parts = [...listOf(allOf), ...(anyOf && oneOf ? [{ oneOf }] : [])].map((schema) => ({ ...part, schema }))
-  const target = targetOf(part)
-  return target === undefined ? parts : [target, ...parts]
-}
-
-function targetOf(part: Part): Part | undefined {
-  const { $ref } = keywordsOf(part)
-  if (typeof $ref !== 'string') return undefined
-  const [address = '', pointer = ''] = $ref.split('#')
-  if (pointer !== '' && !pointer.startsWith('/')) return undefined
-  const { root: own, others } = part.document
-  const byId = [own, ...others.values()].find((each) => objectOf(each).$id === address)
-  const root = address === '' ? own : (others.get(address) ?? byId)
-  const schema = decodeURIComponent(pointer)
-    .split('/')
-    .slice(1)
-    .reduce((found: unknown, key) => Object(found)[key.replaceAll('~1', '/').replaceAll('~0', '~')], root)
-  return schema === undefined ? undefined : { schema, document: { root, others } }
+  #always(part: Part): Part[] {
+    return closureOf([part], conjunctsOf, this.#budget)
+  }
 }

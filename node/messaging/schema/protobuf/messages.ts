@@ -7,6 +7,8 @@ export interface Field {
   /** One of `fieldTypes`. */
   readonly type: string
   readonly label: number
+  /** Whether the file says `optional`, `required` or `repeated`. */
+  readonly isLabelled: boolean
   readonly oneof: string | undefined
   readonly typeName: string | undefined
   /** Undefined for a message of a standard file that is not available here, such as `google/type/date.proto`. */
@@ -17,6 +19,8 @@ export interface Field {
 export interface Message {
   /** The full name, without a leading dot. */
   readonly name: string
+  /** The name without the package. */
+  readonly localName: string
   readonly fields: Map<number, Field>
   readonly nested: readonly Message[]
   readonly isMapEntry: boolean
@@ -31,8 +35,9 @@ const standardName = /^\.?(google|confluent)\./
 export function link(files: readonly FileProto[]): Message[][] {
   const messages = new Map<string, Message>()
   const enums = new Map<string, Map<number, string>>()
-  const declared: [Message, MessageProto][] = []
+  const declared: [Message, MessageProto, FileProto][] = []
   const declare = (
+    file: FileProto,
     scope: string,
     { enumType = [] }: FileProto | MessageProto,
     protos: MessageProto[] = [],
@@ -43,10 +48,11 @@ export function link(files: readonly FileProto[]): Message[][] {
     return protos.map((proto) => {
       if (!/^\w+$/.test(proto.name ?? '')) throw new Error('a message has no valid name')
       const name = prefix + proto.name
-      const nested = declare(name, proto, proto.nestedType)
-      const message = { name, fields: new Map(), nested, isMapEntry: proto.options?.mapEntry === true }
+      const nested = declare(file, name, proto, proto.nestedType)
+      const localName = file.package ? name.slice(file.package.length + 1) : name
+      const message = { name, localName, fields: new Map(), nested, isMapEntry: proto.options?.mapEntry === true }
       messages.set(name, message)
-      declared.push([message, proto])
+      declared.push([message, proto, file])
       return message
     })
   }
@@ -60,8 +66,8 @@ export function link(files: readonly FileProto[]): Message[][] {
     throw new Error(`field ${name} of ${scope} has the unknown type ${typeName}`)
   }
   if (files.some((file) => (file.package ?? '').length > 255)) throw new Error('the name of a package is too long')
-  const tops = files.map((file) => declare(file.package ?? '', file, file.messageType))
-  for (const [{ name: scope, fields }, { field = [], oneofDecl = [] }] of declared)
+  const tops = files.map((file) => declare(file, file.package ?? '', file, file.messageType))
+  for (const [{ name: scope, fields }, { field = [], oneofDecl = [] }, { syntax }] of declared)
     for (const proto of field) {
       const typeName = proto.typeName ? resolve(scope, proto) : undefined
       if (typeName !== undefined) {
@@ -70,11 +76,12 @@ export function link(files: readonly FileProto[]): Message[][] {
       }
       const { name, number, label = labels.optional, oneofIndex = -1, proto3Optional } = proto
       const type = fieldTypes[(proto.type ?? 0) - 1]
-      if (type === undefined || !(number > 0) || fields.has(number))
-        throw new Error(`field ${name} of ${scope} has an invalid type or number`)
+      if (!name || type === undefined || !(number > 0) || fields.has(number))
+        throw new Error(`field ${name} of ${scope} has an invalid name, type or number`)
       const oneof = proto3Optional ? undefined : oneofDecl[oneofIndex]?.name
       const [message, symbols] = [messages.get(typeName ?? ''), enums.get(typeName ?? '')]
-      fields.set(number, { name, number, type, label, oneof, typeName, message, symbols })
+      const isLabelled = label !== labels.optional || proto3Optional === true || (syntax !== 'proto3' && !oneof)
+      fields.set(number, { name, number, type, label, isLabelled, oneof, typeName, message, symbols })
     }
   return tops
 }

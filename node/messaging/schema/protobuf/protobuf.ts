@@ -1,8 +1,11 @@
 /** The format `protobuf`. The rules for compatibility follow those that Confluent documents. */
-import { type Budget, type Compiled, type Imported, Misfit } from '../compiled.ts'
+import { hash } from 'node:crypto'
+import { type Budget, type Compiled, type Forms, type Imported, Misfit } from '../compiled.ts'
 import { Cursor } from '../cursor.ts'
 import { base64Of, type FileProto, fileOf, filesIn, labels, wellKnown } from './files.ts'
+import { exactFormOf, inNormalOrder, normalFormOf } from './forms.ts'
 import { type Field, link, type Message, withNested } from './messages.ts'
+import { textOf } from './text.ts'
 import { checkMessageJson, readMessage } from './values.ts'
 
 /** The types in one of these sets have the same encoding. */
@@ -18,6 +21,8 @@ export class ProtobufSchema implements Compiled {
   readonly kind = 'Protobuf'
   readonly canonical: string
   readonly #file: FileProto
+  /** Taken before the type names are resolved. */
+  readonly #exact: string
   readonly #messages: readonly Message[]
   /** The message of a value that does not name its message. */
   readonly root: Message | undefined
@@ -27,7 +32,10 @@ export class ProtobufSchema implements Compiled {
     const names = new Set(given.map(({ name }) => name))
     const missing = [...new Set(given.flatMap(({ dependency = [] }) => dependency))].filter((name) => !names.has(name))
     const unknown = missing.find((name) => !/^(google|confluent)\//.test(name))
-    if (unknown !== undefined) throw new Error(`it imports ${unknown}, but has no reference of that name`)
+    // As in Confluent's registry, a reference under another name may supply the types.
+    if (unknown !== undefined && given.length === 1)
+      throw new Error(`it imports ${unknown}, but has no reference of that name`)
+    this.#exact = hash('sha256', exactFormOf(given.at(-1) ?? {}))
     const linked = link([...missing.flatMap((name) => wellKnown(name) ?? []), ...given])
     this.#file = given.at(-1) ?? {}
     this.#messages = linked.at(-1) ?? []
@@ -61,9 +69,29 @@ export class ProtobufSchema implements Compiled {
     )
   }
 
-  /** Returns the file's descriptor in base64, without services, extensions and options. */
+  forms(): Forms {
+    return { exact: this.#exact, normal: normalFormOf(this.#file) }
+  }
+
+  fieldNames(): string[] {
+    return this.#messages.flatMap(({ fields }) => Array.from(fields.values(), ({ name }) => name))
+  }
+
+  /** Returns the file's descriptor in base64. */
   serialized(): string {
-    return base64Of({ name: 'default', ...this.#file, service: [], extension: [] })
+    return base64Of({ name: 'default', ...this.#file })
+  }
+
+  /** Returns the file as text, optionally in its normal order, or undefined if the text would be another schema. */
+  text(isNormal = false): string | undefined {
+    try {
+      const text = textOf(isNormal ? inNormalOrder(this.#file) : this.#file)
+      if (isNormal) return normalFormOf(fileOf(text)) === normalFormOf(this.#file) ? text : undefined
+      return hash('sha256', exactFormOf(fileOf(text))) === this.#exact ? text : undefined
+    } catch {
+      // A descriptor can have parts that give no valid text. The caller then keeps what it has.
+      return undefined
+    }
   }
 
   read(payload: Buffer, budget: Budget, isFramed = false): unknown {
@@ -75,16 +103,12 @@ export class ProtobufSchema implements Compiled {
     checkMessageJson(known(this.root), value, budget)
   }
 
-  problemsReading(writer: ProtobufSchema): string[] {
+  problemsReading(writer: ProtobufSchema, budget: Budget): string[] {
     const [own, other] = [this.#file.package ?? '', writer.#file.package ?? '']
     if (own !== other) return [`the package is written as '${other}' but read as '${own}'`]
     const read = new Map(withNested(this.#messages).map((message) => [message.name, message]))
     const missing = withNested(writer.#messages).filter(({ name, isMapEntry }) => !read.has(name) && !isMapEntry)
-    const used = withUsed(this.#messages)
-    const changed = [...withUsed(writer.#messages).values()].flatMap((written) => {
-      const message = used.get(written.name)
-      return message === undefined ? [] : messageProblems(message, written)
-    })
+    const changed = pairsOf(read, withNested(writer.#messages), budget).flatMap((pair) => messageProblems(...pair))
     return [...missing.map(({ name }) => `message ${name} is missing in the reader`), ...changed]
   }
 
@@ -99,13 +123,25 @@ export class ProtobufSchema implements Compiled {
   }
 }
 
-/** Returns the messages of a file by name, together with the imported messages that their fields use. */
-function withUsed(messages: readonly Message[]): Map<string, Message> {
-  const all = new Map(withNested(messages).map((message) => [message.name, message]))
-  // The iteration also visits the messages that it adds.
-  for (const { fields } of all.values())
-    for (const { message } of fields.values()) if (message && !all.has(message.name)) all.set(message.name, message)
-  return all
+/** Pairs the messages of the same name, and the messages that their fields use. These may come from other packages. */
+function pairsOf(
+  read: ReadonlyMap<string, Message>,
+  written: readonly Message[],
+  budget: Budget,
+): [Message, Message][] {
+  const pairs = new Map<string, [Message, Message]>()
+  const add = (reader?: Message, writer?: Message) => {
+    if (reader === undefined || writer === undefined) return
+    if (reader.localName === writer.localName || (reader.isMapEntry && writer.isMapEntry))
+      pairs.set(`${reader.name} ${writer.name}`, [reader, writer])
+  }
+  for (const message of written) add(read.get(message.name), message)
+  // The iteration also visits the pairs that it adds.
+  for (const [reader, writer] of pairs.values()) {
+    budget.spend(10 * (reader.fields.size + writer.fields.size))
+    for (const { number, message } of reader.fields.values()) add(message, writer.fields.get(number)?.message)
+  }
+  return [...pairs.values()]
 }
 
 function known(message: Message | undefined): Message {
@@ -132,12 +168,16 @@ function messageProblems(reader: Message, writer: Message): string[] {
       say(field, `is written as ${written.typeName ?? written.type} but read as ${field.typeName ?? field.type}`)
     else if (written.label === labels.repeated && field.label !== labels.repeated && !isSized(field))
       say(field, 'is repeated only in the writer')
+    else if (field.label === labels.repeated && written.label !== field.label && written.isLabelled && !isSized(field))
+      say(field, 'is repeated only in the reader')
     if (field.oneof === undefined) continue
     const source = written.oneof ?? written.number
     if ((sources.get(field.oneof) ?? source) !== source) say(field, `has joined other fields in oneof ${field.oneof}`)
     sources.set(field.oneof, source)
   }
-  const oneofs = new Set(Array.from(reader.fields.values(), ({ oneof }) => oneof))
+  // A oneof may go as a whole. It stays if the reader has its name or one of its fields.
+  const kept = [...writer.fields.values()].filter(({ number }) => reader.fields.has(number))
+  const oneofs = new Set([...reader.fields.values(), ...kept].map(({ oneof }) => oneof))
   for (const written of writer.fields.values()) {
     if (reader.fields.has(written.number)) continue
     if (written.label === labels.required) say(written, 'is required, but is missing in the reader')
@@ -152,11 +192,10 @@ function isSized({ type }: Field): boolean {
 }
 
 function isSameEncoding(one: Field, other: Field): boolean {
-  if (one.message?.isMapEntry && other.message?.isMapEntry)
-    return [...one.message.fields].every(([number, field]) => {
-      const part = other.message?.fields.get(number)
-      return part !== undefined && (field.message ? field.typeName === part.typeName : isSameEncoding(field, part))
-    })
-  if (one.type === 'message' || one.type === 'group') return one.type === other.type && one.typeName === other.typeName
+  // The keys and values of two maps are compared as the fields of their entries.
+  if (one.message?.isMapEntry && other.message?.isMapEntry) return true
+  const isSameName =
+    one.message && other.message ? one.message.localName === other.message.localName : one.typeName === other.typeName
+  if (one.type === 'message' || one.type === 'group') return one.type === other.type && isSameName
   return one.type === other.type || alike.some((set) => [one, other].every(({ type }) => set.split(' ').includes(type)))
 }

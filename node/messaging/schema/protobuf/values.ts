@@ -13,10 +13,10 @@ function wireOf(type: string): number {
   return type === 'string' || type === 'bytes' || type === 'message' ? wires.sized : wires.varint
 }
 
-const unknownGroup: Message = { name: '', fields: new Map(), nested: [], isMapEntry: false }
+const unknownGroup: Message = { name: '', localName: '', fields: new Map(), nested: [], isMapEntry: false }
 
 /** Skips unknown fields, as every Protobuf reader does. Returns bytes as base64. */
-export function readMessage(message: Message, cursor: Cursor, budget: Budget, depth = 0, isGroup = false): JsonObject {
+export function readMessage(message: Message, cursor: Cursor, budget: Budget, depth = 1, isGroup = false): JsonObject {
   const result: JsonObject = Object.create(null)
   budget.spend(2 + message.fields.size, depth)
   while (isGroup || cursor.left > 0) {
@@ -86,7 +86,7 @@ function readValue({ type, message, symbols }: Field, { cursor, budget, depth }:
 }
 
 /** Accepts Protobuf's JSON mapping, with the names of the fields as declared or in camel case. */
-export function checkMessageJson(message: Message, value: unknown, budget: Budget, depth = 0): void {
+export function checkMessageJson(message: Message, value: unknown, budget: Budget, depth = 1): void {
   // The standard types have JSON forms of their own, such as a text for a time.
   if (message.name.startsWith('google.protobuf.')) return
   if (!isObject(value)) throw new Misfit(`is not of type ${message.name}`)
