@@ -3,7 +3,7 @@
  * make a peer allocate more. The libraries for Snappy and LZ4 are loaded on first use.
  */
 import { createRequire } from 'node:module'
-import { gunzipSync, inflateSync, zstdDecompressSync } from 'node:zlib'
+import { constants, gunzipSync, inflateSync, zstdDecompressSync } from 'node:zlib'
 import { limits } from '../limits.ts'
 import { readLz4Frame } from './block-lz4.ts'
 import { WireError } from './error.ts'
@@ -31,7 +31,9 @@ export function decompressEntry(compression: number, data: Buffer, bytes: number
   const method = entryMethods[compression]
   if (method === undefined) throw new WireError(`the compression ${compression} is unknown`)
   if (bytes < 0 || bytes > maxOutputLength) throw new BlockTooLarge()
-  return decompress('compressed', () => method(data, bytes))
+  const whole = decompress('compressed', () => method(data, bytes))
+  if (compression !== 0 && whole.length < bytes) throw new WireError('a compressed entry is incomplete')
+  return whole
 }
 
 function decompress(compression: string, method: () => Buffer): Buffer {
@@ -56,7 +58,8 @@ const methods: Record<BlockCompression, (data: Buffer) => Buffer> = {
 const entryMethods: readonly ((data: Buffer, bytes: number) => Buffer)[] = [
   methods.none,
   fromLz4Block,
-  (data) => inflateSync(data, { maxOutputLength }),
+  // Pulsar's Java client ends its stream with a flush, and writes no final block.
+  (data) => inflateSync(data, { maxOutputLength, finishFlush: constants.Z_SYNC_FLUSH }),
   fromZstd,
   fromSnappy,
 ]

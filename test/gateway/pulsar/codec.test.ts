@@ -1,5 +1,5 @@
 /** Pulsar's frames and entries: exact bytes, round trips, and malformed input. */
-import { deflateSync, zstdCompressSync } from 'node:zlib'
+import { constants, deflateSync, zstdCompressSync } from 'node:zlib'
 import fc from 'fast-check'
 import { compressSync as lz4 } from 'lz4-napi'
 import { compressSync as snappy } from 'snappy'
@@ -45,7 +45,8 @@ test('the bits of a batch say which messages are open', () => {
 
 test('a batch is read as records, with each compression', () => {
   const payloads = [batch, lz4(batch).subarray(4), deflateSync(batch), zstdCompressSync(batch), snappy(batch)]
-  for (const [compression, payload] of payloads.entries()) {
+  const fromJava = deflateSync(batch, { finishFlush: constants.Z_SYNC_FLUSH })
+  for (const [compression, payload] of [...payloads.entries(), [2, fromJava]]) {
     const records = recordsOfEntry(
       encodeEntry({ ...head, count, compression, uncompressedSize: batch.length }, payload),
       7,
