@@ -15,6 +15,7 @@ export type { FlowEvent, FlowKind }
 const count = z.number()
 const shapes = {
   flows: z.object({ kind: z.enum(flowKinds), name: z.string(), counts: z.record(z.string(), z.tuple([count, count])) }),
+  logFlows: z.object({ name: z.string(), readings: z.record(z.string(), z.tuple([count, count, count])) }),
   temporaryQueues: z.object({
     namespace: z.string(),
     name: z.string(),
@@ -58,6 +59,7 @@ export class Inventory {
     this.#options = options
     this.members = options.members
     this.#serve('flows', (name) => this.#flows(name))
+    this.#serve('logFlows', (prefix) => this.#logFlows(prefix))
     this.#serve('channels', () => connections.open.values().flatMap((each) => each.conversation?.channels?.() ?? []))
     this.#serve('consumers', () => connections.open.values().flatMap((each) => each.conversation?.consumers?.() ?? []))
     this.#serve('peers', async () => [{ ...(await describePeer()), connections: connections.open.size }])
@@ -75,7 +77,7 @@ export class Inventory {
     )
   }
 
-  /** `name` selects the flows with one stored name. */
+  /** `name` selects the flows with one stored name, or the flows of logs whose names begin with it. */
   async list<L extends Listing>(listing: L, name?: string): Promise<Listed<L>[]> {
     const { me, others, calls, clock } = this.#options
     const subject = subjectOf(listing)
@@ -103,6 +105,13 @@ export class Inventory {
       }
       return { rows, isLast: true }
     })
+  }
+
+  *#logFlows(prefix = ''): Generator<Row<'logFlows'>> {
+    const { topics, clock } = this.#options
+    const now = clock.now()
+    for (const [name, flow] of topics.traffic.logFlows)
+      if (name.startsWith(prefix)) yield { name, readings: flow.readings(now) }
   }
 
   *#flows(only: string | undefined): Generator<Row<'flows'>> {

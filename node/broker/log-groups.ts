@@ -7,17 +7,28 @@ import type { TopicName } from '../base/types.ts'
 import { groupNameOf, subscriptionNameOf } from '../messaging/log/group/settings.ts'
 import type { Logs } from '../messaging/log/logs.ts'
 import { Borrower, type BorrowerOptions, type LoanSink } from '../messaging/log/sharing/borrower.ts'
-import type { Call, Extent, GroupDescription, GroupRef, Position } from '../messaging/log/sharing/calls.ts'
+import type {
+  Call,
+  Extent,
+  GroupDescription,
+  GroupRef,
+  NewGroup,
+  Position,
+  Properties,
+} from '../messaging/log/sharing/calls.ts'
 import * as calls from '../messaging/log/sharing/calls.ts'
 import { Registration, type RegistrationEvents } from '../messaging/log/sharing/registration.ts'
 import { type WriterDescription, type WriterTerms, writersCall } from '../messaging/log/sharing/writers.ts'
+import { partNameOf } from '../messaging/topic/traffic.ts'
 import type { Right } from './permissions.ts'
 
+export { forAll, inherit } from '../messaging/log/catalog/inheritance.ts'
 export { type OffsetRange, OffsetSet } from '../messaging/log/group/offset-set.ts'
 export type { Borrower, Loan, LoanSink } from '../messaging/log/sharing/borrower.ts'
 export type {
   Extent,
   GroupDescription,
+  Pace,
   Position,
   SharingRefusal,
   Terms,
@@ -40,10 +51,29 @@ export class PartitionGroups {
     this.#require = require
   }
 
-  /** Returns a consumer, which joins the group when it is opened. */
+  /** Returns a consumer, which joins the group when it is opened. It ends when its user may no longer read the log. */
   borrower(options: BorrowerOptions, sink: LoanSink): Borrower {
     this.#require('read')
-    return new Borrower(this.#logs, this.#topic, { ...options, group: groupNameOf(options.group) }, sink)
+    const guarded: LoanSink = {
+      hasRoom: () => sink.hasRoom(),
+      pace: () => sink.pace?.(),
+      onEnded: (error) => sink.onEnded(error),
+      onLent: (loans, news) => {
+        this.#require('read')
+        sink.onLent(loans, news)
+      },
+    }
+    const own = { group: groupNameOf(options.group), checksLateLoans: true }
+    return new Borrower(this.#logs, this.#topic, { ...options, ...own }, guarded)
+  }
+
+  /** Returns the name of the flow of a consumer or a producer, or of the partition itself. See `Inventory`. */
+  flowName(id?: string): string {
+    return id === undefined ? this.#topic : partNameOf(this.#topic, id)
+  }
+
+  groupFlowName(name: string, { origin = 0 }: GroupDescription): string {
+    return partNameOf(this.#topic, origin, groupNameOf(name))
   }
 
   /** Returns a producer's registration, which takes effect when it is opened. */
@@ -65,19 +95,29 @@ export class PartitionGroups {
     return (await this.#logs.sharing.ask(this.#topic, calls.locateCall, { offsets })).extents
   }
 
+  /** See `Backlogs.startOfLast`. */
+  startOfLast(bytes: number): Promise<number> {
+    return this.#logs.backlogs.startOfLast(this.#topic, bytes)
+  }
+
   async describe(name: string): Promise<GroupDescription> {
     return this.#logs.sharing.ask(this.#topic, calls.describeCall, { group: groupNameOf(name) })
   }
 
   /** Resolves with false if the group exists. */
-  async create(name: string, start: Position): Promise<boolean> {
-    return (await this.#change(name, calls.createCall, { start })).isNew
+  async create(name: string, options: Omit<NewGroup, 'isTemporary'>): Promise<boolean> {
+    return (await this.#change(name, calls.createCall, options)).isNew
+  }
+
+  async setProperties(name: string, properties: Properties): Promise<void> {
+    await this.#change(name, calls.labelCall, { properties })
   }
 
   /** Creates a group at the end of the partition for a producer, which needs no permission to read. */
-  async createForProducer(name: string): Promise<void> {
+  async createForProducer(name: string, rules: Pick<NewGroup, 'mustExist' | 'groupsMax'>): Promise<void> {
     this.#require('write')
-    await this.#logs.sharing.ask(this.#topic, calls.createCall, { group: groupNameOf(name), start: 'latest' })
+    const request = { ...rules, group: groupNameOf(name), start: 'latest' } as const
+    await this.#logs.sharing.ask(this.#topic, calls.createCall, request)
   }
 
   /** Moves the group. Its consumers end with the refusal `moved`. */

@@ -13,6 +13,10 @@ export const pulsarLimits = {
   pulsarWatchersMax: 100,
   /** The least time between two updates of a connection's watchers, because an update lists all topics. */
   pulsarWatchMs: 100,
+  /** The properties of a producer, a consumer or a subscription. Pulsar gives consumers 1 KiB. */
+  pulsarPropertyCharsMax: 4 * KiB,
+  /** A client asks for the positions 1, 2, 3 and so on, and each request reads the backlog from its beginning. */
+  pulsarPeekMax: 10_000,
   /** The key ranges of one consumer. */
   pulsarRangesMax: 1_000,
   /** The delivered entries whose size a consumer's peer remembers. It asks the leader about older entries. */

@@ -5,6 +5,8 @@ const intervalMs = 5_000
 
 export class Tally {
   total = 0
+  /** When the counter last grew. */
+  lastAt = 0
   #since = Number.NEGATIVE_INFINITY
   #current = 0
   #previous = 0
@@ -12,6 +14,7 @@ export class Tally {
   add(amount: number, now: number): void {
     this.#advance(now)
     this.total += amount
+    this.lastAt = now
     this.#current += amount
   }
 

@@ -22,10 +22,13 @@ const topicEntries = 'topic/'
 const copyEntries = 'copies/'
 
 const amounts = z.object({ maxAgeMs: z.number().min(0).optional(), maxBytes: z.number().min(0).optional() })
+const quota = amounts.extend({ action: z.enum(['refuse', 'hold', 'evict']) })
 /** The settings of a log that depend on what its groups have acknowledged. `LogChange` describes them. */
 const backlogRules = z.object({
   acknowledged: amounts.optional(),
-  backlog: amounts.extend({ action: z.enum(['refuse', 'hold', 'evict']) }).optional(),
+  backlog: quota.optional(),
+  /** A second quota, which has only `maxAgeMs`. An age in `backlog` takes precedence. */
+  ageBacklog: quota.optional(),
   ttlMs: z.number().positive().optional(),
 })
 export type BacklogRules = z.infer<typeof backlogRules>

@@ -1,6 +1,6 @@
 /** Runs an HTTP API on a port of its own, over TLS if there is a certificate. */
-import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerOptions } from 'node:http'
-import { createServer as createSecureServer } from 'node:https'
+import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http'
+import { createServer as createSecureServer, type ServerOptions } from 'node:https'
 import type { Access } from '../access.ts'
 import type { Broker } from '../contract.ts'
 import type { Served } from '../served.ts'

@@ -85,7 +85,7 @@ export class SocketStream implements ByteStream {
   }
 }
 
-function certifiedNameOf(socket: Socket): string | undefined {
+export function certifiedNameOf(socket: Socket): string | undefined {
   const name = socket instanceof TLSSocket && socket.authorized ? socket.getPeerCertificate().subject?.CN : undefined
   // A certificate with several common names yields an array, which is not accepted.
   return typeof name === 'string' ? name : undefined

@@ -6,8 +6,14 @@ import { SharingRefused } from '../../broker/log-groups.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
 import type { Broker } from '../contract.ts'
 import type { Login } from '../kit/login.ts'
+import type { Option, OptionTable } from '../kit/option-table.ts'
 import { type ErrorCode, pulsarErrorOf } from '../pulsar/errors.ts'
 import { coreNamespaceOf } from '../pulsar/names.ts'
+import type { queryParameters } from './options.ts'
+
+export type Parsed<Rows extends Record<string, Option>> = {
+  readonly [Name in keyof Rows]?: z.infer<Rows[Name]['shape']>
+}
 
 export interface Call {
   readonly peer: Peer
@@ -19,7 +25,7 @@ export interface Call {
   readonly host: string
   /** The decoded segments of the path for which the route's pattern has `*`. */
   readonly names: readonly string[]
-  readonly query: URLSearchParams
+  readonly options: Parsed<typeof queryParameters.rows>
   readonly body: unknown
 }
 
@@ -48,6 +54,20 @@ class HttpError extends Error {
 
 export function refuse(status: number, reason: string): never {
   throw new HttpError(status, reason)
+}
+
+/** Refuses a bad query with `status`. As in Pulsar, unknown parameters are ignored. */
+export function parseQuery<Rows extends Record<string, Option>>(
+  table: OptionTable<Rows>,
+  query: URLSearchParams,
+  { unmet }: Broker,
+  status: number,
+): Parsed<Rows> {
+  const given = Object.fromEntries([...query].filter(([, value]) => value !== ''))
+  const { name, reason = 'Its value is not valid.' } = table.problemIn(given, unmet) ?? {}
+  if (name !== undefined) refuse(status, `The parameter ${name} is refused. ${reason}`)
+  const known = Object.keys(given).filter((each) => table.find(each) !== undefined)
+  return Object.fromEntries(known.map((each) => [each, table.read(given, each)])) as Parsed<Rows>
 }
 
 const statuses: Partial<Record<ErrorCode, number>> = {
@@ -105,4 +125,9 @@ export function unlessGone<R>(asking: Promise<R>): Promise<R | undefined> {
   return asking.catch((error) =>
     error instanceof SharingRefused && error.refusal === 'no-group' ? undefined : Promise.reject(error),
   )
+}
+
+/** Returns undefined unless `text` is a string. */
+export function textOf(text: unknown): BinaryResponse | undefined {
+  return typeof text === 'string' ? new BinaryResponse(Buffer.from(text), { 'content-type': 'text/plain' }) : undefined
 }

@@ -1,26 +1,47 @@
 /** The routes for the cluster and its health. */
 import { version } from '../../base/version.ts'
-import { BinaryResponse, type Call, type Routes, refuse, requireAdministrator } from './call.ts'
-
-export const cluster = 'standalone'
+import { type BinaryResponse, type Call, type Routes, refuse, requireAdministrator, textOf } from './call.ts'
+import { cluster } from './options.ts'
 
 export const clusterRoutes: Routes = {
   'GET clusters': () => [cluster],
+  'GET clusters/*': (call) => {
+    requireCluster(call)
+    return { serviceUrl: endpointOf(call, 'pulsar-admin'), brokerServiceUrl: endpointOf(call, 'pulsar') }
+  },
   'GET brokers/health': (call) => {
     requireAdministrator(call)
     return readiness(call)
   },
   'GET brokers/ready': readiness,
   'GET brokers/version': () => textOf(`Grapevine ${version}`),
+  'GET brokers': brokers,
+  'GET brokers/*': (call) => {
+    requireCluster(call)
+    return brokers(call)
+  },
 }
 
-async function readiness({ peer }: Call): Promise<BinaryResponse> {
+function requireCluster(call: Call): void {
+  requireAdministrator(call)
+  if (call.names[0] !== cluster) refuse(404, 'Cluster does not exist')
+}
+
+/** Returns the address under which the client can reach a protocol on this peer. */
+export function endpointOf({ broker, host }: Call, protocol: string): string | undefined {
+  const served = [...broker.serving].map((describe) => describe()).find((each) => each.protocol === protocol)
+  const url = URL.parse(served?.endpoint ?? '')
+  return url === null ? undefined : `${url.protocol}//${host}:${url.port}`
+}
+
+async function brokers(call: Call): Promise<string[]> {
+  requireAdministrator(call)
+  return (await call.peer.peers()).map(({ id, name }) => name || id)
+}
+
+async function readiness({ peer }: Call): Promise<BinaryResponse | undefined> {
   const { state } = await peer.status()
   return state === 'open'
     ? textOf('ok')
     : refuse(503, `The peer does not accept messages, because its state is ${state}`)
-}
-
-function textOf(text: string): BinaryResponse {
-  return new BinaryResponse(Buffer.from(text), { 'content-type': 'text/plain' })
 }

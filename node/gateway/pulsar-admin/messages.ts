@@ -10,17 +10,16 @@ import { OffsetSet } from '../../broker/log-groups.ts'
 import { ledgerOf } from '../pulsar/ids.ts'
 import type { Topic } from '../pulsar/topics.ts'
 import { BinaryResponse, type Routes, refuse } from './call.ts'
-import { subscriptionIn } from './subscriptions.ts'
+import { requireOwnSubscription, subscriptionIn } from './subscriptions.ts'
 import { singleIn } from './topics.ts'
 
-/** A client asks for the positions 1, 2, 3 and so on, and each request reads the backlog from its beginning. */
 const wholeNumber = z.coerce.number().int()
-const side = z.enum(['earliest', 'latest'])
-const position = z.coerce.number().int().min(1).max(10_000)
+const position = wholeNumber.min(1).max(limits.pulsarPeekMax)
 
 export const messageRoutes: Routes = {
   'GET persistent/*/*/*/subscription/*/position/*': async (call) => {
     const topic = await singleIn(call, 'persistent', 'read')
+    requireOwnSubscription(call, topic)
     let left = position.parse(call.names[4])
     const { open, end } = await topic.partition.groups.describe(subscriptionIn(call))
     for await (const record of recordsIn(topic, new OffsetSet(open), end))
@@ -29,9 +28,9 @@ export const messageRoutes: Routes = {
   },
   'GET persistent/*/*/*/examinemessage': async (call) => {
     const topic = await singleIn(call, 'persistent', 'read')
-    const number = position.parse(call.query.get('messagePosition') ?? 1)
+    const number = position.parse(call.options.messagePosition ?? 1)
     const { start, end } = await topic.partition.bounds()
-    const isEarliest = side.parse(call.query.get('initialPosition') ?? 'latest') === 'earliest'
+    const isEarliest = call.options.initialPosition === 'earliest'
     // Transaction markers also occupy offsets, so the range must be wider than the number of messages.
     const from = isEarliest ? start : Math.max(start, end - 2 * number - 100)
     const offsets: number[] = []
@@ -71,16 +70,26 @@ async function recordsFrom(topic: Topic, first: number, end: number): Promise<Bl
   return records
 }
 
-async function* recordsIn({ partition }: Topic, wanted: OffsetSet, end: number): AsyncGenerator<BlockRecord> {
+/** Yields the records that consumers can receive, so not those of open and aborted transactions. */
+export async function* recordsIn(
+  { partition }: Pick<Topic, 'partition'>,
+  wanted: OffsetSet,
+  end: number,
+): AsyncGenerator<BlockRecord> {
   for (let offset = wanted.ranges(0, end)[0]?.[0]; offset !== undefined; ) {
-    const query = { offset, bytesMax: limits.clientUnsentBytesMax, isStableOnly: false }
-    const { data } = await partition.read(query, { endMin: end, timeoutMs: limits.coordinatorCallMs })
+    const query = { offset, bytesMax: limits.clientUnsentBytesMax, isStableOnly: true }
+    const { data, aborted } = await partition.read(query, { endMin: end, timeoutMs: limits.coordinatorCallMs })
+    let hidden = aborted
     let next: number = offset
     for (const block of splitBlocks(Buffer.concat(data))) {
-      const { marker, span } = blockHeaderOf(block)
-      const records = marker === undefined ? recordsOfBlock(block) : []
+      const { marker, span, producer, isTransactional } = blockHeaderOf(block)
+      const start = Number(block.readBigInt64BE())
+      const covers = (each: (typeof aborted)[number]) =>
+        isTransactional && each.producer === producer && each.first <= start
+      if (marker !== undefined) hidden = hidden.filter((each) => !covers(each))
+      const records = marker === undefined && !hidden.some(covers) ? recordsOfBlock(block) : []
       yield* records.filter((record) => record.offset >= next && wanted.has(record.offset))
-      next = Number(block.readBigInt64BE()) + span
+      next = start + span
     }
     offset = next > offset ? wanted.ranges(next, end)[0]?.[0] : undefined
   }

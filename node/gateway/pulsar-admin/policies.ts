@@ -1,205 +1,124 @@
 /** The routes that read, set and remove the policies of namespaces and persistent topics. */
-import { z } from 'zod'
 import type { LogStoredSettings as Settings } from '../../broker/logs.ts'
 import { anybody } from '../../broker/permissions.ts'
-import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
-import { administeredNamespace, type Call, type Routes, refuse } from './call.ts'
-import { cluster } from './cluster.ts'
+import { administeredNamespace, type Call, type Routes, refuse, textOf } from './call.ts'
+import { cluster, type PolicyName, type PolicyOption, policies } from './options.ts'
+import { hintStore, type Level, propertiesOf, type Store, stores } from './policy-stores.ts'
 import { logIn } from './topics.ts'
 
-/** 0 stands for a namespace, and 1 for a topic. */
-type Level = 0 | 1
-
-interface Policy {
-  /** The policy's name in the path for a namespace, and for a topic if topics have the policy. */
-  readonly paths: readonly [namespace: string, topic?: string]
-  get(settings: Settings): unknown
-  /** Removes the policy if `value` is undefined. */
-  set(settings: Settings, value: unknown, level: Level): Settings
+interface Target {
+  /** Read this right before `store`, so that the change does not undo another. */
+  settings(): Settings
+  /** What applies in place of a policy that the target lacks, in order. */
+  readonly fallbacks: readonly Settings[]
+  store(settings: Settings): Promise<void>
 }
 
-const [minute, MiB] = [60_000, 2 ** 20]
-const count = z.int().min(0)
-const retention = z.object({ retentionTimeInMinutes: z.int().min(-1), retentionSizeInMB: z.int().min(-1) })
-const autoCreation = z.object({
-  allowAutoTopicCreation: z.boolean(),
-  topicType: z.enum(['partitioned', 'non-partitioned']).nullish(),
-  defaultNumPartitions: count.nullish(),
-})
-const quota = z.object({
-  limitSize: z.int().optional(),
-  /** The older name of `limitSize`. */
-  limit: z.int().default(-1),
-  limitTime: z.int().default(-1),
-  policy: z.enum(['producer_exception', 'producer_request_hold', 'consumer_backlog_eviction']),
-})
-const actions = {
-  producer_exception: 'refuse',
-  producer_request_hold: 'hold',
-  consumer_backlog_eviction: 'evict',
-} as const
-/** A topic switches off the time to live of its namespace with a time that never ends. */
-const neverMs = Number.MAX_SAFE_INTEGER
-
-const plain = (
-  name: 'deduplicates' | 'maxUnacked' | 'maxConsumers' | 'maxProducers',
-  ...paths: Policy['paths']
-): Policy => ({
-  paths,
-  get: (settings) => pulsarSettingsOf(settings)[name],
-  set: (settings, value) =>
-    withPulsarSettings(settings, { [name]: (name === 'deduplicates' ? z.boolean() : count).optional().parse(value) }),
-})
-
-const policies: readonly Policy[] = [
-  plain('deduplicates', 'deduplication', 'deduplicationEnabled'),
-  plain('maxUnacked', 'maxUnackedMessagesPerConsumer', 'maxUnackedMessagesOnConsumer'),
-  plain('maxConsumers', 'maxConsumersPerTopic', 'maxConsumers'),
-  plain('maxProducers', 'maxProducersPerTopic', 'maxProducers'),
-  {
-    paths: ['retention', 'retention'],
-    get: ({ acknowledged: kept }) =>
-      kept && {
-        retentionTimeInMinutes: Math.ceil((kept.maxAgeMs ?? -minute) / minute),
-        retentionSizeInMB: Math.ceil((kept.maxBytes ?? -MiB) / MiB),
-      },
-    set(settings, value) {
-      if (value === undefined) return { ...settings, acknowledged: undefined }
-      const { retentionTimeInMinutes: time, retentionSizeInMB: size } = retention.parse(value)
-      if ((time === 0) !== (size === 0)) refuse(412, 'Set both limits to 0, or neither. -1 means no limit')
-      const acknowledged = {
-        maxAgeMs: time < 0 ? undefined : time * minute,
-        maxBytes: size < 0 ? undefined : size * MiB,
-      }
-      return { ...settings, acknowledged }
-    },
-  },
-  {
-    paths: ['messageTTL', 'messageTTL'],
-    get: ({ ttlMs }) => ttlMs && (ttlMs === neverMs ? 0 : Math.ceil(ttlMs / 1_000)),
-    set: (settings, value) => ({
-      ...settings,
-      ttlMs: value === undefined ? value : count.parse(value) * 1_000 || neverMs,
-    }),
-  },
-  {
-    paths: ['compactionThreshold', 'compactionThreshold'],
-    get: (settings) => pulsarSettingsOf(settings).compactionThreshold,
-    set(settings, value, level) {
-      const compactionThreshold = count.optional().parse(value)
-      // Removing a topic's threshold leaves compaction on. Retention would otherwise remove the oldest keys.
-      const compact = compactionThreshold ? settings.compact || 'bytes' : level === 0 ? undefined : settings.compact
-      return withPulsarSettings({ ...settings, compact }, { compactionThreshold })
-    },
-  },
-  {
-    paths: ['autoTopicCreation'],
-    get(settings) {
-      const { isAllowed, partitions } = pulsarSettingsOf(settings).autoCreation ?? {}
-      const type = partitions
-        ? { topicType: 'partitioned', defaultNumPartitions: partitions }
-        : { topicType: 'non-partitioned' }
-      return isAllowed === undefined ? undefined : { allowAutoTopicCreation: isAllowed, ...type }
-    },
-    set(settings, value) {
-      const given = autoCreation.optional().parse(value)
-      const partitions = given?.topicType === 'partitioned' ? count.min(1).parse(given.defaultNumPartitions) : 0
-      return withPulsarSettings(settings, {
-        autoCreation: given && { isAllowed: given.allowAutoTopicCreation, partitions },
-      })
-    },
-  },
+const prefixes = { namespace: 'namespaces/*/*', topic: 'persistent/*/*/*' }
+const oneBundle = { boundaries: ['0x00000000', '0xffffffff'], numBundles: 1 }
+/** What a namespace reports for the policies that cannot be changed. */
+const fixed: Partial<Record<PolicyName, unknown>> = {
+  replication: [cluster],
+  allowedClusters: [cluster],
+  bundles: oneBundle,
+  offloadThreshold: -1,
+  offloadThresholdInSeconds: -1,
+}
+/** Pulsar reports the default of these policies where they are not set. */
+const neverNull: readonly PolicyName[] = [
+  'subscriptionTypesEnabled',
+  'subscriptionAuthMode',
+  'encryptionRequired',
+  'maxTopicsPerNamespace',
 ]
 
-/** Pulsar has one quota on size and one on age. The core has one quota with both limits and one action. */
-function withQuota(settings: Settings, { query }: Call, value: unknown): Settings {
-  const given = quota.optional().parse(value)
-  const [field, otherField] =
-    query.get('backlogQuotaType') === 'message_age'
-      ? (['maxAgeMs', 'maxBytes'] as const)
-      : (['maxBytes', 'maxAgeMs'] as const)
-  const { [field]: _, ...unlimited } = pulsarSettingsOf(settings).unlimited ?? {}
-  let backlog: Settings['backlog'] =
-    settings.backlog?.[otherField] === undefined ? undefined : { ...settings.backlog, [field]: undefined }
-  if (given !== undefined) {
-    const limit = field === 'maxAgeMs' ? given.limitTime * 1_000 : (given.limitSize ?? given.limit)
-    const action = actions[given.policy]
-    if (limit <= 0) unlimited[field] = action
-    else if (action === (backlog?.action ?? action)) backlog = { ...backlog, action, [field]: limit }
-    else refuse(412, 'Both backlog quotas need the same policy')
+export const policyRows = Object.entries(policies.rows) as [PolicyName, PolicyOption][]
+
+async function targetOf(call: Call, level: Level): Promise<Target> {
+  if (level === 'namespace') {
+    const { logs } = call.broker.enter(anybody, await administeredNamespace(call))
+    return { settings: () => logs.defaults, fallbacks: [], store: (settings) => logs.setDefaults(settings) }
   }
-  const [action] = Object.values(unlimited)
-  return withPulsarSettings({ ...settings, backlog: backlog ?? (action && { action }) }, { unlimited })
+  const { scope, log } = await logIn(call, 'persistent')
+  const fallbacks = [scope.logs.defaults, log.settings.inherits ?? {}]
+  return { settings: () => log.settings, fallbacks, store: (settings) => log.configure(settings) }
 }
 
-function quotasOf(settings: Settings): object {
-  const { backlog } = settings
-  const quotaOf = (field: 'maxBytes' | 'maxAgeMs', name: string, unit: number) => {
-    const limit = backlog?.[field]
-    const action = limit === undefined ? backlog && pulsarSettingsOf(settings).unlimited?.[field] : backlog?.action
-    const policy = Object.entries(actions).find(([, each]) => each === action)?.[0]
-    return policy && { limitSize: -1, limitTime: -1, [name]: Math.ceil((limit ?? -unit) / unit), policy }
+/** Returns undefined for a policy that is refused, or that another file serves. */
+function storeOf(name: PolicyName): Store | undefined {
+  const isHint = policies.rows[name].treatment === 'harmless' && !(name in fixed)
+  return isHint ? hintStore(name) : (stores[name] as Store | undefined)
+}
+
+export function namespacePolicyOf(name: PolicyName, settings: Settings): unknown {
+  const store = storeOf(name)
+  return fixed[name] ?? store?.get(settings) ?? (neverNull.includes(name) ? store?.usual : undefined)
+}
+
+/** Returns the parsed value, or refuses it. */
+export function checkPolicy(name: PolicyName, value: unknown, status: number): unknown {
+  const { treatment, note, shape, isNeutral }: PolicyOption = policies.rows[name]
+  if (value === undefined || isNeutral?.(value)) return value
+  return treatment === 'refused' ? refuse(status, `The policy ${name} is not supported. ${note}`) : shape.parse(value)
+}
+
+function routesOf(level: Level, name: PolicyName, path: string, method: string): Routes {
+  const store = storeOf(name)
+  const change = async (call: Call, given: unknown) => {
+    const target = await targetOf(call, level)
+    const value = checkPolicy(name, given, 501)
+    if (store !== undefined) await target.store(store.set(target.settings(), value, level, call.options))
   }
+  const get = async (call: Call) => {
+    const { settings, fallbacks } = await targetOf(call, level)
+    if (level === 'namespace') return namespacePolicyOf(name, settings())
+    if (!call.options.applied || name === 'properties') return store?.get(settings())
+    const values = [settings(), ...fallbacks].map((each) => store?.get(each))
+    if (name === 'backlogQuota') return Object.assign({}, ...values.reverse())
+    return values.find((value) => value !== undefined) ?? store?.usual ?? fixed[name]
+  }
+  const pattern = `${prefixes[level]}/${path}`
   return {
-    destination_storage: quotaOf('maxBytes', 'limitSize', 1),
-    message_age: quotaOf('maxAgeMs', 'limitTime', 1_000),
+    [`GET ${pattern}${name === 'backlogQuota' ? 'Map' : ''}`]: get,
+    // The time to live of a topic is the only value that clients send in the query.
+    [`${method} ${pattern}`]: (call) =>
+      change(
+        call,
+        name === 'messageTTL'
+          ? (call.options.messageTTL ?? call.body)
+          : name === 'properties'
+            ? (call.body ?? {})
+            : call.body,
+      ),
+    [`DELETE ${pattern}`]: (call) => change(call, undefined),
   }
 }
 
-type Target = (call: Call) => Promise<{ settings: Settings; store(settings: Settings): Promise<void> }>
+const generated: Routes = Object.assign(
+  {},
+  ...policyRows.flatMap(([name, { treatment, topic, method = 'POST' }]) => {
+    if (treatment === 'honoured' && storeOf(name) === undefined) return []
+    const onTopic = name === 'compactionThreshold' ? 'POST' : method
+    return [
+      topic === 'only' ? {} : routesOf('namespace', name, name, method),
+      topic === undefined ? {} : routesOf('topic', name, topic === 'only' ? name : topic, onTopic),
+    ]
+  }),
+)
 
-function routesOf(prefix: string, level: Level, target: Target): Routes {
-  const change = (apply: (settings: Settings, call: Call) => Settings) => async (call: Call) => {
-    const { settings, store } = await target(call)
-    await store(apply(settings, call))
-  }
-  // The time to live of a topic is the only value that clients send in the query.
-  const valueIn = ({ body, query }: Call) => (query.has('messageTTL') ? Number(query.get('messageTTL')) : body)
-  const each = policies.flatMap(({ paths: { [level]: path }, get, set }) =>
-    path === undefined
-      ? []
-      : [
-          [`GET ${prefix}/${path}`, async (call: Call) => get((await target(call)).settings)],
-          [
-            `${level === 0 && path === 'compactionThreshold' ? 'PUT' : 'POST'} ${prefix}/${path}`,
-            change((settings, call) => set(settings, valueIn(call), level)),
-          ],
-          [`DELETE ${prefix}/${path}`, change((settings) => set(settings, undefined, level))],
-        ],
-  )
-  return {
-    ...Object.fromEntries(each),
-    [`GET ${prefix}/backlogQuotaMap`]: async (call: Call) => quotasOf((await target(call)).settings),
-    [`POST ${prefix}/backlogQuota`]: change((settings, call) => withQuota(settings, call, call.body)),
-    [`DELETE ${prefix}/backlogQuota`]: change((settings, call) => withQuota(settings, call, undefined)),
-  }
-}
-
-/** The fields of a namespace's policies as a whole, and the paths of the single policies. */
-const namespaceFields = {
-  deduplicationEnabled: 'deduplication',
-  max_unacked_messages_per_consumer: 'maxUnackedMessagesPerConsumer',
-  max_consumers_per_topic: 'maxConsumersPerTopic',
-  max_producers_per_topic: 'maxProducersPerTopic',
-  retention_policies: 'retention',
-  message_ttl_in_seconds: 'messageTTL',
-  compaction_threshold: 'compactionThreshold',
-  autoTopicCreationOverride: 'autoTopicCreation',
+async function propertyIn(call: Call): Promise<unknown> {
+  const properties = propertiesOf((await targetOf(call, 'namespace')).settings())
+  return Object.entries(properties).find(([key]) => key === call.names[2])?.[1]
 }
 
 export const policyRoutes: Routes = {
-  'GET namespaces/*/*': async (call) => {
-    const { defaults } = call.broker.enter(anybody, await administeredNamespace(call)).logs
-    const valueAt = (path: string) => policies.find(({ paths }) => paths[0] === path)?.get(defaults)
-    const fields = Object.entries(namespaceFields).map(([field, path]) => [field, valueAt(path)])
-    return { ...Object.fromEntries(fields), backlog_quota_map: quotasOf(defaults), replication_clusters: [cluster] }
+  ...generated,
+  'GET namespaces/*/*/property/*': async (call) => textOf(await propertyIn(call)),
+  'PUT namespaces/*/*/property/*/*': (call) =>
+    generated['PUT namespaces/*/*/properties']?.({ ...call, body: { [call.names[2] as string]: call.names[3] } }),
+  'DELETE namespaces/*/*/property/*': async (call) => {
+    const value = await propertyIn(call)
+    await generated['DELETE namespaces/*/*/properties']?.({ ...call, options: { key: call.names[2] as string } })
+    return textOf(value)
   },
-  ...routesOf('namespaces/*/*', 0, async (call) => {
-    const { logs } = call.broker.enter(anybody, await administeredNamespace(call))
-    return { settings: logs.defaults, store: (settings) => logs.setDefaults(settings) }
-  }),
-  ...routesOf('persistent/*/*/*', 1, async (call) => {
-    const { log } = await logIn(call, 'persistent')
-    return { settings: log.settings, store: (settings) => log.configure(settings) }
-  }),
 }

@@ -51,7 +51,7 @@ const ofTopic: Place = async (call) => [(await ofNamespace(call))[0], subjectIn(
 function reading(place: Place, show: (settings: Settings, isApplied: boolean) => unknown): Routes[string] {
   return async (call) => {
     const [schemas, subject] = await place(call)
-    const [{ own, all }, isApplied] = [await schemas.settings(subject), call.query.get('applied') === 'true']
+    const [{ own, all }, isApplied] = [await schemas.settings(subject), call.options.applied === true]
     return show(isApplied ? all : own, isApplied)
   }
 }
@@ -124,8 +124,8 @@ export const schemaRoutes: Routes = {
     const { all } = await schemas.settings(subject)
     return { schemaCompatibilityStrategy: strategyOf(all) ?? 'FULL', compatibility: true }
   }),
-  'DELETE schemas/*/*/*/schema': onSubject(async (schemas, subject, { query }) => {
-    const permanent = query.get('force') === 'true'
+  'DELETE schemas/*/*/*/schema': onSubject(async (schemas, subject, { options }) => {
+    const permanent = options.force === true
     const deleted = await schemas
       .delete(subject, { permanent })
       .catch((error) => (isError(error, 'NoSchema') ? [] : Promise.reject(error)))

@@ -1,5 +1,5 @@
 /**
- * A server for Pulsar's admin API. If users are configured, each request needs a password or a token. Requests from web
+ * A server for Pulsar's admin API. If users are configured, each request needs a login. Requests from web
  * pages of other origins are rejected. The other files of this folder have the routes, and `websocket/` serves
  * Pulsar's WebSocket API on the same port. See docs/pulsar-admin.md.
  */
@@ -12,10 +12,13 @@ import { brokerOf } from '../contract.ts'
 import { refusalOf } from '../http/guard.ts'
 import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import type { Login } from '../kit/login.ts'
+import { certifiedNameOf } from '../kit/stream.ts'
 import { Served } from '../served.ts'
-import { BinaryResponse, decodeName, httpErrorOf, refuse } from './call.ts'
+import { BinaryResponse, decodeName, httpErrorOf, parseQuery, refuse } from './call.ts'
 import { clusterRoutes } from './cluster.ts'
 import { messageRoutes } from './messages.ts'
+import { namespaceRoutes } from './namespaces.ts'
+import { queryParameters } from './options.ts'
 import { policyRoutes } from './policies.ts'
 import { schemaRoutes } from './schemas.ts'
 import { statsRoutes } from './stats.ts'
@@ -41,6 +44,7 @@ const routesIn = (domain: string) => ({ ...topicRoutes(domain), ...subscriptionR
 const routes = Object.entries({
   ...clusterRoutes,
   ...tenantRoutes,
+  ...namespaceRoutes,
   ...namespaceTopicRoutes,
   ...namespaceSubscriptionRoutes,
   ...routesIn('persistent'),
@@ -72,8 +76,9 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
       .filter((_, at) => route.pattern[at] === '*')
       .map((word = '', at) => decodeName(word, at === 2 && !path.startsWith('namespaces/')))
     const bytesMax = path.startsWith('schemas/') ? 2 * limits.schemaBytesMax : limits.registryEntryBytesMax
-    const asked = { names, host: url.hostname, query: url.searchParams, body: await bodyOf(request, bytesMax) }
-    return route.handle({ ...asked, peer, broker, login, isOpen: access.isOpen })
+    const asked = { names, host: url.hostname, body: await bodyOf(request, bytesMax) }
+    const options = parseQuery(queryParameters, url.searchParams, broker, 412)
+    return route.handle({ ...asked, options, peer, broker, login, isOpen: access.isOpen })
   }
   const onRequest = (request: IncomingMessage, response: ServerResponse) => {
     answer(request)
@@ -89,7 +94,8 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
   return serveHttpApi({
     ...{ broker, access, served, onRequest },
     connectionsMax: limits.clientConnectionsMax,
-    options: { shouldUpgradeCallback },
+    // A client certificate is optional, because clients without one log in with a password.
+    options: { shouldUpgradeCallback, requestCert: access.certificate?.ca !== undefined, rejectUnauthorized: false },
     prepare: (server) =>
       server.on('upgrade', (request, socket, head) => webSockets.accept(request, socket as Socket, head)),
     close: () => webSockets.close(),
@@ -102,7 +108,10 @@ async function loginOf(access: Access, { headers, socket }: IncomingMessage): Pr
   if (origin !== undefined && URL.parse(origin)?.host !== host) refuse(403, 'Pages of other origins are refused')
   const refusal = access.isOpen ? refusalOf(headers, undefined) : undefined
   if (refusal !== undefined) refuse(refusal.status, refusal.message)
-  const login = await access.logins.logInWithHeader(authorization, socket.remoteAddress ?? '')
+  const [name, address] = [authorization ? undefined : certifiedNameOf(socket), socket.remoteAddress ?? '']
+  const login = await (name === undefined
+    ? access.logins.logInWithHeader(authorization, address)
+    : access.logins.logIn({ name, password: undefined }, address))
   return login ?? refuse(401, 'Authentication required')
 }
 

@@ -1,8 +1,11 @@
 /** The routes that create, list, move and delete subscriptions. A partitioned topic has them in each partition. */
 import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
 import type { PartitionGroups, Position } from '../../broker/log-groups.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { positionOf } from '../pulsar/ids.ts'
+import { fitsProperties } from '../pulsar/options.ts'
+import { creationRulesOf, requireSubscriptionName } from '../pulsar/subscription.ts'
 import { type Topic, topicsIn } from '../pulsar/topics.ts'
 import { administeredNamespace, type Call, type Routes, refuse, unlessGone } from './call.ts'
 import { nameIn, partitionsIn, singleIn, topicsFor } from './topics.ts'
@@ -13,12 +16,19 @@ const messageId = z.object({
   batchIndex: z.int().default(-1),
   excluded: z.boolean().default(false),
 })
+const properties = z
+  .record(z.string(), z.string())
+  .refine(
+    (all) => fitsProperties(Object.entries(all)),
+    `Properties may have ${limits.pulsarPropertyCharsMax} characters`,
+  )
 const wholeNumber = z.coerce.number().refine(Number.isInteger, 'Expected a whole number')
 
 export function subscriptionRoutes(domain: string): Routes {
   const [topic, subscription] = [`${domain}/*/*/*`, `${domain}/*/*/*/subscription/*`]
   const onEach = async (call: Call, act: (groups: PartitionGroups, name: string, topic: Topic) => Promise<void>) => {
     const [topics, name] = [await partitionsIn(call, domain, 'read'), subscriptionIn(call)]
+    requireOwnSubscription(call, topics[0] as Topic)
     if (!(await whereFound(topics, (each) => act(each.partition.groups, name, each))))
       refuse(404, `Subscription ${name} not found for topic ${nameIn(call, domain).full}`)
   }
@@ -31,12 +41,29 @@ export function subscriptionRoutes(domain: string): Routes {
       const [{ full, isPersistent }, name] = [nameIn(call, domain), subscriptionIn(call)]
       if (!isPersistent) refuse(400, 'A non-persistent topic has no durable subscriptions')
       if ((await topicsFor(call).partitionsOf(full)) === 0) await topicsFor(call).open(full, 'read')
-      const create = async (each: Topic) =>
-        each.partition.groups.create(name, call.body === undefined ? 'latest' : await positionIn(call, each))
+      const given = z.object({ properties: properties.nullish() }).parse(call.body ?? {}).properties ?? undefined
+      const create = async (each: Topic) => {
+        requireOwnSubscription(call, each)
+        const start = call.body === undefined ? 'latest' : await positionIn(call, each)
+        return each.partition.groups.create(name, {
+          ...creationRulesOf(each),
+          mustExist: false,
+          start,
+          properties: given,
+        })
+      }
       const areNew = await Promise.all((await partitionsIn(call, domain, 'read')).map(create))
       if (!areNew.includes(true)) refuse(409, 'Subscription already exists for topic')
     },
-    [`DELETE ${subscription}`]: (call) => onEach(call, (groups, name) => groups.delete(name, isForced(call))),
+    [`DELETE ${subscription}`]: (call) =>
+      onEach(call, (groups, name) => groups.delete(name, call.options.force === true)),
+    [`PUT ${subscription}/properties`]: (call) =>
+      onEach(call, (groups, name) => groups.setProperties(name, properties.parse(call.body ?? {}))),
+    [`GET ${subscription}/properties`]: async (call) => {
+      const all = {}
+      await onEach(call, async (groups, name) => void Object.assign(all, (await groups.describe(name)).properties))
+      return all
+    },
     [`POST ${subscription}/skip_all`]: (call) => onEach(call, (groups, name) => groups.skip(name, 'latest')),
     [`POST ${subscription}/skip/*`]: async (call) => {
       await singleIn(call, domain, 'read')
@@ -54,8 +81,11 @@ export function subscriptionRoutes(domain: string): Routes {
       await singleIn(call, domain, 'read')
       await onEach(call, async (groups, name, each) => groups.skip(name, await positionIn(call, each, 'after')))
     },
-    [`POST ${topic}/all_subscription/expireMessages/*`]: async (call) =>
-      skipAll(await partitionsIn(call, domain, 'read'), secondsAgo(call, 3)),
+    [`POST ${topic}/all_subscription/expireMessages/*`]: async (call) => {
+      const topics = await partitionsIn(call, domain, 'read')
+      requireOwnSubscription(call, topics[0] as Topic, '')
+      await skipAll(topics, secondsAgo(call, 3))
+    },
   }
 }
 
@@ -94,8 +124,9 @@ export function subscriptionIn({ names }: Call): string {
   return decodeURIComponent((names[3] as string).replaceAll('+', ' '))
 }
 
-function isForced({ query }: Call): boolean {
-  return query.get('force') === 'true'
+export function requireOwnSubscription(call: Call, topic: Topic, name: string = subscriptionIn(call)): void {
+  const { login, broker } = call
+  requireSubscriptionName(topic, name, { broker, user: login.user.name, isAdministrator: login.isAdministrator })
 }
 
 function secondsAgo({ broker, names }: Call, at: number): Position {

@@ -4,26 +4,14 @@ import type { TenantSummary } from '../../base/types.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
 import { PulsarError } from '../pulsar/errors.ts'
 import { coreNamespaceOf, pulsarNamespaceOf } from '../pulsar/names.ts'
-import {
-  administeredNamespace,
-  type Call,
-  namespaceIn,
-  type Routes,
-  refuse,
-  requireAdministrator,
-  requireTenant,
-} from './call.ts'
-import { cluster } from './cluster.ts'
+import { administeredNamespace, type Call, type Routes, refuse, requireAdministrator, requireTenant } from './call.ts'
+import { cluster } from './options.ts'
 
 const tenantInfo = z.object({
   adminRoles: z.array(z.string()).nullish(),
   allowedClusters: z.array(z.string()).nullish(),
 })
 const actions = z.array(z.enum(['produce', 'consume']))
-/** Bundles and clusters have no meaning here. */
-const ignoredFields = ['bundles', 'numBundles', 'boundaries', 'replication_clusters']
-/** With a new namespace, Pulsar's Java client sends every policy. A policy that is not set has one of these values. */
-const unsetValues: readonly unknown[] = [null, false, 0, -1, '', 'None', 'UNDEFINED']
 
 export const tenantRoutes: Routes = {
   'GET tenants': async (call) => {
@@ -43,20 +31,14 @@ export const tenantRoutes: Routes = {
   },
   'DELETE tenants/*': async (call) => {
     requireAdministrator(call)
-    const [{ name, namespaces }, force] = [await tenantIn(call), call.query.get('force') === 'true']
+    const [{ name, namespaces }, force] = [await tenantIn(call), call.options.force === true]
     if (namespaces.length > 0 && !force) refuse(409, 'The tenant still has active namespaces')
     await call.peer.tenants.delete(name, { force })
   },
   'GET namespaces/*': async (call) => (await tenantIn(call)).namespaces.map(pulsarNamespaceOf).filter(isPulsarName),
-  'PUT namespaces/*/*': async (call) => {
-    const [namespace, { namespaces }] = [namespaceIn(call), await tenantIn(call)]
-    if (hasPolicies(call.body ?? {})) refuse(412, 'Create the namespace first, then set its policies')
-    if (namespaces.includes(namespace)) refuse(409, 'Namespace already exists')
-    await call.peer.namespaces.create(namespace)
-  },
   'DELETE namespaces/*/*': async (call) => {
     const { name, topics, queues, exchanges, logs } = await call.peer.namespaces.get(await administeredNamespace(call))
-    if ([topics, queues, exchanges, logs].flat().length > 0 && call.query.get('force') !== 'true')
+    if ([topics, queues, exchanges, logs].flat().length > 0 && !call.options.force)
       refuse(409, 'Cannot delete non empty namespace')
     await call.peer.namespaces.delete(name, { force: true })
   },
@@ -86,7 +68,7 @@ export const tenantRoutes: Routes = {
     call.peer.users.clearRights(call.names[2] ?? '', await administeredNamespace(call)),
 }
 
-async function tenantIn(call: Call): Promise<TenantSummary> {
+export async function tenantIn(call: Call): Promise<TenantSummary> {
   const [name = ''] = call.names
   requireTenant(call, name)
   return (await call.peer.tenants.list()).find((each) => each.name === name) ?? refuse(404, 'Tenant does not exist')
@@ -105,9 +87,4 @@ function isPulsarName(name: string): boolean {
     if (!(error instanceof PulsarError)) throw error
     return false
   }
-}
-
-function hasPolicies(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return !unsetValues.includes(value)
-  return Object.entries(value).some(([field, its]) => !ignoredFields.includes(field) && hasPolicies(its))
 }

@@ -5,13 +5,21 @@ import type { BrokerLog } from '../../broker/logs.ts'
 import { anybody, type Right } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { lastIdIn, ledgerOf } from '../pulsar/ids.ts'
-import { parseTopicName, splitPartition, type TopicName, topicNameOf } from '../pulsar/names.ts'
+import { coordinatorTopic, parseTopicName, splitPartition, type TopicName, topicNameOf } from '../pulsar/names.ts'
 import { pulsarSettingsOf, withPulsarSettings } from '../pulsar/policies.ts'
 import { isPartitioned, type Topic, Topics, topicsIn } from '../pulsar/topics.ts'
 import { administeredNamespace, type Call, namespaceIn, type Routes, refuse, unlessGone } from './call.ts'
+import { endpointOf } from './cluster.ts'
+import { storedPropertiesOf } from './policy-stores.ts'
 import { deleteSchemasOf } from './schemas.ts'
 
 const partitionCount = z.int().min(1).max(limits.logPartitionsMax)
+const properties = z.record(z.string(), z.string()).nullish()
+/** Clients send an object if the topic has properties, and Go's client always does. */
+const partitioned = z.union([
+  partitionCount.transform((partitions) => ({ partitions, properties: undefined })),
+  z.object({ partitions: partitionCount, properties }),
+])
 
 export function topicRoutes(domain: string): Routes {
   const listed = async (call: Call) => {
@@ -19,11 +27,13 @@ export function topicRoutes(domain: string): Routes {
     const logs = scope.logs.list().filter(({ name }) => topicNameOf(scope.namespace, name).full.startsWith(domain))
     return { scope, logs }
   }
-  const create = async (call: Call, partitions: number) => {
+  const create = async (call: Call, partitions: number, given: z.infer<typeof properties>) => {
     await administeredNamespace(call)
     const name = nameIn(call, domain)
     if (splitPartition(name.log) !== undefined) refuse(412, "A topic's name must not end with -partition-N")
-    if (!(await new Topics(call.broker, anybody).create(name, partitions))) refuse(409, 'This topic already exists')
+    const topics = new Topics(call.broker, anybody)
+    if (!(await topics.create(name, partitions, 'see', storedPropertiesOf(given ?? {}))))
+      refuse(409, 'This topic already exists')
   }
   const remove = async (call: Call, hasPartitions: boolean) => {
     await administeredNamespace(call)
@@ -31,7 +41,7 @@ export function topicRoutes(domain: string): Routes {
       refuse(405, 'A single partition cannot be deleted: delete the partitioned topic')
     const { scope, log } = await logIn(call, domain)
     if (isPartitioned(log) !== hasPartitions) refuse(409, `The topic is ${hasPartitions ? 'not ' : ''}partitioned`)
-    if (call.query.get('force') !== 'true') await Promise.all(topicsIn(scope, log).map(requireUnused))
+    if (!call.options.force) await Promise.all(topicsIn(scope, log).map(requireUnused))
     await log.delete()
     await deleteSchemasOf(scope, log.name)
   }
@@ -51,15 +61,16 @@ export function topicRoutes(domain: string): Routes {
       const { scope, logs } = await listed(call)
       return logs.filter(isPartitioned).map(({ name }) => topicNameOf(scope.namespace, name).full)
     },
-    [`PUT ${domain}/*/*/*`]: (call) => {
-      if (Object.keys(call.body ?? {}).length > 0) refuse(412, 'Properties of topics are not supported')
-      return create(call, 0)
-    },
+    [`PUT ${domain}/*/*/*`]: (call) => create(call, 0, properties.parse(call.body)),
     [`DELETE ${domain}/*/*/*`]: (call) => remove(call, false),
-    [`PUT ${domain}/*/*/*/partitions`]: (call) => create(call, partitionCount.parse(call.body)),
+    [`PUT ${domain}/*/*/*/partitions`]: (call) => {
+      const given = partitioned.parse(call.body)
+      return create(call, given.partitions, given.properties)
+    },
     [`DELETE ${domain}/*/*/*/partitions`]: (call) => remove(call, true),
     [`GET ${domain}/*/*/*/partitions`]: async (call) => {
-      const mayCreate = call.query.get('checkAllowAutoCreation') === 'true'
+      if (nameIn(call, domain).full === coordinatorTopic) return { partitions: 1 }
+      const mayCreate = call.options.checkAllowAutoCreation === true
       return { partitions: await topicsFor(call).partitionsOf(nameIn(call, domain).full, { mayCreate }) }
     },
     [`POST ${domain}/*/*/*/partitions`]: async (call) => {
@@ -77,22 +88,24 @@ export function topicRoutes(domain: string): Routes {
       await partitionsIn(call, domain, 'see')
     },
     [`PUT ${domain}/*/*/*/compaction`]: async (call) => {
-      const { scope, log } = await logIn(call, domain)
-      const bounds = await Promise.all(topicsIn(scope, log).map(({ partition }) => partition.bounds()))
+      const topics = await administeredPartitionsIn(call, domain)
+      const bounds = await Promise.all(topics.map(({ partition }) => partition.bounds()))
+      const ends = new Map(topics.map(({ index }, at) => [Math.max(0, index), bounds[at]?.stable]))
+      const { log } = topics[0] as Topic
+      const before = pulsarSettingsOf(log.settings).compactedTo
+      const compactedTo = Array.from({ length: log.partitions }, (_, at) => ends.get(at) ?? before?.[at] ?? 0)
       // With `compact`, the core keeps the newest record of each key when it removes acknowledged records.
       const settings = { ...log.settings, compact: log.settings.compact || ('bytes' as const) }
-      await log.configure(withPulsarSettings(settings, { compactedTo: bounds.map(({ stable }) => stable) }))
+      await log.configure(withPulsarSettings(settings, { compactedTo }))
     },
     [`GET ${domain}/*/*/*/compaction`]: async (call) => {
-      const { compactedTo } = pulsarSettingsOf((await logIn(call, domain)).log.settings)
-      return { status: compactedTo === undefined ? 'NOT_RUN' : 'SUCCESS', lastError: '' }
+      const [{ log }] = (await administeredPartitionsIn(call, domain)) as [Topic]
+      return { status: pulsarSettingsOf(log.settings).compactedTo ? 'SUCCESS' : 'NOT_RUN', lastError: '' }
     },
     [`GET lookup/topic/${domain}/*/*/*`]: async (call) => {
-      await topicsFor(call).partitionsOf(nameIn(call, domain).full)
-      const served = [...call.broker.serving]
-        .map((describe) => describe())
-        .find(({ protocol }) => protocol === 'pulsar')
-      const { port } = new URL(served?.endpoint ?? refuse(503, 'This peer needs --serve pulsar'))
+      const { full } = nameIn(call, domain)
+      if (!full.startsWith(coordinatorTopic)) await topicsFor(call).partitionsOf(full)
+      const { port } = new URL(endpointOf(call, 'pulsar') ?? refuse(503, 'This peer needs --serve pulsar'))
       // The C++ client and its wrappers need both fields, and use the one that fits their service URL.
       return { brokerUrl: `pulsar://${call.host}:${port}`, brokerUrlTls: `pulsar+ssl://${call.host}:${port}` }
     },
@@ -102,7 +115,9 @@ export function topicRoutes(domain: string): Routes {
 export const namespaceTopicRoutes: Routes = {
   'PUT namespaces/*/*/unload': async (call) => void (await administeredNamespace(call)),
   'GET namespaces/*/*/topics': async (call) => {
-    const prefix = { ALL: '', NON_PERSISTENT: 'non-persistent' }[call.query.get('mode') ?? ''] ?? 'persistent'
+    const prefix = { ALL: '', NON_PERSISTENT: 'non-persistent', PERSISTENT: 'persistent' }[
+      call.options.mode ?? 'PERSISTENT'
+    ]
     return (await topicsFor(call).list(namespaceIn(call))).filter((name) => name.startsWith(prefix))
   },
 }
@@ -120,6 +135,11 @@ export async function partitionsIn(call: Call, domain: string, right: Right | 's
   const { full } = nameIn(call, domain)
   const first = await topicsFor(call).openAny(full, right)
   return first.name.full === full ? [first] : topicsIn(first.scope, first.log)
+}
+
+async function administeredPartitionsIn(call: Call, domain: string): Promise<Topic[]> {
+  await administeredNamespace(call)
+  return partitionsIn({ ...call, login: { ...call.login, isAdministrator: true } }, domain, 'see')
 }
 
 /** Like `partitionsIn`, but refuses a partitioned topic with `status`. */

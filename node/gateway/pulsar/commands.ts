@@ -1,4 +1,4 @@
-/** The fields of Pulsar's commands. A field that is not listed has no effect, and docs/pulsar.md names those. */
+/** The fields of Pulsar's commands. `options.ts` also names the fields that have no effect. */
 import { propertyFields } from '../../base/wire/pulsar-entry.ts'
 import { messageIdFields } from './ids.ts'
 
@@ -24,7 +24,13 @@ const sent = { producerId: [1, 'long', 'required'], sequenceId: [2, 'long', 'req
 export const commands = {
   connect: [
     2,
-    { clientVersion: [1, 'text', 'required'], authData: [3, 'bytes'], version: [4, 'int'], authMethod: [5, 'text'] },
+    {
+      clientVersion: [1, 'text', 'required'],
+      authData: [3, 'bytes'],
+      version: [4, 'int'],
+      authMethod: [5, 'text'],
+      principal: [7, 'text'],
+    },
   ],
   connected: [
     3,
@@ -47,12 +53,14 @@ export const commands = {
       priority: [7, 'int'],
       isDurable: [8, 'bool'],
       start: [9, messageIdFields],
+      properties: [10, propertyFields, 'repeated'],
       readsCompacted: [11, 'bool'],
       schema: [12, schemaFields],
       initialPosition: [13, 'int'],
       mayCreateTopic: [15, 'bool'],
       rollbackSeconds: [16, 'int'],
       keyShared: [17, keySharedFields],
+      subscriptionProperties: [18, propertyFields, 'repeated'],
       epoch: [19, 'long'],
     },
   ],
@@ -63,6 +71,8 @@ export const commands = {
       producerId: [2, 'long', 'required'],
       requestId: [3, 'long', 'required'],
       name: [4, 'text'],
+      isEncrypted: [5, 'bool'],
+      properties: [6, propertyFields, 'repeated'],
       schema: [7, schemaFields],
       isNameChosen: [9, 'bool'],
       accessMode: [10, 'int'],
@@ -113,7 +123,7 @@ export const commands = {
   ping: [18, {}],
   pong: [19, {}],
   redeliver: [20, { consumerId: [1, 'long', 'required'], ids: [2, messageIdFields, 'repeated'], epoch: [3, 'long'] }],
-  partitions: [21, { ...topicRequest, mayCreate: [6, 'bool'] }],
+  partitions: [21, { ...topicRequest, principal: [3, 'text'], mayCreate: [6, 'bool'] }],
   partitionsResponse: [
     22,
     {
@@ -124,7 +134,7 @@ export const commands = {
       message: [5, 'text'],
     },
   ],
-  lookup: [23, topicRequest],
+  lookup: [23, { ...topicRequest, principal: [4, 'text'] }],
   lookupResponse: [
     24,
     {
@@ -145,6 +155,9 @@ export const commands = {
       ...request,
       error: [2, 'int'],
       message: [3, 'text'],
+      rate: [4, 'double'],
+      throughput: [5, 'double'],
+      redeliveryRate: [6, 'double'],
       name: [7, 'text'],
       permits: [8, 'int'],
       unacked: [9, 'int'],
@@ -152,7 +165,9 @@ export const commands = {
       address: [11, 'text'],
       since: [12, 'text'],
       type: [13, 'text'],
+      expiryRate: [14, 'double'],
       backlog: [15, 'int'],
+      ackRate: [16, 'double'],
     },
   ],
   reachedEnd: [27, { consumerId: [1, 'long', 'required'] }],

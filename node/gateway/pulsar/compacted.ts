@@ -9,6 +9,7 @@ import { buffer, sha256 } from '../../base/wire/bytes.ts'
 import { isOpaque, metadataOf } from '../../base/wire/pulsar-entry.ts'
 import { type Loan, type OffsetRange, OffsetSet } from '../../broker/log-groups.ts'
 import { PulsarError, pulsarErrors } from './errors.ts'
+import { policiesOf } from './policies.ts'
 import type { Topic } from './topics.ts'
 
 export interface CompactedView {
@@ -17,6 +18,17 @@ export interface CompactedView {
   readonly kept: OffsetSet
   /** The last offset before `end` that is part of the view. */
   readonly last: number | undefined
+}
+
+/**
+ * Returns where the view ends. Each consumer computes its own view, so a threshold needs no background work: the view
+ * reaches up to the newest messages that together are smaller than the threshold.
+ */
+export async function compactedEndOf(topic: Topic): Promise<number> {
+  const { compactedTo, compactionThreshold } = policiesOf(topic)
+  const end = compactedTo?.[Math.max(0, topic.index)] ?? 0
+  if (compactionThreshold === 0) return end
+  return Math.max(end, await topic.partition.groups.startOfLast(compactionThreshold))
 }
 
 /** Reads the topic up to `end`. `group` is an unused name for the temporary group that does the reading. */
@@ -39,11 +51,11 @@ export async function compactedViewOf({ partition, scope }: Topic, end: number, 
     countsLoss: false,
     ...bounds,
   } as const
-  const options = { group, start: 'earliest', isTemporary: true, terms } as const
+  const options = { group, start: 'earliest', isTemporary: true, isUncounted: true, terms } as const
   const borrower = partition.groups.borrower(options, { hasRoom: () => true, onLent, onEnded: reject })
   const reading = borrower.open().then(() => borrower.grant(end))
-  await Promise.all([reading, finished]).finally(
-    () => void borrower.leave().catch(scope.clock.tasks.reporting('leave a group', pulsarErrors)),
+  await Promise.all([reading, finished]).finally(() =>
+    borrower.leave().catch(scope.clock.tasks.reporting('leave a group', pulsarErrors)),
   )
   const ranges = [...newest.values()].sort((a, b) => a[0] - b[0])
   const kept = new OffsetSet([...ranges, [end, Number.MAX_SAFE_INTEGER]])

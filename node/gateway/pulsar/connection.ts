@@ -13,6 +13,7 @@ import { type ErrorCode, PulsarError } from './errors.ts'
 import { FrameReader } from './frame-reader.ts'
 import { type Command, type CommandName, encodeFrame, type Frame } from './frames.ts'
 import { Handles } from './handles.ts'
+import { checkCommand } from './options.ts'
 import { unrequested } from './producer.ts'
 import { requestHandlers } from './requests.ts'
 import { failureOf, type Session } from './session.ts'
@@ -98,24 +99,30 @@ export class Connection implements Conversation {
 
   #onFrame(frame: Frame, size: number): void {
     const { name, command } = frame
-    const { client } = this.#parts
+    const { client, broker } = this.#parts
     if (name === 'ping') this.#send('pong', {})
     if (name === 'ping' || name === 'pong') return
     if (name === 'connect' && this.#software === undefined) {
       this.#connect(command as Command<'connect'>).catch((error) =>
-        this.#refuse('ServiceNotReady', Object(error).message),
+        this.#refuse(error instanceof PulsarError ? error.code : 'ServiceNotReady', Object(error).message),
       )
       return
     }
     const open = this.#open
     if (open === undefined || !(forHandles.has(name) || Object.hasOwn(requestHandlers, name)))
       throw new WireError(`the command ${name} is not expected now`)
+    const { requestId } = command as { requestId: Long }
     client.served.did(name)
+    try {
+      checkCommand(name, command, broker.unmet)
+    } catch (error) {
+      this.#send('error', { requestId, ...failureOf(error) })
+      return
+    }
     const handling: unknown = forHandles.has(name)
       ? open.handles[name as 'send'](command as never, frame)
       : requestHandlers[name as keyof typeof requestHandlers](command as never, open.session)
     if (!(handling instanceof Promise)) return
-    const { requestId } = command as { requestId: Long }
     const cost = size + 4 * limits.clientEntryBytes
     client.budget.hold(cost)
     void handling
@@ -123,7 +130,8 @@ export class Connection implements Conversation {
       .finally(() => client.budget.hold(-cost))
   }
 
-  async #connect({ clientVersion, authMethod, authData, version: asked = 0 }: Command<'connect'>): Promise<void> {
+  async #connect(command: Command<'connect'>): Promise<void> {
+    const { clientVersion, authMethod, authData, version: asked = 0 } = command
     const { client, broker, logins, transactions } = this.#parts
     const { certifiedName, remoteHost, remotePort } = client.ends
     this.#software = clientVersion.slice(0, limits.servedNameCharsMax).replace(/\p{C}/gu, '?')
@@ -136,6 +144,7 @@ export class Connection implements Conversation {
         'AuthenticationError',
         `the login with the method ${authMethod?.slice(0, 20) ?? 'none'} has failed`,
       )
+    checkCommand('connect', command, broker.unmet)
     if (this.#isOver) return
     const about = { software: this.#software, address: `${remoteHost}:${remotePort}` }
     const user = login.user.name
@@ -144,6 +153,7 @@ export class Connection implements Conversation {
       client,
       transactions,
       user,
+      isAdministrator: login.isAdministrator,
       about,
       topics: new Topics(broker, login.user),
       send: this.#send,

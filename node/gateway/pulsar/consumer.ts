@@ -9,20 +9,22 @@ import {
   type LoanSink,
   type OffsetRange,
   openIn,
+  type Pace,
   type Terms,
 } from '../../broker/log-groups.ts'
+import { LogTraffic } from '../../broker/log-traffic.ts'
 import { Steps } from '../kit/steps.ts'
-import { type CompactedView, compactedViewOf } from './compacted.ts'
+import { type CompactedView, compactedEndOf, compactedViewOf } from './compacted.ts'
 import { entriesOf } from './entries.ts'
 import { fail } from './errors.ts'
 import { Extents, startAt } from './extents.ts'
 import type { Command, Entry } from './frames.ts'
 import { ackSetOf, lastIdIn, ledgerOf } from './ids.ts'
-import { policiesOf } from './policies.ts'
+import { terminatedAt } from './policies.ts'
 import { unrequested } from './producer.ts'
 import { checkConsumerSchema } from './schemas.ts'
-import { failureOf, reporting, type Session, schemaIn } from './session.ts'
-import { startOf, subscriptionTypes, termsOf } from './subscription.ts'
+import { failureOf, propertiesIn, reporting, type Session, schemaIn } from './session.ts'
+import { creationRulesOf, isShared, paceOf, startOf, subscriptionTypes, termsOf } from './subscription.ts'
 import type { Topic } from './topics.ts'
 
 interface Open {
@@ -70,6 +72,15 @@ export class Consumer implements LoanSink {
     return !this.#isConverting && !this.#session.client.outbox.isFull
   }
 
+  pace(): Pace | undefined {
+    return this.#open && paceOf(this.#open.topic, this.#open.terms.mode)
+  }
+
+  /** False once the user has lost the permission to read the topic. */
+  get mayRead(): boolean {
+    return this.#open?.topic.log.may('read') !== false
+  }
+
   onRoom(): void {
     this.#open?.borrower.resume()
   }
@@ -82,7 +93,7 @@ export class Consumer implements LoanSink {
     this.#isActive = isActive
     this.#isConverting = true
     this.#deliver(open, loans, this.#epoch).catch(this.#onFailed)
-    if (this.#hasReachedEnd || next < (policiesOf(open.topic).terminatedAt ?? Number.POSITIVE_INFINITY)) return
+    if (this.#hasReachedEnd || next < (terminatedAt(open.topic) ?? Number.POSITIVE_INFINITY)) return
     this.#hasReachedEnd = true
     this.#session.send('reachedEnd', { consumerId })
   }
@@ -110,7 +121,7 @@ export class Consumer implements LoanSink {
     const onError = (error: unknown) => respond(failureOf(error))
     const acknowledge = async ({ topic, terms, borrower, extents }: Open) => {
       const isCumulative = type === cumulative
-      if (isCumulative && isShared(terms))
+      if (isCumulative && isShared(terms.mode))
         fail('NotAllowedError', 'a shared subscription has no cumulative acknowledgements')
       const taking = extents.take(ids, { isCumulative, isInTransaction: transaction !== undefined })
       const ranges = taking instanceof Promise ? await taking : taking
@@ -133,7 +144,7 @@ export class Consumer implements LoanSink {
     }
     const redeliver = async ({ terms, borrower, extents }: Open) => {
       this.#epoch = epoch ?? this.#epoch
-      if (!isShared(terms)) return borrower.rewind()
+      if (!isShared(terms.mode)) return borrower.rewind()
       const ranges =
         ids === undefined ? borrower.held : await extents.take(ids.map((id) => ({ ...id, ackSet: undefined })))
       // If this fails, the borrower joins again, which also returns the records.
@@ -144,18 +155,16 @@ export class Consumer implements LoanSink {
 
   seek({ id, time = 0 }: Command<'seek'>): Promise<void> {
     return this.#inTurn(async ({ topic, borrower }) => {
-      await borrower.settled()
-      await topic.partition.groups.seek(
-        this.#request.subscription,
-        id === undefined ? { time } : await startAt(topic, id),
-      )
+      topic.scope.logs.require(topic.log.name, 'read')
+      await borrower.seek(id === undefined ? { time } : await startAt(topic, id))
       // Clients expect to be disconnected before the response.
       this.onEnded()
     })
   }
 
   unsubscribe(isForced: boolean): Promise<void> {
-    return this.#inTurn(async ({ borrower }) => {
+    return this.#inTurn(async ({ topic, borrower }) => {
+      topic.scope.logs.require(topic.log.name, 'read')
       this.#isClosed = true
       await borrower.deleteGroup(isForced).finally(() => {
         this.#isClosed = false
@@ -183,16 +192,22 @@ export class Consumer implements LoanSink {
 
   stats(): Promise<Omit<Command<'consumerStatsResponse'>, 'requestId'>> {
     return this.#whenOpen(async ({ topic, terms, borrower }) => {
-      const { lag, consumers } = await topic.partition.groups.describe(this.#request.subscription)
-      const { unacked = 0 } = consumers.find(({ id }) => id === borrower.id) ?? {}
-      const since = new Date(Number(terms.about?.since)).toISOString()
-      const about = { name: terms.name, address: terms.about?.address, since, type: subscriptionTypes[terms.mode] }
+      const [{ groups }, { subscription }] = [topic.partition, this.#request]
+      const [group, traffic] = await Promise.all([
+        groups.describe(subscription),
+        LogTraffic.of(this.#session.broker.inventory, topic.log.id),
+      ])
+      const { unacked = 0, isBlocked = false } = group.consumers.find(({ id }) => id === borrower.id) ?? {}
+      const own = traffic.sumOf(groups.flowName(borrower.id))
       return {
-        ...about,
-        permits: Math.max(0, borrower.credit),
-        unacked,
-        isBlocked: unacked >= terms.unackedMax,
-        backlog: lag,
+        ...{ name: terms.name, address: terms.about?.address, type: subscriptionTypes[terms.mode] },
+        ...{ unacked, isBlocked, backlog: group.lag, permits: Math.max(0, borrower.credit) },
+        since: new Date(Number(terms.about?.since)).toISOString(),
+        rate: own('delivered').perSecond,
+        throughput: own('deliveredBytes').perSecond,
+        redeliveryRate: own('redelivered').perSecond,
+        ackRate: own('acked').perSecond,
+        expiryRate: traffic.sumOf(groups.groupFlowName(subscription, group))('expired').perSecond,
       }
     })
   }
@@ -215,17 +230,19 @@ export class Consumer implements LoanSink {
       mayCreateTopic = true,
       readsCompacted,
       schema,
+      subscriptionProperties,
       requestId,
     } = this.#request
     const topic = await topics.open(this.#request.topic, 'read', { mayCreate: mayCreateTopic })
     const terms = termsOf(topic, this.#request, this.#session)
     await client.enter(topic.name.namespace)
     await checkConsumerSchema(topic, schemaIn(schema))
-    const end = readsCompacted ? policiesOf(topic).compactedTo : 0
+    const end = readsCompacted ? await compactedEndOf(topic) : 0
     const compacted = end > 0 ? await compactedViewOf(topic, end, `compaction-${broker.randomId()}`) : undefined
     const start = await startOf(topic, this.#request, client.clock.now())
     const isTemporary = !isDurable || !topic.name.isPersistent
-    const borrower = topic.partition.groups.borrower({ group, start, isTemporary, terms }, this)
+    const creation = { ...creationRulesOf(topic, isTemporary), properties: propertiesIn(subscriptionProperties) }
+    const borrower = topic.partition.groups.borrower({ ...creation, group, start, isTemporary, terms }, this)
     await borrower.open()
     this.#open = { topic, terms, borrower, extents: new Extents(topic), compacted }
     send('success', { requestId })
@@ -266,10 +283,6 @@ export class Consumer implements LoanSink {
   #inTurn<R>(act: (open: Open) => Promise<R>): Promise<R> {
     return new Promise((resolve, reject) => this.#steps.run(0, () => this.#whenOpen(act).then(resolve, reject)))
   }
-}
-
-function isShared({ mode }: Terms): boolean {
-  return mode === 'shared' || mode === 'keys'
 }
 
 /** Narrows a loan to the compacted view, and adds the other offsets to `skipped`. */

@@ -63,6 +63,7 @@ const ofSharing: Record<SharingRefusal, ErrorCode> = {
   'other-mode': 'ConsumerBusy',
   'slots-taken': 'ConsumerAssignError',
   full: 'ConsumerBusy',
+  'groups-full': 'NotAllowedError',
   'no-group': 'SubscriptionNotFound',
   moved: 'ServiceNotReady',
   expired: 'ServiceNotReady',

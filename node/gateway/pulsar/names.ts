@@ -12,6 +12,8 @@ export interface TopicName {
   readonly log: string
 }
 
+/** Clients find the transaction coordinators by looking up the partitions of this topic. Every peer is partition 0. */
+export const coordinatorTopic = 'persistent://pulsar/system/transaction_coordinator_assign'
 const publicTenant = 'public'
 /** A non-persistent topic is a different topic from the persistent topic of the same name. */
 const nonPersistentPrefix = 'non-persistent:'

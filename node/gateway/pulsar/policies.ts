@@ -3,22 +3,10 @@
  * The core enforces retention, time to live and backlog quotas. See docs/pulsar-admin.md, "Policies".
  */
 import { z } from 'zod'
+import { inherit } from '../../broker/log-groups.ts'
 import type { LogStoredSettings } from '../../broker/logs.ts'
 import { fail } from './errors.ts'
 import type { Topic } from './topics.ts'
-
-export interface TopicPolicies {
-  /** Whether a producer's repeated sequence ids are dropped. */
-  readonly deduplicates: boolean
-  /** Up to this offset, consumers that read the compacted topic see only the newest record of each key. */
-  readonly compactedTo: number
-  /** The most unacknowledged messages of one consumer. This limit and the next ones are `Infinity` if not set. */
-  readonly maxUnacked: number
-  readonly maxConsumers: number
-  readonly maxProducers: number
-  /** The offset that follows the last record of a terminated topic. */
-  readonly terminatedAt?: number | undefined
-}
 
 const stored = z
   .object({
@@ -28,23 +16,46 @@ const stored = z
     /** For each partition. */
     compactedTo: z.array(z.number()),
     compactionThreshold: z.number(),
-    /** For this limit and the next two, 0 means no limit. */
+    /** For these limits, 0 means no limit. */
     maxUnacked: z.number(),
+    maxSubscriptionUnacked: z.number(),
     maxConsumers: z.number(),
+    maxSubscriptionConsumers: z.number(),
     maxProducers: z.number(),
+    maxSubscriptions: z.number(),
+    maxMessageBytes: z.number(),
+    maxTopics: z.number(),
+    /** An empty list allows all types. */
+    subscriptionTypes: z.array(z.string()),
+    autoSubscription: z.object({ allowAutoSubscriptionCreation: z.boolean() }),
+    subscriptionAuthMode: z.string(),
+    requiresEncryption: z.boolean(),
     /** Only for a namespace. `partitions` is 0 for topics without partitions. */
     autoCreation: z.object({ isAllowed: z.boolean(), partitions: z.number() }),
     /** The actions of the backlog quotas that have no limit. Such a quota exempts a topic from its namespace's. */
     unlimited: z.record(z.string(), z.enum(['refuse', 'hold', 'evict'])),
-    /** The properties that an administrator gave to the topic. */
-    properties: z.record(z.string(), z.string()),
   })
   .partial()
 /** What the gateway stores in the settings of a log or a namespace. */
 export type PulsarSettings = z.infer<typeof stored>
 
-/** Pulsar's default for `maxUnackedMessagesPerConsumer`. */
-const defaultMaxUnacked = 50_000
+/** What applies if neither the topic nor its namespace has the policy. */
+export const defaultPolicies = {
+  deduplicates: false,
+  compactionThreshold: 0,
+  maxUnacked: 50_000,
+  maxSubscriptionUnacked: 0,
+  maxConsumers: 0,
+  maxSubscriptionConsumers: 0,
+  maxProducers: 0,
+  maxSubscriptions: 0,
+  maxMessageBytes: 0,
+  autoSubscription: { allowAutoSubscriptionCreation: true },
+} satisfies PulsarSettings
+export type TopicPolicies = Omit<PulsarSettings, keyof typeof defaultPolicies> & {
+  [Name in keyof typeof defaultPolicies]: NonNullable<PulsarSettings[Name]>
+}
+
 const none: PulsarSettings = {}
 const parsed = new WeakMap<object, PulsarSettings>()
 
@@ -54,29 +65,28 @@ export function pulsarSettingsOf({ pulsar }: LogStoredSettings): PulsarSettings 
   return parsed.get(pulsar) ?? none
 }
 
-export function withPulsarSettings(settings: LogStoredSettings, change: PulsarSettings): LogStoredSettings {
+export function withPulsarSettings(
+  settings: LogStoredSettings,
+  change: PulsarSettings | Record<string, unknown>,
+): LogStoredSettings {
   return { ...settings, pulsar: { ...settings.pulsar, ...change } }
 }
 
-export function policiesOf({ scope, log, index }: Topic): TopicPolicies {
-  const { settings } = log
-  const [own, shared] = [pulsarSettingsOf(settings), pulsarSettingsOf(scope.logs.defaults)]
-  const partition = Math.max(0, index)
-  return {
-    deduplicates: own.deduplicates ?? shared.deduplicates ?? false,
-    compactedTo: own.compactedTo?.[partition] ?? 0,
-    maxUnacked: (own.maxUnacked ?? shared.maxUnacked ?? defaultMaxUnacked) || Number.POSITIVE_INFINITY,
-    maxConsumers: (own.maxConsumers ?? shared.maxConsumers) || Number.POSITIVE_INFINITY,
-    maxProducers: (own.maxProducers ?? shared.maxProducers) || Number.POSITIVE_INFINITY,
-    terminatedAt: settings.terminatedAt?.[partition],
-  }
+export function policiesOf({ scope, log }: Pick<Topic, 'scope' | 'log'>): TopicPolicies {
+  const [own, shared] = [pulsarSettingsOf(log.settings), pulsarSettingsOf(scope.logs.defaults)]
+  return { ...defaultPolicies, ...shared, ...own } as TopicPolicies
+}
+
+/** Returns the offset that follows the last record of a terminated topic. */
+export function terminatedAt({ log, index }: Topic): number | undefined {
+  return log.settings.terminatedAt?.[Math.max(0, index)]
 }
 
 /** Call this before accepting a producer. Rejects with `PulsarError` if the topic is terminated or over its quota. */
 export async function requireWritable({ name, scope, log, partition }: Topic): Promise<void> {
-  const { terminatedAt, backlog, inherits } = log.settings
+  const { terminatedAt, backlog } = inherit(log.settings, scope.logs.defaults)
   if (terminatedAt !== undefined) fail('TopicTerminatedError', 'Topic was already terminated')
-  if ((backlog ?? (inherits && scope.logs.defaults.backlog)) === undefined) return
+  if (backlog === undefined) return
   const { blockage } = await partition.sizes()
   if (blockage === undefined) return
   const code = blockage === 'hold' ? 'ProducerBlockedQuotaExceededError' : 'ProducerBlockedQuotaExceededException'

@@ -13,11 +13,12 @@ import { Steps } from '../kit/steps.ts'
 import { fail, PulsarError } from './errors.ts'
 import { type Command, type Entry, entryOf, type Payload } from './frames.ts'
 import { ledgerOf } from './ids.ts'
-import { policiesOf, requireWritable } from './policies.ts'
+import { policiesOf, requireWritable, type TopicPolicies } from './policies.ts'
 import { type Outcome, Receipts, type Sent } from './receipts.ts'
 import { type Library, libraryOf, refusalOf } from './refusals.ts'
 import { checkValues, schemaForProducer } from './schemas.ts'
-import { failureOf, reporting, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
+import { failureOf, propertiesIn, reporting, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
+import { creationRulesOf } from './subscription.ts'
 import type { Topic } from './topics.ts'
 
 interface Received extends Entry {
@@ -25,7 +26,7 @@ interface Received extends Entry {
   readonly span: number
   readonly hasRoom: boolean
 }
-type Rules = { readonly requiresSchema: boolean; readonly deduplicates: boolean }
+type Rules = TopicPolicies & { readonly requiresSchema: boolean }
 type InTransaction = { producer: number; epoch: number; transaction: number }
 
 const accessModes = ['shared', 'exclusive', 'waiting', 'fencing'] as const
@@ -65,19 +66,21 @@ export class Producer {
   /** Sends the response. If this rejects, the caller sends the error and closes the producer. */
   async open(): Promise<void> {
     const { topics, client, about } = this.#session
-    const { accessMode = 0, topicEpoch, isNameChosen = true, initialSubscription, schema } = this.#request
+    const { accessMode = 0, topicEpoch, isNameChosen = true, initialSubscription, schema, isEncrypted } = this.#request
     const access = accessModes[accessMode] ?? fail('NotAllowedError', `the access mode ${accessMode} is unknown`)
     if (this.#name.length > limits.logSubscriptionCharsMax) fail('NotAllowedError', "the producer's name is too long")
     const topic = await topics.open(this.#request.topic, 'write')
     await client.enter(topic.name.namespace)
+    const { deduplicates, maxProducers, requiresEncryption } = policiesOf(topic)
+    if (requiresEncryption && !isEncrypted) fail('MetadataError', `Encryption is required in ${topic.name.full}`)
     await requireWritable(topic)
     const version = await schemaForProducer(topic, schemaIn(schema))
-    if (initialSubscription) await topic.partition.groups.createForProducer(initialSubscription)
-    const { deduplicates, maxProducers } = policiesOf(topic)
+    if (initialSubscription) await topic.partition.groups.createForProducer(initialSubscription, creationRulesOf(topic))
     const terms: WriterTerms = {
       ...{ name: this.#name, access, epoch: topicEpoch, replaces: !isNameChosen },
       producer: deduplicates ? this.#producer : -1,
-      writersMax: Math.min(maxProducers, limits.logWritersMax),
+      writersMax: Math.min(maxProducers || limits.logWritersMax, limits.logWritersMax),
+      properties: propertiesIn(this.#request.properties),
       about: { ...about, since: String(client.clock.now()) },
     }
     const onReady = (registered: Registered) => this.#onRegistered(topic, version, registered)
@@ -165,7 +168,7 @@ export class Producer {
     queueMicrotask(() => {
       this.#rules = undefined
     })
-    this.#rules = { requiresSchema: topic.log.requiresSchema, deduplicates: policiesOf(topic).deduplicates }
+    this.#rules = { ...policiesOf(topic), requiresSchema: topic.log.requiresSchema }
     return this.#rules
   }
 
@@ -177,7 +180,13 @@ export class Producer {
   ): Promise<InTransaction | undefined> | undefined {
     const { transactions, user } = this.#session
     let checking: Promise<void> | undefined
-    if (this.#rulesOf(topic).requiresSchema) {
+    const { requiresSchema, requiresEncryption, maxMessageBytes } = this.#rulesOf(topic)
+    if (requiresEncryption && metadata.encryptionKeys === undefined)
+      fail('NotAllowedError', 'Messages must be encrypted')
+    // As in Pulsar, the limit does not apply to chunks.
+    if (maxMessageBytes > 0 && entry.length > maxMessageBytes && (metadata.chunks ?? 1) <= 1)
+      fail('NotAllowedError', `Exceed maximum message size of ${maxMessageBytes} bytes`)
+    if (requiresSchema) {
       if (isOpaque(metadata))
         fail('NotAllowedError', 'the topic requires a schema, and cannot check encrypted or chunked messages')
       const values = messagesOf(entry, metadata).map(({ value, isNull }) => (isNull ? null : value))
@@ -198,7 +207,10 @@ export class Producer {
     const { producer = isDeduplicated && sequence >= 0n ? this.#producer : -1, epoch = 0, transaction } = within ?? {}
     const options = { producer, epoch, transaction, checksum, span, timeMax, writerEpoch, sequence, after, hasRoom }
     topic.partition.append(encodeEntryBlock(entry, options), limits.confirmTimeoutMs).then(
-      (offset) => this.#receipts.settle(sent, { offset }),
+      (offset) => {
+        this.#registration?.flow.onStored(span, entry.length)
+        this.#receipts.settle(sent, { offset })
+      },
       (error) => this.#receipts.settle(sent, { error }),
     )
   }

@@ -3,7 +3,8 @@ import { isIPv6 } from 'node:net'
 import type { Long } from '../../base/wire/pulsar-fields.ts'
 import { fail } from './errors.ts'
 import type { Command, CommandName } from './frames.ts'
-import { coreNamespaceOf, parseTopicName } from './names.ts'
+import { coordinatorTopic, coreNamespaceOf, parseTopicName } from './names.ts'
+import { libraryOf } from './refusals.ts'
 import { getSchema, schemaForProducer } from './schemas.ts'
 import { failureOf, type Session, schemaIn, versionBytesOf, versionIn } from './session.ts'
 
@@ -11,8 +12,7 @@ export type Handlers<N extends CommandName> = {
   readonly [Name in N]: (command: Command<Name>, session: Session) => unknown
 }
 
-/** Clients find the transaction coordinators by looking up the partitions of this topic. Every peer is partition 0. */
-const coordinatorTopic = 'persistent://pulsar/system/transaction_coordinator_assign'
+const bytesSchema = { name: 'Bytes', type: 0, data: Buffer.alloc(0) }
 const lookupTypes = { connect: 1, failed: 2 } as const
 const topicModes = ['persistent://', 'non-persistent://', '']
 
@@ -43,8 +43,10 @@ export const requestHandlers = {
     send('topicsResponse', { requestId, topics: all.filter((name) => name.startsWith(topicModes[mode] ?? '')) })
   },
 
-  async getSchema({ requestId, topic, version }, { topics, send }) {
+  async getSchema({ requestId, topic, version }, { topics, about, send }) {
     const outcome = await attempt(async () => {
+      // The Go client marks plain bytes with the empty version, and cannot decode them without a schema for it.
+      if (version?.length === 0 && libraryOf(about.software) === 'go') return { schema: bytesSchema, version }
       // An empty version stands for a message that was written without a schema.
       const found =
         version?.length === 0 ? undefined : await getSchema(await topics.openAny(topic, 'see'), versionIn(version))

@@ -15,6 +15,7 @@ export interface Session {
   readonly topics: Topics
   readonly transactions: Transactions
   readonly user: string
+  readonly isAdministrator: boolean
   /** The client's library and address, for the stats of its topics. */
   readonly about: Readonly<Record<string, string>>
   send<N extends CommandName>(name: N, command: Command<N>, entry?: Entry): void
@@ -39,7 +40,13 @@ const autoConsume = 21
 
 export function schemaIn(given: Message<typeof schemaFields> | undefined): PulsarSchema | undefined {
   if (given === undefined || given.type === autoConsume) return undefined
-  return { ...given, properties: Object.fromEntries((given.properties ?? []).map(({ key, value }) => [key, value])) }
+  return { ...given, properties: propertiesIn(given.properties) ?? {} }
+}
+
+export function propertiesIn(
+  pairs: readonly { key: string; value: string }[] | undefined,
+): Record<string, string> | undefined {
+  return pairs && Object.fromEntries(pairs.map(({ key, value }) => [key, value]))
 }
 
 /** A topic without a schema has an empty version. */

@@ -1,12 +1,13 @@
 /** Translates a request to subscribe into the options of a shared group. */
 
 import { limits } from '../../base/limits.ts'
-import type { Position, Terms } from '../../broker/log-groups.ts'
+import type { Pace, Position, Terms } from '../../broker/log-groups.ts'
+import { tenantOf } from '../../broker/tenancy.ts'
 import { fail } from './errors.ts'
 import { startAt } from './extents.ts'
 import type { Command } from './frames.ts'
 import { policiesOf } from './policies.ts'
-import type { Session } from './session.ts'
+import { propertiesIn, type Session } from './session.ts'
 import type { Topic } from './topics.ts'
 
 /** In the order of their numbers in the protocol. */
@@ -19,27 +20,62 @@ export const subscriptionTypes = {
 } as const
 const [earliest, sticky, slotCount] = [1, 1, 65_536]
 
-export function termsOf(topic: Topic, request: Command<'subscribe'>, { about, client }: Session): Terms {
+export function termsOf(topic: Topic, request: Command<'subscribe'>, session: Session): Terms {
   const { type, name = '', priority = 0, keyShared, readsCompacted } = request
   const mode = modes[type] ?? fail('NotAllowedError', `the subscription type ${type} is unknown`)
-  const isShared = mode === 'shared' || mode === 'keys'
-  if (readsCompacted && (isShared || !topic.name.isPersistent))
+  if (readsCompacted && (isShared(mode) || !topic.name.isPersistent))
     fail('NotAllowedError', 'readCompacted needs a persistent topic, and an exclusive or failover subscription')
-  const { maxUnacked, maxConsumers } = policiesOf(topic)
+  const { maxConsumers, maxSubscriptionConsumers, subscriptionTypes: allowed = [] } = policiesOf(topic)
+  if (allowed.length > 0 && !allowed.includes(subscriptionTypes[mode]))
+    fail('NotAllowedError', `the topic's policy does not allow the subscription type ${subscriptionTypes[mode]}`)
+  requireSubscriptionName(topic, request.subscription, session)
   return {
     mode,
     name: name.slice(0, limits.logSubscriptionCharsMax),
     leaseMs: limits.groupLeaseMs,
     priority: mode === 'keys' ? 0 : priority,
-    unackedMax: isShared ? Math.min(maxUnacked, limits.logUnackedMax) : Number.MAX_SAFE_INTEGER,
-    consumersMax: Math.min(maxConsumers, limits.logGroupMembersMax),
+    unackedMax: paceOf(topic, mode).unackedMax,
+    consumersMax: Math.min(...[maxSubscriptionConsumers, maxConsumers, limits.logGroupMembersMax].filter(Boolean)),
+    allConsumersMax: maxConsumers || undefined,
     countsLoss: false,
     position: mode === 'failover' && topic.index >= 0 ? topic.index : undefined,
     slots:
       keyShared?.mode === sticky && (mode === 'keys' || mode === 'exclusive') ? slotsOf(keyShared.ranges) : undefined,
     isUnordered: keyShared?.isUnordered,
-    about: { ...about, since: String(client.clock.now()) },
+    about: { ...session.about, since: String(session.client.clock.now()) },
+    properties: propertiesIn(request.properties),
   }
+}
+
+export function isShared(mode: Terms['mode']): boolean {
+  return mode === 'shared' || mode === 'keys'
+}
+
+/** As in Pulsar, only shared subscriptions have limits on unacknowledged messages. */
+export function paceOf(topic: Topic, mode: Terms['mode']): Pace {
+  const unlimited = Number.MAX_SAFE_INTEGER
+  if (!isShared(mode)) return { unackedMax: unlimited, groupUnackedMax: unlimited }
+  const { maxUnacked, maxSubscriptionUnacked } = policiesOf(topic)
+  const unackedMax = Math.min(maxUnacked || unlimited, limits.logUnackedMax)
+  return { unackedMax, groupUnackedMax: maxSubscriptionUnacked || unlimited }
+}
+
+/** What the topic's policies say about a subscription that a client would create by using it. */
+export function creationRulesOf(topic: Topic, isTemporary = false): { mustExist: boolean; groupsMax?: number } {
+  const { autoSubscription, maxSubscriptions } = policiesOf(topic)
+  const mustExist = !isTemporary && !autoSubscription.allowAutoSubscriptionCreation
+  return { mustExist, ...(maxSubscriptions > 0 && { groupsMax: maxSubscriptions }) }
+}
+
+/** Throws `PulsarError` if the namespace wants the names of subscriptions to begin with the user's name. */
+export function requireSubscriptionName(
+  topic: Topic,
+  subscription: string,
+  { broker, user, isAdministrator }: Pick<Session, 'broker' | 'user' | 'isAdministrator'>,
+): void {
+  if (isAdministrator || policiesOf(topic).subscriptionAuthMode !== 'Prefix' || subscription.startsWith(user)) return
+  if (!broker.tenancy.administeredBy(user).includes(tenantOf(topic.name.namespace)))
+    fail('AuthorizationError', `the name of the subscription must begin with the name of the user, ${user}`)
 }
 
 function slotsOf(ranges: readonly { start: number; end: number }[] = []): Terms['slots'] {

@@ -1,6 +1,6 @@
 /** Finds and creates the logs that store Pulsar's topics, for one user. */
 import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
-import type { Right, User } from '../../broker/permissions.ts'
+import { anybody, type Right, type User } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import { fail } from './errors.ts'
@@ -30,7 +30,13 @@ export interface Topic {
  */
 const persistentSettings: LogStoredSettings = { inherits: { acknowledged: { maxAgeMs: 4 * 3_600_000 } } }
 /** These times let connected consumers survive the failure of a peer without missing a message. */
-const nonPersistentSettings: LogStoredSettings = { acknowledged: { maxAgeMs: 30_000 }, ttlMs: 60_000 }
+const nonPersistentSettings: LogStoredSettings = {
+  acknowledged: { maxAgeMs: 30_000 },
+  ttlMs: 60_000,
+  // Quotas without a limit exempt the topic from the quotas of its namespace.
+  backlog: { action: 'evict' },
+  ageBacklog: { action: 'evict' },
+}
 
 export function isPartitioned(log: BrokerLog): boolean {
   return log.partitions > 1 || pulsarSettingsOf(log.settings).isPartitioned === true
@@ -91,8 +97,15 @@ export class Topics {
   }
 
   /** `partitions` is 0 for a topic that is not partitioned. Resolves with undefined if the topic exists. */
-  create(name: TopicName, partitions: number, right?: Right | 'see'): Promise<BrokerLog | undefined> {
-    const usual = name.isPersistent ? persistentSettings : nonPersistentSettings
+  async create(
+    name: TopicName,
+    partitions: number,
+    right?: Right | 'see',
+    properties: Record<string, unknown> = {},
+  ): Promise<BrokerLog | undefined> {
+    this.#requireRoom(name, partitions || 1)
+    const bare = name.isPersistent ? persistentSettings : nonPersistentSettings
+    const usual = Object.keys(properties).length > 0 ? withPulsarSettings(bare, properties) : bare
     const settings = partitions > 0 ? withPulsarSettings(usual, { isPartitioned: true }) : usual
     const { logs } = this.#enter(name.namespace)
     return logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings }, right)
@@ -131,6 +144,15 @@ export class Topics {
     this.#enter(namespace)
     if (!(await this.#broker.hasNamespace(namespace)))
       fail('TopicNotFound', `Namespace not found: ${pulsarNamespaceOf(namespace)}`)
+  }
+
+  /** As in Pulsar, each partition counts as a topic. */
+  #requireRoom({ namespace, log }: TopicName, partitions: number): void {
+    const { logs } = this.#broker.enter(anybody, namespace)
+    const { maxTopics } = pulsarSettingsOf(logs.defaults)
+    if (!maxTopics || logs.idOf(log) !== undefined) return
+    if (logs.list().reduce((sum, each) => sum + each.partitions, partitions) > maxTopics)
+      fail('NotAllowedError', 'Exceed maximum number of topics in namespace')
   }
 
   #findPartition(name: TopicName, scope: Scope, right: Right | 'see'): Topic | undefined {

@@ -1,7 +1,7 @@
-/** Counts the messages that pass this peer's queues and exchanges, whichever protocol carries them. */
+/** Counts the messages that pass this peer's queues, exchanges and logs, whichever protocol carries them. */
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
-import { setBounded } from '../../base/wire/maps.ts'
+import { setBounded, setRecent } from '../../base/wire/maps.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
 import { Tally } from '../../base/wire/tally.ts'
 
@@ -11,6 +11,7 @@ export type FlowKind = (typeof flowKinds)[number]
 /**
  * An exchange counts `published`, and either `routed` for each queue or `dropped` or `returned`. A queue counts the
  * others. The last four are parts of `delivered`, and `auto` marks deliveries that the client need not acknowledge.
+ * Only logs count bytes and `expired`. For a log, `redelivered` counts the messages that consumers have returned.
  */
 export type FlowEvent =
   | 'published'
@@ -18,6 +19,9 @@ export type FlowEvent =
   | 'dropped'
   | 'returned'
   | 'stored'
+  | 'storedBytes'
+  | 'deliveredBytes'
+  | 'expired'
   | 'acked'
   | 'delivered'
   | 'redelivered'
@@ -26,6 +30,8 @@ export type FlowEvent =
   | 'autoPushed'
 
 export type FlowCounts = Record<string, [total: number, perSecond: number]>
+
+export type FlowReadings = Record<string, [total: number, perSecond: number, lastAt: number]>
 
 export class Flow {
   readonly #clock: Clock
@@ -53,6 +59,16 @@ export class Flow {
     if (attempt > 1) this.add('redelivered')
   }
 
+  onStored(count: number, bytes: number): void {
+    this.add('stored', count)
+    this.add('storedBytes', bytes)
+  }
+
+  readings(now: number): FlowReadings {
+    const tallies = Object.entries(this.#tallies)
+    return Object.fromEntries(tallies.map(([event, each]) => [event, [each.total, each.perSecond(now), each.lastAt]]))
+  }
+
   counts(now: number): FlowCounts {
     const tallies = Object.entries(this.#tallies)
     return Object.fromEntries(tallies.map(([event, tally]) => [event, [tally.total, tally.perSecond(now)]]))
@@ -62,6 +78,8 @@ export class Flow {
 export class Traffic {
   /** Queues and exchanges have their stored names. */
   readonly flows: Record<FlowKind, Map<string, Flow>> = { queue: new Map(), exchange: new Map(), namespace: new Map() }
+  /** The flows of partitions, and of their groups, consumers and producers. See `partNameOf`. */
+  readonly logFlows = new Map<string, Flow>()
   readonly #clock: Clock
 
   constructor(clock: Clock) {
@@ -75,4 +93,16 @@ export class Traffic {
     setBounded(this.flows[kind], name, flow, limits.flowsMax)
     return flow
   }
+
+  /** What the flow counts is also added to `whole`. */
+  ofLog(name: string, whole?: Flow): Flow {
+    const flow = this.logFlows.get(name) ?? new Flow(this.#clock, whole)
+    setRecent(this.logFlows, name, flow, limits.flowsMax)
+    return flow
+  }
+}
+
+/** Names the flow of a partition's consumer or producer by its id, and the flow of a group by its origin and name. */
+export function partNameOf(partition: string, ...part: (string | number)[]): string {
+  return [partition, ...part].join('/')
 }

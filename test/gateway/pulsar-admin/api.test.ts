@@ -1,9 +1,12 @@
-import { createHmac, randomBytes } from 'node:crypto'
+import { createHmac, randomBytes, X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { get } from 'node:https'
 import * as assert from 'uvu/assert'
 import { servePulsarAdmin } from '../../../node/gateway/pulsar-admin/server.ts'
 import { meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
+import { certificates } from '../certificates.ts'
 import { adminOf } from './client.ts'
 
 const test = suite('pulsar admin')
@@ -89,6 +92,37 @@ test("a topic's backlog quota without a limit replaces the quota of its namespac
   assert.equal(await admin(`GET ${topic}/backlogQuotaMap`), { destination_storage: unlimited })
   await admin(`DELETE ${topic}/backlogQuota`)
   assert.equal(await enforced(), { action: 'evict', maxBytes: 10_000 })
+})
+
+test('a client certificate logs a user in, but not for a page of another origin', async ({ use }) => {
+  const [peer, { old: ours, renewed: theirs }] = [await peerOf(use), certificates]
+  const { subject } = new X509Certificate(readFileSync(theirs.cert))
+  const name = /CN=(.*)/.exec(subject)[1]
+  await peer.users.add(name, { administrator: true })
+  await peer.users.setRights(name, '/', { write: '.*' })
+  const { address } = use(await servePulsarAdmin({ peer, listen: '127.0.0.1:0', tls: { ...ours, ca: theirs.cert } }))
+  const [ca, own] = [readFileSync(ours.cert), { cert: readFileSync(theirs.cert), key: readFileSync(theirs.key) }]
+  const upgrade = {
+    connection: 'upgrade',
+    upgrade: 'websocket',
+    'sec-websocket-version': 13,
+    'sec-websocket-key': btoa('x'.repeat(16)),
+  }
+  const statusOf = (path, options) =>
+    new Promise((resolve, reject) => {
+      const onAnswer = ({ statusCode, socket }) => resolve(statusCode) ?? socket.destroy()
+      get(`https://${address}/${path}`, { ca, agent: false, ...options }, onAnswer)
+        .on('upgrade', onAnswer)
+        .on('error', reject)
+    })
+  const cases = [
+    ['admin/v2/tenants', {}, [200, 401, 403]],
+    ['ws/v2/producer/persistent/public/default/t', upgrade, [101, 401, 401]],
+  ]
+  for (const [path, headers, statuses] of cases) {
+    const tries = [{ ...own, headers }, { headers }, { ...own, headers: { ...headers, origin: 'https://example.com' } }]
+    assert.equal(await Promise.all(tries.map((options) => statusOf(path, options))), statuses)
+  }
 })
 
 test.run()

@@ -59,13 +59,13 @@ export class PulsarClient {
   }
 
   /** Rejects with an error whose `code` is Pulsar's name for it. So do all other methods. */
-  static async open(use, address, { token, clientVersion = 'test' } = {}) {
+  static async open(use, address, { token, clientVersion = 'test', ...fields } = {}) {
     const socket = connect({ host: '127.0.0.1', port: Number(address.split(':').at(-1)), noDelay: true })
     await once(socket, 'connect')
     const client = new PulsarClient(socket)
     use?.({ [Symbol.asyncDispose]: async () => void socket.destroy() })
     const login = token === undefined ? {} : { authMethod: 'token', authData: Buffer.from(token) }
-    await client.request('connect', { clientVersion, version: 21, ...login }, -1)
+    client.greeting = await client.request('connect', { clientVersion, version: 21, ...login, ...fields }, -1)
     return client
   }
 
@@ -86,7 +86,7 @@ export class PulsarClient {
     const receipts = []
     this.#receipts.set(producerId, receipts)
     const opened = await this.request('producer', { topic, producerId, ...options })
-    let next = 0
+    let [next, last] = [0, undefined]
     /** `message` is a text, or a `value` with the fields of the metadata. Resolves with the message id. */
     const send = (message, command = {}) => {
       if (this.isClosed) return Promise.reject(new Error('the connection is closed'))
@@ -94,9 +94,18 @@ export class PulsarClient {
       const all = { producerName: opened.name, sequenceId, publishTime: Date.now(), ...metadata }
       receipts.push(Promise.withResolvers())
       this.write('send', { producerId, sequenceId, ...command }, withChecksum(encodeEntry(all, Buffer.from(value))))
-      return receipts.at(-1).promise.then(({ id }) => id)
+      return receipts.at(-1).promise.then((receipt) => {
+        last = receipt
+        return receipt.id
+      })
     }
-    return { ...opened, producerId, send, close: () => this.request('closeProducer', { producerId }) }
+    return {
+      ...opened,
+      producerId,
+      send,
+      lastReceipt: () => last,
+      close: () => this.request('closeProducer', { producerId }),
+    }
   }
 
   /** Subscribes at the earliest message, unless the options say otherwise. */
@@ -159,7 +168,7 @@ export class PulsarClient {
     else waiter.reject(Object.assign(new Error(command.message), { ...command, code: errorCodes[command.error] }))
   }
 
-  #onMessage({ consumerId, id, ackSet, redeliveries = 0 }, entry) {
+  #onMessage({ consumerId, id, ackSet, redeliveries = 0, epoch }, entry) {
     const metadata = metadataOf(entry)
     for (const [index, { value, key, properties = [] }] of messagesOf(entry, metadata).entries()) {
       if (ackSet !== undefined && ((BigInt(ackSet[index >> 6] ?? 0) >> BigInt(index & 63)) & 1n) === 0n) continue
@@ -172,6 +181,7 @@ export class PulsarClient {
         key,
         properties: named,
         redeliveries,
+        epoch,
         metadata,
       })
     }

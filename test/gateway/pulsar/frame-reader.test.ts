@@ -1,6 +1,8 @@
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { encodeEntryBlock, entryIn } from '../../../node/base/wire/block.ts'
+import { WireError } from '../../../node/base/wire/error.ts'
+import { commands } from '../../../node/gateway/pulsar/commands.ts'
 import { FrameReader } from '../../../node/gateway/pulsar/frame-reader.ts'
 import { encodeFrame, entryOf, withChecksum } from '../../../node/gateway/pulsar/frames.ts'
 import { suite } from '../../helper/suite.ts'
@@ -37,6 +39,35 @@ test('entries become blocks unharmed, wherever the input is split', () => {
     assert.is(kept(), 0)
   }
   fc.assert(fc.property(sizes, steps, check), { seed: 1 })
+})
+
+test('a damaged stream of any commands is decoded or refused, and its memory is released', () => {
+  const values = { int: 300, long: -1, bool: true, double: 0.5, text: 'text', bytes: Buffer.of(1, 2) }
+  const sampleOf = (fields) =>
+    Object.fromEntries(
+      Object.entries(fields).map(([name, [, kind, rule]]) => {
+        const value = typeof kind === 'object' ? sampleOf(kind) : values[kind]
+        return [name, rule === 'repeated' ? [value, value] : value]
+      }),
+    )
+  const frames = Object.entries(commands).map(([name, [, fields]]) => encodeFrame(name, sampleOf(fields)))
+  const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 })
+  const check = (some, changes, step) => {
+    const input = Buffer.concat(some)
+    for (const [at, byte] of changes) input[at % input.length] = byte
+    let count = 0
+    const { reader, kept } = readerOf(() => count++)
+    try {
+      for (let at = 0; at < input.length; at += step) reader.onData(input.subarray(at, at + step))
+    } catch (error) {
+      assert.instance(error, WireError)
+    }
+    if (changes.length === 0) assert.is(count, some.length)
+    reader.close()
+    assert.is(kept(), 0)
+  }
+  const streams = fc.array(fc.constantFrom(...frames), { minLength: 1, maxLength: 4 })
+  fc.assert(fc.property(streams, changes, fc.integer({ min: 1, max: 300 }), check), { seed: 1, numRuns: 3_000 })
 })
 
 test('announcing a large frame reserves little memory', () => {

@@ -1,5 +1,9 @@
 /** Shared groups on logs, through the JavaScript API on three simulated peers. */
 import * as assert from 'uvu/assert'
+import { encodeEntryBlock } from '../../../node/base/wire/block.ts'
+import { encodeEntry } from '../../../node/base/wire/pulsar-entry.ts'
+import { anybody } from '../../../node/broker/permissions.ts'
+import { withChecksum } from '../../../node/gateway/pulsar/frames.ts'
 import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
 import { codeOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
@@ -42,6 +46,7 @@ function withLog(name, story) {
 }
 
 const keep = () => undefined
+const exclusive = { mode: 'exclusive', name: '', leaseMs: 5_000, priority: 0, unackedMax: 9, consumersMax: 9 }
 
 withLog('consumers on three peers share one partition', async ({ fill, consume, status, until }) => {
   const consumers = [0, 1, 2].map((at) => consume(at, 'shared'))
@@ -170,6 +175,76 @@ withLog('a standby continues after the last acknowledgement of a consumer that h
   await until(() => standby.records.length === 5)
   assert.equal(valuesOf(standby), [5, 6, 7, 8, 9])
   assert.ok(standby.records[0].fencingToken > active.records[0].fencingToken)
+})
+
+withLog('an exclusive consumer or producer that was cut off does nothing once its place is taken', async (tools) => {
+  const { fill, status, leader, world, hosts, until } = tools
+  await fill(0, upTo(5))
+  const kept = await leader()
+  const cut = (kept + 1) % 3
+  const partition = (at, act) =>
+    on(hosts[at], (peer) => act(peer.broker.enter(anybody, '/').logs.find('l', 'see').partition(0)))
+  const join = (at) =>
+    partition(at, async ({ groups }) => {
+      const sink = { hasRoom: () => true, onLent() {}, onEnded() {} }
+      const borrower = groups.borrower({ group: 'g', start: 'earliest', isTemporary: false, terms: exclusive }, sink)
+      await borrower.open()
+      return borrower
+    })
+  const register = (at, access) =>
+    partition(at, ({ groups }) =>
+      groups.registration({ name: access, access, producer: -1, writersMax: 9 }, { onReady() {}, onLost() {} }).open(),
+    )
+  const append = (at, { epoch: writerEpoch }) =>
+    partition(at, (each) => {
+      const { entry, checksum } = withChecksum(
+        encodeEntry({ producerName: '', sequenceId: 0, publishTime: 0 }, Buffer.of(1)),
+      )
+      const header = { span: 1, timeMax: 0, producer: -1, epoch: 0, sequence: 0n, after: -1n, writerEpoch, checksum }
+      return each.append(encodeEntryBlock(entry, header), 60_000)
+    })
+  const refusalOf = (asking) =>
+    asking.then(
+      () => 'none',
+      ({ refusal }) => refusal,
+    )
+  const [stale, writer] = [await join(cut), await register(cut, 'exclusive')]
+  cutOff(world, hosts[cut])
+  await until(async () => (await status(kept)).members.length === 0)
+  await world.sleep(2_000)
+  await join(kept)
+  assert.is(await append(kept, await register(kept, 'shared')), 5)
+  const appending = refusalOf(append(cut, writer))
+  cutOff(world)
+  assert.is(await appending, 'fenced')
+  for (const act of [() => stale.seek('latest'), () => stale.deleteGroup(true)])
+    assert.is(await refusalOf(on(hosts[cut], act)), 'expired')
+  assert.is((await status(kept)).lag, 6)
+})
+
+withLog('records that reach a paused consumer after its lease has expired are not delivered', async (tools) => {
+  const { fill, status, leader, world, hosts, until } = tools
+  const kept = await leader()
+  const paused = hosts[(kept + 1) % 3]
+  const seen = []
+  await on(paused, async (peer) => {
+    const { groups } = peer.broker.enter(anybody, '/').logs.find('l', 'see').partition(0)
+    const sink = {
+      hasRoom: () => true,
+      onLent: (loans) => seen.push(...loans),
+      onEnded: ({ refusal }) => seen.push(refusal),
+    }
+    const borrower = groups.borrower({ group: 'g', start: 'earliest', isTemporary: false, terms: exclusive }, sink)
+    borrower.grant(9)
+    await borrower.open()
+  })
+  await world.sleep(100)
+  paused.pause()
+  await fill(kept, upTo(3))
+  await until(async () => (await status(kept)).members.length === 0)
+  paused.resume()
+  await until(() => seen.length > 0)
+  assert.equal(seen, ['expired'])
 })
 
 withLog('a shared group has dead letters, and can be redriven, moved and deleted', async (tools) => {

@@ -1,8 +1,7 @@
 /** Reads the query parameters of a consumer or a reader. */
-import { z } from 'zod'
 import type { Command } from '../../pulsar/frames.ts'
 import { parseTopicName } from '../../pulsar/names.ts'
-import { type Line, milliseconds, parametersIn, wholeNumber } from './endpoint.ts'
+import { type Line, parametersIn } from './endpoint.ts'
 import { decodeId, type WebId } from './ids.ts'
 
 export interface ConsumerOptions {
@@ -16,6 +15,7 @@ export interface ConsumerOptions {
   readonly ackTimeoutMs: number
   readonly nackDelayMs: number
   readonly deadLetters?: { readonly topic: string; readonly redeliveriesMax: number } | undefined
+  readonly onEncrypted: 'FAIL' | 'DISCARD' | 'CONSUME'
   /** A reader starts after this message. */
   readonly after?: WebId | undefined
 }
@@ -25,25 +25,22 @@ const types = ['Exclusive', 'Shared', 'Failover', 'Key_Shared'] as const
 /** As in Pulsar, a larger `receiverQueueSize` is reduced to this. */
 const windowMax = 1_000
 
-const parameters = z.object({
-  subscriptionType: z.enum(types).default('Exclusive'),
-  subscriptionMode: z.enum(['Durable', 'NonDurable']).default('Durable'),
-  subscriptionInitialPosition: z.enum(['Latest', 'Earliest']).default('Latest'),
-  receiverQueueSize: wholeNumber.min(0).default(windowMax),
-  consumerName: z.string().optional(),
-  readerName: z.string().optional(),
-  priorityLevel: wholeNumber.min(0).optional(),
-  pullMode: z.stringbool().default(false),
-  ackTimeoutMillis: milliseconds.default(0),
-  negativeAckRedeliveryDelay: milliseconds.default(60_000),
-  maxRedeliverCount: wholeNumber.min(0).default(0),
-  deadLetterTopic: z.string().optional(),
-  messageId: z.string().default('latest'),
-})
+const defaults = {
+  subscriptionType: 'Exclusive',
+  subscriptionMode: 'Durable',
+  subscriptionInitialPosition: 'Latest',
+  receiverQueueSize: windowMax,
+  pullMode: false,
+  ackTimeoutMillis: 0,
+  negativeAckRedeliveryDelay: 60_000,
+  maxRedeliverCount: 0,
+  messageId: 'latest',
+  cryptoFailureAction: 'CONSUME',
+} as const
 
 /** A reader has no `subscription`. */
 export function consumerOptionsOf(line: Line, subscription: string | undefined): ConsumerOptions {
-  const given = parametersIn(line, parameters)
+  const given = { ...defaults, ...parametersIn(line) }
   const id = line.session.broker.randomId().slice(0, 10)
   const isReader = subscription === undefined
   const type = isReader ? 'Exclusive' : given.subscriptionType
@@ -64,6 +61,7 @@ export function consumerOptionsOf(line: Line, subscription: string | undefined):
     isPulling: given.pullMode && !isReader,
     window: Math.max(1, Math.min(given.receiverQueueSize, windowMax)),
     ackTimeoutMs: isReader ? 0 : given.ackTimeoutMillis,
+    onEncrypted: given.cryptoFailureAction,
     nackDelayMs: given.negativeAckRedeliveryDelay,
     deadLetters:
       isShared && redeliveriesMax > 0 ? { topic: parseTopicName(deadLetterTopic).full, redeliveriesMax } : undefined,

@@ -138,6 +138,10 @@ export class Consuming implements Endpoint {
   #pump(): void {
     const { outbox } = this.#line.session.client
     if (!this.#isStarted || this.#isClosed) return
+    // Messages can wait here for long, so the core's check at their arrival is not enough.
+    const forbidden = this.#waiting[0]?.inlet.mayRead === false
+    if (forbidden) this.#line.fail(new Error('the user may no longer read the topic'))
+    if (forbidden) return
     let sent = 0
     while (sent < this.#waiting.length && this.#room > 0 && !outbox.isFull)
       this.#deliver(this.#waiting[sent++] as Arrival)
@@ -148,10 +152,12 @@ export class Consuming implements Endpoint {
   }
 
   #deliver(arrival: Arrival): void {
-    const { inlet, id, redeliveries } = arrival
-    const { isReader, after, deadLetters, ackTimeoutMs } = this.#options
+    const { inlet, id, redeliveries, metadata } = arrival
+    const { isReader, after, deadLetters, ackTimeoutMs, onEncrypted } = this.#options
     const messageId = encodeId(id)
-    if (isReader) inlet.acknowledge(idsOf(arrival))
+    const action = metadata.encryptionKeys === undefined ? 'CONSUME' : onEncrypted
+    if (isReader || action === 'DISCARD') inlet.acknowledge(idsOf(arrival))
+    if (action !== 'CONSUME') return
     if (after !== undefined && !isLater(id, after)) return
     const isDead = deadLetters !== undefined && redeliveries > deadLetters.redeliveriesMax
     if (!isReader) this.#unacked.add(messageId, arrival, isDead ? 0 : ackTimeoutMs)

@@ -1,9 +1,9 @@
 /** What the producer, the consumer and the reader behind a WebSocket have in common. */
-import { z } from 'zod'
 import type { Command, CommandName, Entry } from '../../pulsar/frames.ts'
 import { withPartition } from '../../pulsar/names.ts'
+import { socketParameters } from '../../pulsar/options.ts'
 import type { Session } from '../../pulsar/session.ts'
-import { refuse } from '../call.ts'
+import { type Parsed, parseQuery } from '../call.ts'
 
 /** One client's WebSocket, as its endpoint sees it. */
 export interface Line {
@@ -41,11 +41,6 @@ export async function partitionNamesOf({ session }: Line, topic: string, mayCrea
   return length === 0 ? [topic] : Array.from({ length }, (_, at) => withPartition(topic, at))
 }
 
-export const wholeNumber = z.coerce.number<string>().int()
-/** A timer cannot wait longer than this. */
-export const milliseconds = wholeNumber.min(0).max(2 ** 31 - 1)
-
-export function parametersIn<T>({ query }: Line, shape: z.ZodType<T>): T {
-  const { data, error } = shape.safeParse(Object.fromEntries(query))
-  return error === undefined ? data : refuse(400, z.prettifyError(error))
+export function parametersIn({ query, session }: Line): Parsed<typeof socketParameters.rows> {
+  return parseQuery(socketParameters, query, session.broker, 400)
 }

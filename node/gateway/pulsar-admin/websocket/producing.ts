@@ -1,18 +1,12 @@
 /** The producer behind a WebSocket. It answers each message with the message's id or with an error. */
 import { z } from 'zod'
+import { raceSignal, within } from '../../../base/async.ts'
 import { jsonOf } from '../../../base/wire/json.ts'
 import { murmur3 } from '../../../broker/logs.ts'
-import { refuse } from '../call.ts'
-import { type Endpoint, type Line, parametersIn, wholeNumber } from './endpoint.ts'
-import { encodeId } from './ids.ts'
+import { type Endpoint, type Line, parametersIn } from './endpoint.ts'
+import { encodeId, type WebId } from './ids.ts'
 import { type Outgoing, Sender } from './sender.ts'
 
-const parameters = z.object({
-  producerName: z.string().optional(),
-  initialSequenceId: wholeNumber.min(-1).optional(),
-  hashingScheme: z.enum(['JavaStringHash', 'Murmur3_32Hash']).default('JavaStringHash'),
-  messageRoutingMode: z.enum(['SinglePartition', 'RoundRobinPartition']).default('SinglePartition'),
-})
 const text = z.union([z.string(), z.number(), z.boolean()]).transform(String)
 const message = z.object({
   context: text.nullish(),
@@ -29,11 +23,12 @@ const errors = { json: 3, payload: 7, unknown: 8 } as const
 export class Producing implements Endpoint {
   readonly #line: Line
   readonly #sender: Sender
+  /** 0 means no timeout. */
+  readonly #timeoutMs: number
 
   constructor(line: Line) {
-    const { producerName, initialSequenceId, hashingScheme, messageRoutingMode } = parametersIn(line, parameters)
-    if (line.query.has('encryptionKeys')) refuse(400, 'Encryption is not supported in the WebSocket API')
-    const hash = hashingScheme === 'JavaStringHash' ? javaHashOf : (key: string) => murmur3(Buffer.from(key))
+    const { producerName, initialSequenceId, hashingScheme, messageRoutingMode, sendTimeoutMillis } = parametersIn(line)
+    const hash = hashingScheme === 'Murmur3_32Hash' ? (key: string) => murmur3(Buffer.from(key)) : javaHashOf
     const step = messageRoutingMode === 'RoundRobinPartition' ? 1 : 0
     let turn = Number.parseInt(line.session.broker.randomId().slice(0, 6), 16)
     const route = (key: string | undefined) => {
@@ -42,6 +37,7 @@ export class Producing implements Endpoint {
       return turn
     }
     this.#line = line
+    this.#timeoutMs = sendTimeoutMillis ?? 0
     this.#sender = new Sender(line, { topic: line.topic, name: producerName, sequenceId: initialSequenceId, route })
   }
 
@@ -62,7 +58,7 @@ export class Producing implements Endpoint {
     else if (given.eventTime && Number.isNaN(Date.parse(given.eventTime)))
       onError(errors.payload, 'The event time must be an ISO 8601 time')
     else
-      this.#sender.send(metadataOf(given, this.#line.session.client.clock.now()), Buffer.from(payload, 'base64')).then(
+      this.#send(given, Buffer.from(payload, 'base64')).then(
         (id) => respond({ result: 'ok', messageId: encodeId(id) }),
         (error) => onError(errors.unknown, error.message),
       )
@@ -74,6 +70,12 @@ export class Producing implements Endpoint {
 
   close(): Promise<void> {
     return this.#sender.close()
+  }
+
+  #send(given: z.infer<typeof message>, payload: Buffer): Promise<WebId> {
+    const { clock } = this.#line.session.client
+    const sending = this.#sender.send(metadataOf(given, clock.now()), payload)
+    return this.#timeoutMs === 0 ? sending : within(clock, this.#timeoutMs, (signal) => raceSignal(sending, signal))
   }
 }
 

@@ -109,9 +109,13 @@ export class WebSocketConversation implements Conversation {
     // A browser sends a remembered password for any page, so a page from another host must bring a token.
     const header = isForeignPage ? undefined : request.headers.authorization
     const token = query.get('token')?.replace(/^Bearer /, '')
-    const login =
-      (await access.logins.logInWithHeader(token === undefined ? header : `Bearer ${token}`, remoteHost)) ??
-      refuse(401, 'Authentication required')
+    const authorization = token === undefined ? header : `Bearer ${token}`
+    const name = authorization || isForeignPage ? undefined : client.ends.certifiedName
+    const loggingIn =
+      name === undefined
+        ? access.logins.logInWithHeader(authorization, remoteHost)
+        : access.logins.logIn({ name, password: undefined }, remoteHost)
+    const login = (await loggingIn) ?? refuse(401, 'Authentication required')
     const [, kind = '', domain, namespace = '', local = '', subscription] = pathPattern.exec(pathname) ?? []
     if (kind === '' || (kind === 'consumer') !== (subscription !== undefined))
       refuse(404, 'The path must be /ws/v2/producer|consumer|reader/persistent/TENANT/NAMESPACE/TOPIC[/SUBSCRIPTION]')
@@ -119,12 +123,20 @@ export class WebSocketConversation implements Conversation {
     coreNamespaceOf(pulsarNamespace)
     const topic = parseTopicName(`${domain}://${pulsarNamespace}/${decodeName(local, true)}`).full
     if (this.#state === 'over') return
-    const { user } = login
+    const { user, isAdministrator } = login
     client.served.identify(this.#software, user.name || undefined)
     client.open(login, { ms: limits.pulsarKeepAliveMs, send: () => this.#send(opcodes.ping, Buffer.alloc(0)) })
     const about = { software: this.#software, address: `${remoteHost}:${remotePort}` }
     const line: Line = {
-      session: { broker, client, transactions, about, user: user.name, topics: new Topics(broker, user) },
+      session: {
+        broker,
+        client,
+        transactions,
+        about,
+        isAdministrator,
+        user: user.name,
+        topics: new Topics(broker, user),
+      },
       ...{ topic, query },
       reply: (message) => this.#send(opcodes.text, Buffer.from(JSON.stringify(message))),
       fail: (error) => this.#fail(error),

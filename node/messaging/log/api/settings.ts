@@ -131,6 +131,7 @@ export function changedKeeping(stored: StoredSettings, change: LogChange, codec:
   const rules = Object.entries(checkOptions(backlogChange, { acknowledged, backlog, ttlMs }))
   const next = changed(stored, keeping, codec, 0)
   for (const [name, value] of rules) if (value !== undefined) next[name] = value ?? undefined
+  if (backlog !== undefined) next.ageBacklog = undefined
   // Only Kafka's `cleanup.policy` makes keys expire. Compaction that is switched on here keeps every key.
   return stored.expiresKeys && !next.compact ? { ...next, expiresKeys: false } : next
 }

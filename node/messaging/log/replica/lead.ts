@@ -57,7 +57,8 @@ type Item = Append['items'][number]
 
 export type OnOutcomes = (outcomes: AppendOutcome[]) => void
 
-export interface LeadOptions extends Pick<PartitionOptions, 'stamp' | 'announce' | 'readsBlocks' | 'witnesses'> {
+export interface LeadOptions
+  extends Pick<PartitionOptions, 'stamp' | 'announce' | 'readsBlocks' | 'witnesses' | 'onSealed'> {
   readonly stored: StoredChain
   readonly isRecreated: boolean
   readonly clock: Pick<Clock, 'after' | 'now'>
@@ -84,6 +85,8 @@ class OpenBatch {
   readonly blocks: DescribedBlock[] = []
   readonly changes: RegisterChange[] = []
   bytes = 0
+  /** The part of `bytes` that is not changes of registers. */
+  recordBytes = 0
 
   get count(): number {
     return this.keys.length
@@ -98,6 +101,7 @@ class OpenBatch {
   add({ publisher, floor }: Append, number: number, record: Omit<RecordInput, 'time'>, bytes: number): void {
     this.body.add(record, bytes)
     this.bytes += bytes
+    this.recordBytes += bytes
     this.keys.push(record.key)
     const last = this.runs.at(-1)
     if (last?.publisher === publisher && last.first + last.count === number)
@@ -587,6 +591,9 @@ export class Lead {
     // The producer of a block has chosen whether to compress it.
     const batch = next.body.use((raw) => writer.seal(raw, next.count + 1, stamp(), { compresses: !hasBlocks }))
     this.#sealed++
+    const spans = next.blocks.reduce((sum, { header }) => sum + (header.marker === undefined ? header.span : 0), 0)
+    if (hasBlocks ? spans > 0 : next.count > 0)
+      this.#options.onSealed?.(hasBlocks ? spans : next.count, next.recordBytes)
     this.#announceTimer?.cancel()
     this.#gatherTimer?.cancel()
     this.#announceTimer = this.#gatherTimer = undefined

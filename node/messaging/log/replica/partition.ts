@@ -96,6 +96,8 @@ export interface PartitionOptions {
   fetch(): void
   /** Resolves when this replica has fetched its missing batches from all reachable replicas. Never rejects. */
   copiesFetched(): Promise<void>
+  /** Called on the leader for each batch with new records. Markers are not counted. */
+  onSealed?(records: number, bytes: number): void
   /** Called when records are committed or the leader changes. */
   onChange(): void
   onFailed(error: unknown): void
@@ -204,6 +206,11 @@ export class Partition {
 
   get kept(): Kept {
     return this.#loader.bases.kept
+  }
+
+  /** The size on disk of the records from `offset` on. */
+  bytesFrom(offset: number): number {
+    return bytesFrom(this.stored, this.#options.log, offset)
   }
 
   get sizes(): PartitionSizes {

@@ -163,6 +163,9 @@ export class Replicas {
         now: () => this.#ageNow(),
         neededElsewhere: () => this.#logs.backlogs.neededElsewhere(entry, topic),
       },
+      ...(!entry.queue && {
+        onSealed: (records, bytes) => this.#logs.topics.traffic.ofLog(topic).onStored(records, bytes),
+      }),
       others: () => presence.carriersOf(topic).flatMap((peer) => this.#logs.remotes?.replicaOf(peer) ?? []),
       stamp: () => hybrid.stamp(),
       send: (to, message) => void this.#logs.remotes?.send(to, topic, message),

@@ -5,10 +5,12 @@
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
+import { bisect } from '../../../base/wire/bisect.ts'
 import { namespaceOf } from '../../../base/wire/namespace.ts'
-import { logTopicOf } from '../../../base/wire/topic.ts'
+import { isOwn, logTopicOf } from '../../../base/wire/topic.ts'
 import type { BacklogRules, StoredSettings } from '../../../cluster/registry/topics.ts'
 import { type LogEntry, partitionOf, topicsOf } from '../catalog/entries.ts'
+import { inherit } from '../catalog/inheritance.ts'
 import type { NamespaceDefaults } from '../catalog/namespace-defaults.ts'
 import { partitionKeyOf } from '../coordination/member.ts'
 import { groupsIn } from '../group/members.ts'
@@ -26,7 +28,7 @@ export interface PartitionSizes {
 }
 
 const groupsCall: LeaderCall<object, { groups: string[] }> = { name: 'member-groups' }
-const sizesCall: LeaderCall<object, PartitionSizes> = { name: 'sizes' }
+const sizesCall: LeaderCall<{ lastBytes?: number }, PartitionSizes & { startOfLast?: number }> = { name: 'sizes' }
 
 export class Backlogs {
   readonly #logs: Logs
@@ -36,19 +38,24 @@ export class Backlogs {
     this.#logs = logs
     this.defaults = defaults
     logs.calls.serve(groupsCall, ({ stored }) => ({ groups: groupsIn(stored.registers.names()) }))
-    logs.calls.serve(sizesCall, (partition) => partition.sizes)
+    logs.calls.serve(sizesCall, (partition, { lastBytes }) => {
+      if (lastBytes === undefined) return partition.sizes
+      const isBefore = (offset: number) => partition.bytesFrom(offset) > lastBytes
+      return { ...partition.sizes, startOfLast: bisect(partition.start, partition.stored.stableEnd, isBefore) }
+    })
   }
 
-  /** Returns a log's settings, completed by those of its namespace if the log inherits them. */
+  /** Returns a log's settings, completed by those of its namespace. */
   settingsOf(entry: LogEntry): StoredSettings {
     const own = this.#logs.settings(entry)
-    if (own.inherits === undefined) return own
-    return { ...own.inherits, ...this.defaults.of(namespaceOf(entry.name)), ...own }
+    if (entry.queue || isOwn(entry.name)) return own
+    return inherit(own, this.defaults.of(namespaceOf(entry.name)))
   }
 
   rulesOf(entry: LogEntry): BacklogRules | undefined {
     const settings = this.settingsOf(entry)
-    return (settings.acknowledged ?? settings.backlog ?? settings.ttlMs) === undefined ? undefined : settings
+    const { acknowledged, backlog, ageBacklog, ttlMs } = settings
+    return (acknowledged ?? backlog ?? ageBacklog ?? ttlMs) === undefined ? undefined : settings
   }
 
   /** See `BacklogSources.neededElsewhere`. */
@@ -69,6 +76,13 @@ export class Backlogs {
 
   sizes(topic: TopicName): Promise<PartitionSizes> {
     return this.#logs.calls.ask(topic, sizesCall, {}, limits.coordinatorCallMs)
+  }
+
+  /** Finds where the newest records begin that take at most `bytes` on disk. An earlier release responds with 0. */
+  async startOfLast(topic: TopicName, bytes: number): Promise<number> {
+    return (
+      (await this.#logs.calls.ask(topic, sizesCall, { lastBytes: bytes }, limits.coordinatorCallMs)).startOfLast ?? 0
+    )
   }
 
   /** Makes all partitions refuse further records, and resolves with their end offsets. Can be repeated. */

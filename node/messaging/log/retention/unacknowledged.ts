@@ -62,26 +62,30 @@ export class Backlog {
 
   /** Returns the quota's action if the backlog is above its quota and new records must not be appended. */
   get blockage(): 'refuse' | 'hold' | undefined {
-    const quota = this.rules?.backlog
-    if (quota === undefined || quota.action === 'evict') return undefined
+    const { backlog, ageBacklog = backlog } = this.rules ?? {}
+    const [onSize, onAge] = [backlog, ageBacklog].map((quota) =>
+      quota?.action === 'evict' ? undefined : quota?.action,
+    )
+    if ((onSize ?? onAge) === undefined) return undefined
     const { first } = this
-    const isLarge = bytesFrom(this.#stored(), this.#log, first) > (quota.maxBytes ?? Number.POSITIVE_INFINITY)
-    return isLarge || first < this.#overdueEnd ? quota.action : undefined
+    const isLarge = bytesFrom(this.#stored(), this.#log, first) > (backlog?.maxBytes ?? Number.POSITIVE_INFINITY)
+    return (isLarge ? onSize : undefined) ?? (first < this.#overdueEnd ? onAge : undefined)
   }
 
   /** Advances `expiredEnd`. Returns true if it has grown. */
   expire(rules: BacklogRules | undefined): boolean {
     const before = this.expiredEnd
-    const { ttlMs, backlog } = rules ?? {}
-    const ages = JSON.stringify([ttlMs, backlog])
+    const { ttlMs, backlog, ageBacklog = backlog } = rules ?? {}
+    const ages = JSON.stringify([ttlMs, backlog, ageBacklog])
     if (ages !== this.#ages) this.#overdueEnd = this.expiredEnd = 0
     this.#ages = ages
-    this.#overdueEnd = this.#endOfAge(backlog?.maxAgeMs, this.#overdueEnd)
+    this.#overdueEnd = this.#endOfAge(ageBacklog?.maxAgeMs, this.#overdueEnd)
     this.expiredEnd = this.#endOfAge(ttlMs, this.expiredEnd)
     if (backlog?.action === 'evict') {
       const excess = startOfLast(this.#stored(), this.#log, backlog.maxBytes ?? Number.POSITIVE_INFINITY)
-      this.expiredEnd = Math.max(this.expiredEnd, this.#overdueEnd, excess)
+      this.expiredEnd = Math.max(this.expiredEnd, excess)
     }
+    if (ageBacklog?.action === 'evict') this.expiredEnd = Math.max(this.expiredEnd, this.#overdueEnd)
     return this.expiredEnd > before
   }
 
@@ -99,7 +103,7 @@ export class Backlog {
     }
     // Most reviews find nothing to remove, and then need not ask other peers.
     let needed: number | undefined
-    if (backlog !== undefined || releasedBy(Number.POSITIVE_INFINITY) > removed) {
+    if ((backlog?.maxBytes ?? backlog?.maxAgeMs) !== undefined || releasedBy(Number.POSITIVE_INFINITY) > removed) {
       this.#isReviewing = true
       // Without an answer, all records count as needed, so no error can cause a removal.
       needed = await this.#sources?.neededElsewhere().catch(() => undefined)

@@ -9,6 +9,7 @@ import type { TopicName } from '../../../base/types.ts'
 import { recordsOfBlock, splitBlocks } from '../../../base/wire/block.ts'
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
 import { buffer } from '../../../base/wire/bytes.ts'
+import { type Flow, partNameOf } from '../../topic/traffic.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import type { Logs } from '../logs.ts'
 import {
@@ -22,9 +23,12 @@ import {
   type LoanHeader,
   leaveCall,
   type NewGroup,
+  type Pace,
+  type Position,
   type Return,
   type Settlements,
   SharingRefused,
+  seekCall,
   settleCall,
   sharingErrors,
   type Terms,
@@ -40,6 +44,8 @@ export interface Loan extends LoanHeader {
 export interface LoanSink {
   /** While this is false, the borrower requests no records. Call `resume` when it may have become true. */
   hasRoom(): boolean
+  /** The current limits, which replace those of the consumer's terms. */
+  pace?(): Pace | undefined
   /** Also called without loans, at least every quarter of the lease. */
   onLent(loans: readonly Loan[], news: Pick<Lent, 'token' | 'next'> & { isActive: boolean }): void
   /** Called if the consumer cannot continue, for example with `SharingRefused` after a seek. */
@@ -49,6 +55,10 @@ export interface LoanSink {
 export interface BorrowerOptions extends NewGroup {
   readonly group: string
   readonly terms: Terms
+  /** Set if the peer itself reads, which the statistics leave out. */
+  readonly isUncounted?: boolean
+  /** Set if the sink passes loans on without looking at `hasLease`. */
+  readonly checksLateLoans?: boolean
 }
 
 export class Borrower {
@@ -59,6 +69,8 @@ export class Borrower {
   readonly #sink: LoanSink
   readonly #settler = new Settler((settlements) => this.#settle(settlements))
   readonly #onFailed = (error: unknown) => this.#end(error)
+  /** Undefined until the consumer has joined. */
+  flow: Flow | undefined
   #held = new Held()
   #generation: number | undefined
   #session = 0
@@ -115,29 +127,36 @@ export class Borrower {
 
   /** Resolves when the acknowledgement is committed. The offsets need not have been lent to this consumer. */
   ack(ranges: readonly OffsetRange[], transaction?: AcksInTransaction): Promise<void> {
-    for (const [from, to] of ranges) this.#held.offsets.remove(from, to)
+    const count = ranges.reduce((sum, [from, to]) => sum + this.#held.offsets.remove(from, to), 0)
+    if (count > 0) this.flow?.add('acked', count)
     return this.#settler.ack(ranges, transaction)
   }
 
   giveBack({ ranges, ...how }: Return): Promise<void> {
-    return this.#settler.giveBack({ ranges: ranges.flatMap(([from, to]) => this.#held.take(from, to)), ...how })
+    const { size } = this.#held.offsets
+    const taken = ranges.flatMap(([from, to]) => this.#held.take(from, to))
+    this.flow?.add('redelivered', size - this.#held.offsets.size)
+    return this.#settler.giveBack({ ranges: taken, ...how })
   }
 
   /** Returns all records. The next loans begin at the first record, because the loans in transit are dropped. */
   rewind(): void {
+    this.flow?.add('redelivered', this.#held.offsets.size)
     this.#held = new Held()
     this.#settler.dropReturns()
     this.#rejoin(this.#session)
   }
 
+  /** Moves the group, after the settlements so far. Rejects with `SharingRefused` if the lease has expired. */
+  async seek(to: Position): Promise<void> {
+    await this.#settler.done()
+    const by = { consumer: this.id, generation: this.#generation }
+    await this.#logs.sharing.ask(this.#topic, seekCall, { group: this.#options.group, to, by })
+  }
+
   /** Deletes the group. Unless `isForced`, rejects with `SharingRefused` if the group has other consumers. */
   async deleteGroup(isForced: boolean): Promise<void> {
     await this.#logs.sharing.ask(this.#topic, deleteCall, { group: this.#options.group, isForced, except: this.id })
-  }
-
-  /** Resolves when the settlements so far have been confirmed or have failed. */
-  settled(): Promise<void> {
-    return this.#settler.done()
   }
 
   /** Sends the remaining settlements, and leaves the group. Never rejects: without a leader, the lease expires. */
@@ -152,6 +171,7 @@ export class Borrower {
 
   close(): void {
     this.#isOver = true
+    this.#logs.topics.traffic.logFlows.delete(partNameOf(this.#topic, this.id))
     this.resume()
   }
 
@@ -161,11 +181,20 @@ export class Borrower {
 
   async #join(session: number): Promise<void> {
     const held = { offsets: [...this.held, ...this.#settler.unconfirmed], keyed: this.#held.keyed() }
-    const state = { generation: this.#generation, credit: this.#granted, held }
+    const state = { generation: this.#generation, credit: this.#granted, held, pace: this.#sink.pace?.() }
     const askedAt = this.#logs.steady.now()
     const joined = await this.#logs.sharing.ask(this.#topic, joinCall, { ...this.#options, ...this.#ref, ...state })
     this.#generation = joined.generation
     if (session === this.#session) this.#heardAt = askedAt
+    if (!this.#isOver && !this.#options.isUncounted) this.flow ??= this.#newFlow(joined.origin ?? joined.generation)
+  }
+
+  /** A temporary group has no flow, because nothing would remove that flow. */
+  #newFlow(origin: number): Flow {
+    const [{ traffic }, { group, isTemporary }] = [this.#logs.topics, this.#options]
+    const partition = traffic.ofLog(this.#topic)
+    const whole = isTemporary ? partition : traffic.ofLog(partNameOf(this.#topic, origin, group), partition)
+    return traffic.ofLog(partNameOf(this.#topic, this.id), whole)
   }
 
   /** Starts the next session, unless `session` has already been replaced. */
@@ -203,12 +232,19 @@ export class Borrower {
       const lent = await this.#retry(session, () => {
         askedAt = steady.now()
         this.#toldGranted = this.#granted
-        return sharing.ask(this.#topic, borrowCall, { ...this.#ref, turn, granted: this.#granted }, limits.logWaitMsMax)
+        const request = { ...this.#ref, turn, granted: this.#granted, pace: this.#sink.pace?.() }
+        return sharing.ask(this.#topic, borrowCall, request, limits.logWaitMsMax)
       })
       if (lent === undefined || session !== this.#session) return
       if ('mustJoin' in lent) return this.#rejoin(session)
       turn++
       this.#heardAt = askedAt
+      if (lent.loans.length > 0 && this.#options.checksLateLoans && !this.hasLease) {
+        // This peer was paused or cut off, and the leader may have lent the same records to another consumer.
+        const ask = () => sharing.ask(this.#topic, grantCall, { ...this.#ref, granted: this.#granted })
+        const answer = await this.#retry(session, ask)
+        if (answer === undefined || answer.mustJoin) return this.#rejoin(session)
+      }
       try {
         this.#onLent(lent)
       } catch (error) {
@@ -229,6 +265,7 @@ export class Borrower {
     // The leader has taken back the records of a consumer that is no longer the active one.
     if (news.isActive === false) this.#held = new Held()
     this.#isActive = news.isActive ?? this.#isActive
+    const used = this.#used
     const filled = loans.map((loan): Loan => {
       this.#used += this.#held.add(loan)
       return {
@@ -236,6 +273,13 @@ export class Borrower {
         content: loan.isEntry ? (blocks.next().value as Buffer) : { ...nextRecord(), offset: loan.first },
       }
     })
+    if (loans.length > 0) {
+      this.flow?.add('delivered', this.#used - used)
+      this.flow?.add(
+        'deliveredBytes',
+        data.reduce((sum, { length }) => sum + length, 0),
+      )
+    }
     this.#sink.onLent(filled, { ...news, isActive: this.#isActive })
   }
 
@@ -257,7 +301,8 @@ export class Borrower {
     for (let isDue = isHeartbeat; (isDue || this.#toldGranted < this.#granted) && !this.#isOver; isDue = false) {
       const [session, granted] = [this.#session, this.#granted]
       this.#toldGranted = granted
-      const ask = () => this.#logs.sharing.ask(this.#topic, grantCall, { ...this.#ref, granted })
+      const ask = () =>
+        this.#logs.sharing.ask(this.#topic, grantCall, { ...this.#ref, granted, pace: this.#sink.pace?.() })
       if ((await this.#retry(session, ask))?.mustJoin) this.#rejoin(session)
       await this.#joining
     }

@@ -19,6 +19,8 @@ export interface Terms {
   readonly unackedMax: number
   /** The consumer is refused if the group has this many consumers in the partition. */
   readonly consumersMax: number
+  /** The consumer is refused if all groups of the partition together have this many consumers. */
+  readonly allConsumersMax?: number | undefined
   /** Whether losing the consumer counts as a failed delivery of its first record, which may have crashed it. */
   readonly countsLoss: boolean
   /** For `failover`: the active consumer is the one at this position in the order of names, instead of the oldest. */
@@ -28,8 +30,19 @@ export interface Terms {
   /** For `keys`: whether a key may move to this consumer while another consumer still has records of that key. */
   readonly isUnordered?: boolean | undefined
   /** Text that is only shown in the group's description. */
-  readonly about?: Readonly<Record<string, string>> | undefined
+  readonly about?: Properties | undefined
+  /** Like `about`, but chosen by the application. */
+  readonly properties?: Properties | undefined
 }
+
+/** The limits that can change while a consumer is connected. Its peer sends them with each request for records. */
+export interface Pace {
+  readonly unackedMax: number
+  /** For all consumers of the group together. */
+  readonly groupUnackedMax: number
+}
+
+export type Properties = Readonly<Record<string, string>>
 
 /** The unacknowledged records of one consumer. */
 export interface HeldRecords {
@@ -49,10 +62,17 @@ export interface ConsumerRef extends GroupRef {
   readonly session: number
 }
 
+export type Seeker = Pick<JoinRequest, 'consumer' | 'generation'>
+
 export interface NewGroup {
   readonly start: Position
   /** A temporary group is deleted when its last consumer leaves. */
   readonly isTemporary: boolean
+  /** If set, a missing group is not created. */
+  readonly mustExist?: boolean | undefined
+  /** The group is not created if the partition has this many shared groups. */
+  readonly groupsMax?: number | undefined
+  readonly properties?: Properties | undefined
 }
 
 export interface JoinRequest extends ConsumerRef, NewGroup {
@@ -60,6 +80,7 @@ export interface JoinRequest extends ConsumerRef, NewGroup {
   /** Undefined until the consumer has joined for the first time. */
   readonly generation?: number | undefined
   readonly credit: number
+  readonly pace?: Pace | undefined
   readonly held: HeldRecords
 }
 
@@ -119,7 +140,14 @@ export interface GroupDescription {
   /** The first ranges of unacknowledged offsets. */
   readonly open: readonly OffsetRange[]
   readonly delayed: number
-  /** The counts since the partition's leader has held the group. */
+  /** A leader of an earlier release leaves out this field and the next three. See `label.ts`. */
+  readonly origin?: number
+  readonly properties?: Properties
+  /** The size on disk of the records from `next` on. */
+  readonly backlogBytes?: number
+  /** Whether the consumers together have reached their limit of unacknowledged records. */
+  readonly isBlocked?: boolean
+  /** The counts since the partition's leader has held the group. Peers of earlier releases need them. */
   readonly counts: { readonly lent: number; readonly lentBytes: number; readonly returned: number }
   readonly consumers: readonly ConsumerDescription[]
 }
@@ -131,6 +159,8 @@ export interface ConsumerDescription {
   readonly isActive: boolean
   readonly credit: number
   readonly unacked: number
+  /** Whether the consumer has reached its limit of unacknowledged records. */
+  readonly isBlocked?: boolean
 }
 
 /** The offsets that were stored together with an offset. `isBatch` is set for a Pulsar entry that is a batch. */
@@ -142,6 +172,7 @@ export const sharingRefusals = {
   'other-mode': 'the group is in use with another mode',
   'slots-taken': 'another consumer has some of the requested key ranges',
   full: 'the group or the partition has reached a limit',
+  'groups-full': 'the partition has reached its limit of groups',
   'no-group': 'the group does not exist',
   moved: 'the group was moved to another position',
   expired: "the consumer's lease has expired",
@@ -170,22 +201,28 @@ export type Call<R, A> = LeaderCall<R, Refusable<A>>
 /** A leader that does not know the consumer's session responds with `mustJoin`. */
 type ForConsumer<R, A> = Call<ConsumerRef & R, A | { readonly mustJoin: true }>
 
-export const joinCall: Call<JoinRequest, { generation: number }> = { name: 'group-join' }
+export const joinCall: Call<JoinRequest, { generation: number; origin?: number }> = { name: 'group-join' }
 /** `turn` counts the responses that the consumer has received, so that the leader can repeat a lost response. */
-export const borrowCall: ForConsumer<{ turn: number; granted: number }, Lent> = { name: 'group-borrow' }
+export const borrowCall: ForConsumer<{ turn: number; granted: number; pace?: Pace | undefined }, Lent> = {
+  name: 'group-borrow',
+}
 /** `granted` is the total credit of the session. */
-export const grantCall: ForConsumer<{ granted: number }, { mustJoin?: never }> = { name: 'group-grant' }
+export const grantCall: ForConsumer<{ granted: number; pace?: Pace | undefined }, { mustJoin?: never }> = {
+  name: 'group-grant',
+}
 export const settleCall: ForConsumer<Settlements & { generation: number; number: number }, { mustJoin?: never }> = {
   name: 'group-settle',
 }
 export const leaveCall: Call<Omit<ConsumerRef, 'session'>, object> = { name: 'group-leave' }
-export const createCall: Call<GroupRef & { start: Position }, { isNew: boolean }> = { name: 'group-create' }
-export const seekCall: Call<GroupRef & { to: Position }, object> = { name: 'group-seek' }
+export const createCall: Call<GroupRef & Omit<NewGroup, 'isTemporary'>, { isNew: boolean }> = { name: 'group-create' }
+export const labelCall: Call<GroupRef & { properties: Properties }, object> = { name: 'group-label' }
+/** A consumer that asks must still have its lease. */
+export const seekCall: Call<GroupRef & { to: Position; by?: Seeker }, object> = { name: 'group-seek' }
 /** Acknowledges all records before a position, or the first `count` unacknowledged records. The consumers stay. */
 export const skipCall: Call<GroupRef & { to: Position | { count: number }; id: string }, object> = {
   name: 'group-skip',
 }
-/** Without `isForced`, the call is refused while the group has a consumer other than `except`. */
+/** Without `isForced`, the call is refused while the group has a consumer other than `except`, which asks. */
 export const deleteCall: Call<GroupRef & { isForced: boolean; except?: string }, object> = { name: 'group-delete' }
 export const describeCall: Call<GroupRef, GroupDescription> = { name: 'group-describe' }
 export const listCall: Call<object, { groups: string[] }> = { name: 'group-list' }

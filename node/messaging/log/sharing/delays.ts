@@ -20,6 +20,12 @@ export class Delays {
     this.size += to - from
   }
 
+  /** Replaces each range by the parts that `openIn` returns. */
+  narrow(openIn: (range: OffsetRange) => readonly OffsetRange[]): void {
+    this.size = 0
+    for (const [time, from, to] of this.#heap.splice(0)) for (const range of openIn([from, to])) this.add(time, range)
+  }
+
   takeDue(now: number): OffsetRange[] {
     const due: OffsetRange[] = []
     while (this.#timeAt(0) <= now) {

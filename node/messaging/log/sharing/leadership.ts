@@ -7,7 +7,16 @@ import type { OffsetRange } from '../group/offset-set.ts'
 import { Progress, progressPrefix } from '../group/progress.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
-import { type JoinRequest, type NewGroup, type Position, refuse, sharingErrors } from './calls.ts'
+import {
+  type JoinRequest,
+  type NewGroup,
+  type Position,
+  type Properties,
+  refuse,
+  type Seeker,
+  sharingErrors,
+} from './calls.ts'
+import { setLabel } from './label.ts'
 import { Ledger } from './ledger.ts'
 import { Lender } from './lender.ts'
 import { Writers } from './writers.ts'
@@ -79,22 +88,43 @@ export class Leadership {
     return this.find(group) ?? refuse('no-group')
   }
 
-  async open(group: string, { start, isTemporary }: NewGroup): Promise<{ lender: Lender; isNew: boolean } | undefined> {
+  async open(group: string, options: NewGroup): Promise<{ lender: Lender; isNew: boolean } | undefined> {
+    const { start, isTemporary, mustExist, groupsMax, properties = {} } = options
     const offset = this.find(group) === undefined ? await this.#offsetOf(start) : 0
     if (offset === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
     const found = this.find(group)
-    const lender = found ?? this.#add(group, Ledger.start(this.#partition, group, offset, isTemporary), { isNew: true })
-    return { lender, isNew: found === undefined }
+    if (found !== undefined) return { lender: found, isNew: false }
+    if (mustExist) refuse('no-group')
+    if (groupsMax !== undefined && new Set([...this.list(), ...this.#groups.keys()]).size >= groupsMax)
+      refuse('groups-full')
+    const ledger = Ledger.start(this.#partition, group, offset, isTemporary)
+    const label = Object.keys(properties).length > 0 ? { origin: ledger.shared.generation, properties } : undefined
+    if (!setLabel(this.#partition, group, label)) return undefined
+    return { lender: this.#add(group, ledger, { isNew: true }), isNew: true }
   }
 
-  async join(request: JoinRequest): Promise<{ generation: number } | undefined> {
+  async join(request: JoinRequest): Promise<{ generation: number; origin: number } | undefined> {
     const { group, generation, isTemporary } = request
+    // The first check keeps a refused consumer from creating its group. Other consumers can join before the second.
+    if (!this.#hasRoomFor(request)) return undefined
     const lender = generation === undefined ? (await this.open(group, request))?.lender : this.require(group)
+    if (!this.#hasRoomFor(request)) return undefined
     if (lender === undefined || this.#groups.get(group)?.lender !== lender) return undefined
     if (lender.ledger.shared.isTemporary !== isTemporary) refuse('other-mode')
     if (lender.join(request) === undefined) return undefined
     await lender.ledger.saved()
-    return { generation: lender.ledger.shared.generation }
+    return { generation: lender.ledger.shared.generation, origin: lender.label.origin }
+  }
+
+  /** Throws `SharingRefused` unless the consumer still has its lease. */
+  requireMember(group: string, consumer: string | undefined): void {
+    if (consumer !== undefined && !this.require(group).roster.has(consumer)) refuse('expired')
+  }
+
+  async relabel(group: string, properties: Properties): Promise<object | undefined> {
+    if (!setLabel(this.#partition, group, { ...this.require(group).label, properties })) return undefined
+    await new Promise<void>((resolve) => this.#partition.confirm(resolve))
+    return {}
   }
 
   async leave(group: string, consumer: string): Promise<object> {
@@ -107,10 +137,15 @@ export class Leadership {
   }
 
   /** Starts a new generation, so that the consumers must join again and their acknowledgements are ignored. */
-  async seek(group: string, to: Position): Promise<object | undefined> {
+  async seek(group: string, to: Position, by?: Seeker): Promise<object | undefined> {
     const offset = await this.#offsetOf(to)
     if (offset === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
-    const { isTemporary } = this.require(group).ledger.shared
+    const { ledger, label, roster } = this.require(group)
+    const { isTemporary, generation } = ledger.shared
+    // A seek removes all consumers, so a repeated call finds a new generation that nobody has joined.
+    if (generation === by?.generation || !roster.isEmpty) this.requireMember(group, by?.consumer)
+    // Without room for the label, only the group's statistics begin again.
+    if (!isTemporary) setLabel(this.#partition, group, label)
     await this.#replace(group, Ledger.start(this.#partition, group, offset, isTemporary))
     this.find(group)
     return {}
@@ -123,7 +158,7 @@ export class Leadership {
     const lender = this.require(group)
     const open = this.#skips.includes(id) ? [] : lender.ledger.progress.openIn([0, end])
     this.#skips = [...this.#skips.slice(-100), id]
-    lender.finish(isCounted ? firstOf(open, to.count) : open)
+    lender.skip(isCounted ? firstOf(open, to.count) : open)
     await lender.ledger.saved()
     return {}
   }
@@ -131,6 +166,8 @@ export class Leadership {
   async delete(group: string): Promise<object> {
     const { ledger } = this.require(group)
     ledger.delete()
+    // A label that stays is replaced when the group is created again.
+    setLabel(this.#partition, group, undefined)
     await this.#replace(group, ledger)
     return {}
   }
@@ -155,6 +192,14 @@ export class Leadership {
   close(): void {
     this.#isClosed = true
     for (const group of this.#groups.keys()) this.#drop(group)
+  }
+
+  /** Returns false while absent consumers may still make room. */
+  #hasRoomFor({ consumer, generation, terms: { allConsumersMax } }: JoinRequest): boolean {
+    if (allConsumersMax === undefined || generation !== undefined) return true
+    const rosters = [...this.#groups.values()].map(({ lender }) => lender.roster)
+    if (rosters.flatMap(({ ids }) => ids).filter((id) => id !== consumer).length < allConsumersMax) return true
+    return rosters.every(({ isComplete }) => isComplete) && refuse('full')
   }
 
   async #replace(group: string, ledger: Ledger): Promise<void> {

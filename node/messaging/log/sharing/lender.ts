@@ -4,6 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import { diskErrors } from '../../../base/tasks.ts'
+import { partNameOf } from '../../topic/traffic.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from '../group/members.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import type { Logs } from '../logs.ts'
@@ -18,6 +19,7 @@ import {
   type Settlements,
   type SharingMode,
 } from './calls.ts'
+import { type Label, labelOf } from './label.ts'
 import type { Ledger } from './ledger.ts'
 import { hasEnded, outcomeOf, withPending } from './pending-acks.ts'
 import { Roster } from './roster.ts'
@@ -37,6 +39,8 @@ export class Lender {
   #seating = new Seating([])
   /** Undefined while the group has no consumers, so that an idle group keeps no records in memory. */
   #supply: Supply | undefined
+  /** How many more records the consumers may have together. Set at the start of each round of lending. */
+  #room = 0
   #willLend = false
   #isDeciding = false
   #isClosed = false
@@ -50,6 +54,10 @@ export class Lender {
     this.ledger = ledger
     this.roster = new Roster(isNew ? [] : members, logs.steady.now())
     this.#unwatch = logs.onChange(partition.topic, () => this.lendSoon())
+  }
+
+  get label(): Label {
+    return labelOf(this.#partition, this.#group, this.ledger.shared.generation)
   }
 
   /** Returns undefined if the consumer must wait for the consumers of the previous leader. Throws `SharingRefused`. */
@@ -118,6 +126,11 @@ export class Lender {
     this.#release(ranges, seat)
   }
 
+  skip(ranges: readonly OffsetRange[]): void {
+    this.finish(ranges)
+    this.#supply?.onSkipped()
+  }
+
   remove(id: string, { isLost = false } = {}): void {
     const seat = this.roster.seatOf(id)
     if (!this.roster.has(id)) return
@@ -134,14 +147,25 @@ export class Lender {
     const { next, missed, done } = progress
     const end = this.#partition.stored.chain.committedEnd
     const consumers = this.roster.seats.map((seat) => {
-      const { id, terms, credit, held } = seat
-      return { id, peer: peerOfMember(id), terms, isActive: this.isActive(seat), credit, unacked: held.offsets.size }
+      const { id, terms, credit, held, isBlocked } = seat
+      const state = { isActive: this.isActive(seat), isBlocked, credit, unacked: held.offsets.size }
+      return { id, peer: peerOfMember(id), terms, ...state }
     })
     const about = { mode: this.roster.isEmpty ? undefined : this.#mode, isTemporary: shared.isTemporary, consumers }
     const lag = Math.max(0, end - next - done.size)
     const delayed = this.#supply?.delayed ?? 0
     const open = progress.openIn([0, end]).slice(0, 100)
-    return { ...about, next, end, lag, missed, gaps: done.rangeCount, open, delayed, counts: { ...this.#counts } }
+    const sizes = { lag, missed, delayed, gaps: done.rangeCount, backlogBytes: this.#partition.bytesFrom(next) }
+    return {
+      ...about,
+      ...this.label,
+      ...sizes,
+      next,
+      end,
+      open,
+      isBlocked: roomOf(this.roster.seats) <= 0,
+      counts: { ...this.#counts },
+    }
   }
 
   tick(pausedMs: number): void {
@@ -166,7 +190,12 @@ export class Lender {
     const { ledger } = this
     const start = Math.max(this.#partition.start, ledger.shared.isTemporary ? 0 : this.#partition.expiredEnd)
     if (ledger.progress.next >= start) return
+    const { missed } = ledger.progress
     ledger.skipRemoved(start)
+    const name = partNameOf(this.#partition.topic, this.label.origin, this.#group)
+    const { traffic } = this.#logs.topics
+    traffic.ofLog(name, traffic.ofLog(this.#partition.topic)).add('expired', ledger.progress.missed - missed)
+    this.#supply?.onSkipped()
     this.#release([[0, start]])
   }
 
@@ -185,6 +214,7 @@ export class Lender {
     this.#logs.clock.tasks.run('settle a transaction', this.#decideTransactions())
     // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
     if (!this.#logs.sharing.authority.holds(this.#partition)) return
+    this.#room = roomOf(this.roster.seats)
     if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
     const token = this.#partition.stored.registers.get(memberPrefix + this.#group)?.version ?? 0
     const [now, { next }] = [this.#logs.steady.now(), this.ledger.progress]
@@ -194,7 +224,7 @@ export class Lender {
   }
 
   #isWanted(): boolean {
-    return this.roster.isComplete && this.#seating.hasRoom
+    return this.roster.isComplete && this.#seating.hasRoom && this.#room > 0
   }
 
   /** Returns false if the unit must go on waiting. */
@@ -202,6 +232,7 @@ export class Lender {
     const { unit } = waiting
     const { progress } = this.ledger
     if (progress.isDone(unit.first) && progress.firstOpenFrom(unit.first) >= unit.end) return true
+    if (this.#room <= 0) return false
     const slot = this.#seating.usesSlots ? waiting.slot : undefined
     const seat = this.#seating.choose(unit, slot)
     if (seat === undefined) return false
@@ -218,7 +249,9 @@ export class Lender {
       ...(tries.length > 0 && { tries }),
       ...(slot !== undefined && this.#mode === 'keys' && { slot }),
     }
-    this.#counts.lent += seat.lend(loan, unit)
+    const count = seat.lend(loan, unit)
+    this.#room -= count
+    this.#counts.lent += count
     this.#counts.lentBytes += unit.bytes
     return true
   }
@@ -296,4 +329,9 @@ export class Lender {
     else this.#supply?.putBack(ended.ranges)
     this.lendSoon()
   }
+}
+
+function roomOf(seats: readonly Seat[]): number {
+  const unackedMax = Math.min(...seats.map(({ pace }) => pace.groupUnackedMax))
+  return seats.reduce((room, { held }) => room - held.offsets.size, unackedMax)
 }

@@ -4,6 +4,7 @@ import { limits } from '../../../base/limits.ts'
 import type { Timer } from '../../../base/ports.ts'
 import { awaitedElsewhere, expecting } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
+import { type Flow, partNameOf } from '../../topic/traffic.ts'
 import type { Logs } from '../logs.ts'
 import { sharingErrors } from './calls.ts'
 import { type Registered, registerCall, unregisterCall, type WriterTerms } from './writers.ts'
@@ -16,6 +17,8 @@ export interface RegistrationEvents {
 }
 
 export class Registration {
+  /** The producer's owner counts the stored records here. */
+  readonly flow: Flow
   readonly #logs: Logs
   readonly #topic: TopicName
   readonly #terms: WriterTerms
@@ -32,6 +35,7 @@ export class Registration {
     this.#terms = terms
     this.#events = events
     this.#id = logs.sharing.newId()
+    this.flow = logs.topics.traffic.ofLog(partNameOf(topic, this.#id))
   }
 
   /** Rejects with `SharingRefused` or `NoMajority`. */
@@ -50,6 +54,7 @@ export class Registration {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#logs.topics.traffic.logFlows.delete(partNameOf(this.#topic, this.#id))
     await this.#asking
     await this.#logs.sharing
       .ask(this.#topic, unregisterCall, { id: this.#id }, limits.logLeaseMs)

@@ -1,6 +1,6 @@
 /** The leader's state for one session of one consumer: its credit, its loans, and its request for more records. */
 import { limits } from '../../../base/limits.ts'
-import type { JoinRequest, Lent, LoanHeader, Terms } from './calls.ts'
+import type { JoinRequest, Lent, LoanHeader, Pace, Terms } from './calls.ts'
 import { Held } from './held.ts'
 import { blocksOfUnits, type Unit } from './units.ts'
 
@@ -12,6 +12,7 @@ export class Seat {
   readonly terms: Terms
   readonly held: Held
   heardAt: number
+  pace: Pace
   /** The number of the last request to settle records, so that a repeated request returns no record twice. */
   settled = 0
   #granted: number
@@ -24,10 +25,11 @@ export class Seat {
   #request: { readonly endsAt: number; resolve(response: Lent | undefined): void } | undefined
   #wasActive: boolean | undefined
 
-  constructor({ consumer, session, terms, held, credit }: JoinRequest, now: number) {
+  constructor({ consumer, session, terms, held, credit, pace }: JoinRequest, now: number) {
     this.id = consumer
     this.session = session
     this.terms = terms
+    this.pace = pace ?? { unackedMax: terms.unackedMax, groupUnackedMax: Number.MAX_SAFE_INTEGER }
     this.held = new Held(held)
     this.#granted = credit
     this.heardAt = now
@@ -37,13 +39,18 @@ export class Seat {
     return this.#granted - this.#lent
   }
 
-  get hasRoom(): boolean {
-    const { size, rangeCount } = this.held.offsets
-    const isResponseFull = this.#bytes >= limits.logLoanBytesMax || this.#loans.length >= limits.logLoansMax
-    return this.credit > 0 && size < this.terms.unackedMax && rangeCount < limits.logUnackedMax && !isResponseFull
+  get isBlocked(): boolean {
+    return this.held.offsets.size >= this.pace.unackedMax
   }
 
-  onGranted(granted: number, now: number): void {
+  get hasRoom(): boolean {
+    const { rangeCount } = this.held.offsets
+    const isResponseFull = this.#bytes >= limits.logLoanBytesMax || this.#loans.length >= limits.logLoansMax
+    return this.credit > 0 && !this.isBlocked && rangeCount < limits.logUnackedMax && !isResponseFull
+  }
+
+  onGranted(granted: number, now: number, pace: Pace = this.pace): void {
+    this.pace = pace
     this.#granted = Math.max(this.#granted, granted)
     this.heardAt = now
   }

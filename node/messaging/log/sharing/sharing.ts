@@ -81,8 +81,9 @@ export class Sharing {
     for (const group of (await this.ask(first, calls.listCall, {})).groups) {
       const described = await this.#logs.calls.ask(first, calls.describeCall, { group }, limits.coordinatorCallMs)
       if ('refusal' in described || described.isTemporary) continue
+      const { properties } = described
       await Promise.all(
-        topics.slice(from).map((topic) => this.ask(topic, calls.createCall, { group, start: 'earliest' })),
+        topics.slice(from).map((topic) => this.ask(topic, calls.createCall, { group, start: 'earliest', properties })),
       )
     }
   }
@@ -116,7 +117,7 @@ export class Sharing {
     this.#serve(calls.borrowCall, async (leadership, request) => {
       const lender = leadership.require(request.group)
       const seat = lender.seatOf(request)
-      seat?.onGranted(request.granted, steady.now())
+      seat?.onGranted(request.granted, steady.now(), request.pace)
       const borrowing = seat?.borrow(request.turn, steady.now())
       lender.lendSoon()
       return (await borrowing) ?? mustJoin
@@ -124,7 +125,7 @@ export class Sharing {
     this.#serve(calls.grantCall, (leadership, request) => {
       const lender = leadership.require(request.group)
       const seat = lender.seatOf(request)
-      seat?.onGranted(request.granted, steady.now())
+      seat?.onGranted(request.granted, steady.now(), request.pace)
       lender.lendSoon()
       return seat === undefined ? mustJoin : {}
     })
@@ -142,15 +143,17 @@ export class Sharing {
   }
 
   #serveGroups(): void {
-    this.#serve(calls.createCall, async (leadership, { group, start }) => {
-      const opened = await leadership.open(group, { start, isTemporary: false })
+    this.#serve(calls.createCall, async (leadership, { group, ...options }) => {
+      const opened = await leadership.open(group, { ...options, isTemporary: false })
       await opened?.lender.ledger.saved()
       return opened && { isNew: opened.isNew }
     })
-    this.#serve(calls.seekCall, (leadership, { group, to }) => leadership.seek(group, to))
+    this.#serve(calls.labelCall, (leadership, { group, properties }) => leadership.relabel(group, properties))
+    this.#serve(calls.seekCall, (leadership, { group, to, by }) => leadership.seek(group, to, by))
     this.#serve(calls.skipCall, (leadership, { group, to, id }) => leadership.skip(group, to, id))
     this.#serve(calls.deleteCall, (leadership, { group, isForced, except }) => {
       const { roster } = leadership.require(group)
+      leadership.requireMember(group, except)
       if (!isForced && !roster.isComplete) return undefined
       return isForced || roster.ids.every((id) => id === except) ? leadership.delete(group) : refuse('in-use')
     })

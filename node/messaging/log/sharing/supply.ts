@@ -48,6 +48,7 @@ export class Supply {
   #bytes = 0
   /** The offset that follows the last record that was ever read. */
   #readTo = 0
+  #hasSkipped = false
   #isReading = false
   #isClosed = false
 
@@ -57,7 +58,14 @@ export class Supply {
   }
 
   get delayed(): number {
+    if (this.#hasSkipped) this.#delays.narrow((range) => this.#options.ledger.progress.openIn(range))
+    this.#hasSkipped = false
     return this.#delays.size
+  }
+
+  /** Call this when records were finished without being lent, because some of them may be delayed. */
+  onSkipped(): void {
+    this.#hasSkipped = true
   }
 
   /** Removes records that a consumer already has. */

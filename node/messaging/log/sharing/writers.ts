@@ -7,7 +7,7 @@ import type { PeerId } from '../../../base/types.ts'
 import { peerOfMember } from '../group/members.ts'
 import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
-import { type Call, refuse } from './calls.ts'
+import { type Call, type Properties, refuse } from './calls.ts'
 import { writerEpochIn, writerEpochRegister } from './writer-epoch.ts'
 
 export interface WriterTerms {
@@ -21,10 +21,11 @@ export interface WriterTerms {
   /** The producer id under which the partition deduplicates the producer's entries. */
   readonly producer: number
   readonly writersMax: number
-  readonly about?: Readonly<Record<string, string>> | undefined
+  readonly about?: Properties | undefined
+  readonly properties?: Properties | undefined
 }
 
-export type WriterDescription = WriterTerms & { readonly peer: PeerId }
+export type WriterDescription = WriterTerms & { readonly id: string; readonly peer: PeerId }
 
 export interface Registered {
   /** Undefined while a producer with the access `waiting` must wait. */
@@ -38,6 +39,8 @@ export const unregisterCall: Call<{ id: string }, object> = { name: 'writer-end'
 export const writersCall: Call<object, { writers: WriterDescription[] }> = { name: 'writers' }
 
 const exclusiveRegister = 'exclusive-writer'
+/** Set after the exclusive producer was removed without its knowledge, so that its entries may still arrive. */
+const lapsedRegister = 'lapsed-writer'
 
 interface Writer {
   /** Undefined for an exclusive producer that registered with the previous leader. */
@@ -63,7 +66,11 @@ export class Writers {
   }
 
   list(): WriterDescription[] {
-    return [...this.#active].flatMap(([id, { terms }]) => (terms ? { ...terms, peer: peerOfMember(id) } : []))
+    return [...this.#active].flatMap(([id, { terms }], at) => {
+      // The properties of thousands of producers would not fit into one response.
+      const properties = at < limits.logGroupMembersMax ? terms?.properties : undefined
+      return terms ? { ...terms, properties, id, peer: peerOfMember(id) } : []
+    })
   }
 
   /** Resolves with undefined if the caller must try again. Throws `SharingRefused`. */
@@ -75,7 +82,7 @@ export class Writers {
         this.#waiting.set(id, writer)
         return { epoch: undefined, sequenceId: '-1' }
       }
-      if (terms.access !== 'shared' && !this.#makeExclusive(id, isRenewal)) return undefined
+      if (!(terms.access === 'shared' ? this.#fenceLapsed() : this.#makeExclusive(id, isRenewal))) return undefined
     }
     this.#waiting.delete(id)
     this.#active.set(id, writer)
@@ -97,9 +104,20 @@ export class Writers {
     const now = this.#logs.steady.now()
     for (const [id, writer] of [...this.#active, ...this.#waiting]) {
       writer.heardAt = Math.min(now, writer.heardAt + pausedMs)
-      if (now - writer.heardAt >= limits.logLeaseMs) this.unregister(id)
+      if (now - writer.heardAt >= limits.logLeaseMs) this.#expel(id)
     }
     this.unregister('')
+  }
+
+  #expel(id: string): void {
+    if (id === this.#exclusive) this.#set(lapsedRegister, '1', { isNeeded: false })
+    this.unregister(id)
+  }
+
+  /** Keeps an exclusive producer that has lost its access from writing beside a shared producer. */
+  #fenceLapsed(): boolean {
+    if (this.#partition.stored.registers.get(lapsedRegister) === undefined) return true
+    return this.#set(writerEpochRegister, String(this.#epoch + 1)) && this.#set(lapsedRegister, '')
   }
 
   /** Returns false if the producer must wait. */
@@ -109,7 +127,7 @@ export class Writers {
       const isSame = terms?.name === name || (other === this.#exclusive && access !== 'shared' && epoch === this.#epoch)
       const isGone = replaces || epoch === this.#epoch || this.#logs.hasLost(peerOfMember(other))
       // A renewal never replaces anybody. It may come from the very registration that was replaced.
-      if (isSame && isGone && !isRenewal) this.unregister(other)
+      if (isSame && isGone && !isRenewal) this.#expel(other)
       else if (isSame && (access === 'shared' || isRenewal)) refuse('busy')
     }
     const count = this.#active.size + this.#waiting.size
@@ -127,6 +145,7 @@ export class Writers {
   #makeExclusive(id: string, isRenewal: boolean): boolean {
     if (!isRenewal && !this.#set(writerEpochRegister, String(this.#epoch + 1))) return false
     this.#active.clear()
+    if (this.#partition.stored.registers.get(lapsedRegister) && !this.#set(lapsedRegister, '')) return false
     return this.#set(exclusiveRegister, id)
   }
 
@@ -138,10 +157,10 @@ export class Writers {
     return Buffer.from(this.#partition.stored.registers.get(exclusiveRegister)?.value ?? []).toString()
   }
 
-  #set(name: string, text: string): boolean {
+  #set(name: string, text: string, { isNeeded = true } = {}): boolean {
     const { registers } = this.#partition.stored
     const request = { name, expect: registers.get(name)?.version ?? 0, value: Buffer.from(text) }
     if (!this.#partition.setRegister(request, () => undefined)) return false
-    return text === '' || registers.get(name) !== undefined || refuse('full')
+    return text === '' || !isNeeded || registers.get(name) !== undefined || refuse('full')
   }
 }
