@@ -37,7 +37,8 @@ export function signEntry(name: string, value: string, stamp: Stamp & Pick<Entry
     .bytes(2, key.sign(Buffer.concat([domain, entry])))
     .finish()
   // The writer returns a view of a pooled buffer, which the entry would keep in memory.
-  return { name, value, history, time, tick, author: peerIdOf(key.publicKey), bytes: new Uint8Array(bytes) }
+  const signed = { name, value, time, tick, author: peerIdOf(key.publicKey), bytes: new Uint8Array(bytes) }
+  return history === undefined ? signed : { ...signed, history }
 }
 
 /**
@@ -62,7 +63,7 @@ export function openEntry(bytes: Uint8Array): Entry {
   const entry = {
     name: fields.text(2),
     value: fields.text(5),
-    history: fields.has(6) ? fields.text(6) : undefined,
+    ...(fields.has(6) && { history: fields.text(6) }),
     time: fields.int(3),
     tick: fields.int(4),
     author: peerIdOf(fields.bytes(1, 32)),
