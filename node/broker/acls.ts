@@ -12,35 +12,39 @@ import type { Registry } from '../cluster/registry/registry.ts'
 /** As for users, a removal is never forgotten, so a peer that was long away cannot bring an ACL back. */
 const aclEntries = 'acl/'
 
+const resources = ['topic', 'group', 'cluster', 'transaction'] as const
+const operations = [
+  'all',
+  'read',
+  'write',
+  'create',
+  'delete',
+  'alter',
+  'describe',
+  'clusterAction',
+  'describeConfigs',
+  'alterConfigs',
+  'idempotentWrite',
+  'twoPhaseCommit',
+] as const
+
 const aclRecord = z.object({
   namespace: z.string(),
   /** A user's name, or `*` for all users. */
   user: z.string(),
   /** An IP address, or `*`. */
   host: z.string(),
-  resource: z.enum(['topic', 'group', 'cluster', 'transaction']),
+  resource: z.enum(resources),
   /** Without `isPrefix`, `*` stands for all names. */
   name: z.string(),
   isPrefix: z.boolean(),
-  operation: z.enum([
-    'all',
-    'read',
-    'write',
-    'create',
-    'delete',
-    'alter',
-    'describe',
-    'clusterAction',
-    'describeConfigs',
-    'alterConfigs',
-    'idempotentWrite',
-    'twoPhaseCommit',
-  ]),
+  operation: z.enum(operations),
   isAllowed: z.boolean(),
 })
 export type Acl = z.infer<typeof aclRecord>
-export type AclOperation = Acl['operation']
-export type AclResource = Acl['resource']
+// The package's declarations have these two types, and so they must not depend on zod.
+export type AclOperation = (typeof operations)[number]
+export type AclResource = (typeof resources)[number]
 
 /** The only name of the resource `cluster`. */
 export const clusterName = 'kafka-cluster'
