@@ -177,6 +177,8 @@ test(
     for (const peer of [back, a, b]) await assertHas(peer, settings, load.rounds)
     const votes = async () => (await b.client.log('events').status()).state[0]?.voters.filter(({ isThere }) => isThere)
     await until(async () => (await votes())?.length === 3, 2 * patienceMs, 'the restored peer votes again')
+    const decidesNames = async () => !(await back.client.shortfalls()).some(({ kind }) => kind === 'council')
+    await until(decidesNames, patienceMs, 'the restored peer decides names again')
     await lose([a])
     await assertWorks([b, back], load.rounds)
 

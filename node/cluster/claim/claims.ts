@@ -77,6 +77,11 @@ export class Claims {
     return this.#keeper.council.arbiters
   }
 
+  /** False for an arbiter that was restored or away, until the next election gives it the table of names. */
+  get hasTable(): boolean {
+    return this.#keeper.hasTable
+  }
+
   /** Tries to become the owner of a name. Rejects with `PeerClosed`. */
   async claim(name: string, request: ClaimRequest): Promise<ClaimResult> {
     const { value, leaseMs = limits.claimLeaseMsMin, timeoutMs } = request

@@ -64,6 +64,10 @@ export class CouncilKeeper {
     return this.#arbiter.council
   }
 
+  get hasTable(): boolean {
+    return this.#arbiter.hasTable
+  }
+
   /** Aborts when the current council is replaced or this peer closes. */
   get term(): AbortSignal {
     return this.#term.signal

@@ -29,7 +29,7 @@ export class MemberList {
 
   /** Absent members count too: a cluster of three that has lost a peer lacks replicas until that peer is removed. */
   async shortfalls(isLocal: boolean): Promise<Shortfall[]> {
-    const { members, claims, logs } = this.#options
+    const { me, members, claims, logs } = this.#options
     const ids = this.#ids().filter((id) => members.entries.removalOf(id) === undefined)
     const running = ids.filter((id) => members.cardOf(id) !== undefined)
     const ofLogs = (await logs(isLocal)).flatMap(({ name, replicas, state }) =>
@@ -45,7 +45,7 @@ export class MemberList {
     )
     // Removed arbiters are not missing, because the next claim replaces them.
     const arbiters = claims.arbiters.filter((id) => members.entries.removalOf(id) !== 'done')
-    const has = arbiters.filter((id) => members.cardOf(id) !== undefined).length
+    const has = arbiters.filter((id) => (id === me ? claims.hasTable : members.cardOf(id) !== undefined)).length
     const ofNames: Shortfall = { kind: 'council', name: '', has, wanted: arbiters.length }
     return [...(await this.#ofTopics(ids)), ...ofLogs, ofNames].filter(({ has, wanted }) => has < wanted)
   }
