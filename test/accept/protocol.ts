@@ -1,4 +1,5 @@
 /** What every protocol must do. `Adapter` says how a client of it does the usual things. */
+import { existsSync, readdirSync, readlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { Neighbourhood, type PeerProcess } from '../helper/process.ts'
@@ -264,6 +265,20 @@ async function memoryOf(peer: PeerProcess): Promise<Memory> {
   const metric = (name: string) => Number(new RegExp(`^${name} (.*)$`, 'm').exec(metrics)?.[1])
   return {
     usedBytes: metric('nodejs_heap_size_used_bytes') + metric('nodejs_external_memory_bytes'),
-    files: metric('process_open_fds'),
+    files: metric('process_open_fds') - segmentsOf(peer),
   }
+}
+
+/** The store keeps a bounded cache of open segment files, which grows with the log and not with the connections. */
+function segmentsOf({ pid }: PeerProcess): number {
+  const folder = `/proc/${pid}/fd`
+  const isSegment = (fd: string) => {
+    try {
+      return readlinkSync(`${folder}/${fd}`).endsWith('.seg')
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false
+      throw error
+    }
+  }
+  return existsSync(folder) ? readdirSync(folder).filter(isSegment).length : 0
 }
