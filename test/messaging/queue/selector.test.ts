@@ -218,6 +218,38 @@ test('a sticky group streams to one consumer without acknowledgements, and stays
     }
   }))
 
+test('on a log, an idle sticky group waits for its busy consumer, but not for one that has ended or hangs', () =>
+  simulate({ peers: 3, limitMs: 1_000_000 }, async (world) => {
+    const [a, b, c] = world.peers
+    await a.queue('jobs', { engine: 'log', visibilityMs: 300_000 }).stats()
+    const send = (value, stickyGroup) => jobs(c).send(value, { stickyGroup })
+    const owners = [0, 1].map(() => jobs(a).consume({ concurrency: 1 })[Symbol.asyncIterator]())
+    const take = async (owner) => (await owner.next()).value
+    for (const [at, owner] of owners.entries()) {
+      await send(10 * at, `idle${at}`)
+      await (await take(owner)).ack()
+      await send(10 * at + 1, `busy${at}`)
+      if (at === 1) await take(owner)
+      else owner.held = await take(owner)
+    }
+    const other = collect(b, {})
+    await Promise.all([send(2, 'idle0'), send(12, 'idle1'), send(20, 'new')])
+    await world.sleep(60_000)
+    assert.equal(valuesOf(other), [20])
+
+    await owners[0].held.ack()
+    const next = await take(owners[0])
+    assert.is(next.value, 2)
+    await send(3, 'busy0')
+    await world.sleep(10_000)
+    await next.ack()
+    await owners[0].return()
+    await world.until(() => other.length === 2)
+    assert.equal(valuesOf(other), [20, 3])
+    await world.sleep(700_000)
+    assert.ok(valuesOf(other).includes(12))
+  }))
+
 test("a sticky group moves to another consumer, in order, when its consumer's peer is killed", () =>
   simulate({ peers: 3 }, async (world) => {
     const got = world.peers.map((peer) => collect(peer, { concurrency: 20 }, false))

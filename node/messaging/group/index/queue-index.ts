@@ -84,7 +84,12 @@ export class QueueIndex<Note> {
     if (page.lanes !== undefined && (standing === undefined || standing === 'dying')) page.lanes[at] = undefined
     if (standing === undefined) this.#forget(page, at)
     const next = lane === undefined || wasNew ? offset : this.#advance(lane)
-    if (next !== undefined && this.#isOffered(next)) for (const each of this.selections) this.offer(each, next)
+    if (next !== undefined) this.reoffer(next)
+  }
+
+  /** Puts a message into the selections that match it, if the message may be delivered now. */
+  reoffer(offset: number): void {
+    if (this.isOffered(offset)) for (const each of this.selections) this.offer(each, offset)
   }
 
   /** Gives a lent message a place behind all present messages. Call this before the message becomes ready. */
@@ -152,7 +157,7 @@ export class QueueIndex<Note> {
   select(has: Selection['has']): Selection {
     const ready = new ReadySet((place) => {
       const offset = Number.isInteger(place) ? (this.#places.has(place) ? undefined : place) : this.#placed.get(place)
-      return offset !== undefined && this.#isOffered(offset) ? offset : undefined
+      return offset !== undefined && this.isOffered(offset) ? offset : undefined
     })
     const selection = { ready, has }
     this.selections.add(selection)
@@ -170,7 +175,7 @@ export class QueueIndex<Note> {
     for (const selection of this.selections) {
       if (selection.ready.size <= 2 * this.counts.ready + pageSpan) continue
       selection.ready.clear()
-      for (const offset of this.offsets(0, 'ready')) if (this.#isOffered(offset)) this.offer(selection, offset)
+      for (const offset of this.offsets(0, 'ready')) if (this.isOffered(offset)) this.offer(selection, offset)
     }
   }
 
@@ -191,7 +196,7 @@ export class QueueIndex<Note> {
     return this.#pages.get(offset - (offset % pageSpan))
   }
 
-  #isOffered(offset: number): boolean {
+  isOffered(offset: number): boolean {
     if (this.standingOf(offset) !== 'ready') return false
     const lane = this.laneOf(offset)
     return lane === undefined || (lane.offsets[lane.at] === offset && (lane.lent === 0 || this.reoffersFirst))

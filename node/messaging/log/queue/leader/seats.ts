@@ -1,7 +1,6 @@
 /** The consumers of a queue, as its leader knows them. Only the exclusive or single active consumer is stored. */
 import { limits } from '../../../../base/limits.ts'
 import type { PeerId } from '../../../../base/types.ts'
-import { getOrAdd } from '../../../../base/wire/maps.ts'
 import type { Lane } from '../../../group/index/page.ts'
 import { type Holder, processOf } from '../calls.ts'
 import type { QueueLeader } from './leader.ts'
@@ -13,6 +12,10 @@ export interface Seat {
   roomUntil: number
   /** The sticky groups whose messages the consumer has in flight. */
   readonly lanes: Set<Lane>
+  /** The first messages of the consumer's idle groups, which came up while the consumer had no room. */
+  readonly reserved: Set<number>
+  /** When the consumer was last seen to ask for messages, or to hold some. */
+  busyAt: number
 }
 
 export class Seats {
@@ -35,14 +38,30 @@ export class Seats {
     if (other !== undefined && other !== holder && (isExclusive || sole?.isExclusive)) return other
     if (isExclusive && sole === undefined) book.learn({ sole: { holder, isExclusive } })
     const lanes = [...((!isFifo && book.held.get(holder)) || [])].flatMap((offset) => book.index.laneOf(offset) ?? [])
-    return getOrAdd(this.all, holder, () => ({ priority, room: 0, roomUntil: 0, lanes: new Set(lanes) }))
+    const seat = { priority, room: 0, roomUntil: 0, lanes: new Set(lanes), reserved: new Set<number>(), busyAt: 0 }
+    this.all.set(holder, seat)
+    return seat
   }
 
   leave(holder: Holder): void {
     const { book, takers } = this.#leader
+    this.#release(this.all.get(holder))
     this.all.delete(holder)
     takers.dismiss(holder)
     if (book.facts.sole?.holder === holder) book.learn({ sole: undefined })
+  }
+
+  /** Returns the seat of a consumer that keeps its groups. A consumer whose application hangs loses them. */
+  keeperOf(holder: Holder): Seat | undefined {
+    const { book, steadyNow } = this.#leader
+    const seat = this.isActive(holder) ? this.all.get(holder) : undefined
+    if (seat && (book.held.get(holder)?.size || seat.roomUntil > steadyNow)) seat.busyAt = steadyNow
+    return seat && steadyNow - seat.busyAt < limits.logHeardMs ? seat : undefined
+  }
+
+  #release(seat: Seat | undefined): void {
+    for (const offset of seat?.reserved ?? []) this.#leader.book.index.reoffer(offset)
+    seat?.reserved.clear()
   }
 
   isActive(holder: Holder): boolean {
@@ -90,6 +109,7 @@ export class Seats {
       }
     }
     this.#absentSince = absentSince
+    for (const [holder, seat] of this.all) if (this.keeperOf(holder) === undefined) this.#release(seat)
   }
 
   #isGone(holder: Holder, absentSince: Map<PeerId, number>): boolean {

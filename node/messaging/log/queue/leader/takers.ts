@@ -80,6 +80,7 @@ export class Takers {
     const mayLend = isServing && !isPaused && book.index.counts.ready > 0
     const takers = mayLend ? all.filter(({ seat, request }) => !seat || seats.isActive(request.holder)) : []
     for (const taker of takers) for (const lane of taker.seat?.lanes ?? []) this.#continue(taker, lane)
+    for (const taker of takers) this.#giveReserved(taker)
     const ranks = Map.groupBy(takers, ({ seat }) => seat?.priority ?? 0)
     for (const [priority, equals] of [...ranks].sort(([a], [b]) => b - a)) {
       let left = seats.isOutranked(priority) ? equals.filter(({ seat }) => seat === undefined) : equals
@@ -136,20 +137,42 @@ export class Takers {
       if (offset === undefined) return false
       const lane = book.index.laneOf(offset)
       const owner = (lane && this.#ownerOf(lane, offset)) ?? taker
+      if ('reserved' in owner) {
+        owner.reserved.add(offset)
+        continue
+      }
       if (!this.#give(owner, offset) || lane === undefined) continue
       if (isFifo && taker.request.runs) this.#continue(taker, lane)
-      if (isFifo || owner.seat === undefined) continue
-      setRecent(this.#owners, lane.key, owner.request.holder, limits.queueGroupOwnersMax)
-      owner.seat.lanes.add(lane)
-      this.#continue(owner, lane)
+      if (!isFifo && owner.seat !== undefined) this.#keep(owner, owner.seat, lane)
     } while (taker.seat === undefined)
     return true
   }
 
-  #ownerOf({ key }: Lane, offset: number): Taker | undefined {
+  /** Returns the request of the group's consumer, or its seat if the message must wait until the consumer has room. */
+  #ownerOf({ key }: Lane, offset: number): Taker | Seat | undefined {
     const holder = this.#owners.get(key)
-    const owner = holder && this.#leader.seats.isActive(holder) ? this.#waiting.get(holder) : undefined
-    return owner && hasRoom(owner) && owner.selection?.has(offset) ? owner : undefined
+    const [seat, owner] = holder === undefined ? [] : [this.#leader.seats.keeperOf(holder), this.#waiting.get(holder)]
+    if (seat === undefined || owner?.selection?.has(offset) === false) return undefined
+    return owner?.selection && hasRoom(owner) ? owner : seat
+  }
+
+  #giveReserved(taker: Taker): void {
+    const { index } = this.#leader.book
+    const { seat, selection } = taker
+    if (seat === undefined || selection === undefined) return
+    for (const offset of seat.reserved) {
+      if (!hasRoom(taker)) return
+      seat.reserved.delete(offset)
+      const lane = index.laneOf(offset)
+      if (!selection.has(offset)) index.reoffer(offset)
+      else if (lane && index.isOffered(offset) && this.#give(taker, offset)) this.#keep(taker, seat, lane)
+    }
+  }
+
+  #keep(taker: Taker, seat: Seat, lane: Lane): void {
+    setRecent(this.#owners, lane.key, taker.request.holder, limits.queueGroupOwnersMax)
+    seat.lanes.add(lane)
+    this.#continue(taker, lane)
   }
 
   /** Lends the next messages of a group whose earlier messages the taker has. */
