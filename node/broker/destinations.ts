@@ -1,11 +1,10 @@
 /** Turns an envelope into the records to store, after checking permissions and applying the rules of each queue. */
 
-import { limits } from '../base/limits.ts'
 import { sendHeaders } from '../base/message/headers.ts'
-import { applicationProperty } from '../base/message/properties.ts'
 import type { Headers, TopicName } from '../base/types.ts'
 import { schedulesTopic } from '../base/wire/topic.ts'
 import { routingHeadersOf } from '../messaging/routing/dead-letters.ts'
+import { exchangeDelayMsOf } from '../messaging/routing/delay.ts'
 import type { Route } from '../messaging/routing/routing.ts'
 import type { Flow } from '../messaging/topic/traffic.ts'
 import type { Envelope } from './envelope.ts'
@@ -136,7 +135,7 @@ export class Destinations {
         isFound: !subjects.whenReady(),
       }
     }
-    const pauseMs = exchange === undefined ? 0 : exchangeDelayMsOf(envelope)
+    const pauseMs = exchange === undefined ? 0 : exchangeDelayMsOf(envelope.headers)
     const { queues, sendToOthers, delayed } = routing.route({ exchange, namespace, routes }, headers, pauseMs > 0)
     const targets =
       queues.size === 0 ? [] : this.#targetsOf(queues, isPlain ? envelope : { ...envelope, headers }, delayMs)
@@ -211,12 +210,6 @@ export function overheadOf(headers: Headers): number {
   let bytes = recordBytes
   for (const name in headers) bytes += name.length + (headers[name]?.length ?? 0)
   return bytes
-}
-
-/** An exempt message comes from the scheduler, and has had its delay. */
-function exchangeDelayMsOf({ headers, isExempt }: Envelope): number {
-  const ms = isExempt || headers['x-delay'] === undefined ? 0 : Number(applicationProperty(headers, 'x-delay')?.text)
-  return ms > 0 && ms <= limits.exchangeDelayMsMax ? Math.ceil(ms) : 0
 }
 
 function dedupHeadersOf({ dedupId }: Envelope): Headers {

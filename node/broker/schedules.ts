@@ -7,6 +7,7 @@ import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { scheduleHeaders, sendHeaders } from '../base/message/headers.ts'
 import type { Timer } from '../base/ports.ts'
+import type { TopicName } from '../base/types.ts'
 import { schedulesTopic } from '../base/wire/topic.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
 import type { EntryKind } from '../cluster/registry/kind.ts'
@@ -15,13 +16,15 @@ import { Consumer } from '../messaging/group/delivery/consumer.ts'
 import type { DeliveredRecord } from '../messaging/group/delivery/delivered-record.ts'
 import type { Member } from '../messaging/group/member.ts'
 import { attributesOf } from '../messaging/queue/headers.ts'
+import type { Letter } from '../messaging/queue/intake.ts'
 import { checkQueueOptions } from '../messaging/queue/settings.ts'
+import type { Address } from '../messaging/routing/routing.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { recordsOf } from '../messaging/topic/message.ts'
 import { BrokerError, brokerErrors } from './errors.ts'
 import { type BrokerParts, Guard } from './parts.ts'
 import { anybody } from './permissions.ts'
-import { nextOccurrence, prefixOf, type Scheduled, scheduledIn } from './scheduled.ts'
+import { firstOccurrence, nextOccurrence, prefixOf, type Scheduled, scheduledIn } from './scheduled.ts'
 import { commit } from './transaction.ts'
 
 /** The entry `schedule/ID` marks a schedule as cancelled. It is removed when the schedule's record is next due. */
@@ -98,6 +101,28 @@ export class Scheduler {
     }
   }
 
+  /** Stores a dead letter that has reached a delayed exchange. Rejects like a publish. */
+  async delay(
+    { exchange, namespace, routes }: Address & { exchange: TopicName },
+    letter: Letter,
+    delayMs: number,
+  ): Promise<void> {
+    const { topics, routing, random, clock } = this.#options.parts
+    const { headers, key } = letter
+    const rank = Number(headers[sendHeaders.rank] ?? 0)
+    const occurrence = firstOccurrence({ delayMs }, clock.now())
+    const prefix = prefixOf({
+      id: Buffer.from(random.bytes(16)).toString('hex'),
+      namespace,
+      envelope: { exchange: routing.nameOf(exchange), routes, headers, key, rank, expiresMs: undefined },
+      schedule: { delayMs },
+      occurrence,
+    })
+    const due = { [sendHeaders.notBefore]: String(occurrence.at) }
+    const record = { value: Buffer.concat([prefix, letter.value]), headers: due }
+    await topics.append(schedulesTopic, record, { confirm: 'auto', timeoutMs: limits.confirmTimeoutMs, isForced: true })
+  }
+
   /** Resolves with false if there is no such schedule. Rejects with `RegistryFull`. */
   async cancel(id: string): Promise<boolean> {
     for await (const each of this.list()) {
@@ -149,8 +174,10 @@ export class Scheduler {
       headers: { [sendHeaders.notBefore]: String(next.at), [sendHeaders.dedup]: dedupId },
       value: Buffer.concat([prefixOf({ ...scheduled, occurrence: next }), body]),
     }
+    // A full queue must not hold up the other queues of a delayed message. A series waits, or it would have no limit.
+    const isForced = next === undefined && occurrence.number === 0
     const work = {
-      sends: [{ envelope: { ...scheduled.envelope, headers, dedupId, isExempt: true }, body }],
+      sends: [{ envelope: { ...scheduled.envelope, headers, dedupId, isExempt: true }, body, isForced }],
       acks: [record.settlement],
     }
     await commit(parts, new Guard(anybody, namespace), work, stored === undefined ? [] : [stored])

@@ -14,7 +14,17 @@ import { SubjectSubscription } from '../messaging/subject/subscription.ts'
 import { brokerErrors } from './errors.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
-export type { Qos, Session, SessionReading, SubjectAddress, SubjectFilter, SubjectMessage, SubjectSink, Will }
+export type {
+  Qos,
+  Session,
+  SessionOptions,
+  SessionReading,
+  SubjectAddress,
+  SubjectFilter,
+  SubjectMessage,
+  SubjectSink,
+  Will,
+}
 export { isExpired, qosOf }
 
 export interface SubjectConsumer {
@@ -126,7 +136,12 @@ export class ScopeSubjects {
     if (options.will !== undefined) requirePublishable(this.#guard, options.will.subject)
     const space = this.#space
     const [sessions, readers] = await Promise.all([space.sessions(), space.readers('open')])
-    const session = await sessions.claim(this.#guard.namespace, key, options)
+    const { namespace, user } = this.#guard
+    // A user from the users file of this peer may share its name with an account that has other permissions.
+    const account = this.#parts.users.accounts.find(user.name)
+    const isAccount = options.will && account?.may('write', namespace, options.will.subject.name)
+    const will = options.will && isAccount ? { ...options.will, user: user.name } : options.will
+    const session = await sessions.claim(namespace, key, { ...options, will })
     if (session === undefined) return undefined
     const { resumed } = session
     // The messages that were published while the session was offline must be here before it resumes.

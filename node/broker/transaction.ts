@@ -3,6 +3,7 @@
 import type { TopicName } from '../base/types.ts'
 import type { CommitAck, Write } from '../messaging/commit/commits.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
+import { isRefusing, noRules } from '../messaging/queue/rules.ts'
 import type { Settleable } from './consumer.ts'
 import { type Destination, Destinations, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
@@ -14,6 +15,8 @@ export interface TransactionSend {
   readonly body: Uint8Array
   /** Replaces the guard of the commit, so that an application can send to several namespaces at once. */
   readonly guard?: Guard | undefined
+  /** If true, a queue that refuses messages when it is full takes this message anyway. */
+  readonly isForced?: boolean
   /** Called before the commit if no queue receives the message. If it throws, the commit has no effect. */
   readonly onUnroutable?: (() => void) | undefined
 }
@@ -75,13 +78,14 @@ async function route(parts: BrokerParts, guard: Guard, sends: readonly Transacti
 
 /** Applies the length limits of the queues to the whole transaction. Rejects with `QueueTooLong`. */
 async function admit(parts: BrokerParts, routed: readonly Routed[]): Promise<Write[]> {
-  const { intake } = parts.queues.rules
+  const { intake, catalog } = parts.queues.rules
   const writes: Write[] = []
   const ahead = new Map<TopicName, { count: number; bytes: number }>()
-  for (const { destination, body } of routed)
+  for (const { destination, body, isForced } of routed)
     for (const target of destination.targets) {
       const { name: topic, key, headers = {} } = target
-      if (target.mustAdmit || parts.queues.engines.logs.has(topic)) {
+      const isAdmitted = isForced && isRefusing(catalog.rulesOf(topic) ?? noRules)
+      if (!isAdmitted && (target.mustAdmit || parts.queues.engines.logs.has(topic))) {
         const { count, bytes } = ahead.get(topic) ?? { count: 0, bytes: 0 }
         const letter = { value: body, headers: destination.headers }
         const admission = await intake.admit(topic, letter, destination.envelope.expiresMs, { count, bytes })

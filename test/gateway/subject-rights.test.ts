@@ -116,6 +116,17 @@ for (const [change, read, revoke] of [
     assert.equal(await worker.texts(2), ['secret', 'open'])
   })
 
+test('a will is published only if its user may still write', async ({ use }) => {
+  const { as, peer } = await plantOf(use)
+  const boss = await as('boss')
+  await boss.subscribe('gone/#')
+  const leaving = []
+  for (const name of ['lost', 'kept']) leaving.push(await as('ann', { will: { topic: `gone/${name}`, payload: name } }))
+  await peer.users.setRights('ann', '/', { configure: '', write: 'kept', read: '' })
+  for (const client of leaving) await client.disconnect({ reasonCode: 4 })
+  assert.equal(await boss.take(1), ['gone/kept kept'])
+})
+
 test('the connections of one user share the binding of a global no-local subscription', async ({ use }) => {
   const peer = await peerOf(use)
   const server = use(await serveAmqp({ peer, listen: '127.0.0.1:0' }))
@@ -143,7 +154,7 @@ test('AMQP gets only the readable subjects of a shared subscription, and nothing
     .catch(({ code }) => code)
   assert.is(refused, 403)
   const [channel, got] = [await ann.createChannel(), []]
-  await channel.assertQueue('brief', { durable: false })
+  await channel.assertQueue('brief', { durable: false, maxLength: 1_000_000 })
   for (const queue of [share, 'brief'])
     await channel.consume(queue, (message) => got.push(message?.content.toString() ?? 'cancelled'))
   await until(() => got.length > 0)

@@ -38,4 +38,6 @@ export const subjectLimits = {
   subjectAskMs: 2 * second,
   /** While friends do not answer, a will is retained only after this time. By then a partition has been noticed. */
   willDoubtMs: 30 * second,
+  /** How long a minority waits before it publishes the wills of other peers' clients, which are probably connected. */
+  willCutOffMs: 300 * second,
 } as const

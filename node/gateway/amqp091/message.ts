@@ -6,11 +6,19 @@
  * standard properties such as `content-type` and `reply-to`.
  */
 import { limits } from '../../base/limits.ts'
+import { scheduleHeaders } from '../../base/message/headers.ts'
 import { isPersistent } from '../../base/message/jms.ts'
-import { headersOf, type Property, type PropertyType, propertiesIn } from '../../base/message/properties.ts'
+import {
+  applicationProperty,
+  headersOf,
+  type Property,
+  type PropertyType,
+  propertiesIn,
+} from '../../base/message/properties.ts'
 import { typedValueOf } from '../../base/message/values.ts'
 import type { Headers } from '../../base/types.ts'
 import { ByteReader, ByteWriter } from './bytes.ts'
+import { changeProperties } from './change.ts'
 import { readProperties, writeProperties } from './codec.ts'
 import { isDead, withDeaths } from './death.ts'
 import type { FieldValue } from './field-table.ts'
@@ -94,7 +102,8 @@ export class PropertiesWriter {
 
   /** Returns the encoded AMQP properties of a message. For a dead letter, the `x-death` header is added to them. */
   of(headers: Headers): Buffer {
-    const exact = this.exactOf(headers)
+    const exact =
+      headers['x-delay'] === undefined ? this.exactOf(headers) : withPastDelay(this.exactOf(headers), headers)
     return isDead(headers) ? withDeaths(exact, headers) : exact
   }
 
@@ -109,6 +118,12 @@ export class PropertiesWriter {
     }
     return this.#exact
   }
+}
+
+/** RabbitMQ negates the `x-delay` of a delayed message, so that a copy of the message is not delayed again. */
+function withPastDelay(exact: Buffer, headers: Headers): Buffer {
+  const ms = Number(applicationProperty(headers, 'x-delay')?.text)
+  return ms > 0 && headers[scheduleHeaders.id] ? changeProperties(exact, { headers: { 'x-delay': -ms } }) : exact
 }
 
 /** Builds the properties for a message that was sent through another protocol. */

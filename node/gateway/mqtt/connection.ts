@@ -4,7 +4,7 @@ import { limits } from '../../base/limits.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { BrokerError } from '../../broker/errors.ts'
-import type { SubjectSink } from '../../broker/subjects.ts'
+import type { SessionOptions, SubjectSink } from '../../broker/subjects.ts'
 import type { Timer } from '../contract.ts'
 import { type ClientConnection, type Conversation, type ConversationStatus, closingReason } from '../kit/connection.ts'
 import type { Logins } from '../kit/login.ts'
@@ -197,13 +197,16 @@ export class Connection implements Conversation {
     if (!this.#isEnding) await mqtt.start()
   }
 
-  #callbacks(): { sink: SubjectSink; onLost(): void; onDrain(): Promise<void> } {
+  #callbacks(): { sink: SubjectSink } & Required<Pick<SessionOptions, 'onLost' | 'onDrain'>> {
     return {
       sink: {
         hasRoom: () => this.#mqtt?.deliveries.hasRoom() ?? false,
         onMessage: (message, matched) => this.#mqtt?.deliveries.onMessage(message, matched),
       },
-      onLost: () => this.#fail(new MqttError('takenOver', 'another connection has taken over the client id')),
+      onLost: (reason) =>
+        reason === 'taken'
+          ? this.#fail(new MqttError('takenOver', 'another connection has taken over the client id'))
+          : this.onForced('the will was published during a network partition: connect again'),
       onDrain: async () => {
         this.onForced(closingReason)
         await this.#released

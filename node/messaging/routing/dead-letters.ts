@@ -21,13 +21,16 @@ import type { Letter } from '../queue/intake.ts'
 import type { Queues } from '../queue/queues.ts'
 import { deadLetterQueueOf, deadLetterRouteOf, hasNoRoom, isRefusing, type Rules } from '../queue/rules.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { Routing } from './routing.ts'
+import { exchangeDelayMsOf } from './delay.ts'
+import type { Address, Routing } from './routing.ts'
 
 export interface DeadLettersOptions {
   topics: Topics
   queues: Queues
   routing: Routing
   clock: Clock
+  /** Stores a message that a delayed exchange routes later. A callback, because the broker is built on this module. */
+  delay(address: Address & { exchange: TopicName }, letter: Letter, delayMs: number): Promise<void>
 }
 
 interface Source {
@@ -44,7 +47,7 @@ export class DeadLetters {
   #met: Promise<void> | undefined
   #isForwarding = false
   /** For each dead letter that only some of its destinations have taken, those destinations. A retry skips them. */
-  readonly #reached = new Map<string, TopicName[]>()
+  readonly #reached = new Map<string, string[]>()
 
   constructor(options: DeadLettersOptions) {
     this.#options = options
@@ -102,7 +105,9 @@ export class DeadLetters {
       [deadLetterHeaders.topic]: queue,
       [deathsHeader]: this.#historyOf(name, letter.headers, reason),
     }
-    const found = routing.route({ exchange, namespace: namespaceOf(queue), routes }, headers)
+    const address = { exchange, namespace: namespaceOf(queue), routes }
+    const delayMs = exchangeDelayMsOf(headers)
+    const { delayed = [], ...found } = routing.route(address, headers, delayMs > 0)
     const index = letter.headers[deadLetterHeaders.index]
     const key = `${queue} ${letter.headers[deadLetterHeaders.feed]} ${index}`
     const reached = this.#reached.get(key)
@@ -116,7 +121,7 @@ export class DeadLetters {
     const isReplicated = queues.engines.logs.has(queue as TopicName)
     // As in RabbitMQ, the rule applies only to a quorum queue that refuses messages when it is full.
     const mustArrive = rules.keepsDeadLetters === true && isRefusing(rules)
-    if (mustArrive && targets.length === 0 && found.sendToOthers === undefined) {
+    if (mustArrive && targets.length + delayed.length === 0 && found.sendToOthers === undefined) {
       const message = `no queue takes the dead letters of ${name}, so they stay there`
       throw new GrapevineError('NoExchange', message, { exchange: exchange ?? '' })
     }
@@ -124,9 +129,16 @@ export class DeadLetters {
     const done = [...(reached ?? [])]
     const append = (target: TopicName) =>
       this.#append(target, { ...letter, headers }, how).then(() => done.push(target))
+    // An exchange and a queue can have the same name.
+    const markOf = (target: TopicName) => `exchange ${target}`
+    const delay = (target: TopicName) =>
+      this.#options
+        .delay({ ...address, exchange: target }, { ...letter, headers }, delayMs)
+        .then(() => done.push(markOf(target)))
     const results = await Promise.allSettled([
       others,
       ...targets.filter((target) => !done.includes(target)).map(append),
+      ...delayed.filter((target) => !done.includes(markOf(target))).map(delay),
     ])
     const failed = results.find((result) => result.status === 'rejected')
     this.#reached.delete(key)

@@ -2,6 +2,7 @@
  * Ends the sessions whose peer has died, publishes wills that are due, and deletes expired sessions. Every peer that
  * stores the sessions does this, whether or not it serves clients. The peers take turns, so normally only one acts.
  */
+import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
 import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
@@ -21,6 +22,8 @@ export class SessionDuties {
   /** For each row that needs work, the tick at which that was first noticed. */
   readonly #dueSince = new WeakMap<Row, number>()
   #ticks = 0
+  /** The tick since which wills of other peers' clients have been waiting, because this peer is cut off. */
+  #cutOffSince: number | undefined
   #isWorking = false
 
   constructor(sessions: Sessions) {
@@ -41,10 +44,13 @@ export class SessionDuties {
     this.#ticks++
     // Behind a damaged record, the table is outdated, and would send the wills of clients that are connected.
     if (this.#isWorking || table.follower.isBlocked) return
+    const isPatient = (this.#ticks - (this.#cutOffSince ?? this.#ticks)) * tickMs < limits.willCutOffMs
     for (const row of table.watched.values()) {
-      const { owner, isWillSent } = row.session ?? {}
-      if (isWillSent) isCutOff ??= this.#sessions.isCutOff()
-      if (!this.#needsWork(row, now) || (isWillSent && isCutOff)) {
+      const { owner, will, isWillSent } = row.session ?? {}
+      const needsWork = this.#needsWork(row, now)
+      const isInDoubt = needsWork && (isWillSent || (will !== undefined && (owner?.peer ?? parts.me) !== parts.me))
+      if (isInDoubt) isCutOff ??= this.#sessions.isCutOff()
+      if (!needsWork || (isInDoubt && isCutOff && (isWillSent || isPatient))) {
         this.#dueSince.delete(row)
         continue
       }
@@ -55,6 +61,7 @@ export class SessionDuties {
       const turn = row.author === parts.me && owner === undefined && !isWillSent ? 0 : 1 + rank
       if (this.#ticks - since >= turn * turnTicks && due.push(row) === rowsAtOnce) break
     }
+    this.#cutOffSince = isCutOff ? (this.#cutOffSince ?? this.#ticks) : undefined
     if (due.length > 0) this.#work(due).catch(parts.clock.tasks.reporting('look after sessions'))
   }
 

@@ -49,6 +49,8 @@ export interface SubjectParts {
   met(): Promise<void>
   /** Publishes a message, and resolves when it is confirmed. A callback, because the broker is built on this module. */
   publish(namespace: string, publication: Publication, body: Uint8Array): Promise<void>
+  /** Whether the user's account is known, and lacks the permission to publish to the subject. */
+  isForbidden(user: string, namespace: string, subject: string): boolean
   deleteQueue(queue: TopicName): Promise<void>
 }
 

@@ -24,6 +24,8 @@ const storedWill = z.object({
   /** In base64. */
   body: z.string(),
   delayMs: z.number(),
+  /** The account that must still have the permission to publish when the will is due. */
+  user: z.string().optional(),
 })
 export type Will = z.infer<typeof storedWill>
 

@@ -20,8 +20,11 @@ export interface SessionOptions {
   readonly expiresMs?: number | undefined
   /** The message to publish if the connection or its peer fails. */
   readonly will?: Will | undefined
-  /** Called when another claim has taken the id. The session has then ended. */
-  onLost(): void
+  /**
+   * Called when the connection must end. With `taken`, another claim has the id, and the session has ended. With
+   * `will-sent`, another peer has published the will, and the owner must release the session.
+   */
+  onLost(reason: 'taken' | 'will-sent'): void
   /** Called when the peer drains. Resolves when the session is released. Without this, the session is only saved. */
   readonly onDrain?: (() => Promise<void>) | undefined
 }
@@ -41,7 +44,7 @@ export class Session {
   readonly key: string
   readonly #namespace: string
   readonly #sessions: Sessions
-  readonly #onLost: () => void
+  readonly #onLost: SessionOptions['onLost']
   readonly #onDrain: SessionOptions['onDrain']
   #queues: readonly string[]
   #count = 0
@@ -132,7 +135,7 @@ export class Session {
   surrender(): Promise<void> {
     if (this.#ending !== undefined) return this.#ending
     const ending = this.#end((stored) => this.#write(stored))
-    this.#onLost()
+    this.#onLost('taken')
     return ending
   }
 
@@ -141,12 +144,18 @@ export class Session {
     if (this.#ending !== undefined || compare(row, { claim: this.claim, count: this.#count }) <= 0) return
     if (row.claim !== this.claim) {
       this.#end(() => Promise.resolve()).catch(this.#reporting)
-      this.#onLost()
+      this.#onLost('taken')
       return
     }
     // Another peer took this peer for dead, as happens in a network partition.
     this.#count = row.count
-    this.save().catch(this.#reporting)
+    if (this.will === undefined || (row.session?.will !== undefined && !row.session.isWillSent)) {
+      this.save().catch(this.#reporting)
+      return
+    }
+    // A client announces itself only when it connects, so it would stay "offline" for its subscribers.
+    this.will = undefined
+    this.#onLost('will-sent')
   }
 
   /** If the last write fails, the session still names this peer as its owner, and `duties.ts` finishes the work. */

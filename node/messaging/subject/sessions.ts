@@ -210,7 +210,8 @@ export class Sessions {
     change?: { retain: false },
   ): Promise<void> {
     if (will === undefined) return
-    const { subject, headers, expiresMs, body } = will
+    const { subject, headers, expiresMs, body, user } = will
+    if (user !== undefined && this.parts.isForbidden(user, namespace, subject.name)) return
     const publication = {
       subject: { ...subject, ...change, ...(isWillSent && { retry: 'logged' as const }) },
       headers,

@@ -170,7 +170,13 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   })
   onClose(() => queues.rules.close())
   onClose(() => earlySends.release())
-  const deadLetters: DeadLetters = new DeadLetters({ topics, queues, routing, clock })
+  const deadLetters: DeadLetters = new DeadLetters({
+    topics,
+    queues,
+    routing,
+    clock,
+    delay: (...letter) => roomsOf(assembly).scheduler.delay(...letter),
+  })
   const requests = new Requests({ ...shared, groups })
   onClose(() => requests.close())
   const logs: Logs = new Logs({
@@ -193,6 +199,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     bytesMax: ports.disk.bytesMax,
     met,
     publish: (...message) => roomsOf(assembly).broker.publishToSubject(...message, { isExempt: true }),
+    isForbidden: (user, namespace, subject) =>
+      roomsOf(assembly).broker.users.accounts.find(user)?.may('write', namespace, subject) === false,
     deleteQueue: async (queue) => {
       await queues.rules.catalog.refresh()
       if (queues.rules.catalog.has(queue)) await groups.deleteQueue(queue)

@@ -1,5 +1,6 @@
 /** What a session keeps when its connection ends at an awkward moment. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
 import { anybody } from '../../../node/broker/permissions.ts'
 import { Session } from '../../../node/messaging/subject/session.ts'
 import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
@@ -266,6 +267,32 @@ for (const cutMs of [1_000, 25_000])
         )
         assert.equal(values.sort(), ['dies offline', 'moves online', 'stays online'])
       }
+    }))
+
+for (const [cutMs, expected] of [
+  [45_000, ['cut-off']],
+  [limits.willCutOffMs + 45_000, ['cut-off', 'majority']],
+])
+  test(`after a partition of ${cutMs} ms, exactly the clients whose will was published must connect again`, () =>
+    withMesh(3, async ({ world, hosts: [a, b] }) => {
+      const [wills, lost] = [[], []]
+      for (const [name, host] of Object.entries({ 'cut-off': a, majority: b }))
+        await on(host, async (peer) => {
+          const will = { subject: { name, retain: true, qos: 1 }, headers: {}, body: btoa('0'), delayMs: 0 }
+          const onLost = (reason) => lost.push(`${name} ${reason}`) && session.release()
+          const { session } = await peer.broker
+            .enter(anybody, '/')
+            .subjects.session(name, { hasRoom: () => false }, { will, takesOver: true, onLost })
+        })
+      on(b, async (peer) => {
+        for await (const { subject } of peer.subjects().subscribe('#')) wills.push(subject)
+      }).catch(() => undefined)
+      await world.sleep(20_000)
+      cutOff(world, a)
+      await world.sleep(cutMs)
+      cutOff(world)
+      await world.sleep(60_000)
+      assert.equal([wills, lost.sort()], [expected, expected.map((name) => `${name} will-sent`)])
     }))
 
 test.run()
