@@ -15,9 +15,10 @@ import type { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
-import type { PeerEvent, Schemas, ServedProtocol, TopicName } from '../base/types.ts'
+import type { PeerEvent, PeerId, Schemas, ServedProtocol, TopicName } from '../base/types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
+import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
 import type { Engines } from '../messaging/queue/engines.ts'
 import type { Intake } from '../messaging/queue/intake.ts'
@@ -38,6 +39,12 @@ import type { MeshUsers } from './users.ts'
 
 export { policyTargets } from '../messaging/queue/policies.ts'
 export type { Policy }
+
+export interface QueueVoters {
+  leader: PeerId | undefined
+  members: PeerId[]
+  online: PeerId[]
+}
 
 export class Broker {
   readonly clock: Clock
@@ -197,6 +204,18 @@ export class Broker {
       const others = voters.filter((voter) => voter !== logs.me && logs.isThere(voter))
       return voters.includes(logs.me) && 2 * others.length <= voters.length ? name : []
     })
+  }
+
+  /** Returns the peers that vote on each queue on a log, by the queue's stored name. */
+  queueVoters(): Map<TopicName, QueueVoters> {
+    const { logs } = this.#parts
+    return new Map(
+      Array.from(logs.queues.catalog.byTopic, ([topic, { name }]) => {
+        const voters = logs.votersOf(topic)
+        const online = voters.filter((voter) => logs.isThere(voter))
+        return [name, { leader: logs.leaderOf(topic), members: voters.map(peerOf), online: online.map(peerOf) }]
+      }),
+    )
   }
 
   /** Whether a temporary queue has this stored name (the name with the namespace's prefix). */

@@ -24,6 +24,8 @@ const connectionInfo = z.object({
   state: z.enum(['running', 'flow', 'blocked']),
   since: z.number(),
   channels: z.number(),
+  receivedBytes: z.number().optional(),
+  sentBytes: z.number().optional(),
   remoteHost: z.string(),
   remotePort: z.number(),
   localHost: z.string(),

@@ -66,7 +66,7 @@ export interface ConsumeOptions {
   readonly credit: number
   /** If true, the queue allows no other consumer in the whole cluster. */
   readonly isExclusive: boolean
-  /** Consumers with a lower priority get messages only while this one is full. See `refusalOfPriority`. */
+  /** Consumers with a lower priority get messages only while this one is full. */
   readonly priority: number
   /** If set, the consumer receives only matching messages. The other messages wait for other consumers. */
   readonly selector?: Selector | undefined

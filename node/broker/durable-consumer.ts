@@ -8,6 +8,7 @@ import type { PublicQueue } from '../messaging/queue/queue.ts'
 import type { QueueSeat } from '../messaging/queue/seats.ts'
 import type { Flow } from '../messaging/topic/traffic.ts'
 import { type Consumer, Credit, type Sink } from './consumer.ts'
+import type { Ranked } from './consumer-ranks.ts'
 import { brokerErrors } from './errors.ts'
 import type { BrokerParts } from './parts.ts'
 
@@ -32,6 +33,9 @@ export class DurableConsumer implements Consumer {
   #unwatchRights: (() => void) | undefined
   #left: Promise<void> | undefined
   readonly #change = new Wakeup()
+  readonly #name: string
+  readonly #unrank: (() => void) | undefined
+  #isOutranked = false
   #isClosed = false
 
   constructor({ queue, seat, credit, where, sink, budget }: DurableConsumerParts, parts: BrokerParts) {
@@ -48,10 +52,11 @@ export class DurableConsumer implements Consumer {
     this.#budget = budget
     this.#records.serveClient(budget)
     if (credit === 0) this.#records.limit(0)
-    this.#credit = new Credit(credit, clock, () => {
-      this.#records.limit(concurrencyOf(this.#credit.value))
-      this.#change.wake()
-    })
+    this.#credit = new Credit(credit, clock, () => this.#applyLimit())
+    this.#name = queue.name
+    // The leader of a log applies priorities itself. A single active consumer has no rivals.
+    const isRanked = !parts.logs.queues.has(queue.name) && !parts.queues.rules.catalog.rulesOf(queue.name)?.singleActive
+    this.#unrank = isRanked ? parts.ranks.add(queue.name, this.#ranked(seat.priority ?? 0)) : undefined
     // The pump fails if the queue is deleted on any peer, or if this peer closes. `#onEnded` then notifies the sink.
     this.#pump()
       .catch(clock.tasks.reporting('deliver to a client', brokerErrors))
@@ -79,7 +84,25 @@ export class DurableConsumer implements Consumer {
     return this.#records.left?.then(() => leaving) ?? leaving
   }
 
+  #ranked(priority: number): Ranked {
+    return {
+      priority,
+      hasRoom: () => this.#records.takesAny && this.#sink.hasRoom(),
+      setOutranked: (isOutranked) => {
+        if (isOutranked === this.#isOutranked) return
+        this.#isOutranked = isOutranked
+        this.#applyLimit()
+      },
+    }
+  }
+
+  #applyLimit(): void {
+    this.#records.limit(this.#isOutranked ? 0 : concurrencyOf(this.#credit.value))
+    this.#change.wake()
+  }
+
   #leave(): Promise<void> {
+    this.#unrank?.()
     this.#left ??= this.#seat.leave()
     this.#change.wake()
     return this.#left
@@ -100,7 +123,8 @@ export class DurableConsumer implements Consumer {
       if (!this.#sink.hasRoom()) await this.#awaitRoom(record.value.length)
       const isForbidden = this.#sink.mayRead?.(record.headers) === false
       if (isForbidden && this.#unwatchRights === undefined) this.#selectReadable()
-      if (!isForbidden && this.#left === undefined && this.#sink.hasRoom()) {
+      this.#parts.ranks.update(this.#name)
+      if (!isForbidden && !this.#isOutranked && this.#left === undefined && this.#sink.hasRoom()) {
         record.countIn(this.#flow)
         this.#sink.onDelivery(record)
       } else record.returnUnused()

@@ -23,10 +23,6 @@ export class DurableQueue implements QueueEngine {
     this.#name = name
   }
 
-  get ranksConsumers(): boolean {
-    return this.#parts.queues.engines.logs.has(this.#name)
-  }
-
   settings(protocol: string): string | undefined {
     return this.#parts.queues.rules.catalog.settingsOf(this.#name, protocol)
   }

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { within } from '../base/async.ts'
 import { limits } from '../base/limits.ts'
-import type { PeerId } from '../base/types.ts'
+import type { PeerId, QueueSummary } from '../base/types.ts'
 import { nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import type { TemporaryQueue } from '../messaging/queue/temporary/queue.ts'
 import { storedBinding } from '../messaging/routing/entries.ts'
@@ -24,6 +24,7 @@ const shapes = {
     inFlight: count,
     consumers: count,
   }),
+  storedQueues: z.object({ name: z.string(), ready: count }),
   temporaryBindings: storedBinding.extend({ namespace: z.string(), name: z.string(), source: z.string() }),
   channels: channelInfo,
   consumers: consumerInfo,
@@ -47,6 +48,7 @@ export interface InventoryOptions
     Pick<BrokerParts, 'topics' | 'routing' | 'temporary' | 'connections'> {
   /** Lists the members of the cluster, including the members that are down. */
   members(): PeerId[]
+  queues(): Promise<QueueSummary[]>
   describePeer(): Promise<Omit<Row<'peers'>, 'connections'>>
 }
 
@@ -63,6 +65,9 @@ export class Inventory {
     this.#serve('channels', () => connections.open.values().flatMap((each) => each.conversation?.channels?.() ?? []))
     this.#serve('consumers', () => connections.open.values().flatMap((each) => each.conversation?.consumers?.() ?? []))
     this.#serve('peers', async () => [{ ...(await describePeer()), connections: connections.open.size }])
+    this.#serve('storedQueues', async () =>
+      (await options.queues()).flatMap(({ name, ready }) => (ready === undefined ? [] : { name, ready })),
+    )
     this.#serve('temporaryBindings', () =>
       routing.temporary
         .all()

@@ -16,6 +16,7 @@ import type { Routing } from '../messaging/routing/routing.ts'
 import type { Subjects } from '../messaging/subject/subjects.ts'
 import type { Topics } from '../messaging/topic/topics.ts'
 import type { Connections } from './connections.ts'
+import type { ConsumerRanks } from './consumer-ranks.ts'
 import type { Endpoints } from './endpoints.ts'
 import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Inventory } from './inventory.ts'
@@ -43,6 +44,7 @@ export interface BrokerParts {
   readonly routing: Routing
   readonly subjects: Subjects
   readonly connections: Connections
+  readonly ranks: ConsumerRanks
   readonly inventory: Inventory
   readonly parameters: Parameters
   readonly users: MeshUsers

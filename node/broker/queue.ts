@@ -33,7 +33,6 @@ export interface BrowsedMessage {
 
 /** Implemented by durable and by temporary queues. Calls reject with `TopicDeleted` once the queue is deleted. */
 export interface QueueEngine {
-  readonly ranksConsumers: boolean
   settings(protocol: string): string | undefined
   touch(): void
   counts(): Promise<QueueCounts>
@@ -77,14 +76,6 @@ export class BrokerQueue {
 
   get flow(): Flow {
     return this.#parts.topics.traffic.of('queue', this.#guard.storedName('queue', this.name))
-  }
-
-  /** Returns the reason for refusing a consumer's priority. A peer that is not strict only reports the option. */
-  refusalOfPriority(priority: number, protocol: string, option: string): string | undefined {
-    const reason = 'Consumer priorities need a temporary queue or a queue on a log: run `grapevine queue migrate`.'
-    const isAccepted =
-      priority === 0 || this.#engine.ranksConsumers || this.#parts.unmet.tolerate(protocol, option, reason)
-    return isAccepted ? undefined : reason
   }
 
   /** Returns the JSON settings that the protocol's gateway stored when it declared the queue. */

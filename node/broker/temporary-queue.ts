@@ -10,7 +10,6 @@ import { type ConsumeOptions, type Consumer, Credit, type Delivery, type Sink } 
 import type { BrowsedMessage, QueueCounts, QueueEngine } from './queue.ts'
 
 export class TemporaryQueueEngine implements QueueEngine {
-  readonly ranksConsumers = true
   readonly #queue: SharedQueue
   readonly #clock: Clock
 

@@ -124,7 +124,7 @@ test(
     await amqp.refusalOf(connect(endpoints[1].server.endpoint))
     await amqp.connectTo(use, endpoints[1], '/other')
     await here.assertQueue('kept')
-    await there.assertQueue('brief', { durable: false })
+    await there.assertQueue('brief', { durable: false, maxLength: 1_000_000 })
     await there.assertQueue('kept')
     assert.match(await amqp.refusalOf(here.assertQueue('third')), /406.*queue limit/)
     assert.match(await sqs.refusalOf(sqs.queueIn(amazon, 'third')), /^OverLimit/)

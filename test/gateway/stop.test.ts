@@ -9,7 +9,7 @@ import { eventsOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { conditionOf, connectTo as connectAmqp10, inboxOf } from './amqp10/client.ts'
-import { connectTo, endpointOf } from './amqp091/endpoint.ts'
+import { connectTo, endpointOf, inMemory } from './amqp091/endpoint.ts'
 import { TestClient } from './mqtt/client.ts'
 import { endpointOf as openWireOf } from './openwire/endpoint.ts'
 import { PulsarClient } from './pulsar/client.ts'
@@ -26,7 +26,7 @@ for (const steps of [['drain', 'close'], ['close']])
     const amqp = (await connectTo(use, { server })).on('close', (error) => heard.push(error?.code))
     const channel = await amqp.createChannel()
     for (const durable of [true, false]) {
-      const { queue } = await channel.assertQueue(durable ? 'jobs' : 'replies', { durable })
+      const { queue } = await channel.assertQueue(durable ? 'jobs' : 'replies', { durable, ...(!durable && inMemory) })
       await channel.consume(queue, () => heard.push(`${queue} cancelled`))
     }
     const amqp10 = await connectAmqp10(use, server)

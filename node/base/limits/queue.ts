@@ -52,6 +52,11 @@ export const queueLimits = {
    * The message groups whose consumer a peer remembers. Above the limit, the longest idle group may change consumer.
    */
   queueGroupOwnersMax: 100_000,
+  /** How often a peer checks which consumers with a priority have room, and for how long other peers believe it. */
+  queueRankTickMs: 50,
+  queueRankHeardMs: 3 * second,
+  /** The classic queues with consumer priorities that a peer announces. In further queues, they apply per peer. */
+  queueRankedMax: 1_000,
   /** How long the first message of a group waits for the group's usual consumer, before any consumer may take it. */
   queueGroupClaimMs: 1 * second,
   /** Delayed messages that a member holds in memory, at 300 B each. At the limit, later messages must wait too. */

@@ -23,8 +23,6 @@ export const basicRequests: Requests<'basic'> = {
     if (channel.consumers.has(tag)) throw new AmqpError('NOT_ALLOWED', `attempt to reuse consumer tag '${tag}'`)
     checkOptions(consumerArguments, given, `queue '${queue.name}'`, channel.session.scope)
     const priority = Number(consumerArguments.read(given, 'x-priority') ?? 0)
-    const refusal = queue.refusalOfPriority(priority, 'RabbitMQ', 'x-priority')
-    if (refusal !== undefined) throw new AmqpError('PRECONDITION_FAILED', `invalid arg 'x-priority'. ${refusal}`)
     const timeoutMs = consumerArguments.read(given, 'x-consumer-timeout')
     await channel.consume({ tag, queue, noAck, isExclusive: exclusive, priority, timeoutMs }, nowait)
   },

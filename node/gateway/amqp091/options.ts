@@ -47,7 +47,10 @@ export const queueArguments = new OptionTable(headingOf('Queue arguments'), {
 })
 
 export const consumerArguments = new OptionTable(headingOf('Consumer arguments'), {
-  'x-priority': honoured(z.union([z.number(), z.bigint()]), 'It is unmet on a durable queue that is not on a log.'),
+  'x-priority': honoured(
+    z.union([z.number(), z.bigint()]),
+    'In a classic queue with sticky groups or a single active consumer, it has no effect.',
+  ),
   'x-consumer-timeout': shared['x-consumer-timeout'],
   'x-cancel-on-ha-failover': harmless('RabbitMQ 4 has no mirrored queues.'),
   'x-stream-offset': unmet(noStreams),

@@ -3,7 +3,7 @@
 import { jsonOf } from '../../base/wire/json.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
-import type { Declaration, Declared } from '../../broker/queue-catalog.ts'
+import type { Declaration, Declared, Rules } from '../../broker/queue-catalog.ts'
 import type { Scope } from '../../broker/scope.ts'
 import {
   checkArguments,
@@ -45,7 +45,7 @@ export async function existingQueue({ queues, namespace }: Scope, name: string):
 export async function declareQueue(scope: Scope, name: string, asked: QueueSettings): Promise<Declared> {
   checkArguments(asked.arguments, name, scope)
   const settings = await withDefaultType(scope, name, asked)
-  const declaration = declarationOf(scope, settings)
+  const declaration = declarationOf(scope, name, settings)
   if (name === '' && declaration.kind !== 'durable')
     return { queue: await scope.queues.generate(serverNamePrefix, declaration), isNew: true }
   const declared = await scope.queues.declare(name || `${serverNamePrefix}${crypto.randomUUID()}`, declaration)
@@ -76,13 +76,24 @@ export async function withDefaultType(scope: Scope, name: string, asked: QueueSe
 /** Creates the queue that receives a client's replies in RabbitMQ's direct reply-to. The client never declares it. */
 export function createReplies(scope: Scope): Promise<BrokerQueue> {
   const settings = { durable: false, exclusive: true, autoDelete: false, arguments: {} }
-  return scope.queues.generate(`${replyTo}-`, declarationOf(scope, settings), { needsRight: false })
+  return scope.queues.generate(`${replyTo}-`, declarationOf(scope, '', settings), { needsRight: false })
 }
 
-function declarationOf({ namespace, clock }: Scope, settings: QueueSettings): Declaration {
+/**
+ * A queue that can build up a backlog is stored on disk even without `durable`. A queue with a length limit or a time to
+ * live of 0 stays in memory, where these rules are exact.
+ */
+function kindOf(name: string, { exclusive, durable }: QueueSettings, rules: Rules): Declaration['kind'] {
+  if (exclusive) return 'exclusive'
+  const isBounded = (rules.maxLength ?? rules.maxBytes) !== undefined || rules.expiresMs === 0
+  return durable || (name !== '' && !rules.autoDelete && !isBounded) ? 'durable' : 'temporary'
+}
+
+function declarationOf({ namespace, clock }: Scope, name: string, settings: QueueSettings): Declaration {
+  const rules = rulesOf(namespace, settings)
   return {
-    kind: settings.exclusive ? 'exclusive' : settings.durable ? 'durable' : 'temporary',
-    rules: rulesOf(namespace, settings),
+    kind: kindOf(name, settings, rules),
+    rules,
     protocol,
     isStrict: settings.arguments['x-queue-type'] === 'quorum',
     // Peers of version 0.1.0 need `createdMs` to distinguish this queue from an earlier queue with the same name.

@@ -21,7 +21,7 @@ export const consumerOptions = new OptionTable(
     prefetchSize: honoured(z.unknown(), 'STOMP takes it only as a header.'),
     priority: honoured(
       z.unknown().transform((value) => Number(value) | 0),
-      'It is unmet on a durable queue that is not on a log, except between exclusive consumers.',
+      'In a classic queue with message groups, it applies only between exclusive consumers.',
     ),
     retroactive: honoured(flag, "As with ActiveMQ's default policy, it gives a plain subscriber the retained message."),
     dispatchAsync: threading,

@@ -200,8 +200,6 @@ export class Subscriptions {
   ): Promise<void> {
     const { subscription } = request
     if (subscription.isClosed) return
-    const refusal = request.isExclusive ? undefined : queue.refusalOfPriority(request.priority, 'ActiveMQ', 'priority')
-    if (refusal !== undefined) throw new JmsError('illegal-state', refusal)
     const leave = () => source.close().then(() => subscription.remove(source))
     const source: QueueSource = new QueueSource({
       ...request,

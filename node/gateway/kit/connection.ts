@@ -80,6 +80,7 @@ export class ClientConnection implements OpenConnection {
   #login: Login | undefined
   #timer: Timer
   #lastActivityAt: number
+  #receivedBytes = 0
   #isPaused = false
   #isBlocked = false
   #isAlone = false
@@ -109,6 +110,7 @@ export class ClientConnection implements OpenConnection {
     stream.start({
       onData: (chunk) => {
         this.#lastActivityAt = clock.now()
+        this.#receivedBytes += chunk.length
         if (this.#soleNamespace !== '') this.#throttle.collect(this.#soleNamespace, chunk.length)
         this.conversation.onData(chunk)
       },
@@ -127,7 +129,8 @@ export class ClientConnection implements OpenConnection {
     const user = this.#login?.user.name.slice(0, limits.userNameCharsMax) ?? ''
     const status = this.conversation.describe()
     const namespace = status.namespace || (this.namespaces.values().next().value ?? '')
-    return { ...status, namespace, ...ends, name: this.name, user, state, since: this.#since }
+    const traffic = { receivedBytes: this.#receivedBytes, sentBytes: this.outbox.sentBytes }
+    return { ...status, namespace, ...ends, ...traffic, name: this.name, user, state, since: this.#since }
   }
 
   /**

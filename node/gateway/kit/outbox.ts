@@ -25,6 +25,7 @@ export class Outbox {
   readonly #parts: OutboxParts
   /** Call `schedule` after writing to this writer. */
   readonly writer = new ByteWriter()
+  sentBytes = 0
   #chunks: Uint8Array[] = []
   /** The size of the write that is in progress, in bytes. */
   #writing = 0
@@ -90,6 +91,7 @@ export class Outbox {
   onSent(): void {
     const sent = this.#writing
     this.#writing = 0
+    this.sentBytes += sent
     this.#parts.budget.addUnsent(-sent)
     this.flush()
     // Resume in the next turn of the event loop, so that other connections are served first.

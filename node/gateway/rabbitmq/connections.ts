@@ -18,6 +18,8 @@ function jsonOf(info: ConnectionInfo) {
     type: 'network',
     state: info.state,
     channels: info.channels,
+    recv_oct: info.receivedBytes,
+    send_oct: info.sentBytes,
     ssl: info.isSecure,
     peer_host: info.remoteHost,
     peer_port: info.remotePort,

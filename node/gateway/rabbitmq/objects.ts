@@ -60,10 +60,13 @@ export class Objects {
     const { peer, broker } = this.#parts
     const [all, temporary] = await Promise.all([peer.queues(), broker.inventory.list('temporaryQueues')])
     const summaries = new Map<string | undefined, QueueSummary>(all.map((each) => [each.name, each]))
+    const elsewhere = all.some(({ ready }) => ready === undefined) ? await broker.inventory.list('storedQueues') : []
+    const readyElsewhere = new Map<string | undefined, number>(elsewhere.map(({ name, ready }) => [name, ready]))
     const durable = await this.#inEach(vhost, async (scope) => {
       const described = []
       for (const queue of await durableQueuesIn(scope)) {
-        const { ready, inFlight, members = [] } = summaries.get(storedNameOf(scope.namespace, queue.name)) ?? {}
+        const stored = storedNameOf(scope.namespace, queue.name)
+        const { ready = readyElsewhere.get(stored), inFlight, members = [] } = summaries.get(stored) ?? {}
         // If the queue's group has no members, the queue has no consumers. Otherwise, ask the queue for its consumer
         // count. The number of members is no substitute, because a peer may join the group only to expire messages.
         const consumers = members.length === 0 ? 0 : await queue.consumers()
@@ -95,7 +98,11 @@ export class Objects {
   async withStatistics<T extends { vhost: string; name: string }>(kind: 'queue' | 'exchange', all: readonly T[]) {
     const names = all.map(({ vhost, name }) => storedNameOf(vhost, name || 'amq.default'))
     const statistics = await this.statistics(names.length === 1 ? names[0] : undefined)
-    return all.map((each, at) => ({ ...each, message_stats: statistics.of(kind, [names[at]]) }))
+    const voters = kind === 'queue' ? this.#parts.broker.queueVoters() : undefined
+    return all.map((each, at) => {
+      const name = names[at]
+      return { ...each, ...(name && voters?.get(name)), message_stats: statistics.of(kind, [name]) }
+    })
   }
 
   async bindings(vhost?: string) {
@@ -166,6 +173,10 @@ export class Objects {
       ),
       await this.#durableBindings(vhost),
     ]
+    const keyOf = (...names: string[]) => JSON.stringify(names)
+    const transient = new Set(queues.filter(({ durable }) => !durable).map(({ vhost, name }) => keyOf(vhost, name)))
+    const isExported = ({ source, vhost, destination, destination_type: to }: (typeof bindings)[number]) =>
+      source !== '' && !(to === 'queue' && transient.has(keyOf(vhost, destination)))
     return {
       rabbit_version: rabbitVersion,
       rabbitmq_version: rabbitVersion,
@@ -175,11 +186,13 @@ export class Objects {
       })),
       parameters: await this.parameters(vhost),
       exchanges: exchanges.filter(({ name }) => name !== '' && !predeclared.has(name)),
-      queues: queues.map(({ name, vhost, durable, auto_delete, arguments: given }) => {
-        return { name, vhost, durable, auto_delete, arguments: given }
-      }),
+      queues: queues
+        .filter(({ durable }) => durable)
+        .map(({ name, vhost, durable, auto_delete, arguments: given }) => {
+          return { name, vhost, durable, auto_delete, arguments: given }
+        }),
       policies: await this.policies(vhost),
-      bindings: bindings.filter((each) => each.source !== '').map(({ properties_key, ...binding }) => binding),
+      bindings: bindings.filter(isExported).map(({ properties_key, ...binding }) => binding),
     }
   }
 }

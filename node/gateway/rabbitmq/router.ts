@@ -12,6 +12,9 @@ import { Objects } from './objects.ts'
 const roles = ['management', 'policymaker', 'monitoring', 'administrator'] as const
 type Role = (typeof roles)[number]
 
+/** A monitoring user sees the totals of all vhosts, but the objects only of its own. */
+const totals = new Set(['GET /overview', 'GET /vhosts'])
+
 export interface Caller {
   readonly user: User
   readonly tags: readonly string[]
@@ -51,8 +54,9 @@ export function routerOf(app: FastifyInstance, peer: Peer): Router {
           if (!hasRole(caller, role)) throw new AmqpError('ACCESS_REFUSED', `Not ${role} user`)
           const problem = queryParameters.problemIn(query, broker.unmet)
           if (problem !== undefined) throw badRequest(`the parameter ${problem.name} is invalid`)
-          // A monitoring user can view all vhosts. Changes need the user's own permissions, even for an administrator.
-          const user = method === 'GET' && hasRole(caller, 'monitoring') ? anybody : caller.user
+          // Changes need the user's own permissions, even for an administrator.
+          const seesAll = method === 'GET' && hasRole(caller, totals.has(route) ? 'monitoring' : 'administrator')
+          const user = seesAll ? anybody : caller.user
           const objects = new Objects({ peer, broker, user })
           const answer = await act({ params, query, body, reply, caller, objects, peer, broker })
           if (answer === undefined) return reply.code(reply.statusCode === 200 ? 204 : reply.statusCode).send()

@@ -25,7 +25,10 @@ export function addRoutes({ management, policymaker, administrator }: Router): v
   addPolicies(management, policymaker, false)
   addPolicies(management, administrator, true)
   administrator('GET /definitions', ({ peer }) => exportDefinitions({ peer }))
-  administrator('GET /definitions/:vhost', ({ params, objects }) => objects.definitions(params.vhost))
+  administrator('GET /definitions/:vhost', async ({ params, objects }) => {
+    const { vhosts, ...definitions } = await objects.definitions(params.vhost)
+    return { ...definitions, metadata: vhosts[0]?.metadata }
+  })
   administrator('POST /definitions', ({ peer, body }) => importDefinitions({ peer, definitions: body }))
   administrator('POST /definitions/:vhost', ({ peer, body, params: { vhost } }) => {
     const lists = ['exchanges', 'queues', 'bindings', 'policies', 'parameters'].map((name) => {

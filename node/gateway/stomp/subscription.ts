@@ -117,7 +117,14 @@ export class Subscription implements JmsSink {
     const { output } = this.#parts
     const about = { subscription: this.id, destination: this.destinationText }
     if (reason === 'browsed') output.write('MESSAGE', Object.entries({ ...about, 'message-id': '0', browser: 'end' }))
-    else output.write('ERROR', Object.entries({ ...about, message: 'the destination was deleted or has failed' }))
+    else
+      output.write(
+        'ERROR',
+        Object.entries({
+          ...about,
+          message: 'the destination was deleted or has failed, or the user may no longer read it',
+        }),
+      )
   }
 
   /** Removes the messages that an ACK or NACK covers. As in ActiveMQ, a NACK is never cumulative. */

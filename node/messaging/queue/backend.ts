@@ -56,6 +56,8 @@ export interface Browsing {
 /** `group/delivery/consumer.ts` describes the methods. */
 export interface EngineConsumer<T> extends PullIterator<DeliveredRecord<T>> {
   readonly isOverLimit: boolean
+  /** Undefined for a queue on a log, whose leader applies the priorities of consumers. */
+  readonly takesAny?: boolean
   /** Once the consumer has ended, resolves when its engine knows that. */
   readonly left?: Promise<void> | undefined
   serveClient(budget: LoadBudget): void

@@ -40,6 +40,10 @@ export class QueueConsumer<T> implements AsyncIterable<DeliveredRecord<T>>, Asyn
     return this.#current?.isOverLimit === true
   }
 
+  get takesAny(): boolean {
+    return this.#current?.takesAny === true
+  }
+
   get left(): Promise<void> | undefined {
     return this.#current?.left
   }

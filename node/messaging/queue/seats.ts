@@ -23,7 +23,7 @@ export interface QueueSeat extends Seat {
   /** Unique within this process. */
   readonly id: number
   readonly isExclusive: boolean
-  /** Applies to a queue on a log. Default: 0. */
+  /** Default: 0. */
   readonly priority?: number
   /**
    * Resolves when the consumer is admitted, or rejects with `GroupInUse` if it conflicts with an exclusive consumer.

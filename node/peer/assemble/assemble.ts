@@ -4,6 +4,7 @@ import { schedulesTopic } from '../../base/wire/topic.ts'
 import { Application } from '../../broker/application.ts'
 import { Broker } from '../../broker/broker.ts'
 import { Connections } from '../../broker/connections.ts'
+import { ConsumerRanks } from '../../broker/consumer-ranks.ts'
 import { Endpoints } from '../../broker/endpoints.ts'
 import { Inventory } from '../../broker/inventory.ts'
 import { storedSizes } from '../../broker/namespace-contents.ts'
@@ -64,6 +65,8 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })
+  const ranks = new ConsumerRanks({ me: host.id, calls, clock: host.clock, others })
+  onClose(() => ranks.close())
   const { tenancy } = users.accounts
   const usage = new Usage({ tenancy, connections, clock: host.clock, stored: () => storedSizes(rooms) })
   onClose(() => usage.close())
@@ -80,6 +83,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     connections,
     others: () => others().filter((id) => !members.isUnreachable(id)),
     members: () => members.entries.peers(),
+    queues: async () => rooms.queues.list(placement.known()),
     describePeer: async () => ({
       ...ports.memory?.(),
       upMs: Math.floor(clock.now()) - logs.run,
@@ -87,7 +91,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
       freeBytes: await ports.disk.freeBytes?.().catch(expecting(...diskErrors)),
     }),
   })
-  const administration = { parameters, inventory, users, connections, tenancy, usage, hasNamespace }
+  const administration = { parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
   const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,

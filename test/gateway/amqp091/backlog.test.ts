@@ -2,7 +2,7 @@
 import { limits } from '../../../node/base/limits.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { channelTo, endpointOf } from './endpoint.ts'
+import { channelTo, endpointOf, inMemory } from './endpoint.ts'
 
 const test = suite('amqp')
 const messageBytes = 4_000
@@ -16,7 +16,7 @@ for (const durable of [true, false])
     }) => {
       const endpoint = await endpointOf(use)
       const sender = await channelTo(use, endpoint)
-      await sender.assertQueue('jobs', { durable })
+      await sender.assertQueue('jobs', { durable, ...(!durable && inMemory) })
       for (let i = 0; i < count; i++) sender.sendToQueue('jobs', Buffer.alloc(messageBytes))
       await sender.waitForConfirms()
       const consumer = await channelTo(use, endpoint)

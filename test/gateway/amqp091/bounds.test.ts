@@ -15,7 +15,7 @@ import { suite, type TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { certificates } from '../certificates.ts'
 import { FakeStream } from '../kit/fake-stream.ts'
-import { channelTo, endpointOf } from './endpoint.ts'
+import { channelTo, endpointOf, inMemory } from './endpoint.ts'
 import { beginningOf, bodyFrameOf, RawClient } from './raw-client.ts'
 
 const test = suite('amqp')
@@ -60,7 +60,7 @@ test(
     const endpoint = await endpointOf(use)
     const channel = await channelTo(use, endpoint)
     for (const durable of [true, false]) {
-      const { queue } = await channel.assertQueue(`jobs-${durable}`, { durable })
+      const { queue } = await channel.assertQueue(`jobs-${durable}`, { durable, ...(!durable && inMemory) })
       for (let i = 0; i < 25; i++) channel.sendToQueue(queue, Buffer.from('job'))
       await channel.waitForConfirms()
       const got = []
@@ -131,7 +131,7 @@ test(
   async ({ use }) => {
     const { endpoint, client, memory, isPaused } = await begin(use)
     const channel = await channelTo(use, endpoint)
-    await channel.assertQueue('jobs', { durable: false })
+    await channel.assertQueue('jobs', { durable: false, maxLength: 1_000_000 })
     for (let i = 0; i < 40; i++) channel.sendToQueue('jobs', Buffer.alloc(MiB))
     await channel.waitForConfirms()
     client.socket.pause()

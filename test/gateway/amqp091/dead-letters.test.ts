@@ -86,7 +86,7 @@ test('queues in memory keep to their length, and their messages expire', async (
   await channel.assertQueue('short', { durable: false, maxLength: 2 })
   for (const body of ['1', '2', '3']) channel.sendToQueue('short', Buffer.from(body))
   assert.equal(textsOf(await received(channel, 'short', 2)), ['2', '3'])
-  await channel.assertQueue('lost', { durable: false })
+  await channel.assertQueue('lost', { durable: false, maxLength: 1_000_000 })
   const args = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'lost' }
   for (const durable of [false, true]) {
     const { queue } = await channel.assertQueue(`brief-${durable}`, { durable, arguments: args })

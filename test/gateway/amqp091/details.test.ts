@@ -32,7 +32,7 @@ test('each exchange on the way of a message matches all of its routing keys', as
 
 test('a consumer without acknowledgements waits while its channel is at the shared limit', async ({ use }) => {
   const channel = await channelTo(use, await endpointOf(use))
-  for (const name of ['held', 'free']) await channel.assertQueue(name, { durable: false })
+  for (const name of ['held', 'free']) await channel.assertQueue(name, { durable: false, maxLength: 1_000_000 })
   await channel.prefetch(1, true)
   channel.sendToQueue('held', Buffer.from('a'))
   const [held] = await received(channel, 'held', 1)

@@ -57,3 +57,6 @@ export async function refusalOf(call: PromiseLike<unknown>): Promise<string> {
   assert.is.not(outcome, 'accepted')
   return outcome
 }
+
+/** A named queue without `durable` stays in memory only if its arguments bound it. */
+export const inMemory = { maxLength: 1_000_000 }

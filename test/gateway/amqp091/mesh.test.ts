@@ -12,7 +12,7 @@ test('queues and exchanges of one peer are there on the other, durable or not', 
   const [here, there] = [await channelTo(use, await endpointOf(use, a)), await channelTo(use, await endpointOf(use, b))]
   await here.assertExchange('logs', 'topic')
   await here.assertQueue('kept')
-  await here.assertQueue('brief', { durable: false })
+  await here.assertQueue('brief', { durable: false, maxLength: 1_000_000 })
   await here.assertQueue('mine', { exclusive: true })
   for (const queue of ['kept', 'brief', 'mine']) await here.bindQueue(queue, 'logs', `${queue}.#`)
   await until(() => there.checkExchange('logs').then(() => true), 5_000, 'the exchange')

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import * as assert from 'uvu/assert'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { channelTo, connectTo, endpointOf, received, textsOf } from './endpoint.ts'
+import { channelTo, connectTo, endpointOf, inMemory, received, textsOf } from './endpoint.ts'
 import { RawClient } from './raw-client.ts'
 
 const test = suite('amqp')
@@ -73,7 +73,7 @@ for (const durable of [true, false])
     await channel.prefetch(1, true)
     const seen: string[] = []
     for (const queue of ['a', 'b']) {
-      await channel.assertQueue(queue, { durable })
+      await channel.assertQueue(queue, { durable, ...(!durable && inMemory) })
       for (let i = 0; i < 5; i++) channel.sendToQueue(queue, Buffer.from(queue))
     }
     await channel.waitForConfirms()

@@ -44,7 +44,7 @@ test('a dead letter that waits for one full queue reaches its other queues once'
   for (const [name, options] of Object.entries({
     full: { maxLength: 1, overflow },
     free: {},
-    brief: { durable: false },
+    brief: { durable: false, maxLength: 1_000_000 },
   })) {
     await channel.assertQueue(name, options)
     await channel.bindQueue(name, 'amq.fanout', '')

@@ -3,7 +3,7 @@ import type { Channel } from 'amqplib'
 import * as assert from 'uvu/assert'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { channelTo, connectTo, endpointOf, received, refusalOf, textsOf } from './endpoint.ts'
+import { channelTo, connectTo, endpointOf, inMemory, received, refusalOf, textsOf } from './endpoint.ts'
 
 const test = suite('amqp')
 
@@ -105,7 +105,7 @@ test('a queue that was deleted can be declared again, and is empty', async ({ us
   const [channel, other] = [await channelTo(use, endpoint), await channelTo(use, endpoint)]
   for (const durable of [true, false])
     for (let i = 0; i < 3; i++) {
-      await channel.assertQueue('jobs', { durable })
+      await channel.assertQueue('jobs', { durable, ...(!durable && inMemory) })
       for (const body of [`${i}`, 'left']) channel.sendToQueue('jobs', Buffer.from(body))
       await channel.waitForConfirms()
       assert.equal(textsOf(await received(other, 'jobs', 2)), [`${i}`, 'left'])

@@ -4,7 +4,7 @@ import { importDefinitions } from '../../../node/amqp.ts'
 import { meshOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { channelTo, endpointOf, received, refusalOf, textsOf } from './endpoint.ts'
+import { channelTo, endpointOf, inMemory, received, refusalOf, textsOf } from './endpoint.ts'
 
 const test = suite('amqp')
 const patient = { deadlineMs: 60_000 }
@@ -38,7 +38,7 @@ for (const durable of [true, false]) {
     `${kind}: a worker at the limit of its channel holds back no job`,
     async ({ use }) => {
       const [busy, idle] = await channelsOfTwoPeers(use)
-      await busy.assertQueue('jobs', { durable })
+      await busy.assertQueue('jobs', { durable, ...(!durable && inMemory) })
       for (const channel of [busy, idle]) await channel.prefetch(1, true)
       const [held, done] = [[], []]
       await busy.consume('jobs', (message) => held.push(message))
@@ -58,7 +58,7 @@ for (const durable of [true, false]) {
       const [here, there] = await channelsOfTwoPeers(use)
       const [exchange, queue] = ['交'.repeat(85), 'é'.repeat(127)]
       await here.assertExchange(exchange, 'fanout')
-      await here.assertQueue('dead', { durable })
+      await here.assertQueue('dead', { durable, ...(!durable && inMemory) })
       await here.assertQueue(queue, { durable, deadLetterExchange: '', deadLetterRoutingKey: 'dead' })
       assert.is((await there.checkQueue(queue)).queue, queue)
       await there.bindQueue(queue, exchange, '')

@@ -107,7 +107,7 @@ test('a policy limits the queues that match, until it is deleted', async ({ use 
   const [ask, channel] = [await apiOf(use, { peer: endpoint.peer }), await channelTo(use, endpoint)]
   await channel.assertQueue('short.kept')
   await channel.checkQueue('short.kept')
-  await channel.assertQueue('short.brief', { durable: false })
+  await channel.assertQueue('short.brief', { durable: false, maxLength: 1_000_000 })
   const policy = { pattern: '^short\\.', definition: { 'max-length': 1, overflow: 'reject-publish' } }
   assert.is((await ask('PUT', '/policies/%2F/short', { ...policy, definition: { 'ha-mode': 'all' } }))[0], 400)
   assert.is((await ask('PUT', '/policies/%2F/short', policy))[0], 201)

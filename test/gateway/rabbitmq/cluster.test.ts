@@ -38,7 +38,7 @@ test(
     await a.peer.queue('log', { engine: 'log' }).send(0)
     await sender.assertQueue('classic')
     await a.peer.queue('classic').send(0)
-    await sender.assertQueue('brief', { durable: false })
+    await sender.assertQueue('brief', { durable: false, autoDelete: true })
     await send(sender, '', 'brief', '0')
     const queues = ['classic', 'log', 'brief']
     for (const queue of queues) await sender.bindQueue(queue, 'amq.fanout', '')
@@ -83,6 +83,9 @@ test(
       ['', 'amq.fanout'],
     )
     assert.is((await get('/queues/%2F/log')).consumer_details[0].channel_details.node, b.peer.id)
+    const { leader, members, online } = await get('/queues/%2F/log')
+    assert.equal([members.length, online, members.includes(leader)], [3, members, true])
+    for (const { recv_oct, send_oct } of await get('/connections')) assert.ok(recv_oct > 200 && send_oct > 200)
     assert.equal(
       (await get('/nodes')).map(({ running, mem_used }) => running && mem_used > 0),
       [true, true, true],
@@ -138,6 +141,108 @@ test(
 )
 
 test(
+  'a delayed exchange delays a dead letter once, and a full queue holds up no other queue',
+  async ({ use }) => {
+    const { a, b } = await clusterOf(use)
+    const [sender, worker] = [await channelTo(use, a), await channelTo(use, b)]
+    await sender.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } })
+    const full = { 'x-max-length': 1, 'x-overflow': 'reject-publish' }
+    const queues = { again: {}, full, quorum: { ...full, 'x-queue-type': 'quorum' } }
+    for (const [queue, given] of Object.entries(queues)) {
+      await sender.assertQueue(queue, { arguments: given })
+      await sender.bindQueue(queue, 'later', '')
+      if (queue !== 'again') await send(sender, '', queue, 'first')
+    }
+    await sender.assertQueue('jobs', { deadLetterExchange: 'later' })
+    await send(sender, '', 'jobs', 'job', { headers: { 'x-delay': 1_000 } })
+    const [job] = await received(worker, 'jobs', 1)
+    const rejectedAt = Date.now()
+    worker.reject(job, false)
+    const [{ properties }] = await received(worker, 'again', 1)
+    assert.ok(Date.now() - rejectedAt >= 1_000)
+    assert.equal([properties.headers['x-delay'], properties.headers['x-first-death-queue']], [-1_000, 'jobs'])
+    for (const queue of ['full', 'quorum']) assert.equal(textsOf(await received(worker, queue, 2)), ['first', 'job'])
+  },
+  slow,
+)
+
+test(
+  'in a classic queue, a consumer gets messages only while the consumers with a higher priority are full',
+  async ({ use }) => {
+    const { a, b } = await clusterOf(use)
+    for (const [at, [high, low]] of [
+      [5, 0],
+      [0, -1],
+    ].entries()) {
+      const [first, second, queue] = [await channelTo(use, a), await channelTo(use, b), `jobs${at}`]
+      const [held, others] = [[], []]
+      await second.assertQueue(queue)
+      await first.prefetch(10)
+      await second.consume(queue, (message) => others.push(message), { priority: low, noAck: true })
+      await first.consume(queue, (message) => held.push(message), { priority: high })
+      const sendAll = async (count) => {
+        const before = held.length + others.length
+        for (let i = 0; i < count; i++) await send(second, '', queue, 'job')
+        await until(() => held.length + others.length === before + count, 30_000)
+      }
+      // The peers need a moment to hear of each other's consumers.
+      await until(async () => {
+        first.ackAll()
+        held.length = others.length = 0
+        await sendAll(9)
+        return others.length === 0
+      }, 30_000)
+      await sendAll(11)
+      assert.equal([held.length, others.length], [10, 10])
+      first.ackAll()
+      await first.close()
+      await sendAll(5)
+      assert.is(others.length, 15)
+    }
+  },
+  slow,
+)
+
+test(
+  'a named queue without `durable` is an ordinary queue, unless its arguments bound it',
+  async ({ use }) => {
+    const { a, b, get } = await clusterOf(use)
+    const sender = await channelTo(use, a)
+    const given = { plain: {}, short: { maxLength: 5 }, now: { messageTtl: 0 }, own: { autoDelete: true } }
+    for (const [queue, options] of Object.entries(given))
+      await sender.assertQueue(queue, { durable: false, ...options })
+    assert.equal(
+      (await a.peer.queues()).map(({ name }) => name),
+      ['plain'],
+    )
+    await send(sender, '', 'plain', '7')
+    assert.match(await refusalOf(sender.assertQueue('plain')), "inequivalent arg 'durable'")
+    assert.is((await get('/queues/%2F/plain')).durable, false)
+    assert.equal((await get('/definitions')).queues, [])
+    await a.peer.close()
+    assert.is((await b.peer.queue('plain').receive({ waitMs: 30_000 }))[0]?.value, 7)
+  },
+  slow,
+)
+
+test(
+  'a peer that does not store a queue lists its messages too',
+  async ({ use }) => {
+    const peers = await meshOf(use, 3, { keep: 1 })
+    for (const peer of peers) await friendly(peer, 2)
+    const names = [...'abcdef']
+    for (const name of names) await peers[0].queue(name).send(0)
+    for (const name of names) await peers[0].queue(name).stats()
+    const ask = await apiOf(use, { peer: peers[2] })
+    await until(async () => (await peers[2].queues()).length === names.length)
+    assert.ok((await peers[2].queues()).some(({ ready }) => ready === undefined))
+    const counts = async () => (await ask('GET', '/queues'))[1].map(({ messages }) => messages).join('')
+    await until(async () => (await counts()) === '111111', 20_000)
+  },
+  slow,
+)
+
+test(
   'bindings with different arguments are different bindings',
   async ({ use }) => {
     const { a, b } = await clusterOf(use)
@@ -148,7 +253,7 @@ test(
       return (await channel.purgeQueue(queue)).messageCount
     }
     for (const queue of ['durable', 'brief']) {
-      await owner.assertQueue(queue, { durable: queue === 'durable' })
+      await owner.assertQueue(queue, { durable: queue === 'durable', autoDelete: queue === 'brief' })
       for (const given of all) await channel.bindQueue(queue, 'amq.direct', queue, given)
       for (const given of [{ y: 2, x: 1 }, { x: 2 }, {}]) {
         assert.is(await routes(queue), 1)
@@ -247,8 +352,8 @@ test(
     )
     const policy = { pattern: 'x', definition: { 'max-length': 1 } }
     for (const [allowed, method, path, body] of [
-      ['guest,ann,eye,pol', 'GET', '/queues/%2F/jobs'],
-      ['guest,eye', 'GET', '/queues/other'],
+      ['guest,ann,pol', 'GET', '/queues/%2F/jobs'],
+      ['guest', 'GET', '/queues/other'],
       ['guest,eye', 'GET', '/nodes'],
       ['guest,ann,pol', 'POST', '/queues/%2F/jobs/get', {}],
       ['guest,pol', 'PUT', '/policies/%2F/p', policy],
@@ -261,6 +366,9 @@ test(
       assert.is(admitted.join(), allowed, path)
     }
     assert.equal((await ask('GET', '/queues?columns=name', undefined, as('ann')))[1], [{ name: 'jobs' }])
+
+    const namesFor = async (user, list) => (await ask('GET', list, undefined, as(user)))[1].map(({ name }) => name)
+    assert.equal([await namesFor('eye', '/queues'), await namesFor('eye', '/vhosts')], [[], ['/', 'other']])
 
     const logIn = async (user, { server } = a) => {
       const connection = await connect(server.endpoint.replace('//', `//${user}:${user}@`))

@@ -241,7 +241,6 @@ testEffects(test, tables.queryParameters, prepare, {
 test('an unmet option is reported, and a strict peer refuses it but takes unknown arguments', async ({ use }) => {
   const requests = {
     'x-max-age': (channel) => channel.assertQueue('a', { arguments: { 'x-max-age': '1D' } }),
-    'x-priority': (channel) => channel.consume('q', () => undefined, { priority: 1 }),
   }
   const [lenient, strict] = [await endpointOf(use), await endpointOf(use, await peerOf(use, { strict: true }))]
   for (const [option, request] of Object.entries(requests)) {

@@ -92,7 +92,6 @@ test('a strict peer refuses unmet options, and its queues deliver by priority on
     const [client, destination] = [await StompClient.to(use, server), '/queue/jobs']
     for (const [command, headers] of [
       ['SEND', { JMSXGroupSeq: -1 }],
-      ['SUBSCRIBE', { id: 'a', 'activemq.priority': 1 }],
       ['SUBSCRIBE', { id: 'b', 'activemq.maximumPendingMessageLimit': 9 }],
     ]) {
       const answer = await (await StompClient.to(use, server)).answerTo(command, {

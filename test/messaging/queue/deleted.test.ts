@@ -118,7 +118,7 @@ test(
     // The consumer stays until the queue is deleted.
     await new Promise((resolve) => channel.consume('amqp-jobs', resolve))
     channel.ackAll()
-    await channel.assertQueue('in-memory', { durable: false })
+    await channel.assertQueue('in-memory', { durable: false, maxLength: 1_000_000 })
     await channel.deleteQueue('in-memory')
     await sqs.receiveFrom(endpoint, await sqs.queueIn(endpoint, 'sqs-jobs'), { WaitTimeSeconds: 0 })
     assert.equal([...new Set(survivors())], Object.keys(tracked))

@@ -144,6 +144,11 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     this.onOffer()
   }
 
+  /** Whether the consumer has room, and would take any record of the queue. */
+  get takesAny(): boolean {
+    return this.#dispatcher !== undefined && !this.isOver && !this.#picks && this.#room > 0
+  }
+
   /** Whether the application has more records in flight than the current concurrency allows. */
   get isOverLimit(): boolean {
     return this.#room < 0
