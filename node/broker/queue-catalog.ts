@@ -17,7 +17,7 @@ import { defaultExchangeName } from './destinations.ts'
 import { DurableQueue } from './durable-queue.ts'
 import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
 import { anybody } from './permissions.ts'
-import { BrokerQueue } from './queue.ts'
+import { BrokerQueue, mayRedirect } from './queue.ts'
 import { TemporaryQueueEngine } from './temporary-queue.ts'
 
 export type { Rules }
@@ -203,6 +203,8 @@ export class QueueCatalog {
     const route = deadLetterRouteOf(rules)
     if (route === undefined || hasFixedDeadLetter) return
     this.#guard.require('read', 'queue', name)
+    if (!mayRedirect(this.#guard.user, this.#guard.namespace, name))
+      throw this.#guard.refusal('forbidden', 'queue', name)
     this.#guard.require(
       'write',
       'exchange',

@@ -14,16 +14,23 @@ import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { brokerErrors } from './errors.ts'
 import { Exchanges } from './exchanges.ts'
 import type { BrokerParts, Guard } from './parts.ts'
-import type { Right } from './permissions.ts'
+import type { Right, User } from './permissions.ts'
 
 export type { QueueCounts }
 
 /** The name of an MQTT shared subscription's queue begins with this. */
 export const sharePrefix = '$share/'
 
-/** Each member of a shared subscription may read its queue, but only the subjects that the member may read. */
+const isOfSubscription = (queue: string) => queue.startsWith(sharePrefix) || /^(subscription|shared):\/\//.test(queue)
+
+/** A user who may read the queue of a subscription gets only the subjects that the user may read. */
 export function guardedSubjectIn(queue: string, headers: Headers): string | undefined {
-  return queue.startsWith(sharePrefix) ? headers[subjectHeaders.name] : undefined
+  return isOfSubscription(queue) ? headers[subjectHeaders.name] : undefined
+}
+
+/** Other queues do not check subjects, so only a user who may read all subjects may move a subscription's messages. */
+export function mayRedirect(user: User, namespace: string, queue: string): boolean {
+  return !isOfSubscription(queue) || /^\^?\.\*\$?$/.test(user.readPattern?.(namespace) ?? '.*')
 }
 
 export interface BrowsedMessage {

@@ -163,6 +163,34 @@ test('AMQP gets only the readable subjects of a shared subscription, and nothing
   assert.equal(got, ['open', 'cancelled', 'cancelled'])
 })
 
+test('a user cannot redirect the messages of a subscription that it may not read', async ({ use }) => {
+  const { as, peer } = await plantOf(use)
+  await (await as('boss', durable('boss'))).subscribe(share)
+  const { address } = use(await serveAmqp({ peer, listen: '127.0.0.1:0' }))
+  const { endpoint } = use(await serveSqs({ peer, listen: '127.0.0.1:0' }))
+  for (const user of ['ann', 'boss']) {
+    await peer.users.setPassword(user, 'secret', { sqs: true })
+    const connection = use(await connectAmqp(`amqp://${user}:secret@${address}`))
+    const credentials = { accessKeyId: user, secretAccessKey: 'secret' }
+    const sqs = new SQS({ endpoint, region: 'eu-west-1', credentials, maxAttempts: 1 })
+    use(() => sqs.destroy())
+    await sqs.createQueue({ QueueName: 'mine' })
+    const RedrivePolicy = JSON.stringify({
+      deadLetterTargetArn: 'arn:aws:sqs:eu-west-1:000000000000:mine',
+      maxReceiveCount: 1,
+    })
+    const attempts = [
+      () => sqs.setQueueAttributes({ QueueUrl: storedNameOf('/', share), Attributes: { RedrivePolicy } }),
+      ...[share, 'subscription://boss/all'].map((queue) => async () => {
+        const channel = (await connection.createChannel()).on('error', () => undefined)
+        await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: 'mine' })
+      }),
+    ]
+    for (const attempt of attempts)
+      assert.match(await attempt().then(() => 'done', String), user === 'ann' ? /ACCESS.REFUSED|AccessDenied/ : 'done')
+  }
+})
+
 test('SQS gets no forbidden subject from the queue of a shared subscription', async ({ use }) => {
   const { as, publish, peer } = await plantOf(use)
   const boss = await as('boss', durable('boss'))

@@ -7,7 +7,7 @@ import { integerIn, neededText, textIn, textMapIn, textsIn } from './input.ts'
 import { addressOf, arnOf, checkNewName, namespaceFor, storedIn, urlOf } from './name.ts'
 import { redrivePolicyOf } from './policy.ts'
 import { attributesOf, type SqsQueue } from './queues.ts'
-import { maySee, requireRight } from './rights.ts'
+import { maySee, requireRedirect, requireRight } from './rights.ts'
 import { checkTags } from './tags.ts'
 
 const results = { min: 1, max: 1_000, reason: 'Must be between 1 and 1000.' }
@@ -28,10 +28,16 @@ export async function createQueue(call: Call): Promise<object> {
 }
 
 /** A redrive policy moves messages, so it needs read permission on the source and write permission on the target. */
-function requireRedriveRights(call: Call, name: string, { RedrivePolicy }: Attributes): void {
+function requireRedriveRights(
+  call: Call,
+  name: string,
+  { RedrivePolicy }: Attributes,
+  rules?: SqsQueue['rules'],
+): void {
   const target = redrivePolicyOf(name, RedrivePolicy)?.deadLetter
   if (target === undefined) return
   requireRight(call, name, 'read')
+  requireRedirect(call, name, rules)
   requireRight(call, target, 'write')
 }
 
@@ -129,7 +135,7 @@ export async function setQueueAttributes(call: Call): Promise<object> {
       'InvalidAttributeValue',
       'Invalid value for the parameter FifoQueue. Reason: Modifying queue type is not supported.',
     )
-  requireRedriveRights(call, queue.name, changes)
+  requireRedriveRights(call, queue.name, changes, queue.rules)
   await call.queues.change(queue, changes)
   return {}
 }

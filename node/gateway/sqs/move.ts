@@ -6,7 +6,7 @@ import { isNoQueue, SqsError } from './error.ts'
 import { integerIn, neededText, textIn } from './input.ts'
 import { arnOf, queueInArn } from './name.ts'
 import type { SqsQueue } from './queues.ts'
-import { requireRight } from './rights.ts'
+import { requireRedirect, requireRight } from './rights.ts'
 import type { MoveTask } from './tasks.ts'
 
 const rate = { min: 1, max: 500, reason: 'Must be between 1 and 500, if provided.' }
@@ -16,6 +16,7 @@ export async function startMessageMoveTask(call: Call): Promise<object> {
   const { input, queues, tasks } = call
   neededText(input, 'SourceArn')
   const source = await queueAt(call, 'SourceArn')
+  requireRedirect(call, source.name, source.rules)
   if (queues.sourcesOf(source.name).length === 0)
     throw new SqsError('InvalidParameterValueException', 'Source queue must be configured as a Dead Letter Queue.')
   const perSecond = integerIn(input, 'MaxNumberOfMessagesPerSecond', rate)

@@ -3,7 +3,7 @@
 import type { Headers } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import type { Right, User } from '../../broker/permissions.ts'
-import { guardedSubjectIn } from '../../broker/queue.ts'
+import { guardedSubjectIn, mayRedirect } from '../../broker/queue.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
 import { SqsError } from './error.ts'
 
@@ -59,6 +59,11 @@ export function requireSubject(
 ): void {
   const subject = guardedSubjectIn(rules.name ?? nameOf(name), headers)
   if (subject !== undefined && !caller.user.may('read', namespaceOf(name), subject)) throw denied(caller, name)
+}
+
+/** Throws `AccessDeniedException` unless the user may move the queue's messages to another queue. */
+export function requireRedirect(caller: Caller, queue: string, { name = nameOf(queue) }: Rules = {}): void {
+  if (!mayRedirect(caller.user, namespaceOf(queue), name)) throw denied(caller, queue)
 }
 
 function denied({ user, action }: Caller, queue: string): SqsError {

@@ -93,6 +93,7 @@ export class Registration {
     const others = importedId === undefined ? catalog.schemas() : catalog.withId(importedId)
     const other = await this.#identity.among(others, contract)
     const id = importedId ?? other?.id ?? catalog.lastId + 1
+    if (id >= 2 ** 31) throw refused(subject, 'full', 'the namespace has used the highest id that clients can encode')
     if ((other === undefined && catalog.withId(id).length > 0) || catalog.find(subject, version) !== undefined)
       throw refused(subject, 'taken', `the id ${id} or version ${version} of ${subject} belongs to another schema`)
     const bytes = source.schema.length + JSON.stringify(label ?? '').length + contractBytesOf(contract)
