@@ -100,7 +100,7 @@ test('a strict peer refuses unmet options, and its queues deliver by priority on
       })
       assert.is(answer.command, strict ? 'ERROR' : 'RECEIPT')
     }
-    assert.is((await server.peer.status()).troubles.length, strict ? 0 : 3)
+    assert.is((await server.peer.status()).troubles.length, strict ? 0 : 2)
     const order = async () => {
       for (const priority of '19') await client.ask('SEND', { destination, priority }, priority)
       await client.ask('SUBSCRIBE', { destination, id: 'c' })

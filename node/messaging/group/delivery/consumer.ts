@@ -146,7 +146,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
 
   /** Whether the consumer has room, and would take any record of the queue. */
   get takesAny(): boolean {
-    return this.#dispatcher !== undefined && !this.isOver && !this.#picks && this.#room > 0
+    return this.#dispatcher !== undefined && !this.isOver && !this.#picks && this.#room + this.#borrower.asked > 0
   }
 
   /** Whether the application has more records in flight than the current concurrency allows. */
@@ -210,6 +210,8 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     loaded.delivery.heldBy = 'consumer'
     this.#ready++
     this.serve()
+    // The record was assigned before the consumer paused, and must not wait until it resumes.
+    if (this.#concurrency === 0) queueMicrotask(() => this.releasePrefetched())
   }
 
   isStalled(since: number): boolean {

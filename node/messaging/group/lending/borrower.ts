@@ -25,6 +25,11 @@ export class Borrower {
     return this.#has.size + this.#asked
   }
 
+  /** The number of requested records that have not arrived. */
+  get asked(): number {
+    return this.#asked
+  }
+
   ask(max: number): void {
     const lent = this.#asked > 0 || this.#ended || max < 1 ? undefined : this.#member.queue.borrow(max)
     if (lent === undefined) return
