@@ -20,6 +20,7 @@ import { anybody } from './permissions.ts'
 import { BrokerQueue, mayRedirect } from './queue.ts'
 import { TemporaryQueueEngine } from './temporary-queue.ts'
 
+export { changedRetention } from '../messaging/queue/retention.ts'
 export type { Rules }
 
 export interface Declaration {

@@ -132,6 +132,13 @@ export const queueLimits = {
   queueMigrationWaitMs: 10 * second,
   /** A peer remembers which queues have got this many waiting dead letters. Beyond that, retries make duplicates. */
   queuePartlyDeadMax: 200_000,
+  /** The default and the longest retention period of SQS. */
+  queueRetentionMs: 345_600 * second,
+  queueRetentionMsMax: 1_209_600 * second,
+  /** How many earlier SQS retention periods a queue remembers. It forgets the oldest first. */
+  queueRetentionsMax: 32,
+  /** How far a record's time can lie after the send: a send waits for a leader, and other peers advance our clock. */
+  queueStoredLateMs: 120 * second,
   /** The default of the rule `backoffMaxMs`. */
   queueBackoffMsMax: 900 * second,
   /** The memory for this peer's temporary queues and their messages. Above the limit, writes fail with `QueueFull`. */

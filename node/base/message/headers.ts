@@ -8,6 +8,8 @@ export const sendHeaders = {
   expires: 'grapevine-expires',
   /** The time at which the message expires once it is a dead letter. The value `true` means the time in `expires`. */
   expiresDead: 'grapevine-expires-dead',
+  /** Set if `expires` follows later changes of the queue's SQS retention period. See `Retained`. */
+  retained: 'grapevine-retained',
   /** The priority, from 0 to 9. */
   priority: 'grapevine-priority',
   /** A priority from 0 to 255. Replaces `priority` in a queue with more than ten priority levels. */
@@ -20,6 +22,29 @@ export const sendHeaders = {
   dedup: 'grapevine-dedup',
   dedupScope: 'grapevine-dedup-scope',
 } as const
+
+/** The header `retained` holds these numbers, in this order, with spaces between them. */
+export interface Retained {
+  /** When the retention period that the sender knew was set. */
+  readonly since: number
+  /** The time from the send to `expires`. */
+  readonly ms: number
+  /** The time to live from the sender or from a policy, which no change of the retention period extends. */
+  readonly ownMs?: number | undefined
+}
+
+export function retainedText({ since, ms, ownMs }: Retained): string {
+  return [since, ms, ...(ownMs === undefined ? [] : [ownMs])].map(Math.ceil).join(' ')
+}
+
+export function retainedIn(headers: Readonly<Record<string, string>>): Retained | undefined {
+  const [, since, ms, own] = /^(\d{1,15}) (\d{1,15})(?: (\d{1,21}))?$/.exec(headers[sendHeaders.retained] ?? '') ?? []
+  if (ms === undefined) return undefined
+  return { since: Number(since), ms: Number(ms), ownMs: own === undefined ? undefined : Number(own) }
+}
+
+/** The sequence number of a message that an SQS client has sent to a FIFO queue. */
+export const fifoSequenceHeader = 'grapevine-sqs-sequence'
 
 /** The prefix of the deduplication ids that an atomic commit gives to its messages. */
 export const commitDedupPrefix = 'grapevine-commit-'

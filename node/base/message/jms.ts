@@ -3,8 +3,15 @@
  * so a field means the same to each of them. A field with its default value takes no header.
  */
 import type { Headers } from '../types.ts'
-import { deadLetterHeaders, jmsHeaders, sendHeaders } from './headers.ts'
-import { headersOf, type Property, propertiesIn, type StandardProperties, untypedHeadersOf } from './properties.ts'
+import { deadLetterHeaders, jmsHeaders, retainedIn, scheduleHeaders, sendHeaders } from './headers.ts'
+import {
+  headersOf,
+  type Property,
+  propertiesIn,
+  type StandardProperties,
+  standardProperty,
+  untypedHeadersOf,
+} from './properties.ts'
 
 /** `messageId`, `correlationId`, `type` and `replyTo` are the JMS fields of the same names. */
 export interface JmsFields extends StandardProperties {
@@ -69,8 +76,17 @@ export function isPersistent(headers: Headers): boolean {
   return headers[jmsHeaders.isTransient] === undefined
 }
 
+/** Returns `JMSMessageID`. A message without an id gets that of its record. Each repeat of a schedule has its own. */
+export function messageIdIn(headers: Headers, recordId: string | undefined): string | undefined {
+  const given = standardProperty(headers, 'messageId')
+  if (given === undefined) return recordId && `ID:${recordId}`
+  const occurrence = headers[scheduleHeaders.occurrence] ?? '0'
+  return occurrence === '0' ? given : `${given}:${occurrence}`
+}
+
+/** Returns the priority that the sender gave. A queue with fewer levels replaces `priority`, but not `rank`. */
 export function priorityIn(headers: Headers): number {
-  const priority = integerIn(headers[sendHeaders.priority]) ?? integerIn(headers[sendHeaders.rank]) ?? defaultPriority
+  const priority = integerIn(headers[sendHeaders.rank]) ?? integerIn(headers[sendHeaders.priority]) ?? defaultPriority
   return Math.max(0, Math.min(priority, priorityMax))
 }
 
@@ -82,7 +98,10 @@ export function timestampIn(headers: Headers): number | undefined {
 export function expirationIn(headers: Headers): number {
   const expires = headers[sendHeaders.expires]
   if (expires === undefined || headers[deadLetterHeaders.reason] !== undefined) return 0
-  return integerIn(headers[jmsHeaders.expiration]) ?? integerIn(expires) ?? 0
+  const [given, stored, retained] = [integerIn(headers[jmsHeaders.expiration]), integerIn(expires), retainedIn(headers)]
+  if (given !== undefined || stored === undefined || retained === undefined) return given ?? stored ?? 0
+  // A retention period can still be raised, so the client must not apply it.
+  return retained.ownMs === undefined ? 0 : stored - retained.ms + retained.ownMs
 }
 
 export function groupSequenceIn(headers: Headers): number {

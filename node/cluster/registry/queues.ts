@@ -16,7 +16,7 @@ const queueEntries = 'queue/'
 const settingFields = new Map<string, WriteOptions['fields']>([
   ['rules', {}],
   ['options', {}],
-  ['sqs', { maps: ['attributes'] }],
+  ['sqs', { maps: ['attributes', 'statements'] }],
   ['sqs-tags', {}],
 ])
 

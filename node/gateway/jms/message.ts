@@ -1,8 +1,8 @@
 /** Converts between JMS messages and the records of the core. `message/jms.ts` has the headers of the JMS fields. */
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../../base/limits.ts'
-import { deadLetterHeaders, jmsHeaders, scheduleHeaders } from '../../base/message/headers.ts'
-import { jmsHeadersOf, jmsPartsIn, untypedJmsHeadersOf } from '../../base/message/jms.ts'
+import { deadLetterHeaders, jmsHeaders } from '../../base/message/headers.ts'
+import { jmsHeadersOf, jmsPartsIn, messageIdIn, untypedJmsHeadersOf } from '../../base/message/jms.ts'
 import { type Content, packContent, unpackContent } from '../../base/message/overflow.ts'
 import type { Headers, Schedule } from '../../base/types.ts'
 import { nameOf } from '../../base/wire/namespace.ts'
@@ -88,7 +88,7 @@ export function messageOf(record: Received, newId: () => string): JmsMessage {
     priority: fields.priority,
     timestamp: fields.timestamp ?? Math.floor(record.time ?? 0),
     expiration: fields.expiration,
-    id: idOf(record, fields.messageId) ?? newId(),
+    id: messageIdIn(headers, record.id) ?? newId(),
     correlationId: fields.correlationId,
     replyTo: fields.replyTo ? destinationOf(fields.replyTo) : undefined,
     type: fields.type,
@@ -98,13 +98,6 @@ export function messageOf(record: Received, newId: () => string): JmsMessage {
     contentEncoding: fields.contentEncoding,
     native: headers,
   }
-}
-
-/** Each repeat of a schedule is a message of its own. */
-function idOf({ id, headers }: Received, given: string | undefined): string | undefined {
-  if (given === undefined) return id && `ID:${id}`
-  const occurrence = headers[scheduleHeaders.occurrence] ?? '0'
-  return occurrence === '0' ? given : `${given}:${occurrence}`
 }
 
 /** A topic's message without a content type is bytes, because ActiveMQ delivers the messages of MQTT as bytes. */

@@ -50,7 +50,11 @@ export const messageProperties = new OptionTable(headingOf('Message properties')
 })
 
 /** Throws `JmsError` if an option is invalid or refused. */
-export function checkOptions(table: OptionTable, given: Readonly<Record<string, unknown>>, scope: Scope): void {
+export function checkOptions(
+  table: OptionTable,
+  given: Readonly<Record<string, unknown>>,
+  scope: Pick<Scope, 'unmet'>,
+): void {
   const { name, reason } = table.problemIn(given, scope.unmet) ?? {}
   if (reason !== undefined) throw new JmsError('illegal-state', `${name} is not supported. ${reason}`)
   if (name !== undefined) throw new JmsError('invalid-message', `${name} must be a whole number`)

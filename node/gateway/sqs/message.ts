@@ -1,7 +1,7 @@
 /** Converts records into SQS messages. */
 import { isUtf8 } from 'node:buffer'
 import { hash } from 'node:crypto'
-import { deadLetterHeaders } from '../../base/message/headers.ts'
+import { deadLetterHeaders, fifoSequenceHeader } from '../../base/message/headers.ts'
 import { unpackContent } from '../../base/message/overflow.ts'
 import type { FeedId, Headers } from '../../base/types.ts'
 import { isLogFeed } from '../../base/wire/topic.ts'
@@ -12,8 +12,9 @@ import { handleOf } from './receipt.ts'
 
 /** The headers for message fields that exist only in SQS. */
 export const sqsHeaders = {
-  sequence: 'grapevine-sqs-sequence',
+  sequence: fifoSequenceHeader,
   trace: 'grapevine-sqs-trace',
+  sender: 'grapevine-sqs-sender',
 } as const
 const dedupHeader = 'grapevine-dedup'
 const tenantHeader = 'grapevine-tenant'
@@ -102,7 +103,7 @@ function systemAttributesOf(record: PolledRecord, headers: Headers, place: Place
   const source = headers[deadLetterHeaders.topic]
   const receivedBefore = Number(headers[deadLetterHeaders.attempts] ?? 0)
   return {
-    SenderId: publisher,
+    SenderId: headers[sqsHeaders.sender] ?? headers[deadLetterHeaders.publisher] ?? publisher,
     SentTimestamp: String(Math.floor(originOf(record).time)),
     ApproximateReceiveCount: String(receivedBefore + attempt),
     ApproximateFirstReceiveTimestamp: String(Math.floor(firstReceivedAt)),

@@ -6,11 +6,12 @@
 
 import { z } from 'zod'
 import { isError } from '../../base/errors.ts'
-import { expecting } from '../../base/tasks.ts'
+import { limits } from '../../base/limits.ts'
+import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { Peer, QueueOptions, TopicName } from '../../base/types.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
 import { isOwn, isTopicName } from '../../base/wire/topic.ts'
-import type { Rules } from '../../broker/queue-catalog.ts'
+import { changedRetention, type Rules } from '../../broker/queue-catalog.ts'
 import { type Broker, type Clock, type PolledQueue, polledQueueOf, type QueueRegistry } from '../contract.ts'
 import type { Attempt } from './attempt.ts'
 import { type Attributes, checkAttributes, usualOf } from './attributes.ts'
@@ -21,6 +22,7 @@ import { isFifoName } from './name.ts'
 import { allows, checkAllowPolicy, type RedrivePolicy, redrivePolicyOf } from './policy.ts'
 import { RecentAnswers } from './recent.ts'
 import { rulesOf, withRules } from './rules.ts'
+import { changedStatements, type Statements, withStatements } from './statements.ts'
 import { checkTogether, firstDifference, withChanges } from './stored-attributes.ts'
 
 export interface SqsQueue {
@@ -43,6 +45,7 @@ export interface Settings {
   /** The creation time, or 0 for a queue that was not created through SQS. */
   readonly createdMs: number
   readonly changedMs: number
+  readonly statements?: Statements | undefined
   readonly redrive?: RedrivePolicy | undefined
 }
 
@@ -59,6 +62,7 @@ const storedSettings = z.looseObject({
   // The comparison with null is always true. The real check is that `redrivePolicyOf` throws for an invalid policy. The
   // registry catches that error and treats the stored settings as malformed.
   attributes: texts.refine(({ RedrivePolicy }) => redrivePolicyOf('', RedrivePolicy) !== null).optional(),
+  statements: texts.optional(),
   createdMs: z.number().optional(),
   changedMs: z.number().optional(),
 })
@@ -77,6 +81,7 @@ export class Queues {
    * every request needs them.
    */
   readonly #parsed = new Map<string, { text: string; settings: Settings }>()
+  readonly #writes = new Map<string, Promise<void>>()
   readonly clock: Clock
   readonly unmet: Broker['unmet']
   /** Recent send responses, by deduplication id. */
@@ -157,7 +162,7 @@ export class Queues {
     await this.#broker.engines.prepare(name as TopicName, { isFifo, isStrict: isFifo })
     const attributes = withChanges(this.unmet.isStrict ? { SqsManagedSseEnabled: 'false' } : {}, asked)
     const now = this.clock.now()
-    await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked)
+    await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked, true)
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
     await this.#open(name, coreOptionsOf(name, attributes))
   }
@@ -168,17 +173,13 @@ export class Queues {
     return firstDifference(name, withRules(attributes, this.#rulesOf(name)), asked)
   }
 
-  async change(queue: SqsQueue, changes: Attributes): Promise<void> {
+  /** `edited` holds the statements in which `changes.Policy` differs. Without it, a policy replaces all statements. */
+  async change(queue: SqsQueue, changes: Attributes, edited?: Statements): Promise<void> {
     const { name, core } = queue
     checkAttributes(name, changes, this.unmet)
     checkTogether(queue.settings.attributes, changes)
     await this.#checkPolicies(name, changes)
-    // Another request may have changed other attributes during the wait.
-    const settings = this.#settingsOf(name) ?? unset
-    const own = this.#catalog.ownRulesOf(name as TopicName) ?? {}
-    const attributes = withChanges(withRules(settings.attributes, own), changes)
-    const now = this.clock.now()
-    await this.#save(name, { attributes, createdMs: settings.createdMs || now, changedMs: now }, changes)
+    const attributes = await this.#store(name, changes, edited)
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
     // Pass only the changed options, because the others would undo a concurrent change.
     const changed = ({ visibilityMs, maxReceives, deadLetter }: Omit<QueueOptions, 'codec'>) => ({
@@ -190,6 +191,21 @@ export class Queues {
     // the queue with its current settings first. The core then treats the second call as a change.
     await this.#open(name, changed((await core.stats()).settings))
     await this.#open(name, { keepInFlight: true, ...changed(coreOptionsOf(name, attributes)) })
+  }
+
+  /** Stores a change, and returns all attributes. A write is not visible at once, so this waits for earlier writes. */
+  async #store(name: string, changes: Attributes, edited: Statements | undefined): Promise<Attributes> {
+    while (this.#writes.has(name)) await this.#writes.get(name)?.catch(awaitedElsewhere)
+    const { attributes: stored, createdMs, statements: known = {} } = this.#settingsOf(name) ?? unset
+    const attributes = withChanges(withRules(stored, this.#catalog.ownRulesOf(name as TopicName) ?? {}), changes)
+    const statements = changedStatements(changes.Policy !== undefined && !edited ? {} : known, edited ?? {})
+    const now = this.clock.now()
+    const settings = { attributes, createdMs: createdMs || now, changedMs: now }
+    const saved = this.#save(name, Object.keys(statements).length > 0 ? { ...settings, statements } : settings, changes)
+    const ended = saved.finally(() => this.#writes.delete(name))
+    this.#writes.set(name, ended)
+    await ended
+    return attributes
   }
 
   async delete(queue: SqsQueue): Promise<void> {
@@ -268,15 +284,22 @@ export class Queues {
     const known = this.#parsed.get(name)
     if (known?.text === text) return known.settings
     const saved: Settings = { ...unset, ...JSON.parse(text) }
+    const Policy = withStatements(saved.attributes.Policy, saved.statements ?? {})
     // Normalise the attributes, because earlier versions stored them exactly as clients sent them.
-    const attributes = withChanges(saved.attributes, {})
+    const attributes = withChanges(saved.attributes, { Policy })
     const settings = { ...saved, attributes, redrive: redrivePolicyOf(name, attributes.RedrivePolicy) }
     this.#parsed.set(name, { text, settings })
     return settings
   }
 
-  #save(name: string, settings: Settings, changes: Attributes): Promise<void> {
-    const rules = { ...this.#catalog.ownRulesOf(name as TopicName), ...rulesOf(changes) }
+  #save(name: string, settings: Settings, changes: Attributes, isNew = false): Promise<void> {
+    const own = this.#catalog.ownRulesOf(name as TopicName)
+    const rules = { ...own, ...rulesOf(changes) }
+    if (changes.MessageRetentionPeriod !== undefined) {
+      const usualMs = limits.queueRetentionMs
+      const [ms, beforeMs] = [rules.expiresMs ?? usualMs, isNew ? undefined : (own?.expiresMs ?? usualMs)]
+      rules.retention = changedRetention(own?.retention, { ms, beforeMs, now: Math.floor(settings.changedMs) })
+    }
     return this.#catalog.declare(name as TopicName, rules, settingsEntry, JSON.stringify(settings))
   }
 

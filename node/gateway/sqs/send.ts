@@ -100,7 +100,7 @@ function outgoingIn(input: Input): Outgoing {
   }
 }
 
-async function send({ queues, trace: requestTrace }: Call, queue: SqsQueue, message: Outgoing): Promise<object> {
+async function send({ queues, user, trace: requestTrace }: Call, queue: SqsQueue, message: Outgoing): Promise<object> {
   const { body, attributes, system } = message
   const defaults = usualOf(queue.name)
   const bytesMax = Number(queue.settings.attributes.MaximumMessageSize ?? defaults.MaximumMessageSize)
@@ -113,7 +113,11 @@ async function send({ queues, trace: requestTrace }: Call, queue: SqsQueue, mess
   const trace = system.AWSTraceHeader?.StringValue ?? requestTrace
   const { value, headers } = packContent({
     value: Buffer.from(body),
-    headers: { ...headersOf(attributes), ...(trace !== undefined && { [sqsHeaders.trace]: trace }) },
+    headers: {
+      ...headersOf(attributes),
+      ...(trace !== undefined && { [sqsHeaders.trace]: trace }),
+      ...(user.name !== '' && { [sqsHeaders.sender]: user.name }),
+    },
   })
   const receipt = await queue.core.send(value, {
     // Only a standard queue lets a message override the queue's delay.

@@ -3,7 +3,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock } from '../contract.ts'
 import { type Destination, isTopic } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
-import { withPrefix } from '../jms/options.ts'
+import { checkOptions, messageProperties, withPrefix } from '../jms/options.ts'
 import type { Held, JmsClient, JmsDelivery, JmsSink, JmsSubscription } from '../jms/types.ts'
 import { type Tagged, Unsettled } from '../kit/unsettled.ts'
 import type { Frame, HeaderList, Version } from './frames.ts'
@@ -70,6 +70,7 @@ export class Subscription implements JmsSink {
     const name = this.durableName
     if (name !== undefined && destination.kind !== 'topic')
       throw new JmsError('invalid-destination', 'only a subscription to a topic can be durable')
+    checkOptions(messageProperties, { transformation: headers.get('transformation') }, jms)
     const usual = isTopic(destination) && name === undefined ? limits.stompTopicPrefetch : limits.stompQueuePrefetch
     // STOMP has no frame that asks for a message, so with a prefetch of 0 the client would never get one.
     this.#prefetch = Math.max(1, integerHeader(frame, 'activemq.prefetchSize') ?? usual)

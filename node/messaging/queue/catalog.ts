@@ -12,7 +12,10 @@ import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { QueueRegistry, TopicKind } from '../../cluster/registry/queues.ts'
 import { placeOf } from '../group/control-topic.ts'
+import type { AttributesOf } from '../group/delivery/send-attributes.ts'
 import { type GroupChange, queueGroup } from '../group/settings.ts'
+import { attributesUnder } from './headers.ts'
+import { longestRetention, type Retention } from './retention.ts'
 import type { RuleKeepingOptions } from './rule-keeping.ts'
 import { type Rules, storedRules } from './rules.ts'
 import { storedOptions } from './settings.ts'
@@ -27,6 +30,8 @@ export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'f
   known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
   /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
   met(): Promise<void>
+  /** See `Reach`. Increase `changes` when the result changes. */
+  isInformed(): boolean
   onRules(queue: TopicName): void
   onResumed(queue: TopicName): void
 }
@@ -152,6 +157,21 @@ export class Catalog {
     if (entry === undefined) return undefined
     if (!this.#parsed.has(entry)) this.#parsed.set(entry, parseValue(storedRules, entry.value))
     return this.#parsed.get(entry)
+  }
+
+  /** Returns the function that reads the send attributes of the queue's records. */
+  attributesFor(queue: TopicName): AttributesOf {
+    let [changes, retention] = [this.changes, this.#retentionOf(queue)]
+    return attributesUnder(() => {
+      if (changes !== this.changes) [changes, retention] = [this.changes, this.#retentionOf(queue)]
+      return retention
+    })
+  }
+
+  #retentionOf(queue: TopicName): Retention | undefined {
+    const { retention, expiresMs } = this.ownRulesOf(queue) ?? {}
+    const mayHaveChanged = !this.#options.isInformed() && this.settingsOf(queue, 'sqs') !== undefined
+    return mayHaveChanged ? longestRetention(retention, expiresMs) : retention
   }
 
   optionsOf(queue: TopicName): GroupChange {

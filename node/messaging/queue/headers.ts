@@ -4,10 +4,18 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import { deadLetterHeaders, deathsHeader, earlierPrefix, sendHeaders } from '../../base/message/headers.ts'
+import {
+  deadLetterHeaders,
+  deathsHeader,
+  earlierPrefix,
+  type Retained,
+  retainedText,
+  sendHeaders,
+} from '../../base/message/headers.ts'
 import type { Headers } from '../../base/types.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
-import type { SendAttributes } from '../group/delivery/send-attributes.ts'
+import type { AttributesOf, SendAttributes } from '../group/delivery/send-attributes.ts'
+import { expiryUnder, type Retention } from './retention.ts'
 
 const { notBefore, expires, expiresDead, priority, level, tenant: tenantHeader, dedup, dedupScope } = sendHeaders
 
@@ -26,6 +34,7 @@ export interface RequestedAttributes {
   stickyGroup?: string | undefined
   expiresMs?: number | undefined
   expiresDead?: boolean | number | undefined
+  retained?: Retained | undefined
   dedupId?: string | undefined
   dedupScope?: 'group' | 'queue' | undefined
 }
@@ -40,6 +49,7 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
   return {
     ...(delayMs > 0 && { [notBefore]: String(Math.ceil(now + delayMs)) }),
     ...(expiresMs !== undefined && { [expires]: String(Math.ceil(now + expiresMs)) }),
+    ...(requested.retained !== undefined && { [sendHeaders.retained]: retainedText(requested.retained) }),
     ...(typeof requested.expiresDead === 'number' && { [expiresDead]: String(Math.ceil(now + requested.expiresDead)) }),
     ...(expiresMs !== undefined && requested.expiresDead === true && { [expiresDead]: 'true' }),
     ...(urgency !== limits.queuePriority && { [priority]: String(urgency) }),
@@ -57,6 +67,26 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
  */
 export function attributesOf(records: RecordBatch, at: number): SendAttributes {
   return attributesIn(records.headers(at, 'grapevine-'))
+}
+
+/** Returns a version of `attributesOf` whose expiries follow the present retention period of one queue. */
+export function attributesUnder(retentionOf: () => Retention | undefined): AttributesOf {
+  const read: AttributesOf = (records, at, batchTime) => {
+    const headers = records.headers(at, 'grapevine-')
+    const attributes = attributesIn(headers)
+    if (attributes.expires === undefined || batchTime === undefined) return attributes
+    const message = { headers, until: attributes.expires, storedAt: batchTime + records.timeDelta(at) }
+    let retention = retentionOf()
+    let expires = expiryUnder(retention, message)
+    const expiresNow = () => {
+      if (retention === retentionOf()) return expires
+      retention = retentionOf()
+      expires = expiryUnder(retention, message)
+      return expires
+    }
+    return { ...attributes, expires, expiresNow }
+  }
+  return Object.assign(read, { revision: () => retentionOf()?.since })
 }
 
 /** `headers` must not be modified afterwards. */
@@ -93,7 +123,7 @@ function readAttributes(headers: Headers): SendAttributes {
  * Headers that are removed when a record is sent again. Otherwise the record could expire at its old time, or be
  * dropped as a duplicate of itself.
  */
-const perSendHeaders: string[] = [notBefore, expires, expiresDead, dedup, dedupScope]
+const perSendHeaders: string[] = [notBefore, expires, expiresDead, sendHeaders.retained, dedup, dedupScope]
 const headersNotResent = new Set<string>([...Object.values(deadLetterHeaders), deathsHeader, level, ...perSendHeaders])
 
 export function headersToResend(headers: Headers): Headers {

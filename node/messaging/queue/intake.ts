@@ -3,7 +3,7 @@
  * gateway or dead-lettering. Temporary queues apply their own rules. See docs/architecture/queue-rules.md.
  */
 import { GrapevineError } from '../../base/errors.ts'
-import { sendHeaders } from '../../base/message/headers.ts'
+import { retainedText, sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
 import type { Catalog } from './catalog.ts'
@@ -67,10 +67,14 @@ export class Intake {
     const { notBefore, expires } = sendHeaders
     const hasRules = rules.ignorePriority || rules.delayMs || rules.expiresMs !== undefined || hasNoRoom(rules)
     if (!hasRules && !records.some(({ headers }) => headers?.[notBefore] === noDelay)) return records
-    const ruled = headersOf(applyRules(rules, {}), clock.now())
+    const now = clock.now()
+    const ruled = headersOf(applyRules(rules, {}), now)
     return records.map((record) => {
       const headers: Record<string, string> = { ...ruled, ...record.headers }
       if (Number(ruled[expires]) < Number(headers[expires])) headers[expires] = ruled[expires] as string
+      const ownMs = Math.max(1, Number(record.headers?.[expires]) - now)
+      const retained = ownMs > 0 && applyRules(rules, { expiresMs: ownMs }).retained
+      if (retained) headers[sendHeaders.retained] = retainedText(retained)
       if (headers[notBefore] === noDelay) delete headers[notBefore]
       return { ...record, headers }
     })

@@ -141,6 +141,7 @@ function merged(own: Rules, policy: Policy['rules']): Rules {
   return {
     ...own,
     expiresMs: lower(own.expiresMs, policy.expiresMs),
+    ...(own.retention && { retention: { ...own.retention, policyMs: policy.expiresMs } }),
     maxLength: lower(own.maxLength, policy.maxLength),
     maxBytes: lower(own.maxBytes, policy.maxBytes),
     unusedMs: lower(own.unusedMs, policy.unusedMs),

@@ -243,7 +243,7 @@ export class PublicQueue<T> implements Queue<T> {
   byReceipt(receipt: string): Settling {
     checkReceipt(receipt)
     const known = this.#mustLookUp(receipt) ? this.#settleLater(receipt) : this.#issuerOf(receipt).byReceipt(receipt)
-    if (known instanceof Settlement) known.countIn(this.flow)
+    if (known instanceof Settlement) known.countConfirmedIn(this.flow)
     if (known !== undefined) return known
     throw this.#notIssued(receipt)
   }
@@ -302,8 +302,10 @@ export class PublicQueue<T> implements Queue<T> {
    * Looks up the latest delivery of the record that `receipt` refers to. Resolves with undefined if the record is
    * already acknowledged, or if the text is not a receipt.
    */
-  latestDelivery(receipt: string): Promise<LatestDelivery | undefined> {
-    return this.#use(() => this.#issuerOf(receipt).latestDelivery(receipt), Boolean)
+  async latestDelivery(receipt: string): Promise<LatestDelivery | undefined> {
+    const latest = await this.#use(() => this.#issuerOf(receipt).latestDelivery(receipt), Boolean)
+    if (latest?.settling instanceof Settlement) latest.settling.countConfirmedIn(this.flow)
+    return latest
   }
 
   get inFlight(): number {

@@ -89,6 +89,7 @@ export class Queues {
     if (member === undefined || rules === undefined) return
     const before = groupSettingsOf(name, (queue) => (queue === name ? (earlier ?? this.#rules.get(member)) : undefined))
     this.#rules.set(member, rules)
+    if (rules.retention !== undefined) member.queue.onRetention()
     const defaults: GroupChange = { ...settingsWithoutRules, ...defaultSettingsOf(name) }
     const ended = Object.keys(before).map((setting) => [setting, defaults[setting as keyof GroupChange]])
     member.change({ ...Object.fromEntries(ended), ...this.#settingsByRules(name) })
@@ -207,7 +208,7 @@ export class Queues {
       const name = parseTopic(text)
       if (logs.has(name)) return (await logs.open(name)?.counts(limits.queueCountMs))?.records
       return opened.includes(name)
-        ? (await groups.summary(name, queueGroup, attributesOf))?.lag
+        ? (await groups.summary(name, queueGroup, this.rules.catalog.attributesFor(name)))?.lag
         : this.#unopenedCount(name, known)
     }
     const summaryOf = async (name: TopicName): Promise<QueueSummary | undefined> => {
@@ -224,7 +225,8 @@ export class Queues {
     name: TopicName,
     deadOf: (name: string) => Promise<number | undefined>,
   ): Promise<QueueSummary | undefined> {
-    const summary = (await this.#options.groups.summary(name, queueGroup, attributesOf)) ?? (await this.#unopened(name))
+    const attributes = this.rules.catalog.attributesFor(name)
+    const summary = (await this.#options.groups.summary(name, queueGroup, attributes)) ?? (await this.#unopened(name))
     if (summary === undefined) return undefined
     const { settings, members, lag: records, inFlight, delayed } = summary
     return {
@@ -350,7 +352,8 @@ export class Queues {
       backoffMs: (attempt: number) =>
         backoffMsOf(this.rules.catalog.rulesOf(name) ?? noRules, attempt, this.#options.random),
     }
-    const member = groups.member(name, queueGroup, { ...checked, settings, onOpened, pacing }, attributesOf)
+    const attributes = this.rules.catalog.attributesFor(name)
+    const member = groups.member(name, queueGroup, { ...checked, settings, onOpened, pacing }, attributes)
     if (rules !== undefined) this.#rules.set(member, rules)
     if (asOf !== undefined) member.open(asOf).catch(awaitedElsewhere)
     member.queue.attend()

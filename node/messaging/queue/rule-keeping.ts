@@ -30,11 +30,11 @@ import { recordsOf } from '../topic/message.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import { Catalog } from './catalog.ts'
 import { Duties } from './duties.ts'
-import { attributesOf } from './headers.ts'
 import { Intake, type IntakeOptions } from './intake.ts'
 import type { NameRace } from './name-race.ts'
 import type { Policies, Policy } from './policies.ts'
 import type { Queues } from './queues.ts'
+import { Reach } from './reach.ts'
 import { noRules } from './rules.ts'
 import { Seats } from './seats.ts'
 import { Usage } from './usage.ts'
@@ -72,6 +72,7 @@ export class RuleKeeping {
   readonly usage: Usage
   readonly seats: Seats
   readonly #duties: Duties
+  readonly #reach: Reach
   readonly #options: RuleKeepingOptions
 
   constructor(options: RuleKeepingOptions) {
@@ -79,12 +80,15 @@ export class RuleKeeping {
     const { queues, groups, placement, steady } = options
     const rulesOf = (queue: TopicName) => catalog.rulesOf(queue)
     const isOnLog = (queue: TopicName) => queues.engines.logs.has(queue)
+    const peers = () => options.members.entries.peers()
+    this.#reach = new Reach({ ...options, clock: steady, peers, onChange: () => this.#onReach() })
     const catalog: Catalog = new Catalog({
       ...options,
       registry: options.queueRegistry,
       clock: steady,
       isOpened: (queue) => this.isOpened(queue),
       known: () => ({ topics: placement.known(), open: queues.openNames() }),
+      isInformed: () => this.#reach.isInformed,
       onRules: (queue) => this.#onRules(queue),
       onResumed: (queue) => queues.memberOf(queue)?.queue.onResumed(),
     })
@@ -139,6 +143,7 @@ export class RuleKeeping {
    * work for each declared queue.
    */
   start(): void {
+    this.#reach.look()
     this.seats.sole.withdrawLeftovers()
     for (const queue of this.catalog.declared()) this.#duties.onRules(queue)
   }
@@ -202,7 +207,15 @@ export class RuleKeeping {
     this.#duties.onRules(queue)
   }
 
+  #onReach(): void {
+    const { queues } = this.#options
+    this.catalog.changes++
+    for (const queue of queues.openNames())
+      if (this.catalog.settingsOf(queue, 'sqs') !== undefined) queues.memberOf(queue)?.queue.onRetention()
+  }
+
   onEntry(entry: Entry): void {
+    if (!this.#reach.isInformed) this.#reach.look()
     this.seats.sole.onEntry(entry)
     const setting = queueSettingOf(entry)
     if (setting !== undefined) this.#options.queues.engines.onChanged(setting.queue)
@@ -222,11 +235,13 @@ export class RuleKeeping {
 
   /** Call this when a peer has joined or left the cluster. */
   onPeer(peer: PeerId): void {
+    this.#reach.look()
     this.usage.onPeer(peer)
     this.seats.onPeer()
   }
 
   close(): void {
+    this.#reach.close()
     this.#duties.close()
     this.usage.close()
   }
@@ -249,10 +264,10 @@ export class RuleKeeping {
     if (onLog !== undefined) return (await onLog.counts()).dying > 0
     const member = await this.#memberOf(queue)
     await member.caughtUp()
-    const now = this.#options.clock.now()
+    const [now, attributesOf] = [this.#options.clock.now(), this.catalog.attributesFor(queue)]
     for await (const { at, open } of member.openRecords()) {
-      const records = recordsOf(at.batch)
-      if (records !== undefined && open.some((i) => (attributesOf(records, i).expires ?? now) < now)) return true
+      const [records, { time }] = [recordsOf(at.batch), at.batch.head.fields]
+      if (records !== undefined && open.some((i) => (attributesOf(records, i, time).expires ?? now) < now)) return true
     }
     return false
   }

@@ -10,6 +10,7 @@ import { forwardingQueue, namespaceOf, storedNameOf } from '../../base/wire/name
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { GroupChange } from '../group/settings.ts'
 import type { RequestedAttributes } from './headers.ts'
+import { storedRetention } from './retention.ts'
 
 const count = z.int().min(0).optional()
 const flag = z.boolean().optional()
@@ -19,6 +20,8 @@ export const storedRules = z.object({
   name: z.string().optional(),
   /** The time to live of a message. With 0, a message is delivered only if a consumer is ready for it. */
   expiresMs: count,
+  /** The retention period that SQS has set together with `expiresMs`. It also applies to the waiting messages. */
+  retention: storedRetention.optional(),
   /** The default delay, for messages that set no delay of their own. */
   delayMs: count,
   /**
@@ -116,8 +119,13 @@ export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes
   const expiresMs = isImmediate(rules, requested.expiresMs)
     ? Math.min(lifeMs || Infinity, limits.queueImmediateMs)
     : lifeMs
+  const ownMs = isImmediate(rules, requested.expiresMs)
+    ? expiresMs
+    : Math.min(requested.expiresMs ?? Infinity, rules.retention?.policyMs ?? Infinity)
+  const since = rules.expiresMs === undefined ? undefined : rules.retention?.since
   return {
     ...requested,
+    ...(since !== undefined && { retained: { since, ms: expiresMs, ownMs: ownMs === Infinity ? undefined : ownMs } }),
     delayMs,
     expiresMs: expiresMs === Number.POSITIVE_INFINITY ? undefined : expiresMs,
     ...(rules.hasTwoPriorities && (rank ?? 0) > limits.queuePriority && { priority: limits.queuePriority + 1 }),

@@ -1,6 +1,7 @@
 import * as assert from 'uvu/assert'
 import { acquainted, meshOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
+import { endpointOf as amqpEndpointOf, channelTo } from '../amqp091/endpoint.ts'
 import { frameOf, type Received, StompClient, serverOf } from './client.ts'
 
 const test = suite('stomp')
@@ -140,6 +141,34 @@ test('a browser lists the messages without taking them, and a delayed message wa
   await client.ask('SEND', { ...jobs, AMQ_SCHEDULED_DELAY: 50 }, 'later')
   await client.ask('SUBSCRIBE', { ...jobs, id: 'take' })
   assert.equal(await client.texts(3), ['a', 'b', 'later'])
+})
+
+test("selectors see the sender's priority and the id that a browser shows, in every kind of queue", async ({ use }) => {
+  const server = await serverOf(use)
+  const channel = await channelTo(use, await amqpEndpointOf(use, server.peer))
+  await channel.assertQueue('quorum', { arguments: { 'x-queue-type': 'quorum' } })
+  await channel.assertQueue('ranked', { maxPriority: 3 })
+  await server.peer.queue('logged', { engine: 'log' }).stats()
+  const client = await StompClient.to(use, server)
+  for (const destination of ['/queue/quorum', '/queue/ranked', '/queue/logged']) {
+    for (const priority of '459') await client.ask('SEND', { destination, priority }, priority)
+    await client.ask('SUBSCRIBE', { destination, id: `browser ${destination}`, browser: 'true' })
+    const id = (await client.messages(4)).find(({ text }) => text === '5')?.headers['message-id']
+    for (const [selector, priority] of [
+      ['JMSPriority > 5', '9'],
+      [`JMSMessageID = '${id}'`, '5'],
+      ['JMSPriority = 4 AND JMSMessageID IS NOT NULL', '4'],
+    ]) {
+      await client.ask('SUBSCRIBE', { destination, id: `${destination} ${priority}`, selector })
+      const { text, headers } = await client.next()
+      assert.equal([text, headers.priority], [priority, priority], `${destination}: ${selector}`)
+    }
+  }
+  for (const destination of ['/topic/news', '/temp-queue/replies']) {
+    await client.ask('SUBSCRIBE', { destination, id: destination, selector: "JMSMessageID LIKE 'ID:%'" })
+    await client.ask('SEND', { destination }, destination)
+    assert.is((await client.next()).text, destination)
+  }
 })
 
 test('the frames of a script that does not wait for answers all take effect', async ({ use }) => {

@@ -92,6 +92,7 @@ test('a strict peer refuses unmet options, and its queues deliver by priority on
     const [client, destination] = [await StompClient.to(use, server), '/queue/jobs']
     for (const [command, headers] of [
       ['SEND', { JMSXGroupSeq: -1 }],
+      ['SUBSCRIBE', { id: 'a', transformation: 'jms-map-json' }],
       ['SUBSCRIBE', { id: 'b', 'activemq.maximumPendingMessageLimit': 9 }],
     ]) {
       const answer = await (await StompClient.to(use, server)).answerTo(command, {
@@ -100,7 +101,7 @@ test('a strict peer refuses unmet options, and its queues deliver by priority on
       })
       assert.is(answer.command, strict ? 'ERROR' : 'RECEIPT')
     }
-    assert.is((await server.peer.status()).troubles.length, strict ? 0 : 2)
+    assert.is((await server.peer.status()).troubles.length, strict ? 0 : 3)
     const order = async () => {
       for (const priority of '19') await client.ask('SEND', { destination, priority }, priority)
       await client.ask('SUBSCRIBE', { destination, id: 'c' })

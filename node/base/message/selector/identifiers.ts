@@ -1,7 +1,7 @@
 /** Finds the value that a name in a selector stands for: a JMS header field, or else an application property. */
 import type { Headers } from '../../types.ts'
 import { sendHeaders } from '../headers.ts'
-import { expirationIn, groupSequenceIn, isPersistent, priorityIn, timestampIn } from '../jms.ts'
+import { expirationIn, groupSequenceIn, isPersistent, messageIdIn, priorityIn, timestampIn } from '../jms.ts'
 import { applicationProperty, type StandardProperties, standardProperty } from '../properties.ts'
 import { typedValueOf } from '../values.ts'
 import { no, unknown, type Value } from './operators.ts'
@@ -11,6 +11,8 @@ export interface Selectable {
   readonly headers: Headers
   /** When the message was sent, in ms since 1970. */
   readonly time: number
+  /** The id of the message's record, if the message is stored. */
+  readonly id?: string | undefined
 }
 
 export type Reader = (message: Selectable) => Value
@@ -24,7 +26,8 @@ function standard(property: keyof StandardProperties): Reader {
 }
 
 const fields = new Map<string, Reader>([
-  ['JMSMessageID', standard('messageId')],
+  // Every delivered message has an id. A message without a record gets its id only on delivery.
+  ['JMSMessageID', ({ headers, id }) => string(messageIdIn(headers, id) ?? 'ID:')],
   ['JMSCorrelationID', standard('correlationId')],
   ['JMSType', standard('type')],
   ['JMSPriority', ({ headers }) => int(priorityIn(headers))],

@@ -8,7 +8,7 @@
 import type { DeadReason, FeedId, PeerId } from '../../../base/types.ts'
 import { Delivery, type UnusedAttempt } from './delivery.ts'
 import { DeliveryOrder, firstOf, isDeadLetterCandidate, type OrderSettings } from './delivery-order.ts'
-import { type BacklogEntry, isKeyLane, QueuedRecord } from './queued-record.ts'
+import { type BacklogEntry, expiryOf, isKeyLane, QueuedRecord } from './queued-record.ts'
 import { RecordIndex } from './record-index.ts'
 
 /**
@@ -110,8 +110,7 @@ export class Backlog {
   waitsBefore(offset: number, now: number): boolean {
     for (const known of this.#index.byFeed())
       for (const { state, entry } of known.values())
-        if (state === 'waiting' && entry.offset < offset && (entry.expires ?? Number.POSITIVE_INFINITY) > now)
-          return true
+        if (state === 'waiting' && entry.offset < offset && expiryOf(entry) > now) return true
     return false
   }
 
@@ -245,9 +244,14 @@ export class Backlog {
     this.#nextExpiry = undefined
     for (const known of this.#index.byFeed())
       for (const record of known.values()) {
-        if ((record.entry.expires ?? Number.POSITIVE_INFINITY) > now) this.#noteExpiry(record)
+        if (expiryOf(record.entry) > now) this.#noteExpiry(record)
         else if (record.state === 'waiting' && record.dueAt === 0) this.#markDead(record, 'expired')
       }
+  }
+
+  /** Makes the next call of `markExpired` look at every record. */
+  recheckExpiries(): void {
+    this.#nextExpiry = 0
   }
 
   /** Whether the record is ready and waiting for a consumer. Undefined if the record is not in the backlog. */
@@ -562,8 +566,9 @@ export class Backlog {
    * Moves `#nextExpiry` to this record's expiry time, if that time is earlier. Ignores a record that is delayed or in
    * flight. The method is called again when such a record becomes ready.
    */
-  #noteExpiry({ entry: { expires }, state, dueAt, deadReason }: QueuedRecord): void {
-    if (expires === undefined || state !== 'waiting' || dueAt > 0 || deadReason !== undefined) return
+  #noteExpiry({ entry, state, dueAt, deadReason }: QueuedRecord): void {
+    if (entry.expires === undefined || state !== 'waiting' || dueAt > 0 || deadReason !== undefined) return
+    const expires = expiryOf(entry)
     this.#nextExpiry = Math.min(this.#nextExpiry ?? expires, expires)
   }
 

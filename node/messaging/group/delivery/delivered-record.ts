@@ -38,6 +38,7 @@ export class Settlement<D extends DeliveryId> implements Settling {
   readonly #settler: Settler<D>
   readonly #delivery: D
   #flow: Flow | undefined
+  #countsConfirmed = false
 
   constructor(settler: Settler<D>, delivery: D) {
     this.#settler = settler
@@ -49,12 +50,20 @@ export class Settlement<D extends DeliveryId> implements Settling {
     this.#flow = flow
   }
 
+  /** Like `countIn`, for a receipt. A receipt can be used twice, so only a successful acknowledgement counts. */
+  countConfirmedIn(flow: Flow): void {
+    this.#flow = flow
+    this.#countsConfirmed = true
+  }
+
   /** Acknowledges the record. If `isPatient` is true, the write may be delayed by a few milliseconds for batching. */
   ack(isPatient?: boolean): Promise<void> {
     try {
       const acked = this.#settler.ack(this.#delivery, isPatient)
-      this.#flow?.add('acked')
+      const flow = this.#flow
       this.#flow = undefined
+      if (this.#countsConfirmed) return acked.then(() => flow?.add('acked'))
+      flow?.add('acked')
       return acked
     } catch (error) {
       return Promise.reject(error)

@@ -16,6 +16,7 @@ export class Delivery {
   readonly from: number
   readonly offset: number
   readonly expires: number | undefined
+  readonly expiresNow: BacklogEntry['expiresNow']
   readonly dedupId: string | undefined
   readonly attempt: number
   readonly term: number
@@ -39,7 +40,7 @@ export class Delivery {
   endHold: (() => void) | undefined = undefined
 
   constructor(
-    { slot, feed, index, from, offset, expires, dedupId }: BacklogEntry,
+    { slot, feed, index, from, offset, expires, expiresNow, dedupId }: BacklogEntry,
     attempt: number,
     term: number,
     seekCount = 0,
@@ -51,6 +52,7 @@ export class Delivery {
     this.from = from
     this.offset = offset
     this.expires = expires
+    this.expiresNow = expiresNow
     this.dedupId = dedupId
     this.attempt = attempt
     this.term = term

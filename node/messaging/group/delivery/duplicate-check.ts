@@ -6,6 +6,7 @@ import type { Progress } from '../progress/progress.ts'
 import type { Backlog } from './backlog.ts'
 import type { Delivery } from './delivery.ts'
 import type { Duplicates } from './duplicates.ts'
+import { expiryOf } from './queued-record.ts'
 
 export interface DuplicateCheckOptions {
   clock: SteadyClock
@@ -32,8 +33,8 @@ export class DuplicateCheck {
     return this.isExpired(delivery) || (dedupId !== undefined && this.#isDuplicate(delivery, dedupId))
   }
 
-  isExpired({ expires }: Delivery): boolean {
-    return expires !== undefined && this.#options.clock.of(expires) <= this.#options.clock.now()
+  isExpired(delivery: Delivery): boolean {
+    return delivery.expires !== undefined && this.#options.clock.of(expiryOf(delivery)) <= this.#options.clock.now()
   }
 
   /**

@@ -76,7 +76,8 @@ export class Lag {
   async bySlot(low: number): Promise<number[]> {
     const { log, clock, attributesOf } = this.#options
     const { rewinds } = this.#open
-    const shape = attributesOf && `${rewinds} ${log.endOffset - log.records} ${log.holes().length}`
+    const revision = attributesOf?.revision?.()
+    const shape = attributesOf && `${rewinds} ${log.endOffset - log.records} ${log.holes().length} ${revision}`
     const { spans: known, filter = this.#open.newFilter() } = (shape === this.#known?.shape && this.#known) || {}
     const spans: Span[] = []
     filter.restart()

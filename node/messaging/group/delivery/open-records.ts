@@ -111,7 +111,7 @@ export class OpenRecords {
     const records = recordsOf(batch)
     for (let i = 0; records !== undefined && i < records.count; i++) {
       const key = byKey ? records.key(i) : undefined
-      const attributes = attributesOf?.(records, i) ?? {}
+      const attributes = attributesOf?.(records, i, head.time) ?? {}
       const { dedupId, notBefore = 0, expires } = attributes
       const slot = slots.of(feed, head.firstIndex + i, key, dedupId)
       if (progress.isDone(slot, feed, head.firstIndex + i) || this.isSkipped(batch.head, records, i, key)) continue

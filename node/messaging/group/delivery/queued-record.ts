@@ -41,8 +41,15 @@ export interface BacklogEntry extends Place {
   readonly tenant?: string
   /** When the record expires, by the wall clock. (The field `notBefore` above uses the monotonic clock instead.) */
   readonly expires?: number | undefined
+  /** Returns the present value of `expires`, which a queue's retention period can change. Use `expiryOf`. */
+  readonly expiresNow?: (() => number) | undefined
   /** The size of the value in bytes. Set only for large records. */
   readonly largeBytes?: number
+}
+
+/** Returns when the record expires, or `Infinity`. */
+export function expiryOf({ expires, expiresNow }: Pick<BacklogEntry, 'expires' | 'expiresNow'>): number {
+  return expiresNow?.() ?? expires ?? Number.POSITIVE_INFINITY
 }
 
 /**

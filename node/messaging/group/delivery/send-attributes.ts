@@ -6,14 +6,20 @@ import type { RecordBatch } from '../../../base/wire/record.ts'
 import type { BacklogEntry } from './queued-record.ts'
 
 export interface SendAttributes
-  extends Pick<BacklogEntry, 'notBefore' | 'priority' | 'tenant' | 'expires' | 'dedupId' | 'group'> {
+  extends Pick<BacklogEntry, 'notBefore' | 'priority' | 'tenant' | 'expires' | 'expiresNow' | 'dedupId' | 'group'> {
   /**
    * If true, records with the same `dedupId` are duplicates even if their keys differ. Otherwise, in a group that
    * orders records by key, duplicates must also have the same key.
    */
   isForAllKeys?: boolean
 }
-export type AttributesOf = (records: RecordBatch, at: number) => SendAttributes
+
+export interface AttributesOf {
+  /** A caller that uses the expiry must pass `batchTime`, the time in the batch's head. */
+  (records: RecordBatch, at: number, batchTime?: number): SendAttributes
+  /** The result changes when the expiries of stored records change. */
+  revision?: (() => number | undefined) | undefined
+}
 
 /**
  * If a sender's clock seems to be at least this far behind ours, we correct the delay and expiry times of the sender's
@@ -37,16 +43,18 @@ export function correctedAttributes(
   i: number,
   head: SignedHead,
 ): SendAttributes | undefined {
-  const attributes = attributesOf?.(records, i)
-  const { notBefore, expires } = attributes ?? {}
+  const attributes = attributesOf?.(records, i, head.fields.time)
+  const { notBefore, expires, expiresNow } = attributes ?? {}
   if (notBefore === undefined && expires === undefined) return attributes
   const seenMs = behindMs(head.author, head.fields.time)
   const laterMs = seenMs < behindMsMin ? 0 : seenMs
   const futureMs = head.fields.time + records.timeDelta(i) - wallTime()
+  const shiftMs = expires === undefined ? 0 : laterMs - aheadMs(futureMs, expires - wallTime())
   return {
     ...attributes,
     ...(notBefore !== undefined && { notBefore: notBefore + laterMs - aheadMs(futureMs, notBefore - clock.now()) }),
-    ...(expires !== undefined && { expires: expires + laterMs - aheadMs(futureMs, expires - wallTime()) }),
+    ...(expires !== undefined && { expires: expires + shiftMs }),
+    ...(expiresNow !== undefined && shiftMs !== 0 && { expiresNow: () => expiresNow() + shiftMs }),
   }
 }
 

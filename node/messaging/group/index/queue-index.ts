@@ -68,6 +68,20 @@ export class QueueIndex<Note> {
     this.move(offset, standing, until)
   }
 
+  /** No message expires until `setExpiry` gives it a new time. */
+  clearExpiries(): void {
+    for (const page of this.#pages.values()) page.expires = undefined
+  }
+
+  setExpiry(offset: number, expires: number): void {
+    const [page, at] = [this.#pageOf(offset), offset % pageSpan]
+    if (page === undefined) return
+    page.expires ??= new Float64Array(pageSpan)
+    page.expires[at] = Math.max(1, expires)
+    page.wakeAt = Math.min(page.wakeAt, page.dueAt(at))
+    this.wakeAt = Math.min(this.wakeAt, page.wakeAt)
+  }
+
   /** Changes the standing of a message that is in the index. Undefined removes the message. */
   move(offset: number, standing: Standing | undefined, until = 0): void {
     const [page, at] = [this.#pageOf(offset) as Page<Note>, offset % pageSpan]

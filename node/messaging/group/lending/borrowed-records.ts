@@ -281,7 +281,7 @@ export class BorrowedRecords implements AckHandler {
     const time = batch.head.fields.time + records.timeDelta(at)
     const place = { slot, feed, index, from: start, offset, lane: undefined, seq, time }
     const delivery = new Delivery(place, attempt, term)
-    const { expires = Number.POSITIVE_INFINITY } = attributesOf?.(records, at) ?? {}
+    const { expires = Number.POSITIVE_INFINITY } = attributesOf?.(records, at, batch.head.fields.time) ?? {}
     // Drop the record only if it expired after we requested the loan (at the time `asked`). The lender never lends an
     // expired record. So if the expiry time is before `asked`, the sender's clock is merely behind ours.
     // The exception is a record that we sent ourselves. A delayed presence card has then misled the lender.

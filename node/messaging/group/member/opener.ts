@@ -74,7 +74,8 @@ export class Opener {
   #begin(log: TopicLog): void {
     const { options, clock, roster, state, sharing, reports, settlements } = this.#core
     const { group, settings } = options
-    const attributesOf = options.attributesOf && this.#attributesOf
+    const attributesOf =
+      options.attributesOf && Object.assign(this.#attributesOf, { revision: options.attributesOf.revision })
     const duplicates = new Duplicates()
     const deliveryLog = settlements.newDeliveryLog()
     const dispatcher = this.#newDispatcher({ log, duplicates, deliveryLog })
@@ -250,9 +251,9 @@ export class Opener {
    * Reads the send attributes of a record. Converts the time `notBefore` from the wall clock to our monotonic clock,
    * but leaves the expiry as a wall-clock time. A FIFO queue orders records by their keys, and ignores message groups.
    */
-  readonly #attributesOf: NonNullable<MemberOptions['attributesOf']> = (records, at) => {
+  readonly #attributesOf: NonNullable<MemberOptions['attributesOf']> = (records, at, batchTime) => {
     const { attributesOf, settings } = this.#core.options
-    const sent = attributesOf?.(records, at) ?? {}
+    const sent = attributesOf?.(records, at, batchTime) ?? {}
     const attributes = sent.group !== undefined && settings.type === 'key-shared' ? { ...sent, group: undefined } : sent
     const { notBefore } = attributes
     return notBefore === undefined ? attributes : { ...attributes, notBefore: this.#core.clock.of(notBefore) }

@@ -218,6 +218,12 @@ export class QueueMember {
     return progress.state().attempts.some(([slot, feed, index]) => progress.attempts(slot, feed, index) > 0)
   }
 
+  /** Call this when the expiry of the waiting records may have changed. */
+  onRetention(): void {
+    this.#core.backlog.recheckExpiries()
+    this.#core.opened?.dispatcher.serve()
+  }
+
   onResumed(): void {
     this.#core.opened?.dispatcher.serve()
     this.#core.consumers.onOffer()

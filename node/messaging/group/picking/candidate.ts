@@ -15,6 +15,7 @@ export interface Candidate extends NamedRecord {
   readonly slot: number
   readonly priority: number
   readonly expires: number | undefined
+  readonly expiresNow?: (() => number) | undefined
   readonly bytes: number
   /** The record's message group, or its key if keys are ordered. The records of a group are delivered in order. */
   readonly group: string | undefined

@@ -11,6 +11,7 @@ import type { RecordBatch } from '../../../base/wire/record.ts'
 import { OpenedRecord, recordsOf } from '../../topic/message.ts'
 import type { FeedMerge } from '../delivery/feed-merge.ts'
 import type { OpenRecords, OpenRecordsOptions } from '../delivery/open-records.ts'
+import { expiryOf } from '../delivery/queued-record.ts'
 import { correctedAttributes, type SenderClockOptions } from '../delivery/send-attributes.ts'
 import type { Candidate } from './candidate.ts'
 
@@ -94,9 +95,10 @@ export class Finder {
   }
 
   /** Whether the record was acknowledged, has expired, or was removed by retention. `now` is the wall-clock time. */
-  isGone({ slot, feed, seq, index, expires, refusals }: Candidate, now: number): boolean {
+  isGone(candidate: Candidate, now: number): boolean {
+    const { slot, feed, seq, index, refusals } = candidate
     const { progress, log } = this.#parts
-    if (progress.isDone(slot, feed, index) || (expires !== undefined && expires <= now)) return true
+    if (progress.isDone(slot, feed, index) || expiryOf(candidate) <= now) return true
     return refusals > 0 && log.offsetOf(feed, seq) === undefined
   }
 
@@ -177,6 +179,7 @@ export class Finder {
         // Priorities must not reorder the records of a group.
         priority: (group === undefined ? attributes.priority : undefined) ?? limits.queuePriority,
         expires: attributes.expires,
+        expiresNow: attributes.expiresNow,
         bytes: records.value(i).length,
         group,
         retryAt: attributes.notBefore ?? 0,

@@ -7,6 +7,7 @@ import { sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { SteadyClock } from '../../../storage/feed/steady.ts'
 import type { Delivery } from '../delivery/delivery.ts'
+import { expiryOf } from '../delivery/queued-record.ts'
 import { WakeTimer } from '../delivery/wake-timer.ts'
 import type { Candidate, PickedRecord, Taker } from './candidate.ts'
 import { Choice, type ChoiceInput, type Standing } from './choice.ts'
@@ -72,8 +73,9 @@ export class Picker {
   }
 
   /** Called for each candidate that leaves the finder. */
-  readonly onRemoved = ({ group, taken, expires }: Candidate): void => {
-    const hasExpired = expires !== undefined && expires <= this.#parts.wallTime()
+  readonly onRemoved = (candidate: Candidate): void => {
+    const { group, taken } = candidate
+    const hasExpired = expiryOf(candidate) <= this.#parts.wallTime()
     if (group !== undefined && taken === undefined && !hasExpired) this.#disown(group)
   }
 

@@ -62,6 +62,8 @@ export class QueueLeader {
   #state: 'loading' | 'open' | 'closed' = 'loading'
   #wake: Timer | undefined
   #tidiedAt = 0
+  /** Identifies the retention period from which the expiries in the index were derived. */
+  #retainedSince: number | undefined
 
   /** A new leader's registers include all changes that it will commit, so the book can be opened at once. */
   constructor(logs: Logs, host: QueueHost, partition: Partition, queue: QueueLog) {
@@ -234,6 +236,33 @@ export class QueueLeader {
     this.rules = host.rulesOf(queue.name)
     this.isPaused = host.isPaused(queue.name)
     this.book.index.reoffersFirst = queue.isFifo && this.settings.keepInFlight === true
+    if (this.#retainedSince === this.rules.retention?.since) return
+    this.#retainedSince = this.rules.retention?.since
+    if (this.book.index.size === 0) return
+    this.book.index.clearExpiries()
+    this.run('apply a retention period', this.#readExpiries())
+  }
+
+  /** Reads the expiry of each indexed message again. A message cannot expire until it has been read. */
+  async #readExpiries(): Promise<void> {
+    const { book, logs, partition } = this
+    const [since, end] = [this.#retainedSince, partition.stored.contents.end]
+    let next = 0
+    const read = async () => {
+      const { committedEnd } = this
+      await this.reader.each(book.index.offsets(next), committedEnd, (offset, { records, head }, at) => {
+        if (since !== this.#retainedSince) return 'stop'
+        const expires = this.sends.expiryOf(records.headers(at, ownPrefix), head.fields.time + records.timeDelta(at))
+        if (expires !== undefined) book.index.setExpiry(offset, expires)
+        return undefined
+      })
+      next = committedEnd
+    }
+    for (;;) {
+      await this.attempt('apply a retention period', read())
+      if (next >= end || since !== this.#retainedSince || !this.isCurrent) return
+      await logs.clock.tasks.sleep(limits.logTickMs)
+    }
   }
 
   #advance(): void {

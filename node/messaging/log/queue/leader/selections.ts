@@ -1,9 +1,11 @@
 /** Finds the messages that match the selectors of consumers. A new selector reads the queue's backlog once. */
+
 import { limits } from '../../../../base/limits.ts'
 import type { Selector } from '../../../../base/message/selector/selector.ts'
 import { checkWhere } from '../../../../base/message/where.ts'
 import { getOrAdd } from '../../../../base/wire/maps.ts'
 import type { Selection } from '../../../group/index/queue-index.ts'
+import { asOriginal } from '../../../topic/compaction-copy.ts'
 import { OpenedRecord } from '../../../topic/message.ts'
 import { OffsetSet } from '../../group/offset-set.ts'
 import type { QueueLeader } from './leader.ts'
@@ -55,7 +57,7 @@ export class Selections {
     search.isReading = true
     try {
       await reader.each(book.index.offsets(search.end), committedEnd, (offset, opened, at) => {
-        if (search.selector?.matches(new OpenedRecord(opened, at)) === false) return
+        if (search.selector?.matches(new OpenedRecord(asOriginal(opened, at), at)) === false) return
         search.matches.add(offset, offset + 1)
         book.index.offer(search.selection, offset)
       })

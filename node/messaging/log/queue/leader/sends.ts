@@ -6,6 +6,7 @@ import { type RecordInput, recordSize } from '../../../../base/wire/body.ts'
 import { scopedId } from '../../../group/delivery/duplicates.ts'
 import { behindMsMin, type SendAttributes } from '../../../group/delivery/send-attributes.ts'
 import { attributesIn } from '../../../queue/headers.ts'
+import { expiryUnder } from '../../../queue/retention.ts'
 import { originalIn, withoutCopyHeader } from '../../../topic/compaction-copy.ts'
 import { peerOf, type ReplicaId } from '../../consensus/replica-id.ts'
 import type { Append, OnOutcomes, Screen } from '../../replica/lead.ts'
@@ -69,7 +70,7 @@ export class Sends implements Screen {
     const { book, loans, absorber, now } = this.#leader
     const { key, value, headers = noHeaders } = record
     const attributes = attributesIn(headers)
-    const { priority = limits.queuePriority, expires, tenant, notBefore = 0, dedupId } = attributes
+    const { priority = limits.queuePriority, tenant, notBefore = 0, dedupId } = attributes
     const [id, original] = [this.#idOf(key, attributes), originalIn(headers)]
     // An outage can delay the peer that finishes a commit, so each new leader starts the window of such an id again.
     const sentAt = dedupId?.startsWith(commitDedupPrefix) ? now : (original?.time ?? time)
@@ -82,8 +83,14 @@ export class Sends implements Screen {
     else {
       const note = (kind === 'new' ? undefined : book.storedNoteOf(offset)) ?? loans.noteOfMoved(Number(moved))
       const lane = this.#laneOf(key, attributes)
+      const expires = this.expiryOf(headers, time)
       loans.add(offset, { bytes: value.length, priority, expires, tenant, lane }, notBefore, note)
     }
+  }
+
+  expiryOf(headers: Headers, storedAt: number): number | undefined {
+    const { expires: until } = attributesIn(headers)
+    return until === undefined ? undefined : expiryUnder(this.#leader.rules.retention, { headers, until, storedAt })
   }
 
   /** As in RabbitMQ, dead letters that no queue has taken yet count towards the limit. */
