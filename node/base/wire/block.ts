@@ -201,13 +201,18 @@ export function recordsOfBlock(block: Uint8Array, first: number = readInt64(buff
   const stored = entryIn(bytes)
   if (stored !== undefined) return recordsOfEntry(stored.entry, first)
   const cursor = cursorOf(bytes)
-  const time = bytes.readUInt16BE(at.attributes) & flags.isAppendTime ? readInt64(bytes, at.timeMax) : undefined
+  const time = hasAppendTime(bytes) ? readInt64(bytes, at.timeMax) : undefined
   const records: BlockRecord[] = []
   for (let left = bytes.readInt32BE(at.count); left > 0; left--) {
     cursor.next()
     records.push(cursor.record(first, time))
   }
   return records
+}
+
+/** Whether the block's records all have the time at which a peer received the block. */
+export function hasAppendTime(block: Uint8Array): boolean {
+  return (buffer(block).readUInt16BE(at.attributes) & flags.isAppendTime) !== 0
 }
 
 /** Sets a block's latest time. With `isAppendTime`, that time replaces the producer's time in every record. */

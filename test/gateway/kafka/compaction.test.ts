@@ -1,6 +1,6 @@
 /** Compaction together with compression, transactions, retention, deleted records, lookups and sizes. */
 import * as assert from 'uvu/assert'
-import { blockHeaderOf, recordsOfBlock } from '../../../node/base/wire/block.ts'
+import { blockHeaderOf, hasAppendTime, recordsOfBlock } from '../../../node/base/wire/block.ts'
 import { blockCompressions } from '../../../node/base/wire/block-compression.ts'
 import { peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
@@ -102,6 +102,28 @@ const stories = {
     await client.send('deleteRecords', { topics: [{ name: topic, partitions: [{ offset: 2_600 }] }] })
     assert.equal(await found(), [2_600, 2_600, -1, 3_000])
     assert.ok((await sizeOf(client, topic)) < size / 2)
+  },
+
+  async timestamps(client, topic) {
+    await create(client, topic, { 'cleanup.policy': 'compact' })
+    const typed = async () =>
+      (await batchesOf(client, topic)).flatMap((batch) =>
+        recordsOfBlock(batch).map(({ offset, time }) => [offset, time, hasAppendTime(batch)]),
+      )
+    for (const [at, type] of ['LogAppendTime', 'LogAppendTime', 'CreateTime', 'LogAppendTime'].entries()) {
+      await alter(client, 'topic', topic, { 'message.timestamp.type': type })
+      const records = [0, 0, 1, 2].map((key, time) => ({ key: `${at}.${key}`, value: '', time }))
+      await produce(client, topic, records, { compression: 'gzip' })
+    }
+    const expected = (await typed()).filter(([offset]) => offset % 4 > 0)
+    assert.is(expected.filter(([, time, isAppendTime]) => isAppendTime && time > 3).length, 9)
+    await alter(client, 'topic', topic, eager)
+    await until(async () => (await typed()).length === 12, 30_000, 'compaction')
+    assert.equal(await typed(), expected)
+    // The next compaction reads these records from the snapshot.
+    await produce(client, topic, twice('later'))
+    await until(async () => (await typed())[12]?.[0] === 17, 30_000, 'the next compaction')
+    assert.equal((await typed()).slice(0, 12), expected)
   },
 
   async tombstones(client, topic) {

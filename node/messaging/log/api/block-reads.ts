@@ -1,6 +1,15 @@
 /** Reads a replica's records as blocks, and finds records by time. See docs/architecture/log-blocks.md, "Reading". */
 import type { CodecName } from '../../../base/types.ts'
-import { blockAt, blockHeaderOf, encodeBlock, encodeMarker, entryIn, recordsOfBlock } from '../../../base/wire/block.ts'
+import {
+  blockAt,
+  blockHeaderOf,
+  encodeBlock,
+  encodeMarker,
+  entryIn,
+  recordsOfBlock,
+  setBlockTime,
+} from '../../../base/wire/block.ts'
+import type { BlockRecord } from '../../../base/wire/block-record.ts'
 import type { Partition } from '../replica/partition.ts'
 import { exactRecordOf } from '../state/block-part.ts'
 import { blocksOf, type LogPart } from '../state/log-part.ts'
@@ -79,10 +88,12 @@ async function* blocksFrom(
     const stored = await partition.batchAt(next)
     const blocks = stored && blocksOf(stored.batch)
     if (stored === undefined || blocks === undefined) {
-      const found = await encodedFrom(partition, next, tombstones)
-      if (found === undefined) return
-      next = found.next
-      yield found
+      const part = await partition.read(next, partition.stored.chain.committedEnd)
+      if (part === undefined) return
+      for (const found of encodedFrom(part, next, tombstones)) {
+        next = found.next
+        yield found
+      }
       continue
     }
     let first = stored.offset
@@ -103,20 +114,24 @@ function forKafka(block: Uint8Array, first: number): Uint8Array[] {
   return [encodeBlock(recordsOfBlock(block, first), { first, next: first + span, ...transaction })]
 }
 
-/** Reads records that are not stored as a producer's block: appended records, and records that compaction has kept. */
-async function encodedFrom(
-  partition: Partition,
-  offset: number,
-  tombstones: CodecName | undefined,
-): Promise<Found | undefined> {
-  const part = await partition.read(offset, partition.stored.chain.committedEnd)
-  if (part === undefined) return undefined
-  const from = part.indexFrom(offset)
-  if (from === part.count) return { parts: fillerAt(part.next - 1), next: part.next }
-  const [first, next] = [part.offsetOf(from), part.offsetOf(part.count - 1) + 1]
-  if (part.block !== undefined) return { parts: [part.block], next }
-  const records = Array.from({ length: part.count - from }, (_, at) => exactRecordOf(part, from + at, tombstones))
-  return { parts: [encodeBlock(records, { first, next })], next }
+/** Encodes records that are not stored as a producer's block: appended records, and records that compaction has kept. */
+function* encodedFrom(part: LogPart, offset: number, tombstones: CodecName | undefined): Generator<Found> {
+  const { count, block, isAppendTime } = part
+  let from = part.indexFrom(offset)
+  if (from === count) yield { parts: fillerAt(part.next - 1), next: part.next }
+  else if (block !== undefined && isAppendTime === undefined)
+    yield { parts: [block], next: part.offsetOf(count - 1) + 1 }
+  else
+    while (from < count) {
+      // A block has only one append time.
+      const appendTimeOf = (at: number) => (isAppendTime?.(at) ? part.timeOf(at) : undefined)
+      const [first, time, records] = [part.offsetOf(from), appendTimeOf(from), [] as BlockRecord[]]
+      while (from < count && appendTimeOf(from) === time) records.push(exactRecordOf(part, from++, tombstones))
+      const next = part.offsetOf(from - 1) + 1
+      const encoded = encodeBlock(records, { first, next })
+      if (time !== undefined) setBlockTime(encoded, time, true)
+      yield { parts: [encoded], next }
+    }
 }
 
 /**

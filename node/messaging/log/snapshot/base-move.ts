@@ -126,7 +126,7 @@ export class BaseMove {
           const record = exactRecordOf(part, at, this.#codec)
           if (block?.hasRoomFor(record) === false) yield block
           if (!block?.hasRoomFor(record)) block = new KeptBlock(record)
-          block.add(record, part.compression)
+          block.add(record, part.compression, part.isAppendTime?.(at))
           continue
         }
         const { records } = part

@@ -5,7 +5,14 @@
 import { limits } from '../../../base/limits.ts'
 import type { Headers, PeerId } from '../../../base/types.ts'
 import { bisect } from '../../../base/wire/bisect.ts'
-import { type BlockHeader, blockHeaderOf, encodeBlock, recompressed, recordsOfBlock } from '../../../base/wire/block.ts'
+import {
+  type BlockHeader,
+  blockHeaderOf,
+  encodeBlock,
+  hasAppendTime,
+  recompressed,
+  recordsOfBlock,
+} from '../../../base/wire/block.ts'
 import type { BlockCompression } from '../../../base/wire/block-compression.ts'
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
 import { BodyBuilder, recordSize } from '../../../base/wire/body.ts'
@@ -27,8 +34,10 @@ export interface LogPart {
   readonly exact?: readonly BlockRecord[]
   /** How the block of these records is compressed. */
   readonly compression?: BlockCompression
-  /** Set for a piece of a snapshot that is a block. Consumers can receive the block as it is. */
+  /** Set for a piece of a snapshot that is a block. Without `isAppendTime`, consumers can receive the block as it is. */
   readonly block?: Uint8Array
+  /** Set if the time of some records is Kafka's `LogAppendTime`. */
+  readonly isAppendTime?: (at: number) => boolean
   /** The number of records that are visible to readers. */
   readonly count: number
   /** The offset at which a reader continues after this part. */
@@ -78,6 +87,7 @@ export function* partsOf(
       yield {
         ...partOfRecords(isHidden(header, first) ? [] : recordsOfBlock(block, first), next),
         compression: header.compression,
+        ...(hasAppendTime(block) && { isAppendTime: () => true }),
         author,
         seq: fields.seq,
       }
@@ -119,7 +129,11 @@ interface KeptRecord {
   readonly value: Uint8Array
 }
 
-const fields = { records: 5, count: 6, time: 7, offsets: 8, block: 9 } as const
+/**
+ * `appendTimes` has one bit for each record of `block`. The block's own flag would give all records the same time.
+ * Fields 10 to 12 belong to the snapshot's metadata.
+ */
+const fields = { records: 5, count: 6, time: 7, offsets: 8, block: 9, appendTimes: 13 } as const
 const offsetBytes = 6
 
 /** Collects a snapshot's records, in offset order, until they fill one piece. */
@@ -162,6 +176,8 @@ export class KeptPiece {
 export class KeptBlock {
   readonly first: number
   readonly #records: BlockRecord[] = []
+  /** The indexes of the records that have an append time. */
+  readonly #appendTimes: number[] = []
   #bytes = 0
   #items = 0
   #compression: BlockCompression = 'none'
@@ -175,8 +191,13 @@ export class KeptBlock {
     return isNear && this.#bytes < limits.logBasePieceBytes && this.#items + headers.length < limits.blockItemsMax
   }
 
-  add({ offset, time, key, value, headers }: BlockRecord, compression: BlockCompression = 'none'): void {
+  add(
+    { offset, time, key, value, headers }: BlockRecord,
+    compression: BlockCompression = 'none',
+    isAppendTime = false,
+  ): void {
     if (compression !== 'none') this.#compression = compression
+    if (isAppendTime) this.#appendTimes.push(this.#records.length)
     // Copy the fields, because each of them would keep a whole decompressed block in memory.
     const copyOf = <B extends Uint8Array | null>(bytes: B) => {
       this.#bytes += 2 + (bytes?.length ?? 0)
@@ -189,7 +210,11 @@ export class KeptBlock {
 
   encode(): Uint8Array {
     const block = encodeBlock(this.#records, { first: this.first, next: (this.#records.at(-1)?.offset ?? 0) + 1 })
-    return new MessageWriter().bytes(fields.block, recompressed(block, this.#compression)).finish()
+    const out = new MessageWriter().bytes(fields.block, recompressed(block, this.#compression))
+    if (this.#appendTimes.length === 0) return out.finish()
+    const bits = Buffer.alloc(Math.ceil(this.#records.length / 8))
+    for (const at of this.#appendTimes) bits[at >> 3] = bits.readUInt8(at >> 3) | (1 << (at & 7))
+    return out.bytes(fields.appendTimes, bits).finish()
   }
 }
 
@@ -201,7 +226,13 @@ export function keptPartOf(piece: Uint8Array, next: number): KeptPart | undefine
   const m = new MessageReader(piece)
   if (m.has(fields.block)) {
     const block = m.bytes(fields.block)
-    return { ...partOfRecords(recordsOfBlock(block), next), block, compression: blockHeaderOf(block).compression }
+    const bits = m.has(fields.appendTimes) ? m.bytes(fields.appendTimes) : undefined
+    return {
+      ...partOfRecords(recordsOfBlock(block), next),
+      block,
+      compression: blockHeaderOf(block).compression,
+      ...(bits && { isAppendTime: (at) => ((bits[at >> 3] ?? 0) & (1 << (at & 7))) !== 0 }),
+    }
   }
   if (!m.has(fields.records)) return undefined
   const count = m.int(fields.count)
