@@ -80,6 +80,11 @@ export class ScopeLogs {
     return this.#logs.backlogs.defaults.set(this.#guard.namespace, settings)
   }
 
+  /** The number of members that can store a replica. */
+  get places(): number {
+    return this.#logs.copies.places
+  }
+
   byId(id: string, right: Wanted): BrokerLog | undefined {
     const name = this.#nameOf(id)
     return name === undefined ? undefined : this.find(name, right)
@@ -191,6 +196,19 @@ export class BrokerLog {
     await this.#logs.store(this.#entry, settings)
   }
 
+  /**
+   * Gives partitions more replicas. A count of undefined withdraws that, unless the replicas already vote. Gateways must
+   * offer this method only to administrators.
+   */
+  async addReplicas(counts: ReadonlyMap<number, number | undefined>): Promise<void> {
+    const { settings } = this
+    const moreReplicas = { ...settings.moreReplicas }
+    for (const [number, count] of counts)
+      if (count === undefined) delete moreReplicas[number]
+      else moreReplicas[number] = count
+    await this.#logs.store(this.#entry, { ...settings, moreReplicas })
+  }
+
   /** Resolves with the end offset of each partition. */
   async terminate(): Promise<number[]> {
     this.#require('configure')
@@ -248,6 +266,11 @@ export class BrokerPartition {
       .votersOf(this.#topic)
       .map((voter) => ({ peer: peerOf(voter), isThere: this.#logs.isThere(voter) }))
     return { leader: this.#logs.leaderOf(this.#topic), voters }
+  }
+
+  /** Asks the leader for the voters. Resolves with an empty list if they are unknown. */
+  async voters(): Promise<PeerId[]> {
+    return ((await this.#logs.view(this.#topic))?.voters ?? []).map(peerOf)
   }
 
   append(block: Uint8Array, timeoutMs: number): Promise<number> {

@@ -1300,4 +1300,31 @@ export const apis = {
       configResources: ['[]', { resourceName: 'string', resourceType: 'int8 from=1 default=16' }],
     },
   },
+  alterPartitionReassignments: {
+    key: 45,
+    min: 0,
+    max: 1,
+    flexible: 0,
+    request: {
+      timeoutMs: 'int32 default=60000',
+      allowReplicationFactorChange: 'bool from=1 default=true',
+      topics: [
+        '[]',
+        { name: 'string', partitions: ['[]', { partitionIndex: 'int32', replicas: '[]int32? default=null' }] },
+      ],
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      allowReplicationFactorChange: 'bool from=1 default=true',
+      errorCode: 'int16',
+      errorMessage: 'string?',
+      responses: [
+        '[]',
+        {
+          name: 'string',
+          partitions: ['[]', { partitionIndex: 'int32', errorCode: 'int16', errorMessage: 'string?' }],
+        },
+      ],
+    },
+  },
 } as const

@@ -9,6 +9,7 @@ import { groupHandlers } from './groups.ts'
 import { metadataHandlers } from './metadata.ts'
 import { offsetHandlers } from './offsets.ts'
 import { produceHandlers } from './produce.ts'
+import { reassignmentHandlers } from './reassignments.ts'
 import { replicaAdminHandlers } from './replica-admin.ts'
 import { scramHandlers } from './scram-admin.ts'
 import type { Handlers } from './session.ts'
@@ -30,6 +31,7 @@ export const handlers: Handlers<SessionApi> = {
   ...aclHandlers,
   ...scramHandlers,
   ...replicaAdminHandlers,
+  ...reassignmentHandlers,
 }
 
 export const apiNames: ReadonlyMap<number, ApiName> = new Map(

@@ -8,7 +8,7 @@ const logDir = '/grapevine'
 const quorumTopic = '__cluster_metadata'
 
 export const replicaAdminHandlers: Handlers<
-  'describeLogDirs' | 'alterReplicaLogDirs' | 'electLeaders' | 'listPartitionReassignments' | 'describeQuorum'
+  'describeLogDirs' | 'alterReplicaLogDirs' | 'electLeaders' | 'describeQuorum'
 > = {
   describeLogDirs: ({ topics: asked }, { session }) =>
     attempt(() => {
@@ -61,8 +61,6 @@ export const replicaAdminHandlers: Handlers<
       })
       return { replicaElectionResults: all }
     }),
-
-  listPartitionReassignments: () => ({ errorMessage: null }),
 
   /** The coordinator's log stands in for the metadata log of Kafka's controllers. */
   describeQuorum: (_, { session }) =>

@@ -2,15 +2,48 @@
 import { isDeepStrictEqual } from 'node:util'
 import * as assert from 'uvu/assert'
 import { brokerOf } from '../../../node/gateway/contract.ts'
+import { nodeIdOf } from '../../../node/gateway/kafka/cluster.ts'
 import { acquainted, addressesOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { addressOf, alter, configsOf, connect, create, nameOfCode, produce } from './tools.ts'
+import { addressOf, alter, configsOf, connect, contentsOf, create, nameOfCode, produce } from './tools.ts'
 
 const test = suite('kafka cluster')
 
+/** Gives a partition with one replica three, and then stops its first replica. */
+async function reassign(peers, clients) {
+  const [admin] = clients
+  const replicasOf = async (client) =>
+    (await client.send('metadata', { topics: [{ name: 'r' }] })).topics[0].partitions.map((each) => each.replicaNodes)
+  const assign = async (replicas, { partitionIndex = 0, allowReplicationFactorChange = true } = {}) => {
+    const topics = [{ name: 'r', partitions: [{ partitionIndex, replicas }] }]
+    const { responses } = await admin.send('alterPartitionReassignments', { topics, allowReplicationFactorChange })
+    return nameOfCode(responses[0].partitions[0].errorCode)
+  }
+  const pending = async () => (await admin.send('listPartitionReassignments', { topics: null })).topics
+  await create(admin, 'r', {}, { numPartitions: 2, replicationFactor: 1 })
+  await produce(admin, 'r', [{ key: 'a', value: '1' }])
+  const ids = peers.map(({ id }) => nodeIdOf(id))
+  const [[first]] = await replicasOf(admin)
+  const others = ids.filter((id) => id !== first)
+  for (const wrong of [[], [first, first, others[0]], [first, others[0], 7], [others[0]], [first, others[0]]])
+    assert.is(await assign(wrong), 'INVALID_REPLICA_ASSIGNMENT', `${wrong}`)
+  assert.is(await assign(ids, { allowReplicationFactorChange: false }), 'INVALID_REPLICATION_FACTOR')
+  assert.is(await assign(ids, { partitionIndex: 2 }), 'UNKNOWN_TOPIC_OR_PARTITION')
+  assert.equal([await assign([first]), await assign(null), await pending()], ['OK', 'NO_REASSIGNMENT_IN_PROGRESS', []])
+
+  assert.is(await assign(ids), 'OK')
+  await until(async () => (await pending()).length === 0, 30_000, 'the reassignment to end')
+  const counts = async () => (await replicasOf(admin)).map(({ length }) => length).join()
+  await until(async () => (await counts()) === '3,1', 30_000, 'three replicas of one partition')
+  await peers[ids.indexOf(first)].close()
+  const survivor = clients[ids.indexOf(others[0])]
+  await until(async () => (await produce(survivor, 'r', [{ key: 'b', value: '2' }])) === 'OK', 30_000, 'a new leader')
+  assert.ok((await contentsOf(survivor, 'r')).startsWith('a=1 b=2'))
+}
+
 test(
-  'brokers have racks and sizes, list each group once, and keep concurrent changes of configs',
+  'brokers have racks and sizes, list each group once, keep concurrent changes of configs, and add replicas',
   async ({ use }) => {
     const first = await peerOf(use, { zone: 'a' })
     const join = await addressesOf(first)
@@ -66,6 +99,7 @@ test(
       const { maxBytes, maxAgeMs, pulsar } = logs[at].find('t', 'see').settings
       return [maxBytes, maxAgeMs, pulsar]
     })
+    await reassign(peers, clients)
   },
   { deadlineMs: 120_000 },
 )

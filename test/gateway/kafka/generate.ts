@@ -14,7 +14,7 @@ const served =
   AlterConfigs SaslAuthenticate CreatePartitions DeleteGroups IncrementalAlterConfigs ListPartitionReassignments
   OffsetDelete DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupHeartbeat
   ConsumerGroupDescribe DescribeTopicPartitions DescribeLogDirs AlterReplicaLogDirs ElectLeaders DescribeQuorum
-  DescribeUserScramCredentials AlterUserScramCredentials ListConfigResources`.split(/\s+/)
+  DescribeUserScramCredentials AlterUserScramCredentials ListConfigResources AlterPartitionReassignments`.split(/\s+/)
 /** Only brokers send the later versions. */
 const versionMax: Record<string, number> = { AddPartitionsToTxn: 3 }
 

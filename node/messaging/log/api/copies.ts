@@ -1,9 +1,10 @@
-/** Waits until more replicas have a record than its commit needed. */
+/** Counts the replicas of a partition, and waits until more of them have a record than its commit needed. */
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { expecting } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import type { Members } from '../../../cluster/members/members.ts'
+import { partitionOf } from '../catalog/entries.ts'
 import type { Logs } from '../logs.ts'
 import type { LeaderCall } from '../transport/leader-calls.ts'
 
@@ -30,6 +31,21 @@ export class Copies {
     })
   }
 
+  /** The number of replicas that the partition should have. */
+  wanted(topic: TopicName): number {
+    const entry = this.#logs.entries.ofTopic(topic)
+    if (entry === undefined) return 1
+    return Math.max(entry.replicas, this.#logs.settings(entry).moreReplicas?.[partitionOf(topic)] ?? 0)
+  }
+
+  /** The number of members that can store a replica. */
+  get places(): number {
+    return Math.max(
+      this.#members.expectedDisks,
+      this.#members.cards().filter(({ storage }) => storage === 'disk').length,
+    )
+  }
+
   /** Only a voter has links to all other replicas, so any other peer cannot tell before the append. */
   lacks(topic: TopicName, count: number): boolean {
     const logs = this.#logs
@@ -53,9 +69,8 @@ export class Copies {
 
   /** Kafka also caps `min.insync.replicas` at the number of replicas. */
   #possible(topic: TopicName, count: number): number {
-    const { replicas = 1 } = this.#logs.entries.ofTopic(topic) ?? {}
     const members = Math.max(this.#members.expectedDisks, this.#logs.votersOf(topic).length)
-    return Math.min(count, replicas, members === 4 ? 3 : members)
+    return Math.min(count, this.wanted(topic), members === 4 ? 3 : members)
   }
 
   /** Rejects with `ConfirmTimeout` or `NoMajority`. */

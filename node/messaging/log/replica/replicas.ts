@@ -229,7 +229,7 @@ export class Replicas {
   }
 
   desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
-    const { replicas = 1, queue } = this.#logs.entries.ofTopic(topic) ?? {}
+    const [replicas, queue] = [this.#logs.copies.wanted(topic), this.#logs.entries.ofTopic(topic)?.queue]
     const hasBlocks = this.partitions.get(topic)?.stored.hasBlocks
     return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks, queue })
   }
