@@ -13,7 +13,7 @@ import { makeFolder } from './disk.ts'
 import { folderNotCreated } from './folder-access.ts'
 import { isDiskFull } from './log-tail.ts'
 import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
-import { compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
+import { compactCleared, compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
 
 interface PutGroup {
   readonly puts: { type: 'put'; key: string; value: Uint8Array }[]
@@ -57,6 +57,7 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
     await keepReserve(path)
     const freeBytes = () => freeBytesAt(path)
     const stopCompacting = clock && compactWhenQuiet(level, clock, freeBytes)
+    if (clock) compactCleared(level, clock, freeBytes)
     const state = reopenAfterFailure(level as unknown as StateDb, async () => (await freeBytes()) >= reopenBytes)
     return withClosedError(state, () => {
       stopCompacting?.()

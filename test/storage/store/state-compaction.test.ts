@@ -10,13 +10,15 @@ import { until } from '../../helper/until.ts'
 
 const test = suite('store')
 
+const tableSizesIn = (folder) =>
+  readdirSync(join(folder, 'state'))
+    .filter((name) => name.endsWith('.ldb'))
+    .map((name) => statSync(join(folder, 'state', name), { throwIfNoEntry: false })?.size ?? 0)
+
 test('a state that has become quiet keeps one table, without its deleted keys', async ({ dir }) => {
   const [folder, clock] = [dir(), handClock()]
   const state = await openState(folder, clock)
-  const tableSizes = () =>
-    readdirSync(join(folder, 'state'))
-      .filter((name) => name.endsWith('.ldb'))
-      .map((name) => statSync(join(folder, 'state', name), { throwIfNoEntry: false })?.size ?? 0)
+  const tableSizes = () => tableSizesIn(folder)
   await state.put('kept', Uint8Array.of(7))
   const keys = Array.from({ length: 200 }, (_, n) => `deleted-${n}`)
   for (const key of keys) await state.put(key, randomBytes(65_536))
@@ -32,6 +34,20 @@ test('a state that has become quiet keeps one table, without its deleted keys', 
   assert.equal(await state.keys().all(), ['kept'])
   await state.close()
   assert.is(clock.timers, 0)
+})
+
+test('a large range that is cleared leaves the disk, even in a large state', async ({ dir }) => {
+  const folder = dir()
+  const state = await openState(folder, handClock())
+  for (const prefix of ['former', 'present'])
+    for (let at = 0; at < 20; at++) await state.put(`${prefix}/${at}`, randomBytes(2 ** 20))
+  await state.clear({ gte: 'former/', lt: 'former/\uffff' })
+  const bytes = () => tableSizesIn(folder).reduce((sum, size) => sum + size, 0)
+  await until(() => bytes() < 21 * 2 ** 20, 60_000, 'the range to be compacted')
+  assert.is((await state.keys().all()).length, 20)
+  // Closing must tolerate a compaction that is about to start.
+  await state.clear({ gte: 'present/', lt: 'present/\uffff' })
+  await state.close()
 })
 
 test.run()
