@@ -31,6 +31,8 @@ export interface MeshUsersOptions {
   tell(entry: Entry): Promise<void>
   /** Resolves when this peer has fetched the registry from the cluster that it is joining. */
   met(): Promise<void>
+  /** Lists the members of earlier releases, which ignore ACLs. */
+  outdated(): readonly string[]
 }
 
 const flag = z.boolean().optional().describe('takes true or false')
@@ -111,11 +113,14 @@ export class MeshUsers implements Users {
     await Promise.all([...keys].map(([hash, its]) => this.#put(entryNameOf(scramEntries, name, hash), its, after)))
   }
 
-  /** Rejects with `InvalidOption` at the limit of ACLs. */
+  /** Rejects with `InvalidOption` at the limit of ACLs, and for a denial that a member would ignore. */
   async addAcl(acl: Acl): Promise<void> {
     const { acls } = this.accounts
     if (acls.count >= limits.kafkaAclsMax && !acls.has(acl))
       throw invalidOption('acl', `exceeds the limit of ${limits.kafkaAclsMax} ACLs: use prefixes, or delete some`)
+    const outdated = acl.isAllowed ? [] : this.#options.outdated()
+    if (outdated.length > 0)
+      throw invalidOption('acl', `denies, which earlier releases ignore: upgrade or remove ${outdated.join(', ')}`)
     await this.#put(aclEntryNameOf(acl), acl, 0)
   }
 

@@ -61,7 +61,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     },
   })
   onClose(() => membership.close())
-  const users = new MeshUsers({ registry: entries, random, clock, tell, met })
+  const users = new MeshUsers({ registry: entries, random, clock, tell, met, outdated: () => members.outdated() })
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })
