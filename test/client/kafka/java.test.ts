@@ -30,6 +30,15 @@ for (const { kind, type, revoked } of groups)
     ])
   })
 
+testWithJava(test, 'a group changes its protocol, and loses no record', async (tools, java) => {
+  const { bootstrap } = await clusterOf(tools)
+  const types = 'Classic Consumer Consumer Consumer Consumer Consumer Classic'
+  assert.equal(await run(tools, java(place('java/Rolling.java'), bootstrap)), [
+    `RangeAssignor: ${types}`,
+    `CooperativeStickyAssignor: ${types}`,
+  ])
+})
+
 testWithJava(test, 'Spring Kafka rolls back a failed listener and writes a dead letter', async (tools, java) => {
   const { bootstrap } = await clusterOf(tools)
   assert.equal(await run(tools, java(place('java/Spring.java'), bootstrap)), ['shipped: tea milk', 'dead: poison'])

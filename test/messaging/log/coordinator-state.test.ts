@@ -8,8 +8,7 @@ const test = suite('coordinator state')
 const group = '%2F/g'
 
 /** `records` is the journal. A new state on the same records is the next coordinator. */
-function stateOn(records = new Map()) {
-  const clock = { now: () => 0 }
+function stateOn(records = new Map(), clock = { now: () => 0 }) {
   const write = (...changes) => {
     for (const [key, value] of changes) {
       records.delete(key)
@@ -24,6 +23,7 @@ function stateOn(records = new Map()) {
     newProducer: () => producers++,
     logsOf: () => new Map([['log', 6]]),
     logsVersion: () => version,
+    hasLog: () => true,
   }
   return new CoordinatorState(parts, { write }, new Map(records))
 }
@@ -53,6 +53,24 @@ test('at the limit, a new transactional id replaces the idle id that was used le
   assert.equal(ids(), ['open', 'a', 'c'])
   for (const id of ['d', 'e']) await open(id)
   assert.is(await refusalOf(() => start('f')), 'full')
+})
+
+test('the offsets of an empty group and an idle transactional id stay for seven days', async () => {
+  const keptAfter = async (ms) => {
+    let now = 0
+    const state = stateOn(new Map(), { now: () => now })
+    state.commit({ group, member: { id: '', generation: -1 }, offsets: [{ partition: 'log.0', offset: 1 }] })
+    await state.startProducer({ id: 'p', timeoutMs: 1_000, producer: -1, epoch: -1 })
+    now = ms
+    state.tick()
+    return [
+      state.offsets({ group, partitions: null }).offsets.length,
+      state.transactions({ prefix: '' }).transactions.length,
+    ]
+  }
+  const weekMs = 7 * 86_400_000
+  assert.equal(await keptAfter(weekMs - 1), [1, 1])
+  assert.equal(await keptAfter(weekMs + 1), [0, 0])
 })
 
 /** Acts as a client does, one step at a time. `owned` has the partitions that it reads. */
