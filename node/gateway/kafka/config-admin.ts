@@ -99,6 +99,8 @@ async function alter(session: Session, resource: Resource, alteration: Alteratio
     applied(session, table, isWhole ? new Map() : current, changes)
   if (resourceType === resourceTypes.broker) {
     requireCluster(session, 'alterConfigs')
+    // A single broker has no configs to delete. Kafka's tool for reassignments deletes their throttles when it is done.
+    if (name !== '' && changes.every(({ configOperation }) => configOperation === operations.delete)) return {}
     if (name !== '') fail('INVALID_REQUEST', 'All brokers have the same configs: change them with --entity-default.')
     await alterBrokerConfigs(session, changed(brokerConfigs, brokerConfigsOf(session)), isOnlyChecked)
   } else if (resourceType === resourceTypes.group) {

@@ -34,6 +34,7 @@ async function reassign(peers, clients) {
 
   assert.is(await assign(ids), 'OK')
   await until(async () => (await pending()).length === 0, 30_000, 'the reassignment to end')
+  assert.is(await alter(admin, 'broker', String(first), { 'leader.replication.throttled.rate': null }), 'OK')
   const counts = async () => (await replicasOf(admin)).map(({ length }) => length).join()
   await until(async () => (await counts()) === '3,1', 30_000, 'three replicas of one partition')
   await peers[ids.indexOf(first)].close()
