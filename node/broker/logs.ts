@@ -197,8 +197,8 @@ export class BrokerLog {
   }
 
   /**
-   * Gives partitions more replicas. A count of undefined withdraws that, unless the replicas already vote. Gateways must
-   * offer this method only to administrators.
+   * Gives partitions more replicas. A count of undefined withdraws that, unless the replicas already vote. Gateways
+   * must offer this method only to administrators.
    */
   async addReplicas(counts: ReadonlyMap<number, number | undefined>): Promise<void> {
     const { settings } = this

@@ -24,7 +24,7 @@ async function reassign(peers, clients) {
   await create(admin, 'r', {}, { numPartitions: 2, replicationFactor: 1 })
   await produce(admin, 'r', [{ key: 'a', value: '1' }])
   const ids = peers.map(({ id }) => nodeIdOf(id))
-  const [[first]] = await replicasOf(admin)
+  const first = nodeIdOf((await peers[0].log('r').status()).state[0].voters[0].peer)
   const others = ids.filter((id) => id !== first)
   for (const wrong of [[], [first, first, others[0]], [first, others[0], 7], [others[0]], [first, others[0]]])
     assert.is(await assign(wrong), 'INVALID_REPLICA_ASSIGNMENT', `${wrong}`)

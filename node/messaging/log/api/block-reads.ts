@@ -114,7 +114,7 @@ function forKafka(block: Uint8Array, first: number): Uint8Array[] {
   return [encodeBlock(recordsOfBlock(block, first), { first, next: first + span, ...transaction })]
 }
 
-/** Encodes records that are not stored as a producer's block: appended records, and records that compaction has kept. */
+/** Encodes records that are not stored as a producer's block: appended records, and compacted records. */
 function* encodedFrom(part: LogPart, offset: number, tombstones: CodecName | undefined): Generator<Found> {
   const { count, block, isAppendTime } = part
   let from = part.indexFrom(offset)

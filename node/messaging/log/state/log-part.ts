@@ -34,7 +34,7 @@ export interface LogPart {
   readonly exact?: readonly BlockRecord[]
   /** How the block of these records is compressed. */
   readonly compression?: BlockCompression
-  /** Set for a piece of a snapshot that is a block. Without `isAppendTime`, consumers can receive the block as it is. */
+  /** Set for a piece of a snapshot that is a block. Without `isAppendTime`, consumers receive it as it is. */
   readonly block?: Uint8Array
   /** Set if the time of some records is Kafka's `LogAppendTime`. */
   readonly isAppendTime?: (at: number) => boolean
