@@ -109,7 +109,7 @@ function sendOf(message: AddressedMessage): TransactionSend {
     exchange,
     routes: subject === undefined ? [queue ?? route] : [],
     subject: subject === undefined ? undefined : { name: subject },
-    headers: { ...headersToResend(message.headers ?? {}), ...headersOf({ priority, stickyGroup }, 0) },
+    headers: { ...headersToResend(message.headers ?? {}, priority), ...headersOf({ priority, stickyGroup }, 0) },
     key: message.groupId,
     rank: priority ?? 0,
     expiresMs,

@@ -97,7 +97,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     // An application may resend a dead letter with all of its headers. `headersToResend` removes the headers that
     // applied only to the earlier send, such as its expiry time.
     const undelayed = options.delayMs === 0 && { [sendHeaders.notBefore]: noDelay }
-    const sent = { ...headersToResend(headers ?? {}), ...headersOf(asked, Date.now()), ...undelayed }
+    const kept = headersToResend(headers ?? {}, options.priority)
+    const sent = { ...kept, ...headersOf(asked, Date.now()), ...undelayed }
     const settings = { headers: sent, key: groupId, confirm, timeoutMs }
     if (own.overflow !== 'reject-publish' && own.engine !== 'log') return topic.publish(value, settings)
     const copy = copyOf(codec, value)

@@ -126,10 +126,10 @@ function readAttributes(headers: Headers): SendAttributes {
 const perSendHeaders: string[] = [notBefore, expires, expiresDead, sendHeaders.retained, dedup, dedupScope]
 const headersNotResent = new Set<string>([...Object.values(deadLetterHeaders), deathsHeader, level, ...perSendHeaders])
 
-export function headersToResend(headers: Headers): Headers {
-  return Object.fromEntries(
-    Object.entries(headers).filter(([name]) => !headersNotResent.has(name) && !name.startsWith(earlierPrefix)),
-  )
+/** With a new `priority`, the rank that the earlier sender gave is removed too. */
+export function headersToResend(headers: Headers, priority?: number): Headers {
+  const isKept = (name: string) => !headersNotResent.has(name) && (priority === undefined || name !== sendHeaders.rank)
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => isKept(name) && !name.startsWith(earlierPrefix)))
 }
 
 /**

@@ -189,7 +189,7 @@ export class PublicQueue<T> implements Queue<T> {
       // An application may resend a dead letter together with all of its headers. Remove the headers that apply only to
       // the earlier send, such as the dead-letter headers and the expiry.
       headers: {
-        ...headersToResend(headers ?? {}),
+        ...headersToResend(headers ?? {}, options.priority),
         ...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }, heldMs),
       },
       ...(groupId !== undefined && { key: groupId }),

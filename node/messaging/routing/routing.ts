@@ -353,7 +353,7 @@ export class Routing {
     const bytes = codec.encode(value)
     const found = this.#table.route(exchange, [{ route, key, headers: options.headers ?? {} }])
     const { groupId, headers: given, confirm, timeoutMs, expiresMs } = sending
-    const common: Record<string, string> = given === undefined ? {} : headersToResend(given)
+    const common: Record<string, string> = given === undefined ? {} : headersToResend(given, options.priority)
     common[routingHeaders.exchange] = exchange
     if (route !== '') common[routingHeaders.route] = route
     const settings: PublishOptions = {}

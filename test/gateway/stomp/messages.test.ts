@@ -171,6 +171,16 @@ test("selectors see the sender's priority and the id that a browser shows, in ev
   }
 })
 
+test('a message that an application forwards with a new priority has that priority', async ({ use }) => {
+  const server = await serverOf(use)
+  const client = await StompClient.to(use, server)
+  await client.ask('SEND', { destination: '/queue/in', priority: '9' }, '1')
+  const [{ value, headers }] = await server.peer.queue('in').receive({ waitMs: 10_000 })
+  await server.peer.queue('out').send(value, { headers, priority: 2 })
+  await client.ask('SUBSCRIBE', { destination: '/queue/out', id: 'out' })
+  assert.is((await client.next()).headers.priority, '2')
+})
+
 test('the frames of a script that does not wait for answers all take effect', async ({ use }) => {
   const server = await serverOf(use)
   const sends = ['a', 'b'].map((text) => frameOf('SEND', jobs, text))
