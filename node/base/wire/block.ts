@@ -34,9 +34,22 @@ const at = {
   count: 57,
 } as const
 export const blockHeaderBytes = 61
-const flags = { compression: 7, isAppendTime: 8, isTransactional: 16, isMarker: 32, hasEntry: 0x4000 } as const
-/** A block with a Pulsar entry gives two fields of the header another meaning, and adds one field. */
-const entryAt = { writerEpoch: at.leaderEpoch, sequence: at.firstTime, after: 61, entry: 69 } as const
+const flags = {
+  compression: 7,
+  isAppendTime: 8,
+  isTransactional: 16,
+  isMarker: 32,
+  hasWriter: 0x2000,
+  hasEntry: 0x4000,
+} as const
+/** A block with a Pulsar entry gives some fields of the header another meaning, and adds one field. */
+const entryAt = {
+  writerEpoch: at.leaderEpoch,
+  sequence: at.firstTime,
+  writer: at.sequence,
+  after: 61,
+  entry: 69,
+} as const
 export const entryBlockHeaderBytes: number = entryAt.entry
 const formatVersion = 2
 
@@ -65,6 +78,8 @@ export interface EntryHeader {
   /** For a deduplicated producer: the entry's highest sequence id, and that of the entry that it sent before, or -1. */
   readonly sequence: bigint
   readonly after: bigint
+  /** The id of the deduplicated producer, if the block's `producer` names a transaction instead. */
+  readonly writer?: number | undefined
 }
 
 export class BlockCorrupt extends WireError {}
@@ -88,16 +103,17 @@ export function blockHeaderOf(block: Uint8Array): BlockHeader {
     isTransactional: (attributes & flags.isTransactional) !== 0,
     marker: attributes & flags.isMarker ? (isCommit ? 'commit' : 'abort') : undefined,
     compression,
-    entry: attributes & flags.hasEntry ? entryHeaderOf(bytes) : undefined,
+    entry: attributes & flags.hasEntry ? entryHeaderOf(bytes, attributes) : undefined,
   }
 }
 
-function entryHeaderOf(block: Buffer): EntryHeader {
+function entryHeaderOf(block: Buffer, attributes: number): EntryHeader {
   if (block.length < entryAt.entry) throw new BlockCorrupt('a batch is shorter than its header')
   return {
     writerEpoch: block.readInt32BE(entryAt.writerEpoch),
     sequence: readBigInt64(block, entryAt.sequence),
     after: readBigInt64(block, entryAt.after),
+    writer: attributes & flags.hasWriter ? readInt64(block, entryAt.writer) : undefined,
   }
 }
 
@@ -125,13 +141,15 @@ export function encodeEntryBlock(entry: Uint8Array, options: EntryBlockOptions):
   header.setInt32(entryAt.writerEpoch, options.writerEpoch)
   header.setUint8(at.version, formatVersion)
   header.setUint32(at.checksum, options.checksum)
-  header.setUint16(at.attributes, flags.hasEntry | (options.transaction ? flags.isTransactional : 0))
+  const writerFlag = options.writer === undefined ? 0 : flags.hasWriter
+  header.setUint16(at.attributes, flags.hasEntry | writerFlag | (options.transaction ? flags.isTransactional : 0))
   header.setInt32(at.lastDelta, options.span - 1)
   header.setBigInt64(entryAt.sequence, options.sequence)
   writeInt64(headerBytes, at.timeMax, options.timeMax)
   writeInt64(headerBytes, at.producer, options.producer)
   header.setInt16(at.epoch, options.epoch)
-  header.setInt32(at.count, options.span)
+  // Without a writer, the low half of the field has the count, as in every other block.
+  writeInt64(headerBytes, entryAt.writer, options.writer ?? options.span)
   header.setBigInt64(entryAt.after, options.after)
   block.set(headerBytes)
   return block

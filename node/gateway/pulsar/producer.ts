@@ -200,12 +200,26 @@ export class Producer {
     const { topic, writerEpoch } = this.#open ?? fail('ServiceNotReady', 'the producer was closed')
     const { sequenceId, highestSequenceId = sequenceId, publishTime: timeMax, chunk = 0, chunks = 1 } = metadata
     // The chunks of a message share one sequence id.
-    const isDeduplicated = within === undefined && chunk >= chunks - 1 && this.#rulesOf(topic).deduplicates
+    const isDeduplicated = chunk >= chunks - 1 && this.#rulesOf(topic).deduplicates
     const sequence = higherOf(sequenceId, highestSequenceId)
     const after = this.#highest
     if (isDeduplicated && sequence > after) this.#highest = sequence
-    const { producer = isDeduplicated && sequence >= 0n ? this.#producer : -1, epoch = 0, transaction } = within ?? {}
-    const options = { producer, epoch, transaction, checksum, span, timeMax, writerEpoch, sequence, after, hasRoom }
+    const own = isDeduplicated && sequence >= 0n ? this.#producer : undefined
+    const { producer = own ?? -1, epoch = 0, transaction } = within ?? {}
+    const writer = within && own
+    const options = {
+      producer,
+      epoch,
+      transaction,
+      writer,
+      checksum,
+      span,
+      timeMax,
+      writerEpoch,
+      sequence,
+      after,
+      hasRoom,
+    }
     topic.partition.append(encodeEntryBlock(entry, options), limits.confirmTimeoutMs).then(
       (offset) => {
         this.#registration?.flow.onStored(span, entry.length)

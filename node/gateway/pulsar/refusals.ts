@@ -18,11 +18,12 @@ export function libraryOf(software = ''): Library {
  * again, together with all later entries.
  */
 export function refusalOf(error: unknown, library: Library, isInTransaction: boolean): PulsarError | undefined {
-  if (isError(error, 'LogTerminated')) return pulsarErrorOf(error)
+  // The Go client recognises a terminated topic only when it creates its producer again.
+  if (isError(error, 'LogTerminated')) return library === 'go' ? undefined : pulsarErrorOf(error)
   const { code, message } = pulsarErrorOf(error)
   if (code === 'ChecksumError') return new PulsarError(code, message)
-  const hasEnded =
-    isInTransaction && (error instanceof BlockRefused || code === 'InvalidTxnStatus' || code === 'TransactionNotFound')
+  const isRefused = error instanceof BlockRefused && error.refusal !== 'out-of-order'
+  const hasEnded = isInTransaction && (isRefused || code === 'InvalidTxnStatus' || code === 'TransactionNotFound')
   const isInvalid = error instanceof PulsarError && (code === 'NotAllowedError' || code === 'IncompatibleSchema')
   // The Go client cannot fail one entry: after an error, it ignores all receipts. Its send timeout ends the retries.
   if ((!hasEnded && !isInvalid) || library === 'go') return undefined

@@ -100,7 +100,11 @@ export class Producers {
     const isOver = state !== undefined && block.isTransactional && block.transaction <= state.ended
     if (block.marker !== undefined) return isOver ? state.offset : undefined
     if (state !== undefined && block.epoch < state.epoch) return 'fenced'
-    if (block.entry !== undefined && block.isTransactional) return isOver ? 'transaction-state' : undefined
+    if (block.entry !== undefined && block.isTransactional) {
+      const { writer } = block.entry
+      if (isOver) return 'transaction-state'
+      return writer === undefined ? undefined : this.#checkEntry(block.entry, this.#newest(writer))
+    }
     if (block.entry !== undefined) return this.#checkEntry(block.entry, state)
     const recent = block.epoch === state?.epoch ? state.recent : []
     const repeated = recent.find(([sequence, span]) => sequence === block.sequence && span === block.span)
@@ -135,6 +139,7 @@ export class Producers {
   /** Applies an uncommitted block at `offset`. */
   add(block: BlockHeader, offset: number): void {
     if (block.producer >= 0) this.#uncommitted.set(block.producer, after(this.#newest(block.producer), block, offset))
+    if (block.entry?.writer !== undefined) this.add(ofWriter(block, block.entry), offset)
   }
 
   /** Applies a committed block at `offset`. */
@@ -151,6 +156,7 @@ export class Producers {
     if (marker === 'abort' && before?.open !== undefined)
       this.#aborted.push({ producer, first: before.open, last: offset, laterFrom: this.firstOpen ?? offset })
     if (this.#committed.size > limits.logProducersMax) this.#forgetOldest()
+    if (block.entry?.writer !== undefined) this.commit(ofWriter(block, block.entry), offset)
   }
 
   rollBack(): void {
@@ -192,6 +198,11 @@ export class Producers {
       return
     }
   }
+}
+
+/** A deduplicated entry of a transaction also counts for its own producer. As in Pulsar, an abort does not undo that. */
+function ofWriter(block: BlockHeader, { writer = -1, ...entry }: EntryHeader): BlockHeader {
+  return { ...block, producer: writer, epoch: 0, isTransactional: false, entry }
 }
 
 function after(state: ProducerState | undefined, block: BlockHeader, offset: number): ProducerState {
