@@ -58,8 +58,7 @@ export class Supply {
   }
 
   get delayed(): number {
-    if (this.#hasSkipped) this.#delays.narrow((range) => this.#options.ledger.progress.openIn(range))
-    this.#hasSkipped = false
+    this.#dropSkipped()
     return this.#delays.size
   }
 
@@ -122,6 +121,7 @@ export class Supply {
     const { partition, ledger, isWanted } = this.#options
     const isFull = this.#waiting.length >= limits.logLookAheadMax || this.#bytes >= limits.logGroupWindowBytesMax
     if (this.#isClosed || isFull || !isWanted()) return undefined
+    if (this.#delays.rangeCount >= limits.logDelayedMax) this.#dropSkipped()
     for (let offset = this.#unread.first as number; ; offset = this.#unread.first as number) {
       const open = ledger.progress.firstOpenFrom(offset)
       const hasRoom = offset < this.#readTo || this.#delays.rangeCount < limits.logDelayedMax
@@ -148,6 +148,12 @@ export class Supply {
         this.#bytes += unit.bytes
       }
     }
+  }
+
+  /** This takes time for each delay, so it waits until the number of delays matters. */
+  #dropSkipped(): void {
+    if (this.#hasSkipped) this.#delays.narrow((range) => this.#options.ledger.progress.openIn(range))
+    this.#hasSkipped = false
   }
 
   #forgetWaiting(): void {
