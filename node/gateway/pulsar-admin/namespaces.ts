@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { anybody } from '../../broker/permissions.ts'
 import { administeredNamespace, type Call, namespaceIn, type Routes, refuse } from './call.ts'
-import { cluster, type PolicyName, queryParameters } from './options.ts'
+import { cluster, type PolicyName, policies, queryParameters } from './options.ts'
 import { checkPolicy, namespacePolicyOf, policyRoutes, policyRows } from './policies.ts'
 import { schemaRoutes } from './schemas.ts'
 import { tenantIn, tenantRoutes } from './tenants.ts'
@@ -65,6 +65,11 @@ function isEmpty(value: unknown): boolean {
 function stepsOf(call: Call, name: PolicyName, method: string, value: unknown): Step[] {
   const route = `${method} namespaces/*/*/${name}`
   const stepOf = (body: unknown) => ({ route, body: checkPolicy(name, body, 412) })
+  // Earlier releases ignored the clusters of a new namespace.
+  if (name === 'replication' && !policies.rows.replication.isNeutral?.(value)) {
+    const reason = 'There is one cluster, so messages are not copied to others.'
+    if (call.broker.unmet.tolerate(policies.heading.system, 'replication_clusters', reason)) return []
+  }
   if (name.endsWith('Rate')) return Object.values(object.parse(value)).map(stepOf)
   if (name === 'backlogQuota')
     return Object.entries(object.parse(value)).map(([type, body]) => ({

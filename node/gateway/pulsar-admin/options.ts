@@ -130,7 +130,10 @@ export const policies = new OptionTable(
     clusterDispatchRate: at(noRates, { field: 'clusterDispatchRate' }),
     subscribeRate: at(noRates, { topic: 'subscribeRate', field: 'clusterSubscribeRate' }),
     resourcegroup: at(noRates, { field: 'resource_group_name' }),
-    replication: at(oneCluster, { topic: 'replication', field: 'replication_clusters' }),
+    replication: at(
+      refused(`${oneCluster.note} When a namespace is created, other clusters are unmet.`, isOneCluster),
+      { topic: 'replication', field: 'replication_clusters' },
+    ),
     allowedClusters: at(oneCluster, { field: 'allowed_clusters' }),
     migration: at(
       refused(oneCluster.note, (value) => value === false),

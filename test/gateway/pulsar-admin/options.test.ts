@@ -2,9 +2,9 @@
 import * as assert from 'uvu/assert'
 import { policies, queryParameters } from '../../../node/gateway/pulsar-admin/options.ts'
 import { testEffects } from '../../helper/effects.ts'
-import { codeOf } from '../../helper/mesh.ts'
+import { codeOf, eventsOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
-import { benchOf, eventually, fill, pathOf } from './bench.ts'
+import { benchOf, eventually, fill, pathOf, servedOn } from './bench.ts'
 
 const test = suite('pulsar admin options')
 const upTo = (count) => Array.from({ length: count }, (_, at) => String(at))
@@ -307,6 +307,17 @@ test('a refused policy accepts only what Grapevine does anyway, also in a new na
   assert.equal(Object.fromEntries(Object.keys(given).map((field) => [field, read[field]])), given)
   assert.is(await admin('PUT namespaces/public/copy', read), 204)
   assert.equal(await admin('GET namespaces/public/copy'), read)
+})
+
+test('other clusters of a new namespace are reported, and a strict peer refuses them', async ({ use }) => {
+  const [peer, strict] = [await peerOf(use), await peerOf(use, { strict: true })]
+  const events = eventsOf(peer)
+  const create = async (on) =>
+    (await servedOn(use, on)).admin('PUT namespaces/public/n', { replication_clusters: ['west'] })
+  assert.equal([await create(peer), await create(strict)], [204, 412])
+  await eventually(() =>
+    events.some(({ type, option }) => type === 'option-unmet' && option === 'replication_clusters'),
+  )
 })
 
 test.run()
