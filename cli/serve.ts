@@ -2,6 +2,7 @@
 import { InvalidArgumentError } from 'commander'
 import type { Peer } from '../node/index.ts'
 import type { KafkaOptions } from '../node/kafka.ts'
+import type { PulsarOptions } from '../node/pulsar.ts'
 import type { SqsOptions } from '../node/sqs.ts'
 
 interface Served extends AsyncDisposable {
@@ -13,6 +14,8 @@ interface Served extends AsyncDisposable {
 export type ServingOptions = Pick<SqsOptions, 'users' | 'tls' | 'tokenKey'>
 
 export type KafkaServing = Pick<KafkaOptions, 'advertise' | 'partitions' | 'autoCreate'>
+
+type PulsarServing = Pick<PulsarOptions, 'maxMessageBytes'>
 
 type Serve = (options: ServingOptions & { peer: Peer; listen?: string }) => Promise<Served>
 
@@ -67,7 +70,7 @@ export function serving(text: string): Serving {
 export async function serveAll(
   peer: Peer,
   asked: Serving,
-  { kafka, ...options }: ServingOptions & { kafka?: KafkaServing },
+  { kafka, pulsar, ...options }: ServingOptions & { kafka?: KafkaServing; pulsar?: PulsarServing },
   opened: Map<string, Served>,
 ): Promise<void> {
   for (const [name, listen] of asked) {
@@ -75,7 +78,13 @@ export async function serveAll(
     if (serve !== undefined)
       opened.set(
         name,
-        await serve({ peer, ...options, ...(name === 'kafka' && kafka), ...(listen !== undefined && { listen }) }),
+        await serve({
+          peer,
+          ...options,
+          ...(name === 'kafka' && kafka),
+          ...(name.startsWith('pulsar') && pulsar),
+          ...(listen !== undefined && { listen }),
+        }),
       )
   }
 }

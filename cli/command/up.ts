@@ -51,6 +51,7 @@ interface UpOptions extends PlaceOptions {
   user?: Record<string, string>
   users?: string
   tokenKey?: string
+  pulsarMaxMessage?: number
   kafkaAdvertise?: string
   kafkaPartitions?: number
   kafkaAutoCreate: boolean
@@ -178,6 +179,7 @@ export function addUp(program: Command): void {
       '--token-key <file>',
       "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",
     )
+    .option('--pulsar-max-message <size>', "the largest message of Pulsar's clients (default and at most: 5MiB)", size)
     .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve opens (PEM)')
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
     .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')
@@ -194,6 +196,7 @@ async function up(options: UpOptions): Promise<void> {
   const stop = stopSignal()
   const access = servingOptionsOf(options)
   const kafka = kafkaOptionsOf(options)
+  const pulsar = { maxMessageBytes: options.pulsarMaxMessage }
   const asked = options.ephemeral ? null : resolve(options.data ?? defaultFolder())
   const peer = await start(asked, options, stop)
   // Listens early, because another peer may connect before the start is complete.
@@ -207,7 +210,7 @@ async function up(options: UpOptions): Promise<void> {
     const { id, addresses, data, mesh } = await peer.status()
     gateway = await openApi(peer, data, options.api)
     if (options.monitor !== undefined) monitor = await startMonitor({ peer, listen: options.monitor })
-    if (options.serve !== undefined) await serveAll(peer, options.serve, { ...access, kafka }, served)
+    if (options.serve !== undefined) await serveAll(peer, options.serve, { ...access, kafka, pulsar }, served)
     const serves = Object.fromEntries([...served].map(([name, { endpoint }]) => [name, endpoint]))
     const ready = {
       id,

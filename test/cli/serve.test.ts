@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import { user } from '../../cli/argument.ts'
 import { serving } from '../../cli/serve.ts'
+import { PulsarClient } from '../gateway/pulsar/client.ts'
 import { Neighbourhood } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -50,6 +51,13 @@ test('the users of a peer can come from a variable', async (tools) => {
   const peer = here.start(args, undefined, { env: { GRAPEVINE_USER: 'ann:wonderland\nbob:builder\n' } })
   const [, endpoint = ''] = await until(() => /"serves":\{"sqs":"([^"]+)"/.exec(peer.output().toString()), 20_000)
   assert.is((await fetch(endpoint, { method: 'POST', body: 'Action=ListQueues' })).status, 403)
+})
+
+test("the size of Pulsar's messages reaches its server", async (tools) => {
+  const args = ['--no-discovery', '--serve', 'pulsar=127.0.0.1:0', '--pulsar-max-message', '1MiB']
+  const [ready] = (await new Neighbourhood(tools).up('peer', args)).events as [{ serves?: { pulsar: string } }]
+  const client = await PulsarClient.open(tools.use, ready.serves?.pulsar)
+  assert.is(client.greeting.maxMessageSize, 2 ** 20)
 })
 
 test('a peer that would serve a network without users ends, and says what to give', async (tools) => {

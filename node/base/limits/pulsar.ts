@@ -4,7 +4,10 @@ import { KiB, MiB, second } from './units.ts'
 export const pulsarLimits = {
   /** Pulsar's default. Clients learn it when they connect, and send larger messages in chunks or refuse them. */
   pulsarMessageBytesMax: 5 * MiB,
-  pulsarFrameBytesMax: 5 * MiB + 10 * KiB,
+  /** The least that an operator can set instead. A chunk must have room for its message's properties. */
+  pulsarMessageBytesMin: 64 * KiB,
+  /** What a frame may have in addition to the largest message. */
+  pulsarFramePaddingBytes: 10 * KiB,
   /** The first frame of a connection. The client has not logged in yet. */
   pulsarGreetingBytesMax: 64 * KiB,
   /** The producers and consumers of one connection. A client has one of them for each partition that it uses. */

@@ -13,6 +13,7 @@ import { refusalOf } from '../http/guard.ts'
 import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import type { Login } from '../kit/login.ts'
 import { certifiedNameOf } from '../kit/stream.ts'
+import { messageBytesMaxOf } from '../pulsar/session.ts'
 import { Served } from '../served.ts'
 import { BinaryResponse, decodeName, httpErrorOf, parseQuery, refuse } from './call.ts'
 import { clusterRoutes } from './cluster.ts'
@@ -30,6 +31,8 @@ import { WebSockets } from './websocket/server.ts'
 export interface PulsarAdminOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
+  /** Pulsar's `maxMessageSize`, from 64 KiB to 5 MiB, which is the default. */
+  maxMessageBytes?: number | undefined
 }
 
 export interface PulsarAdminServer extends AsyncDisposable {
@@ -58,6 +61,7 @@ const routes = Object.entries({
 export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<PulsarAdminServer> {
   const { peer, listen = '127.0.0.1:8080' } = options
   const broker = brokerOf(peer, 'pulsar-admin')
+  const messageBytesMax = messageBytesMaxOf(options.maxMessageBytes)
   const access = await Access.openWithTls("Pulsar's admin API", { ...options, listen }, broker)
   const served = new Served(broker, 'pulsar-admin')
   const answer = async (request: IncomingMessage) => {
@@ -90,7 +94,7 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
   }
   // Java's own HTTP client offers an upgrade to HTTP/2 with ordinary requests, which must be answered as usual.
   const shouldUpgradeCallback = ({ headers }: IncomingMessage) => headers.upgrade?.toLowerCase() === 'websocket'
-  const webSockets = new WebSockets({ broker, access, served })
+  const webSockets = new WebSockets({ broker, access, served }, messageBytesMax)
   return serveHttpApi({
     ...{ broker, access, served, onRequest },
     connectionsMax: limits.clientConnectionsMax,

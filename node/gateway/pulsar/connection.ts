@@ -25,6 +25,7 @@ export interface ConnectionParts {
   readonly broker: Broker
   readonly logins: Logins
   readonly transactions: Transactions
+  readonly messageBytesMax: number
 }
 
 const protocolVersion = 21
@@ -94,7 +95,8 @@ export class Connection implements Conversation {
 
   #sizeMax(): number | undefined {
     if (this.#isOver) return undefined
-    return this.#open === undefined ? limits.pulsarGreetingBytesMax : limits.pulsarFrameBytesMax
+    if (this.#open === undefined) return limits.pulsarGreetingBytesMax
+    return this.#parts.messageBytesMax + limits.pulsarFramePaddingBytes
   }
 
   #onFrame(frame: Frame, size: number): void {
@@ -132,7 +134,7 @@ export class Connection implements Conversation {
 
   async #connect(command: Command<'connect'>): Promise<void> {
     const { clientVersion, authMethod, authData, version: asked = 0 } = command
-    const { client, broker, logins, transactions } = this.#parts
+    const { client, broker, logins, transactions, messageBytesMax } = this.#parts
     const { certifiedName, remoteHost, remotePort } = client.ends
     this.#software = clientVersion.slice(0, limits.servedNameCharsMax).replace(/\p{C}/gu, '?')
     const login =
@@ -152,6 +154,7 @@ export class Connection implements Conversation {
       broker,
       client,
       transactions,
+      messageBytesMax,
       user,
       isAdministrator: login.isAdministrator,
       about,
@@ -164,7 +167,7 @@ export class Connection implements Conversation {
     this.#send('connected', {
       serverVersion: `Grapevine ${version}`,
       version: Math.min(asked, protocolVersion),
-      maxMessageSize: limits.pulsarMessageBytesMax,
+      maxMessageSize: messageBytesMax,
       features: { hasWatchers: true, hasLookupWithoutCreation: true },
     })
   }

@@ -256,7 +256,7 @@ export class Consumer implements LoanSink {
       const loan = compacted === undefined || whole.first >= compacted.end ? whole : within(compacted, whole, skipped)
       if (loan.open?.length === 0) continue
       extents.add(loan)
-      const entries = entriesOf(topic, loan, Boolean(this.#request.schema?.type))
+      const entries = entriesOf(topic, loan, Boolean(this.#request.schema?.type), this.#session.messageBytesMax)
       for (const entry of entries instanceof Promise ? await entries : entries) this.#send(topic, loan, entry, epoch)
     }
     for (const [from, to] of skipped) borrower.grant(to - from)

@@ -1,7 +1,6 @@
 /** Turns a loan into the entries that a Pulsar consumer receives. */
 
 import { isUtf8 } from 'node:buffer'
-import { limits } from '../../base/limits.ts'
 import { ownPrefix } from '../../base/message/headers.ts'
 import { entryIn } from '../../base/wire/block.ts'
 import type { BlockRecord } from '../../base/wire/block-record.ts'
@@ -14,17 +13,26 @@ import { versionBytesOf } from './session.ts'
 import type { Topic } from './topics.ts'
 
 /** With `hasSchema`, a value that a Kafka client wrote with Confluent's framing is converted for the consumer. */
-export function entriesOf(topic: Topic, { content }: Loan, hasSchema: boolean): Entry[] | Promise<Entry[]> {
+export function entriesOf(
+  topic: Topic,
+  { content }: Loan,
+  hasSchema: boolean,
+  bytesMax: number,
+): Entry[] | Promise<Entry[]> {
   if (content instanceof Uint8Array) return [entryIn(content) as Entry]
   const converting = hasSchema && content.value !== null ? forPulsarConsumer(topic, content.value) : undefined
-  if (converting === undefined) return entriesOfRecord(content)
+  if (converting === undefined) return entriesOfRecord(content, bytesMax)
   return converting.then((found) =>
-    entriesOfRecord(found ? { ...content, value: found.payload } : content, found?.version),
+    entriesOfRecord(found ? { ...content, value: found.payload } : content, bytesMax, found?.version),
   )
 }
 
 /** A record of another protocol becomes a message without a batch. If the record is too large, it is sent in chunks. */
-function entriesOfRecord({ offset, time, key, value, headers }: BlockRecord, version?: number): Entry[] {
+function entriesOfRecord(
+  { offset, time, key, value, headers }: BlockRecord,
+  bytesMax: number,
+  version?: number,
+): Entry[] {
   const all = new Map(
     headers.map(([name, its]) => [buffer(name).toString(), its === null ? '' : buffer(its).toString()]),
   )
@@ -44,8 +52,8 @@ function entriesOfRecord({ offset, time, key, value, headers }: BlockRecord, ver
   }
   const payload = value ?? new Uint8Array(0)
   const whole = encodeEntry(metadata, payload)
-  if (whole.length <= limits.pulsarMessageBytesMax) return [withChecksum(whole)]
-  const chunkBytes = limits.pulsarMessageBytesMax / 2
+  if (whole.length <= bytesMax) return [withChecksum(whole)]
+  const chunkBytes = Math.floor(bytesMax / 2)
   const shared = {
     ...metadata,
     uuid: `grapevine-${offset}`,

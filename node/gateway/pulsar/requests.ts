@@ -38,8 +38,10 @@ export const requestHandlers = {
     send('lookupResponse', { requestId, type: lookupTypes.failed, ...outcome })
   },
 
-  async topics({ requestId, namespace, mode = 0 }, { topics, send }) {
-    const all = await topics.list(coreNamespaceOf(namespace))
+  /** As in Pulsar, a namespace that does not exist has no topics. */
+  async topics({ requestId, namespace, mode = 0 }, { broker, topics, send }) {
+    const name = coreNamespaceOf(namespace)
+    const all = (await broker.hasNamespace(name)) ? await topics.list(name) : []
     send('topicsResponse', { requestId, topics: all.filter((name) => name.startsWith(topicModes[mode] ?? '')) })
   },
 
@@ -87,7 +89,7 @@ export const requestHandlers = {
   },
 
   endTransaction({ isAborted, ...request }, session) {
-    const end = () => session.transactions.end(session.user, request.transaction ?? 0, isAborted ? 'abort' : 'commit')
+    const end = () => session.transactions.end(session, request.transaction ?? 0, isAborted ? 'abort' : 'commit')
     return respond(session, 'endTransactionResponse', request, () => end().then(() => ({})))
   },
 } satisfies Partial<Handlers<CommandName>>

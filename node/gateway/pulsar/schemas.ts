@@ -62,14 +62,18 @@ export async function checkConsumerSchema(topic: Topic, schema: PulsarSchema | u
   if (reasons.length > 0) fail('IncompatibleSchema', reasons.join('; '))
 }
 
-/** Returns a version, by default the latest. */
+/**
+ * Returns a version, by default the latest. As in Pulsar, a deleted version is gone. One that another API has registered
+ * stays readable, as in Confluent's registry.
+ */
 export async function getSchema(
   { scope, log }: Topic,
   version?: number,
 ): Promise<{ schema: PulsarSchema; version: number } | undefined> {
   const all = await (await scope.schemas()).versions(subjectOf(log.name), version !== undefined)
   const found = all.findLast((each) => version === undefined || each.version === version + 1)
-  return found && { schema: schemaOf(found, log.name), version: found.version - 1 }
+  if (found === undefined || (found.isDeleted && found.label !== undefined)) return undefined
+  return { schema: schemaOf(found, log.name), version: found.version - 1 }
 }
 
 /** Call this if `topic.log.requiresSchema`. Returns a promise, which may reject, unless all values are known to fit. */

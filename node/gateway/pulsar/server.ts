@@ -3,11 +3,14 @@ import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { Listener } from '../kit/listener.ts'
 import { Connection } from './connection.ts'
+import { messageBytesMaxOf } from './session.ts'
 import { Transactions } from './transactions.ts'
 
 export interface PulsarOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
+  /** Pulsar's `maxMessageSize`, from 64 KiB to 5 MiB, which is the default. */
+  maxMessageBytes?: number | undefined
 }
 
 export interface PulsarServer extends AsyncDisposable {
@@ -26,6 +29,7 @@ export interface PulsarServer extends AsyncDisposable {
 export async function servePulsar(options: PulsarOptions): Promise<PulsarServer> {
   const { peer, listen = '127.0.0.1:6650', users, tls, tokenKey } = options
   const broker = brokerOf(peer, 'pulsar')
+  const messageBytesMax = messageBytesMaxOf(options.maxMessageBytes)
   const access = await Access.openWithTls('Pulsar', { listen, users, tls, tokenKey }, broker)
   const transactions = new Transactions(broker)
   const listener = new Listener({
@@ -33,7 +37,7 @@ export async function servePulsar(options: PulsarOptions): Promise<PulsarServer>
     scheme: access.certificate === undefined ? 'pulsar' : 'pulsar+ssl',
     broker,
     access,
-    converse: (client) => new Connection({ client, broker, logins: access.logins, transactions }),
+    converse: (client) => new Connection({ client, broker, logins: access.logins, transactions, messageBytesMax }),
   })
   return listener.listen()
 }

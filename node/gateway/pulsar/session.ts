@@ -1,4 +1,6 @@
 /** What the producers, consumers and request handlers of one client share. */
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type { Message } from '../../base/wire/pulsar-fields.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
@@ -16,9 +18,18 @@ export interface Session {
   readonly transactions: Transactions
   readonly user: string
   readonly isAdministrator: boolean
+  readonly messageBytesMax: number
   /** The client's library and address, for the stats of its topics. */
   readonly about: Readonly<Record<string, string>>
   send<N extends CommandName>(name: N, command: Command<N>, entry?: Entry): void
+}
+
+/** Throws `InvalidOption`. */
+export function messageBytesMaxOf(given: number = limits.pulsarMessageBytesMax): number {
+  const [min, max] = [limits.pulsarMessageBytesMin, limits.pulsarMessageBytesMax]
+  if (Number.isInteger(given) && given >= min && given <= max) return given
+  const sentence = `the largest message of Pulsar's clients must be from ${min} to ${max} bytes`
+  throw new GrapevineError('InvalidOption', sentence, { option: 'maxMessageBytes' })
 }
 
 /** Returns a handler for `catch` on work whose failure the client need not hear of. */

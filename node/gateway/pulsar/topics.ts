@@ -1,4 +1,6 @@
 /** Finds and creates the logs that store Pulsar's topics, for one user. */
+import { awaitedElsewhere } from '../../base/tasks.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
 import { anybody, type Right, type User } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
@@ -37,6 +39,9 @@ const nonPersistentSettings: LogStoredSettings = {
   backlog: { action: 'evict' },
   ageBacklog: { action: 'evict' },
 }
+
+/** The topics that each server is creating. Many claims on one name at once would hold each other up until they time out. */
+const creations = new WeakMap<Broker, Map<string, Promise<unknown>>>()
 
 export function isPartitioned(log: BrokerLog): boolean {
   return log.partitions > 1 || pulsarSettingsOf(log.settings).isPartitioned === true
@@ -103,12 +108,16 @@ export class Topics {
     right?: Right | 'see',
     properties: Record<string, unknown> = {},
   ): Promise<BrokerLog | undefined> {
+    const creating = getOrAdd(creations, this.#broker, () => new Map())
+    if (creating.has(name.full)) await creating.get(name.full)
     this.#requireRoom(name, partitions || 1)
     const bare = name.isPersistent ? persistentSettings : nonPersistentSettings
     const usual = Object.keys(properties).length > 0 ? withPulsarSettings(bare, properties) : bare
     const settings = partitions > 0 ? withPulsarSettings(usual, { isPartitioned: true }) : usual
     const { logs } = this.#enter(name.namespace)
-    return logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings }, right)
+    const created = logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings }, right)
+    getOrAdd(creating, name.full, () => created.catch(awaitedElsewhere).then(() => creating.delete(name.full)))
+    return created
   }
 
   /** Lists the topics of a namespace of the core. A partitioned topic is listed as its partitions. */

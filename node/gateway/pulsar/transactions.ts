@@ -23,6 +23,8 @@ interface Known {
   /** For each partition that the coordinator has added, the coordinator's number of the transaction. */
   readonly partitions: Map<string, Promise<number>>
   outcome?: Outcome
+  /** Stands for the connection that has received the outcome. */
+  toldTo?: object
 }
 
 const epochCount = 2 ** 15
@@ -68,8 +70,13 @@ export class Transactions {
     return { producer, epoch, transaction: await adding }
   }
 
-  async end(user: string, number: number, outcome: Outcome): Promise<void> {
+  /**
+   * Pulsar forgets a transaction when it ends. Here only the connection that has received the outcome is told so, because
+   * a client that repeats its request over a new connection still needs the outcome.
+   */
+  async end({ user, about }: { user: string; about: object }, number: number, outcome: Outcome): Promise<void> {
     const known = await this.#find(user, number)
+    if (known.toldTo === about) fail('TransactionNotFound', `the transaction (0,${number}) has ended`)
     const { id, producer, epoch } = known
     // The coordinator cannot answer a repeated request once the slot has another transaction.
     if (known.outcome === outcome) return
@@ -77,6 +84,7 @@ export class Transactions {
     const own = this.#slots.get(id)
     if (own !== undefined && known.outcome === undefined) own.freeAt = 0
     known.outcome = outcome
+    known.toldTo = about
   }
 
   #takeSlot(user: string, forMs: number): number {

@@ -1,41 +1,31 @@
 /** The stats and policies of topics through three peers, alone and together with other features. */
-import { isDeepStrictEqual } from 'node:util'
 import { deflateSync } from 'node:zlib'
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { anybody } from '../../../node/broker/permissions.ts'
 import { brokerOf } from '../../../node/gateway/contract.ts'
-import { acquainted, codeOf, meshOf } from '../../helper/mesh.ts'
+import { parseTopicName } from '../../../node/gateway/pulsar/names.ts'
+import { Topics } from '../../../node/gateway/pulsar/topics.ts'
+import { codeOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { batchOf } from '../pulsar/client.ts'
-import { benchOf, eventually, fill, pathOf, servedOn } from './bench.ts'
+import {
+  begin,
+  benchOf,
+  eventually,
+  fill,
+  pathOf,
+  pick,
+  settlesAt,
+  storiesOf,
+  textsOf,
+  threeOf,
+  upTo,
+} from './bench.ts'
 import { socketOf } from './client.ts'
 
 const test = suite('pulsar stats')
-const upTo = (count) => Array.from({ length: count }, (_, at) => String(at))
-const textsOf = (messages) => messages.map(({ text }) => text)
-const pick = (object, names) => names.split(' ').map((name) => object[name])
-const begin = async (client) => (await client.request('newTransaction', { timeoutMs: 60_000 })).transaction
-
-/** A new leader knows its consumers and delays only after a moment. */
-const settlesAt = (read, expected) => eventually(async () => isDeepStrictEqual(await read(), expected))
-
-/** Runs the stories at the same time. Each has a topic of its own. */
-function together(title, prepare, stories) {
-  const tell = async (tools) => {
-    const world = await prepare(tools)
-    const run = ([name, story], at) =>
-      story(world, `t${at}`).catch((error) => `${name}: ${error.stack}\n${error.details ?? ''}`)
-    assert.equal((await Promise.all(Object.entries(stories).map(run))).filter(Boolean), [])
-  }
-  test(title, tell, { deadlineMs: 90_000 })
-}
-
-async function threeOf({ use }) {
-  const peers = await meshOf(use, 3)
-  await acquainted(peers)
-  return Promise.all(peers.map((peer) => servedOn(use, peer)))
-}
+const together = storiesOf(test)
 
 together('through three peers', threeOf, {
   async 'counters and rates cover all peers and protocols, and outlast consumers and seeks'([a, b, c], t) {
@@ -123,7 +113,7 @@ together('through three peers', threeOf, {
       uncompressedSize: batch.value.length,
     })
     await producer.send({ key: 'a', value: 'duplicate', sequenceId: 1 })
-    await producer.send({ key: 'a', value: 'aborted' }, { transaction })
+    await producer.send({ key: 'a', value: 'aborted', sequenceId: 2 }, { transaction })
     await a.client.request('endTransaction', { transaction, isAborted: true })
     await producer.send({ key: 'b', value: 'last', sequenceId: 9 })
     await eventually(async () => (await a.admin(`GET ${pathOf(t)}/lastMessageId`)).entryId === 4)
@@ -285,6 +275,53 @@ together('through one peer', async (tools) => ({ ...(await benchOf(tools)), use:
     assert.is((await client.request('watch', watching)).topics, undefined)
   },
 
+  async 'the Go client learns of a termination when it creates its producer again'({ connect, admin }, t) {
+    const client = await connect({ clientVersion: 'Pulsar Go v0' })
+    const producer = await client.producer(t)
+    await admin(`POST ${pathOf(t)}/terminate`)
+    assert.equal(
+      [await codeOf(producer.send('late')), await codeOf(client.producer(t))],
+      ['closed', 'TopicTerminatedError'],
+    )
+  },
+
+  async 'clients that use a new topic together create it one at a time'({ peer }, t) {
+    const scope = brokerOf(peer, '').enter(anybody, '/')
+    let claims = 0
+    const create = scope.logs.create.bind(scope.logs)
+    scope.logs.create = (...given) => {
+      if (scope.logs.idOf(t) === undefined) claims++
+      return create(...given)
+    }
+    const broker = { enter: () => scope }
+    await Promise.all(upTo(20).map(() => new Topics(broker, anybody).create(parseTopicName(t), 0)))
+    assert.is(claims, 1)
+  },
+
+  async 'a namespace that does not exist has no topics'({ client, admin }) {
+    assert.is((await client.request('topics', { namespace: 'public/missing' })).topics, undefined)
+    assert.is(await admin('GET namespaces/public/missing/topics'), 404)
+  },
+
+  async 'only a new connection can repeat the end of a transaction'({ client, connect }) {
+    const transaction = await begin(client)
+    const end = (each) => codeOf(each.request('endTransaction', { transaction, isAborted: false }))
+    assert.equal(
+      [await end(client), await end(client), await end(await connect())],
+      ['none', 'TransactionNotFound', 'none'],
+    )
+  },
+
+  async 'a deleted schema cannot be read, unless another API has registered it'({ client, admin, peer }, t) {
+    await peer.schemas().register(`${t}-value`, { format: 'avro', schema: '"int"' })
+    await admin(`DELETE schemas/public/default/${t}/schema`)
+    const { schemaVersion } = await client.producer(t, { schema: { name: t, type: 1, data: Buffer.alloc(0) } })
+    const read = (version) => codeOf(client.request('getSchema', { topic: t, version }))
+    assert.is(await read(schemaVersion), 'none')
+    await admin(`DELETE schemas/public/default/${t}/schema`)
+    assert.equal([await read(schemaVersion), await read(Buffer.alloc(8))], ['TopicNotFound', 'none'])
+  },
+
   async 'a ping is answered while messages and requests wait'({ connect, admin }, t) {
     const client = await connect()
     const [producer] = [await client.producer(t), await client.consumer(t, 's')]
@@ -298,40 +335,6 @@ together('through one peer', async (tools) => ({ ...(await benchOf(tools)), use:
     client.write('ping', {})
     await eventually(() => client.notices.some(({ name }) => name === 'pong'))
     assert.not.ok(isAnswered)
-  },
-
-  async 'each limit admits its own value and refuses the next'({ connect }, t) {
-    const client = await connect()
-    const around = async (limit, open) => [await codeOf(open(limit)), (await codeOf(open(limit + 1))) !== 'none']
-    const rangesOf = (length) => Array.from({ length }, (_, start) => ({ start, end: start }))
-    const propertiesOf = (size) => [{ key: 'k', value: 'v'.repeat(size - 1) }]
-    const watch = (watcherId) => client.request('watch', { watcherId, namespace: 'public/default', pattern: 'none' })
-    await Promise.all(upTo(limits.pulsarWatchersMax - 1).map((id) => watch(Number(id))))
-    const cases = [
-      [limits.logSubscriptionCharsMax, (size) => client.consumer(t, 's'.repeat(size))],
-      [limits.logSubscriptionCharsMax, (size) => client.producer(t, { name: 'p'.repeat(size) })],
-      [limits.pulsarPropertyCharsMax, (size) => client.producer(t, { properties: propertiesOf(size) })],
-      [
-        limits.pulsarPropertyCharsMax,
-        (size) => client.consumer(t, 'p', { subscriptionProperties: propertiesOf(size) }),
-      ],
-      [
-        limits.pulsarRangesMax,
-        (size) => client.consumer(t, `k${size}`, { type: 'keys', keyShared: { mode: 1, ranges: rangesOf(size) } }),
-      ],
-      [limits.pulsarTransactionMsMax, (timeoutMs) => client.request('newTransaction', { timeoutMs })],
-      [limits.pulsarWatchersMax, watch],
-    ]
-    for (const [limit, open] of cases) assert.equal(await around(limit, open), ['none', true], `${open}`)
-    const producer = await client.producer(`${t}-large`)
-    await producer.send({ value: Buffer.alloc(limits.pulsarMessageBytesMax) })
-    assert.is.not(await codeOf(producer.send({ value: Buffer.alloc(limits.pulsarFrameBytesMax) })), 'none')
-  },
-
-  async 'a subscription has at most 400 consumers'({ connect }, t) {
-    const client = await connect()
-    await Promise.all(upTo(limits.logGroupMembersMax).map(() => client.consumer(t, 's', { permits: 0 })))
-    assert.is(await codeOf(client.consumer(t, 's')), 'ConsumerBusy')
   },
 })
 

@@ -66,8 +66,9 @@ export class Sender {
       const sequenceId = outlet.sequenceId + 1n
       const own = { producerName: outlet.name, sequenceId, publishTime: this.#line.session.client.clock.now() }
       const entry = encodeEntry({ uncompressedSize: payload.length, ...metadata, ...own }, payload)
-      if (entry.length > limits.pulsarFrameBytesMax || payload.length > limits.pulsarMessageBytesMax)
-        return receipt.reject(new Error(`a message may have ${limits.pulsarMessageBytesMax} bytes`))
+      const { messageBytesMax } = this.#line.session
+      if (entry.length > messageBytesMax + limits.pulsarFramePaddingBytes || payload.length > messageBytesMax)
+        return receipt.reject(new Error(`a message may have ${messageBytesMax} bytes`))
       outlet.sequenceId = sequenceId
       outlet.waiting.set(sequenceId, receipt)
       outlet.producer.onSend({ producerId: 0, sequenceId }, { rest: entry, hasRoom: false })

@@ -17,13 +17,13 @@ export class WebSockets {
   readonly #listener: Listener
   readonly #requests = new WeakMap<StreamEnds, IncomingMessage>()
 
-  constructor({ broker, access, served }: { broker: Broker; access: Access; served: Served }) {
+  constructor({ broker, access, served }: { broker: Broker; access: Access; served: Served }, messageBytesMax: number) {
     const transactions = new Transactions(broker)
     this.#listener = new Listener({
       ...{ protocol: 'pulsar-admin', broker, access, served },
       converse: (client) => {
         const request = this.#requests.get(client.ends) as IncomingMessage
-        return new WebSocketConversation({ client, request, broker, access, transactions })
+        return new WebSocketConversation({ client, request, broker, access, transactions, messageBytesMax })
       },
     })
   }

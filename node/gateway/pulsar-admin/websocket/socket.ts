@@ -25,12 +25,13 @@ export interface SocketParts {
   readonly broker: Broker
   readonly access: Access
   readonly transactions: Transactions
+  readonly messageBytesMax: number
 }
 
 const closeCodes = { goingAway: 1001, badData: 1007, tooLarge: 1009, failed: 1011 } as const
 const closeReasonBytesMax = 123
 /** Base64 makes the largest payload a third longer, and the rest is for its properties. */
-const messageBytesMax = 2 * limits.pulsarMessageBytesMax
+const textBytesMax = 2 * limits.pulsarMessageBytesMax
 const pathPattern =
   /^\/ws\/v2\/(producer|consumer|reader)\/((?:non-)?persistent)\/([^/]+\/[^/]+)\/([^/]+)(?:\/([^/]+))?\/?$/
 
@@ -132,6 +133,7 @@ export class WebSocketConversation implements Conversation {
         broker,
         client,
         transactions,
+        messageBytesMax: this.#parts.messageBytesMax,
         about,
         isAdministrator,
         user: user.name,
@@ -151,8 +153,8 @@ export class WebSocketConversation implements Conversation {
   }
 
   #onPiece(piece: Buffer, isLast: boolean): void {
-    if (this.#partial.size + piece.length > messageBytesMax)
-      this.#close(closeCodes.tooLarge, `a message may have ${messageBytesMax} bytes`)
+    if (this.#partial.size + piece.length > textBytesMax)
+      this.#close(closeCodes.tooLarge, `a message may have ${textBytesMax} bytes`)
     if (this.#state !== 'open') return
     const bytes = isLast ? this.#partial.join(piece) : this.#partial.add(piece)
     if (!isLast) return
