@@ -1,5 +1,7 @@
 /** The sequence id after which a producer continues when it connects again. */
 import * as assert from 'uvu/assert'
+import { blockHeaderOf, encodeEntryBlock } from '../../../node/base/wire/block.ts'
+import { Producers } from '../../../node/messaging/log/state/producers.ts'
 import { servePulsarAdmin } from '../../../node/pulsar-admin.ts'
 import { createDeduplicating } from '../../client/pulsar/cluster.ts'
 import { suite } from '../../helper/suite.ts'
@@ -29,5 +31,24 @@ test(
   },
   { deadlineMs: 90_000 },
 )
+
+test("a transaction's sequence ids are part of a snapshot, unless their block was rolled back", () => {
+  const writer = 2 ** 48 - 1
+  const headerOf = (sequence: bigint) => {
+    const options = { producer: 7, epoch: 0, transaction: 1, writer, sequence, after: -1n }
+    return blockHeaderOf(
+      encodeEntryBlock(Buffer.alloc(4), { ...options, checksum: 0, span: 1, timeMax: 0, writerEpoch: 0 }),
+    )
+  }
+  const producers = new Producers()
+  producers.commit(headerOf(4n), 0)
+  producers.add(headerOf(5n), 1)
+  assert.is(producers.check(headerOf(5n)), 'duplicate')
+  producers.rollBack()
+  for (const each of [producers, new Producers(producers.base)]) {
+    assert.equal([each.check(headerOf(4n)), each.check(headerOf(5n))], ['duplicate', undefined])
+    assert.is(each.stateOf(writer)?.sequenceId, '4')
+  }
+})
 
 test.run()
