@@ -63,8 +63,8 @@ export async function checkConsumerSchema(topic: Topic, schema: PulsarSchema | u
 }
 
 /**
- * Returns a version, by default the latest. As in Pulsar, a deleted version is gone. One that another API has registered
- * stays readable, as in Confluent's registry.
+ * Returns a version, by default the latest. As in Pulsar, a deleted version is gone. One that another API has
+ * registered stays readable, as in Confluent's registry.
  */
 export async function getSchema(
   { scope, log }: Topic,

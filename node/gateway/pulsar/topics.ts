@@ -1,5 +1,4 @@
 /** Finds and creates the logs that store Pulsar's topics, for one user. */
-import { awaitedElsewhere } from '../../base/tasks.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
 import { anybody, type Right, type User } from '../../broker/permissions.ts'
@@ -40,7 +39,7 @@ const nonPersistentSettings: LogStoredSettings = {
   ageBacklog: { action: 'evict' },
 }
 
-/** The topics that each server is creating. Many claims on one name at once would hold each other up until they time out. */
+/** The topics that each server is creating. Many claims on one name would delay each other until they time out. */
 const creations = new WeakMap<Broker, Map<string, Promise<unknown>>>()
 
 export function isPartitioned(log: BrokerLog): boolean {
@@ -116,7 +115,8 @@ export class Topics {
     const settings = partitions > 0 ? withPulsarSettings(usual, { isPartitioned: true }) : usual
     const { logs } = this.#enter(name.namespace)
     const created = logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings }, right)
-    getOrAdd(creating, name.full, () => created.catch(awaitedElsewhere).then(() => creating.delete(name.full)))
+    const forget = () => creating.delete(name.full)
+    if (!creating.has(name.full)) creating.set(name.full, created.then(forget, forget))
     return created
   }
 

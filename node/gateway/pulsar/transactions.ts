@@ -71,8 +71,8 @@ export class Transactions {
   }
 
   /**
-   * Pulsar forgets a transaction when it ends. Here only the connection that has received the outcome is told so, because
-   * a client that repeats its request over a new connection still needs the outcome.
+   * Pulsar forgets a transaction when it ends. Here only the connection that has received the outcome is told so,
+   * because a client that repeats its request over a new connection still needs the outcome.
    */
   async end({ user, about }: { user: string; about: object }, number: number, outcome: Outcome): Promise<void> {
     const known = await this.#find(user, number)

@@ -200,7 +200,7 @@ export class Producers {
   }
 }
 
-/** A deduplicated entry of a transaction also counts for its own producer. As in Pulsar, an abort does not undo that. */
+/** A deduplicated entry of a transaction also counts for its own producer. As in Pulsar, an abort keeps that. */
 function ofWriter(block: BlockHeader, { writer = -1, ...entry }: EntryHeader): BlockHeader {
   return { ...block, producer: writer, epoch: 0, isTransactional: false, entry }
 }
