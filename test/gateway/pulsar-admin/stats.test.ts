@@ -298,6 +298,22 @@ together('through one peer', async (tools) => ({ ...(await benchOf(tools)), use:
     assert.is(claims, 1)
   },
 
+  async 'messages with the same delay, such as chunks, stay in order when they become due'({ client }, t) {
+    const [consumer, producer] = [await client.consumer(t, 's'), await client.producer(t)]
+    const sent = []
+    for (let round = 0; round < 3; round++)
+      for (const deliverAt = Date.now() + 150; Date.now() < deliverAt + 150; ) {
+        sent.push(String(sent.length))
+        await producer.send({ value: sent.at(-1), deliverAt })
+      }
+    assert.equal(
+      textsOf(await consumer.take(sent.length))
+        .filter((text, at) => text !== sent[at])
+        .slice(0, 5),
+      [],
+    )
+  },
+
   async 'a namespace that does not exist has no topics'({ client, admin }) {
     assert.is((await client.request('topics', { namespace: 'public/missing' })).topics, undefined)
     assert.is(await admin('GET namespaces/public/missing/topics'), 404)

@@ -12,6 +12,11 @@ export class Delays {
     return this.#heap.length
   }
 
+  /** The earliest time, or `Infinity`. */
+  get firstTime(): number {
+    return this.#timeAt(0)
+  }
+
   add(time: number, [from, to]: OffsetRange): void {
     const heap = this.#heap
     let at = heap.length

@@ -142,7 +142,9 @@ export class Supply {
       if ((this.#unread.first as number) < unit.first) return
       const open = this.#unread.ranges(unit.first, unit.end).flatMap((range) => ledger.progress.openIn(range))
       this.#unread.remove(unit.first, unit.end)
-      if (unit.notBefore > now) for (const range of open) this.#delays.add(unit.notBefore, range)
+      // A unit that is due must not overtake units that wait for the tick: clients drop chunks that are out of order.
+      const isDelayed = unit.notBefore > now || (honoursDelays && unit.notBefore >= this.#delays.firstTime)
+      if (isDelayed) for (const range of open) this.#delays.add(unit.notBefore, range)
       else if (open.length > 0) {
         this.#waiting.push(new Waiting(unit, open))
         this.#bytes += unit.bytes
