@@ -1,4 +1,5 @@
 /** Finds and creates the logs that store Pulsar's topics, for one user. */
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
 import { anybody, type Right, type User } from '../../broker/permissions.ts'
@@ -116,7 +117,7 @@ export class Topics {
     const { logs } = this.#enter(name.namespace)
     const created = logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings }, right)
     const forget = () => creating.delete(name.full)
-    if (!creating.has(name.full)) creating.set(name.full, created.then(forget, forget))
+    if (!creating.has(name.full)) creating.set(name.full, created.catch(awaitedElsewhere).then(forget))
     return created
   }
 
