@@ -1,11 +1,13 @@
 /** Turns a loan into the entries that a Pulsar consumer receives. */
 
 import { isUtf8 } from 'node:buffer'
+import { limits } from '../../base/limits.ts'
 import { ownPrefix } from '../../base/message/headers.ts'
 import { entryIn } from '../../base/wire/block.ts'
 import type { BlockRecord } from '../../base/wire/block-record.ts'
 import { buffer } from '../../base/wire/bytes.ts'
-import { type EntryMetadata, encodeEntry, schemaVersionHeader } from '../../base/wire/pulsar-entry.ts'
+import { type EntryMetadata, encodeEntry, isOpaque, schemaVersionHeader } from '../../base/wire/pulsar-entry.ts'
+import { keptIn } from '../../base/wire/pulsar-kept.ts'
 import type { Loan } from '../../broker/log-groups.ts'
 import { type Entry, withChecksum } from './frames.ts'
 import { forPulsarConsumer } from './schemas.ts'
@@ -28,11 +30,14 @@ export function entriesOf(
 }
 
 /** A record of another protocol becomes a message without a batch. If the record is too large, it is sent in chunks. */
-function entriesOfRecord(
-  { offset, time, key, value, headers }: BlockRecord,
-  bytesMax: number,
-  version?: number,
-): Entry[] {
+function entriesOfRecord(record: BlockRecord, bytesMax: number, version?: number): Entry[] {
+  const { offset, time, key, value, headers } = record
+  const [kept, payload] = [keptIn(record), value ?? new Uint8Array(0)]
+  if (kept !== undefined && isOpaque(kept.metadata)) {
+    const original = Buffer.concat([kept.head, payload])
+    if (original.length <= bytesMax + limits.pulsarFramePaddingBytes) return [withChecksum(original)]
+  }
+  const { eventTime, orderingKey, deliverAt } = kept?.metadata ?? {}
   const all = new Map(
     headers.map(([name, its]) => [buffer(name).toString(), its === null ? '' : buffer(its).toString()]),
   )
@@ -49,8 +54,8 @@ function entriesOfRecord(
     schemaVersion: schemaVersion === undefined ? undefined : versionBytesOf(schemaVersion),
     isKeyBase64: isKeyBase64 || undefined,
     isNull: value === null || undefined,
+    ...{ eventTime, orderingKey, deliverAt },
   }
-  const payload = value ?? new Uint8Array(0)
   const whole = encodeEntry(metadata, payload)
   if (whole.length <= bytesMax) return [withChecksum(whole)]
   const chunkBytes = Math.floor(bytesMax / 2)

@@ -248,6 +248,34 @@ together('through three peers', threeOf, {
     await settlesAt(async () => textsOf(await topic.replay()), ['b kept', 'a new'])
     assert.is((await topic.producer.send(entryOf(['a new'], { sequenceId: 1 }))).entryId, -1)
   },
+
+  async 'compaction with retention keeps delays, event times, chunks and encryption'(all, t) {
+    const topic = await topicOf(all, t)
+    await topic.admin('POST compactionThreshold', 1)
+    await topic.admin('POST retention', noRetention)
+    const [encryptionKeys, chunked] = [[Buffer.from('sealed')], { key: 'c', uuid: 'u', chunks: 2 }]
+    const kept = [
+      { value: 'timed', key: 'a', eventTime: 5, orderingKey: Buffer.from('o') },
+      { value: 'secret', key: 'b', encryptionKeys },
+      { value: 'a batch of secrets', key: 'b', count: 2, encryptionKeys },
+      { value: 'first half', ...chunked, chunk: 0 },
+      { value: 'second half', ...chunked, chunk: 1 },
+    ]
+    const large = { value: 'f'.repeat(3_000_000), key: 'f' }
+    const replaced = { value: 'replaced', key: 'b', encryptionKeys }
+    for (const message of [replaced, ...kept, { value: 'later', key: 'd', ...inAnHour() }, large, large, large])
+      await topic.producer.send(message)
+    await topic.producer.send({ value: 'z', key: 'z' })
+    await topic.admin('POST subscription/s/skip_all')
+    await settlesAt(topic.oldest, 'timed')
+    const fields = 'value key eventTime orderingKey encryptionKeys count uuid chunk chunks'
+    const read = async () =>
+      (await topic.replay()).map(({ metadata, text }) => pick({ ...metadata, value: text }, fields))
+    await settlesAt(
+      read,
+      kept.map((message) => pick(message, fields)),
+    )
+  },
 })
 
 test.run()

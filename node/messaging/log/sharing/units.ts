@@ -6,7 +6,8 @@ import { sendHeaders } from '../../../base/message/headers.ts'
 import type { CodecName } from '../../../base/types.ts'
 import { blockHeaderOf, encodeBlock, entryIn } from '../../../base/wire/block.ts'
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
-import { keyOf, metadataOf } from '../../../base/wire/pulsar-entry.ts'
+import { type EntryMetadata, keyOf, metadataOf } from '../../../base/wire/pulsar-entry.ts'
+import { keptIn } from '../../../base/wire/pulsar-kept.ts'
 import { murmur3 } from '../api/key-hash.ts'
 import type { OffsetRange } from '../group/offset-set.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -80,16 +81,22 @@ function entriesIn({ stored }: Partition, blocks: readonly Uint8Array[], from: n
 
 function unitOfEntry(block: Uint8Array, first: number, end: number): Unit {
   const metadata = metadataOf(entryIn(block)?.entry as Buffer)
-  const { orderingKey, deliverAt = 0, uuid, chunks = 1, chunk, count } = metadata
   return {
     first,
     end,
     bytes: block.length,
+    ...routingOf(metadata),
+    isBatch: metadata.count !== undefined,
+    content: block,
+  }
+}
+
+function routingOf(metadata: EntryMetadata): Pick<Unit, 'key' | 'notBefore' | 'chunk'> {
+  const { orderingKey, deliverAt = 0, uuid, chunks = 1, chunk } = metadata
+  return {
     key: orderingKey ?? keyOf(metadata),
     notBefore: deliverAt,
     chunk: uuid !== undefined && chunks > 1 ? { message: uuid, isLast: chunk === chunks - 1 } : undefined,
-    isBatch: count !== undefined,
-    content: block,
   }
 }
 
@@ -109,7 +116,10 @@ function recordsIn(part: LogPart, { offset, tombstones, isWanted }: UnitQuery): 
       bytes += name.length + (value?.length ?? 0) + 2
       if (value !== null && notBeforeName.equals(name)) notBefore = Number(Buffer.from(value).toString()) || 0
     }
-    units.push({ first, end: next, bytes, key: record.key ?? undefined, notBefore, content: record })
+    const kept = keptIn(record)?.metadata
+    const routing = kept && routingOf(kept)
+    const key = routing?.key ?? record.key ?? undefined
+    units.push({ first, end: next, bytes, notBefore, ...routing, key, content: record })
   }
   if (part.next > next) hidden.push([next, part.next])
   return { units, hidden, next: part.next }

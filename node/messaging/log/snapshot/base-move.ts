@@ -4,6 +4,7 @@ import { DamageError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { FeedId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
+import { recordsToKeep } from '../../../base/wire/pulsar-kept.ts'
 import type { Opening } from '../consensus/opening.ts'
 import { beginning, type Position } from '../consensus/position.ts'
 import type { Removal } from '../state/batch-notes.ts'
@@ -160,7 +161,8 @@ export class BaseMove {
   }
 
   #partsOf(batch: Batch, offset: number): Iterable<KeptPart> {
-    return partsOf(batch, { offset, from: offset }, (header, at) => this.#options.producers.isHidden(header, at))
+    const { producers } = this.#options
+    return partsOf(batch, { offset, from: offset }, (header, at) => producers.isHidden(header, at), recordsToKeep)
   }
 
   #noteKeys(part: KeptPart): void {

@@ -74,6 +74,7 @@ export function* partsOf(
   batch: Batch,
   { offset, from }: { offset: number; from: number },
   isHidden: (header: BlockHeader, offset: number) => boolean,
+  decode: (block: Uint8Array, first: number) => BlockRecord[] = recordsOfBlock,
 ): Generator<LogPart, undefined> {
   const blocks = blocksOf(batch)
   const plain = blocks === undefined ? partOf(batch, offset) : undefined
@@ -85,7 +86,7 @@ export function* partsOf(
     const next = first + header.span
     if (next > from)
       yield {
-        ...partOfRecords(isHidden(header, first) ? [] : recordsOfBlock(block, first), next),
+        ...partOfRecords(isHidden(header, first) ? [] : decode(block, first), next),
         compression: header.compression,
         ...(hasAppendTime(block) && { isAppendTime: () => true }),
         author,
