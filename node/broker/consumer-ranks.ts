@@ -59,6 +59,11 @@ export class ConsumerRanks {
     }
   }
 
+  /** Whether a consumer on this peer would take any message of the queue now. */
+  hasRoom(queue: string): boolean {
+    return this.#consumers.get(queue)?.some((consumer) => consumer.hasRoom()) === true
+  }
+
   /** Pauses and resumes the consumers of a queue. Returns the highest priority that has room on this peer. */
   update(queue: string): number {
     if (!this.#ranked.has(queue)) return nobody

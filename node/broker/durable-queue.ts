@@ -49,6 +49,8 @@ export class DurableQueue implements QueueEngine {
   async take(): Promise<Delivery | undefined> {
     const { clock } = this.#parts
     const queue = await this.open()
+    // As in RabbitMQ, a message goes to a waiting consumer before a poll can take it.
+    if (this.#parts.ranks.hasRoom(this.#name)) return undefined
     queue.backend.releasePrefetched?.()
     for (const end = clock.now() + limits.queueTakeMs; ; ) {
       const [record] = await queue.receive()

@@ -81,11 +81,11 @@ export function createReplies(scope: Scope): Promise<BrokerQueue> {
 
 /**
  * A queue that can build up a backlog is stored on disk even without `durable`. A queue with a length limit or a time
- * to live of 0 stays in memory, where these rules are exact.
+ * to live stays in memory, where these rules are exact.
  */
 function kindOf(name: string, { exclusive, durable }: QueueSettings, rules: Rules): Declaration['kind'] {
   if (exclusive) return 'exclusive'
-  const isBounded = (rules.maxLength ?? rules.maxBytes) !== undefined || rules.expiresMs === 0
+  const isBounded = (rules.maxLength ?? rules.maxBytes ?? rules.expiresMs) !== undefined
   return durable || (name !== '' && !rules.autoDelete && !isBounded) ? 'durable' : 'temporary'
 }
 

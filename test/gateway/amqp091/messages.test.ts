@@ -99,6 +99,21 @@ test('a consumer without a prefetch has as many messages as there are', async ({
   assert.is((await channel.checkQueue('jobs')).messageCount, 0)
 })
 
+test('a get takes a message only from a consumer that is full', async ({ use }) => {
+  const channel = await channelTo(use, await endpointOf(use))
+  await channel.assertQueue('jobs')
+  await channel.prefetch(30)
+  const held = []
+  await channel.consume('jobs', (message) => held.push(message))
+  for (let i = 0; i < 30; i++) {
+    channel.sendToQueue('jobs', Buffer.from('for the consumer'))
+    assert.is(await channel.get('jobs'), false)
+  }
+  await until(() => held.length === 30)
+  channel.sendToQueue('jobs', Buffer.from('left over'))
+  assert.is(String((await channel.get('jobs')).content), 'left over')
+})
+
 test('headers arrive whole, whether or not they fit into the headers of a record', async ({ use }) => {
   const channel = await channelTo(use, await endpointOf(use))
   await channel.assertQueue('jobs')
