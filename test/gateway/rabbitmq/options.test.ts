@@ -100,9 +100,9 @@ async function shareOfSecond({ channel, send }, options) {
   return got.filter(Boolean).length
 }
 const temporary = (observe, isOfQueue) =>
-  probe(({ channel, given }) => channel.assertQueue('q', { durable: false, arguments: isOfQueue ? given : {} }))(
-    observe,
-  )
+  probe(({ channel, given }) =>
+    channel.assertQueue('q', { durable: false, autoDelete: true, arguments: isOfQueue ? given : {} }),
+  )(observe)
 
 const sharedEffects = (by) => ({
   'x-message-ttl': [1, by(shrinks), true, false],
