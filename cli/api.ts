@@ -10,7 +10,8 @@ export async function openApi(peer: Peer, folder: string | null, listen?: string
   // GRAPEVINE_TOKEN can set the token, because a peer in memory has no directory where commands could read it.
   const token = process.env.GRAPEVINE_TOKEN?.trim() || (await known(tokenIn))
   const options = { peer, ...(token && { token }) }
-  if (listen !== undefined) return startGateway({ ...options, listen })
+  if (listen !== undefined)
+    return startGateway({ ...options, listen: listen.replace(/\?plain$/, ''), plain: listen.endsWith('?plain') })
   const last = await known(lastApiIn)
   // If the last address is unusable, a free port is taken. Any other failure recurs below.
   const again = last && (await startGateway({ ...options, listen: last }).catch(() => undefined))

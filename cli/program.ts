@@ -5,6 +5,7 @@ import { addBench } from './command/bench.ts'
 import { addCompletion } from './command/completion.ts'
 import { addConsume } from './command/consume.ts'
 import { addDemo } from './command/demo.ts'
+import { addDev, addReset } from './command/dev.ts'
 import { addDoctor } from './command/doctor.ts'
 import { exchange } from './command/exchange.ts'
 import { addFriends } from './command/friends.ts'
@@ -30,10 +31,11 @@ import { topic } from './command/topic.ts'
 import { transaction } from './command/transaction.ts'
 import { addUp } from './command/up.ts'
 import { user } from './command/user.ts'
+import { addWait } from './command/wait.ts'
 import { addWhy } from './command/why.ts'
 import { complete } from './completion/complete.ts'
 import { ConfigurableCommand } from './config/command.ts'
-import { variableOf } from './config/environment.ts'
+import { namedVariableOf } from './config/environment.ts'
 import { examplesOf } from './example.ts'
 import { commandFirst } from './leading-options.ts'
 import { addNoun, type Noun } from './noun.ts'
@@ -47,7 +49,20 @@ import { suggestionFor } from './suggestion.ts'
  * level of the configuration file, if several commands have an option of that name.
  */
 const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => void))[]>> = {
-  Peers: [addUp, peer, secret, addStatus, addFriends, addInvite, addOpen, addTop, addDoctor, addBackup, addRestore],
+  Peers: [
+    addUp,
+    peer,
+    secret,
+    addStatus,
+    addWait,
+    addFriends,
+    addInvite,
+    addOpen,
+    addTop,
+    addDoctor,
+    addBackup,
+    addRestore,
+  ],
   Topics: [topic, addPub, addSub, addRequest, addRespond, addWhy],
   'Consumer groups': [addConsume, group],
   Queues: [queue, schedule],
@@ -57,6 +72,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Schemas: [schema],
   Users: [user],
   Namespaces: [namespace, tenant],
+  Development: [addDev, addReset],
   Tools: [addDemo, addBench, addSim, addCompletion],
 }
 
@@ -111,9 +127,8 @@ export function grapevine(): Command {
 
 function addCommonOptions(command: Command): void {
   for (const option of command.options) {
-    const variable = variableOf(option)
-    if (variable !== undefined && !(command.name() === 'up' && option.long === '--api'))
-      option.description += ` (env: ${variable})`
+    const variable = namedVariableOf(option, command)
+    if (variable !== undefined) option.description += ` (env: ${variable})`
   }
   const config = 'the configuration file (default: $XDG_CONFIG_HOME/grapevine/config.yaml)'
   addGeneralOption(command, new Option('-q, --quiet', 'print only results and problems, and no progress messages'))

@@ -1,36 +1,6 @@
-/** The protocol gateways that `up --serve` starts. Each is loaded only when it is requested. */
+/** Parses `--serve`. See docs/deployment.md, "Listeners". */
 import { InvalidArgumentError } from 'commander'
-import type { Peer } from '../node/index.ts'
-import type { KafkaOptions } from '../node/kafka.ts'
-import type { PulsarOptions } from '../node/pulsar.ts'
-import type { SqsOptions } from '../node/sqs.ts'
-
-interface Served extends AsyncDisposable {
-  /** The address that clients of the protocol connect to. */
-  readonly endpoint: string
-}
-
-/** The users and the certificate, which are the same for all protocols. */
-export type ServingOptions = Pick<SqsOptions, 'users' | 'tls' | 'tokenKey'>
-
-export type KafkaServing = Pick<KafkaOptions, 'advertise' | 'partitions' | 'autoCreate'>
-
-type PulsarServing = Pick<PulsarOptions, 'maxMessageBytes'>
-
-type Serve = (options: ServingOptions & { peer: Peer; listen?: string }) => Promise<Served>
-
-const protocols: Readonly<Record<string, () => Promise<Serve>>> = {
-  sqs: async () => (await import('../node/sqs.ts')).serveSqs,
-  amqp: async () => (await import('../node/amqp.ts')).serveAmqp,
-  kafka: async () => (await import('../node/kafka.ts')).serveKafka,
-  stomp: async () => (await import('../node/stomp.ts')).serveStomp,
-  openwire: async () => (await import('../node/openwire.ts')).serveOpenWire,
-  mqtt: async () => (await import('../node/mqtt.ts')).serveMqtt,
-  pulsar: async () => (await import('../node/pulsar.ts')).servePulsar,
-  'pulsar-admin': async () => (await import('../node/pulsar-admin.ts')).servePulsarAdmin,
-  'rabbitmq-api': async () => (await import('../node/amqp.ts')).serveRabbitmqApi,
-  'schema-registry': async () => (await import('../node/schema-registry.ts')).serveSchemaRegistry,
-}
+import { type ListenerOptions, labelOf, type Protocol, ports } from '../node/serve.ts'
 
 /**
  * `all` leaves out the management API, because that API can read messages and delete queues. It leaves out the
@@ -39,58 +9,92 @@ const protocols: Readonly<Record<string, () => Promise<Serve>>> = {
 const sets: Readonly<Record<string, readonly string[]>> = {
   all: ['sqs', 'amqp'],
   activemq: ['openwire', 'stomp', 'mqtt', 'amqp'],
+  everything: Object.keys(ports),
 }
+const words = ['plain', 'anonymous']
+const settings = ['name', 'advertise', 'users', 'cert', 'key', 'ca']
+/** Only these protocols tell their clients an address. */
+const advertising = ['kafka', 'pulsar', 'pulsar-admin']
 
-/** The address to listen on for each protocol. Undefined means the protocol's default port. */
-export type Serving = ReadonlyMap<string, string | undefined>
-
-/**
- * Parses a comma-separated list of `sqs`, `all`, `sqs=HOST:PORT` and the like. If a protocol occurs twice, the last
- * entry wins.
- */
-export function serving(text: string): Serving {
-  const asked = new Map<string, string | undefined>()
-  for (const part of text.split(',')) {
-    const [name = '', listen] = part.trim().split('=')
-    const names = (listen === undefined && Object.hasOwn(sets, name) && sets[name]) || [name]
-    for (const each of names) {
-      if (!Object.hasOwn(protocols, each))
-        throw new InvalidArgumentError(
-          `Give ${Object.keys(protocols).join(', ')}, activemq or all, and an address as in sqs=127.0.0.1:9324.`,
-        )
-      asked.set(each, listen)
-    }
+/** Parses a comma-separated list such as `all,kafka=HOST:PORT?plain&name=inside`, and adds it to `before`. */
+export function serving(text: string, before: readonly ListenerOptions[] = []): ListenerOptions[] {
+  let all = [...before]
+  for (const listener of text.split(',').flatMap(listenersIn)) {
+    // An entry replaces one for the same address, and one without an address, as in `all,amqp=127.0.0.1:5673`.
+    const place = all.findIndex(
+      ({ protocol, listen, name }) =>
+        protocol === listener.protocol &&
+        name === listener.name &&
+        (listen === undefined || (listen === listener.listen && !listen.endsWith(':0'))),
+    )
+    all = place < 0 ? [...all, listener] : all.with(place, listener)
   }
-  return asked
+  const named = all.filter(({ name }) => name !== undefined).map(labelOf)
+  const twice = named.find((label, at) => named.indexOf(label) < at)
+  if (twice !== undefined) throw new InvalidArgumentError(`Two listeners have the name ${twice}.`)
+  return all
 }
 
-/**
- * Starts the gateways one by one. Each is added to `opened`, so that the caller can close them if a later one fails.
- */
-export async function serveAll(
-  peer: Peer,
-  asked: Serving,
-  { kafka, pulsar, ...options }: ServingOptions & { kafka?: KafkaServing; pulsar?: PulsarServing },
-  opened: Map<string, Served>,
-): Promise<void> {
-  for (const [name, listen] of asked) {
-    const serve = await protocols[name]?.()
-    if (serve !== undefined)
-      opened.set(
-        name,
-        await serve({
-          peer,
-          ...options,
-          ...(name === 'kafka' && kafka),
-          ...(name.startsWith('pulsar') && pulsar),
-          ...(listen !== undefined && { listen }),
-        }),
+function listenersIn(part: string): ListenerOptions[] {
+  const [, name = '', listen, query = ''] = /^([^=?]*)(?:=([^?]*))?(?:\?(.*))?$/s.exec(part.trim()) ?? []
+  const hasPort = listen !== undefined && !/^([a-z][\w.-]*|\d+(\.\d+){3}|\[.*\])$/i.test(listen)
+  const names = (!hasPort && Object.hasOwn(sets, name) && sets[name]) || [name]
+  if (!names.every((each) => Object.hasOwn(ports, each)))
+    throw new InvalidArgumentError(
+      `Give ${Object.keys(ports).join(', ')}, activemq, all or everything, and an address as in sqs=127.0.0.1:9324.`,
+    )
+  return names.map((protocol) => ({
+    protocol: protocol as Protocol,
+    ...(listen !== undefined && { listen: hasPort ? listen : `${listen}:${ports[protocol as Protocol]}` }),
+    ...optionsIn(protocol, query),
+  }))
+}
+
+function optionsIn(protocol: string, query: string): Partial<ListenerOptions> {
+  const given: Record<string, string | true> = {}
+  for (const item of query === '' ? [] : query.split('&')) {
+    const [, key = '', value] = /^([^=]*)(?:=(.*))?$/s.exec(item) ?? []
+    if (!(value === undefined ? words : value === '' ? [] : settings).includes(key))
+      throw new InvalidArgumentError(
+        `A listener has no option ${JSON.stringify(item)}. Give ${[...words, ...settings.map((each) => `${each}=…`)].join(', ')}.`,
       )
+    given[key] = value ?? true
   }
+  if (given.advertise !== undefined && !advertising.includes(protocol))
+    throw new InvalidArgumentError(`${protocol} advertises no address. Only ${advertising.join(', ')} do.`)
+  const { cert, key, ca, ...options } = given as Partial<Record<'cert' | 'key' | 'ca', string>>
+  if ((cert ?? key ?? ca) === undefined) return options
+  if (cert !== undefined && key !== undefined) return { ...options, tls: { cert, key, ca } }
+  throw new InvalidArgumentError('The options cert and key need each other, and ca needs both.')
 }
 
-/** Whether the endpoint is unencrypted and reachable from other machines. */
-export function isReadable(endpoint: string): boolean {
+/** Fills in the options that apply to all listeners, and numbers the further listeners of a protocol. */
+export function withDefaults(
+  listeners: readonly ListenerOptions[],
+  { users, tls, tokenKey, advertise, ...common }: Omit<ListenerOptions, 'protocol'>,
+): ListenerOptions[] {
+  return listeners.map((listener, at) => {
+    const unnamed = listeners.slice(0, at).filter(({ protocol, name }) => protocol === listener.protocol && !name)
+    const { name = unnamed.length === 0 ? undefined : String(unnamed.length + 1) } = listener
+    const isFirstKafka = at === listeners.findIndex(({ protocol }) => protocol === 'kafka')
+    return {
+      ...common,
+      ...(!listener.anonymous && { users, tokenKey }),
+      ...(!listener.plain && { tls }),
+      ...(isFirstKafka && { advertise }),
+      ...listener,
+      name,
+    }
+  })
+}
+
+/** Returns the warnings for a listener that other machines can reach. */
+export function risksOf({ anonymous }: Pick<ListenerOptions, 'anonymous'>, endpoint: string): [string, string][] {
   const { protocol, hostname } = new URL(endpoint)
-  return (protocol === 'http:' || protocol === 'amqp:') && !/^(localhost|127\..*|\[::1\])$/.test(hostname)
+  if (/^(localhost|127\..*|\[::1\])$/.test(hostname)) return []
+  const risks: [string, string][] = []
+  if (!/(s|ssl):$/.test(protocol))
+    risks.push(['not encrypted', 'others on the network can read the messages. Give --tls-cert and --tls-key'])
+  if (anonymous) risks.push(['no login', 'anybody on the network can read, send and delete messages'])
+  return risks
 }

@@ -125,6 +125,7 @@ test('the pages about the command line have no option that no command has', () =
 
 for (const [name, door] of [
   ['grapevine', 'node/index.ts'],
+  ['grapevine/testing', 'node/testing.ts'],
   ['grapevine/sim', 'sim/index.ts'],
   ['grapevine/sqs', 'node/sqs.ts'],
   ['grapevine/amqp', 'node/amqp.ts'],

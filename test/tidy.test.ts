@@ -11,9 +11,9 @@ const test = suite('tidy')
 const root = join(import.meta.dirname, '..')
 
 /** The folders of `node/` from the ground up. The entry points beside them may import all of them. */
-const folders = ['base', 'storage', 'network', 'cluster', 'messaging', 'broker', 'peer', 'gateway', 'client']
+const folders = ['base', 'storage', 'network', 'cluster', 'messaging', 'broker', 'peer', 'gateway', 'client', 'dev']
 /** These folders are one room each. In the others, each subfolder or file is a room. */
-const singleRooms = ['broker', 'gateway', 'client']
+const singleRooms = ['broker', 'gateway', 'client', 'dev']
 
 /** Rooms of `node/` from the ground up: a file may import its own room and every lower layer. */
 const layers: string[][] = [
@@ -60,6 +60,9 @@ const layers: string[][] = [
     'schema-registry',
     'streams',
     'pulsar-admin',
+    'serve',
+    'dev',
+    'testing',
   ],
 ]
 
@@ -75,6 +78,8 @@ const doors = [
   'node/pulsar.ts',
   'node/schema-registry.ts',
   'node/streams.ts',
+  'node/serve.ts',
+  'node/testing.ts',
   'node/pulsar-admin.ts',
   'node/base/namespace.ts',
   'node/base/diagnosis/diagnosis.ts',

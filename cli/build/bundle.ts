@@ -21,6 +21,7 @@ export const doors = [
   'node/schema-registry',
   'node/pulsar',
   'node/pulsar-admin',
+  'node/testing',
   'sim/index',
 ]
 /** What runs in a process of its own. */

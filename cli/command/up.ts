@@ -14,12 +14,13 @@ import {
   type PeerStatus,
   startMonitor,
 } from '../../node/index.ts'
+import { type ListenerOptions, labelOf, type Server, serve } from '../../node/serve.ts'
 import { openApi } from '../api.ts'
 import { age, atLeastOne, count, duration, each, folder, size, user } from '../argument.ts'
 import { announce, defaultFolder, lastIn } from '../folder.ts'
 import { type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../open.ts'
 import { isBrokenPipe, note, paint, shellWord, tell, tellIfUnexpected, writeJson } from '../output.ts'
-import { isReadable, type KafkaServing, type Serving, type ServingOptions, serveAll, serving } from '../serve.ts'
+import { risksOf, serving, withDefaults } from '../serve.ts'
 import { networkOptions } from '../shared-options.ts'
 import { aborted, started, stopSignal } from '../stop.ts'
 import { limitYoungGeneration } from '../young-generation.ts'
@@ -47,7 +48,7 @@ interface UpOptions extends PlaceOptions {
   neverDrop?: boolean
   strict?: boolean
   monitor?: string
-  serve?: Serving
+  serve?: ListenerOptions[]
   user?: Record<string, string>
   users?: string
   tokenKey?: string
@@ -141,7 +142,7 @@ export function addUp(program: Command): void {
     )
     .option(
       '--api <host:port>',
-      'the loopback address on which the local API listens (default: the port of the previous run, or a free port)',
+      'the address on which the local API listens. An address other than loopback must end with `?plain` (default: the port of the previous run, or a free port)',
     )
     .option('--tracing', 'create OpenTelemetry spans. To export them, load an OpenTelemetry SDK with `node --import`')
     .option(
@@ -150,7 +151,7 @@ export function addUp(program: Command): void {
     )
     .option(
       '--serve <list>',
-      'the protocols to serve, separated by commas: `sqs`, `amqp` (0-9-1 and 1.0), `kafka`, `openwire`, `stomp`, `mqtt`, `pulsar`, `pulsar-admin`, `schema-registry` or `rabbitmq-api` (the RabbitMQ management API). `activemq` means `openwire,stomp,mqtt,amqp`, and `all` means `sqs,amqp`. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka), 61616 (openwire), 61613 (stomp), 1883 (mqtt), 6650 (pulsar), 8080 (pulsar-admin), 8081 (schema-registry) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`',
+      'the protocols to serve, separated by commas: `sqs`, `amqp` (0-9-1 and 1.0), `kafka`, `openwire`, `stomp`, `mqtt`, `pulsar`, `pulsar-admin`, `schema-registry` or `rabbitmq-api` (the RabbitMQ management API). `activemq` means `openwire,stomp,mqtt,amqp`, `all` means `sqs,amqp`, and `everything` means all ten. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka), 61616 (openwire), 61613 (stomp), 1883 (mqtt), 6650 (pulsar), 8080 (pulsar-admin), 8081 (schema-registry) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`. A protocol can have several listeners, each with options as in `kafka=0.0.0.0:29092?plain&name=inside` (repeatable)',
       serving,
     )
     .option(
@@ -194,9 +195,11 @@ export function addUp(program: Command): void {
 
 async function up(options: UpOptions): Promise<void> {
   const stop = stopSignal()
-  const access = servingOptionsOf(options)
-  const kafka = kafkaOptionsOf(options)
-  const pulsar = { maxMessageBytes: options.pulsarMaxMessage }
+  const listeners = withDefaults(options.serve ?? [], {
+    ...servingOptionsOf(options),
+    ...kafkaOptionsOf(options),
+    maxMessageBytes: options.pulsarMaxMessage,
+  })
   const asked = options.ephemeral ? null : resolve(options.data ?? defaultFolder())
   const peer = await start(asked, options, stop)
   // Listens early, because another peer may connect before the start is complete.
@@ -204,14 +207,15 @@ async function up(options: UpOptions): Promise<void> {
   let withdraw = async () => {}
   let gateway: Gateway | undefined
   let monitor: Monitor | undefined
-  const served: Parameters<typeof serveAll>[3] = new Map()
+  const served = new Map<ListenerOptions, Server>()
   try {
     // Uses the resolved directory, because the given path may point elsewhere by the time the peer stops.
     const { id, addresses, data, mesh } = await peer.status()
+    for (const listener of listeners) served.set(listener, await serve(peer, listener))
+    // These open last, because their answers tell `grapevine wait` and probes that the peer is ready.
     gateway = await openApi(peer, data, options.api)
     if (options.monitor !== undefined) monitor = await startMonitor({ peer, listen: options.monitor })
-    if (options.serve !== undefined) await serveAll(peer, options.serve, { ...access, kafka, pulsar }, served)
-    const serves = Object.fromEntries([...served].map(([name, { endpoint }]) => [name, endpoint]))
+    const serves = Object.fromEntries([...served].map(([listener, { endpoint }]) => [labelOf(listener), endpoint]))
     const ready = {
       id,
       addresses,
@@ -226,6 +230,8 @@ async function up(options: UpOptions): Promise<void> {
     if (data !== null) withdraw = await announce(data, { ...ready, token: gateway.token, mesh: secret }, stop)
     if (options.json) await writeJson({ event: 'ready', pid: process.pid, ...ready })
     else greet(ready, gateway.token, asked === defaultFolder())
+    for (const [listener, { endpoint }] of served)
+      for (const [risk, why] of risksOf(listener, endpoint)) tell(`${paint('yellow', risk)} ${endpoint}: ${why}`)
     const removed = Promise.withResolvers<void>()
     follow(events, options.json === true, removed.resolve).catch((error: unknown) => {
       if (!isBrokenPipe(error)) tell(`stopped printing events: ${error instanceof Error ? error.message : error}`)
@@ -250,7 +256,7 @@ async function up(options: UpOptions): Promise<void> {
 }
 
 /** Throws `InvalidOption`. */
-function servingOptionsOf(given: UpOptions): ServingOptions {
+function servingOptionsOf(given: UpOptions): Pick<ListenerOptions, 'users' | 'tls' | 'tokenKey'> {
   const { user, users, tokenKey, tlsCert: cert, tlsKey: key, tlsCa: ca } = given
   const options = { users: users ?? user, tokenKey }
   if (cert === undefined && key === undefined && ca === undefined) return options
@@ -260,9 +266,12 @@ function servingOptionsOf(given: UpOptions): ServingOptions {
 }
 
 /** Throws `InvalidOption`. */
-function kafkaOptionsOf(options: UpOptions): KafkaServing {
+function kafkaOptionsOf(options: UpOptions): Pick<ListenerOptions, 'advertise' | 'partitions' | 'autoCreate'> {
   const { kafkaAdvertise: advertise, kafkaPartitions: partitions, kafkaAutoCreate: autoCreate } = options
-  if (!options.serve?.has('kafka') && (advertise !== undefined || partitions !== undefined || autoCreate === false))
+  if (
+    !options.serve?.some(({ protocol }) => protocol === 'kafka') &&
+    (advertise !== undefined || partitions !== undefined || autoCreate === false)
+  )
     throw new GrapevineError('InvalidOption', 'the --kafka options need --serve kafka', { option: 'serve' })
   return { advertise, partitions, autoCreate }
 }
@@ -331,10 +340,6 @@ function greet(
   note(`  console ${paint('cyan', page)}`)
   if (monitor !== undefined) note(`  monitor http://${monitor}/metrics`)
   for (const [name, endpoint] of Object.entries(serves)) note(`  ${name.padEnd(7)} ${endpoint}`)
-  for (const endpoint of Object.values(serves).filter(isReadable))
-    tell(
-      `${paint('yellow', 'not encrypted')} ${endpoint}: others on the network can read the messages. Give --tls-cert and --tls-key`,
-    )
   const flag = data === null ? ` --api ${api}` : isDefault ? '' : ` --data ${shellWord(data)}`
   note('Try, in another terminal:')
   if (data === null) note(`  ${paint('cyan', `export GRAPEVINE_TOKEN=${token}`)}`)

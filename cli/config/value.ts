@@ -1,5 +1,6 @@
 import { InvalidArgumentError, type Option } from 'commander'
 import { each, header, user } from '../argument.ts'
+import { serving } from '../serve.ts'
 
 /** Parses values as if they were on the command line. `refusal` builds the error for an invalid value. */
 export function parseTexts(option: Option, texts: readonly string[], refusal: (why: string) => Error): unknown {
@@ -16,5 +17,5 @@ export function parseTexts(option: Option, texts: readonly string[], refusal: (w
 
 /** Whether an option may be given several times. */
 export function isRepeatable({ parseArg, variadic }: Option): boolean {
-  return variadic || [each, header, user].some((parser) => parser === parseArg)
+  return variadic || [each, header, user, serving].some((parser) => parser === parseArg)
 }

@@ -1,5 +1,6 @@
-# Three peers that find each other through a headless service. Applications embed their own peer, or connect to one of these peers.
-#   kubectl create secret generic grapevine --from-literal=mesh='a long secret'
+# Three peers that find each other through a headless service. Clients connect to `grapevine-clients`, without TLS.
+# With `kubectl port-forward`, use port 19092 for Kafka.
+#   kubectl create secret generic grapevine --from-literal=mesh='a long secret' --from-literal=users=shop:PASSWORD
 #   kubectl apply -f kubernetes.yaml
 apiVersion: v1
 kind: Service
@@ -59,6 +60,16 @@ spec:
             - name: GRAPEVINE_MESH
               valueFrom:
                 secretKeyRef: { name: grapevine, key: mesh }
+            - name: GRAPEVINE_USER
+              valueFrom:
+                secretKeyRef: { name: grapevine, key: users }
+            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - name: GRAPEVINE_SERVE
+              value: >-
+                everything=0.0.0.0?plain
+                kafka=0.0.0.0?plain&advertise=$(POD).grapevine.$(NAMESPACE).svc
+                kafka=127.0.0.1:19092?name=forwarded
           ports:
             - { name: mesh, containerPort: 4001 }
             - { name: metrics, containerPort: 9464 }
@@ -98,3 +109,21 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: { app: grapevine }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: grapevine-clients
+spec:
+  selector: { app: grapevine }
+  ports:
+    - { name: sqs, port: 9324 }
+    - { name: amqp, port: 5672 }
+    - { name: kafka, port: 9092 }
+    - { name: stomp, port: 61613 }
+    - { name: openwire, port: 61616 }
+    - { name: mqtt, port: 1883 }
+    - { name: pulsar, port: 6650 }
+    - { name: pulsar-admin, port: 8080 }
+    - { name: rabbitmq-api, port: 15672 }
+    - { name: schema-registry, port: 8081 }

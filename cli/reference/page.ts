@@ -16,6 +16,9 @@ const background: Readonly<Record<string, string>> = {
   Logs: '[Logs](logs.md) and [Kafka](kafka.md)',
   Users: '[Users](users.md)',
   Namespaces: '[Users](users.md)',
+  Subjects: '[Subjects](subjects.md)',
+  Schemas: '[Schemas](schemas.md)',
+  Development: '[Development and CI](development.md)',
   Tools: '[Simulator](simulator.md) and [Performance](performance.md)',
 }
 

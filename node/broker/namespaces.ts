@@ -82,6 +82,12 @@ export class MeshNamespaces implements Namespaces {
     checkObject('options', options)
     const { force } = checkOptions(deleteOptions, options)
     if (name === defaultNamespace) throw refusal('name', 'the default namespace / cannot be deleted')
+    await this.clear(name, force === true)
+    await this.#put(name, '')
+  }
+
+  /** Deletes the contents and the settings of a namespace. Without `force`, rejects if there are contents. */
+  async clear(name: string, force = true): Promise<void> {
     const contents = await this.#find(name)
     const deleteSubjects = await this.#parts.subjects.contentsOf(name)
     if ((contents.length > 0 || deleteSubjects !== undefined) && !force)
@@ -92,7 +98,7 @@ export class MeshNamespaces implements Namespaces {
     const { users, logs, queues } = this.#parts
     await users.removeAcls(users.accounts.acls.all().filter(({ namespace }) => namespace === name))
     await queues.engines.setDefault(name, undefined)
-    await Promise.all([users.setQuota(name, {}), logs.backlogs.defaults.set(name, undefined), this.#put(name, '')])
+    await Promise.all([users.setQuota(name, {}), logs.backlogs.defaults.set(name, undefined)])
   }
 
   /** Returns the contents of each namespace. The map is sorted by the name of the namespace. */

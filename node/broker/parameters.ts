@@ -33,6 +33,7 @@ const shapes = {
   kafkaGroup: z.string(),
 }
 export type ParameterKind = keyof typeof shapes
+export const parameterKinds = Object.keys(shapes) as ParameterKind[]
 export type Parameter<Kind extends ParameterKind> = z.infer<(typeof shapes)[Kind]>
 
 export class Parameters {

@@ -1,7 +1,7 @@
 /**
  * The access rules that all protocol servers share: who may connect, which address the server listens on, and which
  * certificate it presents. On a loopback address, anybody may connect unless users are configured. On any other
- * address, every client must log in as a user.
+ * address, every client must log in as a user, unless the listener is explicitly `anonymous`.
  */
 
 import { type KeyObject, X509Certificate } from 'node:crypto'
@@ -10,7 +10,14 @@ import { createSecureContext, type Server as SecureServer } from 'node:tls'
 import { GrapevineError } from '../base/errors.ts'
 import type { User } from '../broker/permissions.ts'
 import type { Broker } from './contract.ts'
-import { isLoopback, type ListenAddress, parseHostPort } from './http/guard.ts'
+import {
+  isLoopback,
+  type ListenAddress,
+  parseHostPort,
+  type Refusal,
+  type RequestHeaders,
+  refusalOf,
+} from './http/guard.ts'
 import { Logins } from './kit/login.ts'
 import { tokenKeyOf } from './kit/token.ts'
 import { passwordsOf, type Users } from './users.ts'
@@ -33,6 +40,14 @@ type Certificate = Readonly<TlsFiles>
 export interface AccessOptions {
   /** The address to listen on, as `HOST:PORT`. */
   listen: string
+  /** Tells a protocol's listeners apart. A client learns only the listeners with the same name on the other peers. */
+  name?: string | undefined
+  /** For Kafka and Pulsar: the address at which clients reach this listener, as `HOST:PORT` or `HOST`. */
+  advertise?: string | undefined
+  /** If true, any client may connect with any login and has all permissions, also beyond loopback. */
+  anonymous?: boolean | undefined
+  /** If true, the listener needs no certificate beyond loopback. */
+  plain?: boolean | undefined
   users?: Users | undefined
   tls?: TlsFiles | undefined
   /**
@@ -42,7 +57,7 @@ export interface AccessOptions {
   tokenKey?: string | Uint8Array | undefined
 }
 
-interface Parts {
+interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous'> {
   protocol: string
   where: ListenAddress
   passwords: Awaited<ReturnType<typeof passwordsOf>> | undefined
@@ -65,15 +80,19 @@ export class Access {
    * if an option or a file is invalid.
    */
   static async open(protocol: string, options: AccessOptions, broker: Broker): Promise<Access> {
-    const { listen, users, tls, tokenKey } = options
+    const { listen, name, advertise, anonymous, users, tls, tokenKey } = options
     const where = parseHostPort(listen, 'listen')
-    if (users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
-      const sentence = `${protocol} cannot listen on ${listen} without users, because anybody on the network could use it: add users (--users FILE, or \`grapevine user create\`), or listen on 127.0.0.1`
+    checkListener(options)
+    if (!anonymous && users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
+      const sentence = `${protocol} cannot listen on ${listen} without users, because anybody on the network could use it: add users (--users FILE, or \`grapevine user create\`), listen on 127.0.0.1, or add \`?anonymous\` to the address in --serve`
       throw new GrapevineError('InvalidOption', sentence, { option: 'users' })
     }
     return new Access({
       protocol,
       where,
+      name,
+      advertise,
+      anonymous,
       tokenKey: tokenKey === undefined ? undefined : await tokenKeyOf(tokenKey),
       passwords: users === undefined ? undefined : await passwordsOf(users),
       certificate: tls && (await certificateOf(tls)),
@@ -84,14 +103,28 @@ export class Access {
   /** Like `open`, for a protocol whose clients send their secrets unencrypted unless they use TLS. */
   static async openWithTls(protocol: string, options: AccessOptions, broker: Broker): Promise<Access> {
     const access = await Access.open(protocol, options, broker)
-    if (access.certificate !== undefined || isLoopback(access.where.host)) return access
+    if (options.plain || access.certificate !== undefined || isLoopback(access.where.host)) return access
     access.close()
-    const sentence = `${protocol} cannot listen on ${options.listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key`
+    const sentence = `${protocol} cannot listen on ${options.listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key, or add \`?plain\` to the address in --serve`
     throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
   }
 
   get where(): ListenAddress {
     return this.#parts.where
+  }
+
+  get name(): string | undefined {
+    return this.#parts.name
+  }
+
+  /** Returns the advertised `HOST:PORT`, if there is one. `address` is the address that the listener is bound to. */
+  advertisedFor(address: string): string | undefined {
+    return advertisedOf(this.#parts.advertise, parseHostPort(address, 'listen').port)
+  }
+
+  /** Without a login, only the headers keep web pages out. Beyond loopback, clients may use any name of the host. */
+  refusalOf(headers: RequestHeaders): Refusal | undefined {
+    return refusalOf(headers, undefined, isLoopback(this.where.host))
   }
 
   /** Whether anybody may use the protocol, with any credentials. */
@@ -152,6 +185,23 @@ export class Access {
     certificate?.close()
     this.logins.close()
   }
+}
+
+function checkListener({ name, advertise, anonymous, plain, users, tls, tokenKey }: AccessOptions): void {
+  if (anonymous && (users ?? tokenKey) !== undefined) throw invalid('anonymous', 'an anonymous listener has no users')
+  if (plain && tls !== undefined) throw invalid('plain', 'a plain listener has no certificate')
+  if (name !== undefined && !/^[\w-]{1,40}$/.test(name))
+    throw invalid('name', "a listener's name has up to 40 letters, digits, hyphens and underscores")
+  const address = advertisedOf(advertise, 1)
+  if (address !== undefined) parseHostPort(address, 'advertise')
+}
+
+function advertisedOf(advertise: string | undefined, port: number): string | undefined {
+  return advertise === undefined || /:\d+$/.test(advertise) ? advertise : `${advertise}:${port}`
+}
+
+function invalid(option: string, sentence: string): GrapevineError<'InvalidOption'> {
+  return new GrapevineError('InvalidOption', sentence, { option })
 }
 
 async function hasUsers({ users: { accounts } }: Broker): Promise<boolean> {

@@ -163,7 +163,7 @@ export class Served {
   readonly #protocol: string
   readonly #clients = new Map<string, Client>()
   readonly #bySocket = new WeakMap<Socket, Connection>()
-  #endpoint = ''
+  #listener: Pick<ServedProtocol, 'endpoint' | 'name' | 'advertised'> = { endpoint: '' }
   #since = 0
   #connections = 0
   readonly #describe = () => this.#status()
@@ -174,8 +174,8 @@ export class Served {
   }
 
   /** Makes this protocol appear in the peer's status. */
-  open(endpoint: string): void {
-    this.#endpoint = endpoint
+  open(endpoint: string, { name }: { name?: string | undefined } = {}, advertised?: string): void {
+    this.#listener = { endpoint, ...(name && { name }), ...(advertised && { advertised }) }
     this.#since = Date.now()
     this.#broker.serving.add(this.#describe)
   }
@@ -240,7 +240,7 @@ export class Served {
     this.#forget(now - limits.servedGoneMs, held)
     return {
       protocol: this.#protocol,
-      endpoint: this.#endpoint,
+      ...this.#listener,
       since: this.#since,
       connections: this.#connections,
       clients: Array.from(this.#clients.values(), (client) => client.status(now, held.get(client) ?? 0)),

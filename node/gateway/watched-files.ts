@@ -118,12 +118,19 @@ async function fileOf(path: string, option: string, isPrivate: boolean): Promise
     const stat = await file.stat()
     // Allow group permissions on a file that root owns, because container platforms mount secrets that way.
     const others = stat.uid === 0 ? 0o007 : 0o077
-    if (isPrivate && process.platform !== 'win32' && (stat.mode & others) !== 0)
-      throw refusal(`${option}: others can read the passwords in ${path}: run \`chmod 600 ${path}\``)
+    if (isPrivate && process.platform !== 'win32' && (stat.mode & others) !== 0) warnOfExposure(path)
     return { text: textOf(await file.readFile()), isFile: stat.isFile() }
   } finally {
     await file.close()
   }
+}
+
+const exposed = new Set<string>()
+
+/** This is no error, because Kubernetes mounts secrets in this way by default. */
+function warnOfExposure(path: string): void {
+  if (!exposed.has(path)) process.emitWarning(`others can read the passwords in ${path}: run \`chmod 600 ${path}\``)
+  exposed.add(path)
 }
 
 /** Released versions read a file with invalid bytes, as in a comment, so such a file is not refused. */

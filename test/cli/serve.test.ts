@@ -1,7 +1,9 @@
 /** `up --serve` answers in the protocols of other systems. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { user } from '../../cli/argument.ts'
-import { serving } from '../../cli/serve.ts'
+import { serving, withDefaults } from '../../cli/serve.ts'
 import { PulsarClient } from '../gateway/pulsar/client.ts'
 import { Neighbourhood } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
@@ -10,20 +12,56 @@ import { until } from '../helper/until.ts'
 const test = suite('cli')
 
 test('protocols are asked for by name, with an address or all together', () => {
-  assert.equal([...serving('sqs')], [['sqs', undefined]])
-  assert.equal(
-    [...serving('all, sqs=127.0.0.1:1')],
-    [
-      ['sqs', '127.0.0.1:1'],
-      ['amqp', undefined],
-    ],
-  )
+  assert.equal(serving('sqs'), [{ protocol: 'sqs' }])
+  assert.equal(serving('all, sqs=127.0.0.1:1'), [{ protocol: 'sqs', listen: '127.0.0.1:1' }, { protocol: 'amqp' }])
   for (const wrong of ['', 'sqs,', 'SQS', 'constructor', 'all=127.0.0.1:1'])
     assert.throws(
       () => serving(wrong),
-      /Give sqs, amqp, kafka, stomp, openwire, mqtt, pulsar, pulsar-admin, rabbitmq-api, schema-registry, activemq or all/,
+      /Give sqs, amqp, kafka, stomp, openwire, mqtt, pulsar, pulsar-admin, rabbitmq-api, schema-registry, activemq, all or everything/,
       wrong,
     )
+})
+
+test('a protocol can have several listeners, and each takes the common options that it does not rule out', () => {
+  const given = serving(
+    'kafka=[::]:9092?cert=c&key=k,kafka=[::]:1?plain&anonymous',
+    serving('all=[::]?plain,kafka=[::]'),
+  )
+  const [users, tls] = ['users', { cert: 'cert', key: 'key' }]
+  assert.equal(JSON.parse(JSON.stringify(withDefaults(given, { users, tls, advertise: 'here' }))), [
+    { protocol: 'sqs', listen: '[::]:9324', plain: true, users },
+    { protocol: 'amqp', listen: '[::]:5672', plain: true, users },
+    { protocol: 'kafka', listen: '[::]:9092', users, tls: { cert: 'c', key: 'k' }, advertise: 'here' },
+    { protocol: 'kafka', listen: '[::]:1', plain: true, anonymous: true, name: '2' },
+  ])
+  for (const [wrong, says] of Object.entries({
+    'amqp?plain=no': 'no option "plain=no"',
+    'amqp?name=': 'no option',
+    'amqp?advertise=x': 'advertises no address',
+    'amqp?cert=c': 'need each other',
+    'amqp=a:1?name=x,amqp=a:2?name=x': 'Two listeners',
+  }))
+    assert.throws(() => serving(wrong), new RegExp(says))
+})
+
+test('every option of `up` can come from a variable, and a readable users file is a warning', async (tools) => {
+  const here = new Neighbourhood(tools)
+  const users = join(here.root, 'users')
+  writeFileSync(users, 'ann:secret', { mode: 0o644 })
+  const env = {
+    GRAPEVINE_SERVE: 'sqs=127.0.0.1:0 sqs=127.0.0.1:0?anonymous&name=open',
+    GRAPEVINE_USERS: users,
+    GRAPEVINE_EPHEMERAL: 'true',
+    GRAPEVINE_NO_DISCOVERY: '1',
+    GRAPEVINE_JSON: 'TRUE',
+  }
+  const peer = here.start(['up'], undefined, { env })
+  const { data, serves } = JSON.parse(await until(() => /^.*\n/.exec(peer.output().toString())?.[0], 20_000))
+  const statusOf = async (url) => (await fetch(url, { method: 'POST', body: 'Action=ListQueues' })).status
+  assert.equal([data, await statusOf(serves.sqs), await statusOf(serves['sqs:open'])], [null, 403, 200])
+  await until(() => peer.errors().includes('others can read the passwords'))
+  const refused = await here.start(['up'], undefined, { env: { GRAPEVINE_STRICT: 'yes' } }).ended
+  assert.equal([refused.code, /GRAPEVINE_STRICT: .*true or false/.test(refused.stderr)], [2, true])
 })
 
 test('users are a name and a password, and several of them stand on lines of their own', () => {

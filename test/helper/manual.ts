@@ -42,6 +42,7 @@ export function blocksOf(text: string): Block[] {
 export const modules: Record<string, string> = {
   grapevine: pathToFileURL(packaged('node/index')).href,
   'grapevine/sim': pathToFileURL(packaged('sim/index')).href,
+  'grapevine/testing': pathToFileURL(packaged('node/testing')).href,
   'grapevine/sqs': pathToFileURL(packaged('node/sqs')).href,
   'grapevine/amqp': pathToFileURL(packaged('node/amqp')).href,
   'grapevine/kafka': pathToFileURL(packaged('node/kafka')).href,

@@ -140,6 +140,9 @@ export const gatewayLimits = {
   flowsMax: 200_000,
   /** The longest delay of a delayed exchange. As in RabbitMQ, a message with a longer delay is routed at once. */
   exchangeDelayMsMax: 2 ** 32 - 1,
+  /** The peers of `grapevine dev`, which share one process, and how long they may take to meet. */
+  devPeersMax: 7,
+  devMeetMs: 60 * second,
 
   /** The maximum number of connections to one gateway port. Further connections are closed immediately. */
   clientConnectionsMax: client.connectionsMax,

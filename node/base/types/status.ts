@@ -125,6 +125,9 @@ export interface ServedProtocol {
   protocol: string
   /** The address that clients connect to. */
   endpoint: string
+  /** The name of the listener, and the `HOST:PORT` that it tells its clients. */
+  name?: string
+  advertised?: string
   since: number
   /** The number of open connections. */
   connections: number

@@ -30,9 +30,9 @@ export async function serveAmqp(options: AmqpOptions): Promise<AmqpServer> {
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
 export async function openAmqp(options: AmqpOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
-  const { peer, listen = '127.0.0.1:5672', users, tls } = options
+  const { peer, listen = '127.0.0.1:5672' } = options
   const broker = brokerOf(peer, 'amqp')
-  const access = await Access.openWithTls('AMQP', { listen, users, tls }, broker)
+  const access = await Access.openWithTls('AMQP', { ...options, listen, tokenKey: undefined }, broker)
   adoptQueues(broker)
   const listener = new Listener({
     protocol: 'amqp',

@@ -2,7 +2,7 @@
  * Decides whether a request to the local API is allowed. Listening on loopback is not enough protection, because any
  * website can make a browser send requests there. A request must therefore meet three conditions:
  * - It has the API token.
- * - Its `Host` header names a loopback address. This prevents DNS rebinding.
+ * - Its `Host` header names a loopback address. This prevents DNS rebinding. A `plain` API accepts any host.
  * - Its `Origin` header, if present, does not name another site.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
@@ -28,19 +28,23 @@ export function parseHostPort(listen: string, option: string): ListenAddress {
   return { host, port, exclusive: true }
 }
 
-/** Like `parseHostPort`, but accepts only loopback addresses. */
-export function parseListen(listen: string): ListenAddress {
+/** Like `parseHostPort`, but accepts only loopback addresses unless `isPlain`. */
+export function parseListen(listen: string, isPlain = false): ListenAddress {
   const where = parseHostPort(listen, 'api')
-  if (!isLoopback(where.host)) {
-    throw new GrapevineError('InvalidOption', `api ${listen} is not on loopback: use 127.0.0.1, ::1 or localhost`, {
-      option: 'api',
-    })
+  if (!isPlain && !isLoopback(where.host)) {
+    const sentence = `api ${listen} is not on loopback: use 127.0.0.1, ::1 or localhost, or add \`?plain\` to send the token unencrypted`
+    throw new GrapevineError('InvalidOption', sentence, { option: 'api' })
   }
   return where
 }
 
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'))
+}
+
+export interface Refusal {
+  status: number
+  message: string
 }
 
 export interface RequestHeaders {
@@ -64,9 +68,11 @@ const tokenProtocol = 'token.'
 export function refusalOf(
   headers: RequestHeaders,
   isToken: ((given: string) => boolean) | undefined,
-): { status: number; message: string } | undefined {
+  isOnLoopback = true,
+): Refusal | undefined {
   const host = authorityOf(`http://${headers.host ?? ''}`)
-  if (!host || !isLoopback(host.name)) return { status: 403, message: 'the Host header names no loopback address' }
+  if (!host || (isOnLoopback && !isLoopback(host.name)))
+    return { status: 403, message: 'the Host header names no loopback address' }
   if (headers.origin !== undefined && authorityOf(headers.origin)?.whole !== host.whole) {
     return { status: 403, message: 'requests from pages of other origins are refused' }
   }
@@ -101,4 +107,9 @@ function tokenOf({ authorization = '', 'sec-websocket-protocol': protocols = '' 
 export function isEqualInConstantTime(a: string, b: string): boolean {
   const digest = (text: string) => createHash('sha256').update(text).digest()
   return timingSafeEqual(digest(a), digest(b))
+}
+
+/** Returns a host at which this machine reaches a server that listens on `host`. */
+export function reachableHostOf(host: string): string {
+  return { '0.0.0.0': '127.0.0.1', '::': '::1' }[host] ?? host
 }

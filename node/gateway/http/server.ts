@@ -11,7 +11,7 @@ import { api } from './api/api.ts'
 import { pageRoutes } from './assets.ts'
 import { apiBrokerOf } from './broker.ts'
 import { failureOf } from './failures.ts'
-import { isEqualInConstantTime, parseListen, refusalOf, socketProtocol } from './guard.ts'
+import { isEqualInConstantTime, isLoopback, parseListen, reachableHostOf, refusalOf, socketProtocol } from './guard.ts'
 import { History } from './history.ts'
 import { addressOf } from './monitor.ts'
 import { register, withoutSchemas } from './route.ts'
@@ -22,10 +22,14 @@ export interface GatewayOptions {
   peer: Peer
   /** The loopback address to listen on, as `HOST:PORT`. Port 0 picks a free port. Default: `127.0.0.1:0`. */
   listen?: string
+  /** If true, `listen` may be any address. The token and the messages are not encrypted. */
+  plain?: boolean
   /** The bearer token that clients must send. Default: 32 random bytes in hex. */
   token?: string
   /** Adds routes before the server listens. These routes also require the token. */
   decorate?: (app: FastifyInstance) => void | Promise<void>
+  /** @internal Like `decorate`, for routes without schemas, whose compilers take long to load. */
+  routes?: (app: FastifyInstance) => void
 }
 
 export interface Gateway extends AsyncDisposable {
@@ -57,7 +61,7 @@ const policy = {
  */
 export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const { peer, listen = '127.0.0.1:0', token = randomBytes(32).toString('hex'), decorate } = options
-  const where = parseListen(listen)
+  const where = parseListen(listen, options.plain)
   const broker = apiBrokerOf(peer)
   const app = fastify({
     ...(decorate === undefined && withoutSchemas),
@@ -89,7 +93,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     errorHandler: () => {},
   })
   app.addHook('onRequest', async (request, reply) => {
-    const refusal = refusalOf(request.headers, request.routeOptions.config?.isPublic ? undefined : isToken)
+    const check = request.routeOptions.config?.isPublic ? undefined : isToken
+    const refusal = refusalOf(request.headers, check, isLoopback(where.host))
     const full = request.headers.upgrade !== undefined && app.websocketServer.clients.size >= limits.apiSocketsMax
     const { status, message } = refusal ?? { status: 503, message: `${limits.apiSocketsMax} connections are open` }
     if (refusal || full) {
@@ -128,6 +133,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
       socket.on('message', () => connection.did(actionOf(path)))
       serve(socket, broker, query as object, connection)
     })
+  options.routes?.(app)
   await decorate?.(app)
 
   try {
@@ -141,7 +147,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
       error,
     )
   }
-  const address = addressOf(app, where.host)
+  const address = addressOf(app, reachableHostOf(where.host))
   served.open(`http://${address}`)
   const close = () => app.close()
   return {

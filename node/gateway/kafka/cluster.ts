@@ -22,6 +22,8 @@ export interface ClusterOptions {
   readonly broker: Broker
   readonly defaultPartitions: number
   readonly autoCreate: boolean
+  /** The name of the listener. */
+  readonly listener?: string | undefined
 }
 
 export interface Node extends Pick<ListenAddress, 'host' | 'port'> {
@@ -44,12 +46,15 @@ export class Cluster {
   readonly nodeId: number
   /** The address under which this peer is listed to the clients of all peers. */
   #advertised: ListenAddress | undefined
+  /** The peers announce the listeners of one name under this key. */
+  readonly #key: string
   #departures: Departures | undefined
   /** The topics that are being created automatically, by namespace and name. */
   readonly #creating = new Map<string, Promise<unknown>>()
 
   constructor(options: ClusterOptions) {
     this.options = options
+    this.#key = options.listener === undefined ? protocol : `${protocol}:${options.listener}`
     this.nodeId = nodeIdOf(options.broker.endpoints.me)
   }
 
@@ -57,15 +62,15 @@ export class Cluster {
   async advertise(address: string): Promise<void> {
     const { endpoints, clock } = this.options.broker
     this.#advertised = parseHostPort(address, 'advertise')
-    this.#departures = new Departures(() => endpoints.others(protocol), clock)
-    await endpoints.announce(protocol, address)
+    this.#departures = new Departures(() => endpoints.others(this.#key), clock)
+    await endpoints.announce(this.#key, address)
   }
 
   async withdraw(): Promise<void> {
     this.#departures?.close()
     if (this.#advertised !== undefined)
       await this.options.broker.endpoints
-        .withdraw(protocol)
+        .withdraw(this.#key)
         .catch(this.options.broker.clock.tasks.reporting('withdraw an address', brokerErrors))
   }
 
@@ -75,7 +80,7 @@ export class Cluster {
     const [nodeId, advertised] = [this.nodeId, this.#advertised]
     const rack = broker.endpoints.zoneOf(broker.endpoints.me) ?? null
     if (advertised === undefined) return [{ nodeId, rack, host: localHost.replace(/^::ffff:/, ''), port: localPort }]
-    const others = broker.endpoints.others(protocol).filter(({ isRunning }) => isRunning)
+    const others = broker.endpoints.others(this.#key).filter(({ isRunning }) => isRunning)
     return [{ nodeId, rack, ...advertised }, ...others.map(this.#nodeOf)]
   }
 

@@ -10,7 +10,6 @@ import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { parseHostPort } from '../http/guard.ts'
 import { Listener } from '../kit/listener.ts'
 import { Cluster, protocol } from './cluster.ts'
 import { Connection } from './connection.ts'
@@ -18,11 +17,6 @@ import { Connection } from './connection.ts'
 export interface KafkaOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
-  /**
-   * The address at which clients reach this peer, as `HOST:PORT`, or as `HOST` for the port that it listens on. Clients
-   * learn all peers that have this option, and fail over between them. By default, a peer lists only itself.
-   */
-  advertise?: string | undefined
   /** The number of partitions of a topic that is created without a number. Default: 1. */
   partitions?: number | undefined
   /** Whether a topic is created when a client first uses it. Default: true. */
@@ -43,20 +37,15 @@ export interface KafkaServer extends AsyncDisposable {
  * address and users or a certificate are missing. Throws `ListenFailed` if the address is in use.
  */
 export async function serveKafka(options: KafkaOptions): Promise<KafkaServer> {
-  const { listener, cluster } = await openKafka(options)
+  const { listener, cluster, access } = await openKafka(options)
   const close = async () => {
     await cluster.withdraw()
     await listener.close()
   }
   try {
     const where = await listener.listen()
-    const { advertise } = options
-    if (advertise !== undefined) {
-      const address = /:\d+$/.test(advertise)
-        ? advertise
-        : `${advertise}:${parseHostPort(where.address, 'listen').port}`
-      await cluster.advertise(address)
-    }
+    const address = access.advertisedFor(where.address)
+    if (address !== undefined) await cluster.advertise(address)
     return { ...where, close, [Symbol.asyncDispose]: close }
   } catch (error) {
     await close()
@@ -65,16 +54,18 @@ export async function serveKafka(options: KafkaOptions): Promise<KafkaServer> {
 }
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
-export async function openKafka(options: KafkaOptions): Promise<{ listener: Listener; cluster: Cluster }> {
-  const { peer, listen = '127.0.0.1:9092', users, tls, partitions: defaultPartitions = 1, autoCreate = true } = options
+export async function openKafka(
+  options: KafkaOptions,
+): Promise<{ listener: Listener; cluster: Cluster; access: Access }> {
+  const { peer, listen = '127.0.0.1:9092', partitions: defaultPartitions = 1, autoCreate = true } = options
   if (!z.int().min(1).max(limits.logPartitionsMax).safeParse(defaultPartitions).success)
     throw invalid(
       'partitions',
       `the default number of partitions must be a whole number from 1 to ${limits.logPartitionsMax}`,
     )
   const broker = brokerOf(peer, protocol)
-  const access = await Access.openWithTls('Kafka', { listen, users, tls }, broker)
-  const cluster = new Cluster({ broker, defaultPartitions, autoCreate })
+  const access = await Access.openWithTls('Kafka', { ...options, listen, tokenKey: undefined }, broker)
+  const cluster = new Cluster({ broker, defaultPartitions, autoCreate, listener: access.name })
   const { logins } = access
   const listener = new Listener({
     protocol,
@@ -82,7 +73,7 @@ export async function openKafka(options: KafkaOptions): Promise<{ listener: List
     access,
     converse: (client) => new Connection({ client, broker, cluster, logins }),
   })
-  return { listener, cluster }
+  return { listener, cluster, access }
 }
 
 function invalid(option: string, sentence: string): GrapevineError<'InvalidOption'> {

@@ -44,7 +44,7 @@ export async function serveHttpApi(api: HttpApi): Promise<OpenServer> {
   })
   access.watch(server, broker)
   const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
-  served.open(endpoint)
+  served.open(endpoint, access, access.advertisedFor(address))
   return { address, endpoint, close, [Symbol.asyncDispose]: close }
 }
 

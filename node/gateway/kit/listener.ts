@@ -82,7 +82,7 @@ export class Listener {
     access.watch(server, broker)
     const { scheme = `${protocol}${access.certificate === undefined ? '' : 's'}` } = this.#options
     const endpoint = `${scheme}://${address}`
-    this.#served.open(endpoint)
+    this.#served.open(endpoint, access, access.advertisedFor(address))
     return { address, endpoint, close, [Symbol.asyncDispose]: close }
   }
 

@@ -39,6 +39,7 @@ export interface LoginsParts {
   /** The name of the protocol, for events. */
   protocol: string
   isOnLoopback: boolean
+  anonymous?: boolean | undefined
   /** The users from `--users`, who have all permissions. */
   passwords: { readonly value: Passwords } | undefined
   /** The key that verifies JSON Web Tokens. */
@@ -64,13 +65,14 @@ export class Logins {
 
   /** Whether anybody may log in, as far as this peer knows now. Use `admitsAnybody` to admit a client. */
   get isOpen(): boolean {
-    const { isOnLoopback, passwords, tokenKey } = this.#parts
+    const { anonymous, isOnLoopback, passwords, tokenKey } = this.#parts
+    if (anonymous) return true
     return isOnLoopback && passwords === undefined && tokenKey === undefined && !this.#accounts.areUsed
   }
 
   /** Like `isOpen`, but a peer that has just started first learns whether its cluster has users. */
   async admitsAnybody(): Promise<boolean> {
-    if (!this.isOpen) return false
+    if (!this.isOpen || this.#parts.anonymous) return this.isOpen
     this.#usersFetched ??= this.#accounts.ready()
     await this.#usersFetched
     return this.isOpen

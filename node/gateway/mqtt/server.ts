@@ -40,9 +40,9 @@ export async function serveMqtt(options: MqttOptions): Promise<MqttServer> {
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
 export async function openMqtt(options: MqttOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
-  const { peer, listen = '127.0.0.1:1883', users, tls } = options
+  const { peer, listen = '127.0.0.1:1883' } = options
   const broker = brokerOf(peer, 'mqtt')
-  const access = await Access.openWithTls('MQTT', { listen, users, tls }, broker)
+  const access = await Access.openWithTls('MQTT', { ...options, listen, tokenKey: undefined }, broker)
   broker.enter(anybody, defaultNamespace).subjects.prepare()
   const parts = { broker, logins: access.logins }
   const subprotocols = ['mqtt', 'mqttv3.1']

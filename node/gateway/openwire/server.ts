@@ -29,9 +29,9 @@ export async function serveOpenWire(options: OpenWireOptions): Promise<OpenWireS
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
 export async function openOpenWire(options: OpenWireOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
-  const { peer, listen = '127.0.0.1:61616', users, tls } = options
+  const { peer, listen = '127.0.0.1:61616' } = options
   const broker = brokerOf(peer, 'openwire')
-  const access = await Access.openWithTls('OpenWire', { listen, users, tls }, broker)
+  const access = await Access.openWithTls('OpenWire', { ...options, listen, tokenKey: undefined }, broker)
   const listener = new Listener({
     protocol: 'openwire',
     scheme: access.certificate === undefined ? 'tcp' : 'ssl',

@@ -21,6 +21,8 @@ export interface Call {
   readonly login: Login
   /** Whether the port needs no login. */
   readonly isOpen: boolean
+  /** The name of the listener. */
+  readonly listener: string | undefined
   /** The host name under which the client has reached this peer. */
   readonly host: string
   /** The decoded segments of the path for which the route's pattern has `*`. */

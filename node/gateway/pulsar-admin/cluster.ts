@@ -28,10 +28,11 @@ function requireCluster(call: Call): void {
 }
 
 /** Returns the address under which the client can reach a protocol on this peer. */
-export function endpointOf({ broker, host }: Call, protocol: string): string | undefined {
-  const served = [...broker.serving].map((describe) => describe()).find((each) => each.protocol === protocol)
+export function endpointOf({ broker, host, listener }: Call, protocol: string): string | undefined {
+  const all = [...broker.serving].map((describe) => describe()).filter((each) => each.protocol === protocol)
+  const served = all.find(({ name }) => name === listener) ?? all[0]
   const url = URL.parse(served?.endpoint ?? '')
-  return url === null ? undefined : `${url.protocol}//${host}:${url.port}`
+  return url === null ? undefined : `${url.protocol}//${served?.advertised ?? `${host}:${url.port}`}`
 }
 
 async function brokers(call: Call): Promise<string[]> {

@@ -9,7 +9,6 @@ import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { refusalOf } from '../http/guard.ts'
 import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import type { Login } from '../kit/login.ts'
 import { certifiedNameOf } from '../kit/stream.ts'
@@ -82,7 +81,7 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
     const bytesMax = path.startsWith('schemas/') ? 2 * limits.schemaBytesMax : limits.registryEntryBytesMax
     const asked = { names, host: url.hostname, body: await bodyOf(request, bytesMax) }
     const options = parseQuery(queryParameters, url.searchParams, broker, 412)
-    return route.handle({ ...asked, options, peer, broker, login, isOpen: access.isOpen })
+    return route.handle({ ...asked, options, peer, broker, login, isOpen: access.isOpen, listener: access.name })
   }
   const onRequest = (request: IncomingMessage, response: ServerResponse) => {
     answer(request)
@@ -110,7 +109,7 @@ async function loginOf(access: Access, { headers, socket }: IncomingMessage): Pr
   const { origin, host, authorization } = headers
   // Check the origin even with a password, because a browser sends a remembered password for other sites too.
   if (origin !== undefined && URL.parse(origin)?.host !== host) refuse(403, 'Pages of other origins are refused')
-  const refusal = access.isOpen ? refusalOf(headers, undefined) : undefined
+  const refusal = access.isOpen ? access.refusalOf(headers) : undefined
   if (refusal !== undefined) refuse(refusal.status, refusal.message)
   const [name, address] = [authorization ? undefined : certifiedNameOf(socket), socket.remoteAddress ?? '']
   const login = await (name === undefined

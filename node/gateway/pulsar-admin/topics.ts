@@ -105,9 +105,9 @@ export function topicRoutes(domain: string): Routes {
     [`GET lookup/topic/${domain}/*/*/*`]: async (call) => {
       const { full } = nameIn(call, domain)
       if (!full.startsWith(coordinatorTopic)) await topicsFor(call).partitionsOf(full)
-      const { port } = new URL(endpointOf(call, 'pulsar') ?? refuse(503, 'This peer needs --serve pulsar'))
+      const { host } = new URL(endpointOf(call, 'pulsar') ?? refuse(503, 'This peer needs --serve pulsar'))
       // The C++ client and its wrappers need both fields, and use the one that fits their service URL.
-      return { brokerUrl: `pulsar://${call.host}:${port}`, brokerUrlTls: `pulsar+ssl://${call.host}:${port}` }
+      return { brokerUrl: `pulsar://${host}`, brokerUrlTls: `pulsar+ssl://${host}` }
     },
   }
 }

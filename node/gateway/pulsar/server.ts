@@ -27,10 +27,10 @@ export interface PulsarServer extends AsyncDisposable {
  * `InvalidOption` if either is missing, or if a file is invalid. Throws `ListenFailed` if the address is in use.
  */
 export async function servePulsar(options: PulsarOptions): Promise<PulsarServer> {
-  const { peer, listen = '127.0.0.1:6650', users, tls, tokenKey } = options
+  const { peer, listen = '127.0.0.1:6650' } = options
   const broker = brokerOf(peer, 'pulsar')
   const messageBytesMax = messageBytesMaxOf(options.maxMessageBytes)
-  const access = await Access.openWithTls('Pulsar', { listen, users, tls, tokenKey }, broker)
+  const access = await Access.openWithTls('Pulsar', { ...options, listen }, broker)
   const transactions = new Transactions(broker)
   const listener = new Listener({
     protocol: 'pulsar',

@@ -17,7 +17,6 @@ import { loginRefusal } from '../amqp091/login.ts'
 import { adoptQueues } from '../amqp091/queues.ts'
 import type { AmqpOptions, AmqpServer } from '../amqp091/server.ts'
 import { type Broker, brokerOf } from '../contract.ts'
-import { refusalOf } from '../http/guard.ts'
 import { withoutSchemas } from '../http/route.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
@@ -43,9 +42,9 @@ declare module 'fastify' {
  * `ListenFailed` if the address is in use.
  */
 export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer> {
-  const { peer, listen = '127.0.0.1:15672', users, tls } = options
+  const { peer, listen = '127.0.0.1:15672' } = options
   const broker = brokerOf(peer, 'amqp')
-  const access = await Access.openWithTls('The management API', { listen, users, tls }, broker)
+  const access = await Access.openWithTls('The management API', { ...options, listen, tokenKey: undefined }, broker)
   const { where, certificate } = access
   adoptQueues(broker)
   const served = new Served(broker, 'rabbitmq-api')
@@ -101,14 +100,14 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   const { port } = app.server.address() as AddressInfo
   const address = where.host.includes(':') ? `[${where.host}]:${port}` : `${where.host}:${port}`
   const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
-  served.open(endpoint)
+  served.open(endpoint, access)
   return { address, endpoint, close, [Symbol.asyncDispose]: close }
 }
 
 /** Authenticates a request. Rejects with `AmqpError`. */
 async function callerOf(access: Access, broker: Broker, { headers, socket }: IncomingMessage): Promise<Caller> {
   if (await access.logins.admitsAnybody()) {
-    const refusal = refusalOf(headers, undefined)
+    const refusal = access.refusalOf(headers)
     if (refusal) throw new AmqpError('ACCESS_REFUSED', refusal.message)
     return { user: anybody, tags: ['administrator'] }
   }

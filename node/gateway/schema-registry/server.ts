@@ -7,7 +7,6 @@ import { BrokerError } from '../../broker/errors.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { refusalOf } from '../http/guard.ts'
 import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import { Served } from '../served.ts'
 import { fail, queryOf, RegistryError } from './request.ts'
@@ -72,7 +71,7 @@ function mediaTypeFor(accept = ''): string | undefined {
 
 async function userOf(access: Access, { headers, socket }: IncomingMessage): Promise<User> {
   if (await access.logins.admitsAnybody()) {
-    const refusal = refusalOf(headers, undefined)
+    const refusal = access.refusalOf(headers)
     return refusal === undefined ? anybody : fail(403, refusal.message)
   }
   // A browser that remembers the password also sends it with requests that other sites trigger.

@@ -3,12 +3,14 @@
  * page must not be able to do so through a browser.
  */
 import type { IncomingMessage } from 'node:http'
-import { refusalOf } from '../http/guard.ts'
+import type { Refusal } from '../http/guard.ts'
 import { SqsError } from './error.ts'
 
 /** Throws `AccessDenied` for a request that a web page from another origin may have triggered. */
-export function checkOrigin({ method, headers }: Pick<IncomingMessage, 'method' | 'headers'>): void {
-  const refusal = refusalOf(headers, undefined)
+export function checkOrigin(
+  { method, headers }: Pick<IncomingMessage, 'method' | 'headers'>,
+  refusal: Refusal | undefined,
+): void {
   if (refusal) throw new SqsError('AccessDeniedException', refusal.message)
   // A browser sends no `Origin` header when it loads an image or follows a link or redirect. Recognise such a GET by
   // `Sec-Fetch-Site` and `User-Agent` instead. A web page cannot alter those headers in such a request.

@@ -67,10 +67,10 @@ interface OpenSqs {
  * Creates the server without opening a TCP port. Call `listen` on the result to open the port. The simulator does not
  * call `listen`: it passes simulated sockets to `server` as `connection` events.
  */
-export async function openSqs({ peer, listen = '127.0.0.1:9324', users, tls }: SqsOptions): Promise<OpenSqs> {
+export async function openSqs({ peer, listen = '127.0.0.1:9324', ...options }: SqsOptions): Promise<OpenSqs> {
   const broker = brokerOf(peer, 'sqs')
   const queues = new Queues(broker, peer)
-  const access = await Access.open('SQS', { listen, users, tls }, broker)
+  const access = await Access.open('SQS', { ...options, listen, tokenKey: undefined }, broker)
   const served = new Served(broker, 'sqs')
   const core = {
     access,
@@ -89,7 +89,7 @@ export async function openSqs({ peer, listen = '127.0.0.1:9324', users, tls }: S
     const address = await access.listen(server)
     access.watch(server, broker)
     const endpoint = `${schemeOf(access)}://${address}`
-    served.open(endpoint)
+    served.open(endpoint, access)
     return { address, endpoint }
   }
   core.tasks.open()
@@ -211,7 +211,7 @@ async function authenticate(
   request: IncomingMessage,
 ): Promise<{ body: Buffer; user: User }> {
   if (await access.logins.admitsAnybody()) {
-    checkOrigin(request)
+    checkOrigin(request, access.refusalOf(request.headers))
     return { body: await bodies.read(request), user: anybody }
   }
   try {

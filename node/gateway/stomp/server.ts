@@ -32,9 +32,9 @@ export async function serveStomp(options: StompOptions): Promise<StompServer> {
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
 export async function openStomp(options: StompOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
-  const { peer, listen = '127.0.0.1:61613', users, tls } = options
+  const { peer, listen = '127.0.0.1:61613' } = options
   const broker = brokerOf(peer, 'stomp')
-  const access = await Access.openWithTls('STOMP', { listen, users, tls }, broker)
+  const access = await Access.openWithTls('STOMP', { ...options, listen, tokenKey: undefined }, broker)
   const listener = new Listener({
     protocol: 'stomp',
     broker,

@@ -116,10 +116,11 @@ export class Exposition {
         served.set({ protocol, endpoint }, 1)
         for (const { address, name, user = '', ...client } of clients) {
           const of = { protocol, address, client: name, user }
-          connections.set(of, client.connections)
-          setTotal(requests, of, client.requests)
-          waiting.set(of, client.waiting)
-          inFlight.set(of, client.inFlight)
+          // A client can use several listeners of a protocol.
+          connections.inc(of, client.connections)
+          requests.inc(of, client.requests)
+          waiting.inc(of, client.waiting)
+          inFlight.inc(of, client.inFlight)
         }
       }
     }

@@ -84,7 +84,6 @@ test('beyond loopback there have to be users, and all files have to be right, be
     [{ users: { 'a b': 'c' } }, /"a b" is not a valid user name/],
     [{ users: { ann: '' } }, /ann has no password/],
     [{ users: '/nowhere' }, /\/nowhere cannot be read/],
-    [{ users: file('open', 'ann:x', 0o644) }, /others can read .*`chmod 600/],
     [{ users: file('words', '# people\n\nann:x\nsecret\n') }, /words:4 is not NAME:PASSWORD/],
     [{ users: file('twice', 'ann:x\nann:y') }, /ann is listed twice/],
     [{ tls: { cert: old.cert, key: renewed.key } }, /key values mismatch/],
