@@ -13,6 +13,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "GRAPEVINE_MESH='a long secret' grapevine up --listen /ip4/0.0.0.0/tcp/4001",
   ],
   dev: ['grapevine dev', 'grapevine dev --peers 3 --random-ports -- npm test'],
+  chaos: ['grapevine chaos disconnect'],
   reset: ['grapevine reset'],
   wait: ['grapevine wait', 'grapevine wait --peers 3 --timeout 2m'],
   backup: ['grapevine backup peer.tgz'],

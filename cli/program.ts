@@ -5,7 +5,7 @@ import { addBench } from './command/bench.ts'
 import { addCompletion } from './command/completion.ts'
 import { addConsume } from './command/consume.ts'
 import { addDemo } from './command/demo.ts'
-import { addDev, addReset } from './command/dev.ts'
+import { addChaos, addDev, addReset } from './command/dev.ts'
 import { addDoctor } from './command/doctor.ts'
 import { exchange } from './command/exchange.ts'
 import { addFriends } from './command/friends.ts'
@@ -72,7 +72,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Schemas: [schema],
   Users: [user],
   Namespaces: [namespace, tenant],
-  Development: [addDev, addReset],
+  Development: [addDev, addReset, addChaos],
   Tools: [addDemo, addBench, addSim, addCompletion],
 }
 

@@ -7,7 +7,7 @@
  * Two things differ from a reader's machine: ports are replaced with free ports, and `npm` installs this checkout's
  * packages without a registry. test/install/git.test.ts covers the real installation.
  */
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -52,7 +52,12 @@ test('expected output matches whole lines, apart from ellipses and column widths
   assert.not(matches('a-b\n', 'a.b\n'))
 })
 
-for (const { path, text } of guides)
+const hasBoto = spawnSync('python3', ['-c', 'import boto3']).status === 0
+const runnable = guides.filter(({ text }) => hasBoto || !text.includes('import boto3'))
+for (const { path } of guides.filter((guide) => !runnable.includes(guide)))
+  test.skip(`${path} works as written`, 'python3 with boto3 is not here')
+
+for (const { path, text } of runnable)
   test(
     `${path} works as written, and cleans up`,
     async (tools) => {

@@ -1,15 +1,18 @@
+import { randomInt } from 'node:crypto'
 import { flushCompileCache } from 'node:module'
 import { type Command, InvalidArgumentError } from 'commander'
 import { GrapevineError } from '../../node/index.ts'
 import type { Protocol } from '../../node/serve.ts'
-import type { DevCluster, DevOptions } from '../../node/testing.ts'
-import { atLeastOne, folder } from '../argument.ts'
+import type { DevCluster, DevOptions, Fault, FaultEvent } from '../../node/testing.ts'
+import { atLeastOne, count, folder } from '../argument.ts'
 import { environmentWith, runChild } from '../dev/child.ts'
 import { withRunningApi } from '../open.ts'
-import { note, paint, tell, writeJson } from '../output.ts'
+import { note, paint, tell, tellIfUnexpected, writeJson } from '../output.ts'
 import { serving } from '../serve.ts'
 import { apiDescription } from '../shared-options.ts'
 import { aborted, started, stopSignal } from '../stop.ts'
+
+const faults = 'duplicate, reorder, disconnect, lost-confirm, slow, rebalance, kill'
 
 export function addDev(program: Command): void {
   program
@@ -28,8 +31,14 @@ export function addDev(program: Command): void {
     .option('--bind <ip>', 'the address to listen on, such as 0.0.0.0 in a container (default: 127.0.0.1)')
     .option('--advertise <host[:port]>', "the address at which Kafka's clients reach the cluster (default: localhost)")
     .option('--data <dir>', 'keep the data in this directory (default: in memory)', folder)
+    .option(
+      '--chaos <list>',
+      `inject these faults often: ${faults}. With \`manual\`, only \`grapevine chaos\` does`,
+      faultsIn,
+    )
+    .option('--seed <n>', 'repeat the choices of an earlier run with --chaos (default: random)', count)
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
-    .option('--json', 'print a `ready` event as a JSON line')
+    .option('--json', 'print a `ready` event, and each fault, as JSON lines')
     .action(dev)
 }
 
@@ -44,21 +53,41 @@ export function addReset(program: Command): void {
     })
 }
 
+export function addChaos(program: Command): void {
+  program
+    .command('chaos')
+    .description('Make a fault strike on its next occasion, in a cluster of `grapevine dev --chaos`.')
+    .argument('<fault>', `one of ${faults}`)
+    .option('--api <host:port>', apiDescription)
+    .action((fault: string, { api }: { api?: string }) => postToDev(api, `chaos/${encodeURIComponent(fault)}`))
+}
+
+function faultsIn(text: string): Fault[] {
+  return text === 'manual' ? [] : text.split(',').map((name) => name.trim() as Fault)
+}
+
 function protocolsIn(text: string): Protocol[] {
   if (/[=?]/.test(text)) throw new InvalidArgumentError('Give only names. `grapevine up` takes addresses too.')
   return serving(text).map(({ protocol }) => protocol)
 }
 
 async function dev(command: string[], given: DevOptions & { json?: boolean }): Promise<void> {
-  const { peers, serve, randomPorts = false, bind, advertise, data, strict, json } = given
+  const { peers, serve, randomPorts = false, bind, advertise, data, strict, chaos, json } = given
+  const { seed = chaos && randomInt(1_000_000) } = given
+  const onFault = ({ fault, what }: FaultEvent) => {
+    if (json) writeJson({ event: 'fault', fault, what }).catch(tellIfUnexpected)
+    else note(`${paint('yellow', `chaos ${fault}:`)} ${what}`)
+  }
   const token = process.env.GRAPEVINE_TOKEN?.trim() || undefined
   // With a command, a signal ends this process until the command has started, and then goes to the command.
   const stop = command.length === 0 ? stopSignal() : new AbortController().signal
   const { startCluster } = await import('../../node/testing.ts')
-  const cluster = await started(startCluster({ peers, serve, randomPorts, bind, advertise, data, strict, token }), stop)
+  const options = { peers, serve, randomPorts, bind, advertise, data, strict, token, chaos, seed, onFault }
+  const cluster = await started(startCluster(options), stop)
   try {
-    if (json) await writeJson(await readyOf(cluster))
+    if (json) await writeJson({ ...(await readyOf(cluster)), seed })
     else greet(cluster, command.length === 0 && token === undefined)
+    if (chaos?.length && !json) tell(`chaos is on: repeat this run with --seed ${seed}`)
     if (bind !== undefined && !/^(127\.|::1$)/.test(bind))
       tell(`${paint('yellow', 'no login')} on ${bind}: anybody on the network can read, send and delete messages`)
     flushCompileCache()
@@ -95,5 +124,5 @@ async function postToDev(api = '127.0.0.1:7400', path: string): Promise<void> {
   )
   if (response === undefined || response.ok) return
   if (response.status === 404) throw failure(`the peer at ${api} was not started by \`grapevine dev\``, 404)
-  throw failure(`${path} failed: ${await response.text()}`, response.status)
+  throw failure(((await response.json()) as { message: string }).message, response.status)
 }

@@ -12,7 +12,7 @@ const notInFile = ['--config', '--version']
 /** These commands ignore the top-level value of these options, because the top-level value has another meaning. */
 const ownOptions: Readonly<Record<string, readonly string[]>> = {
   up: ['--api'],
-  dev: ['--data', '--serve'],
+  dev: ['--data', '--serve', '--peers', '--seed'],
   'topic create': ['--keep', '--max-age', '--max-bytes'],
   'topic set': ['--keep', '--max-age', '--max-bytes'],
   'queue create': ['--max-bytes'],

@@ -2,45 +2,27 @@
  * Runs an isolated cluster in this process, for development and tests. See docs/development.md.
  *
  * - `plan.ts` chooses the ports, and `member.ts` opens them for one peer.
- * - `reset.ts` empties the cluster.
+ * - `reset.ts` empties the cluster, and `chaos/` injects faults.
  */
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
-import { isIP } from 'node:net'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { FastifyInstance } from 'fastify'
-import { z } from 'zod'
 import { sleep } from '../base/async.ts'
-import { GrapevineError } from '../base/errors.ts'
+import { closedError, GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
-import { expecting } from '../base/tasks.ts'
 import type { Peer } from '../base/types.ts'
-import { checkObject, checkOptions, invalidOption } from '../base/validate.ts'
+import { invalidOption } from '../base/validate.ts'
 import { createPeer } from '../create.ts'
 import type { Gateway } from '../gateway/http/server.ts'
 import { systemClock, systemRandom } from '../network/host/system.ts'
-import { type Protocol, ports } from '../serve.ts'
+import { Chaos, faultyPeers } from './chaos/chaos.ts'
+import { Dice, type Fault, faults } from './chaos/dice.ts'
+import { secretIn } from './folder.ts'
 import { Member } from './member.ts'
-import { type Plan, variablesOf } from './plan.ts'
+import { type DevOptions, planOf } from './options.ts'
+import { variablesOf } from './plan.ts'
 import { empty } from './reset.ts'
-
-export interface DevOptions {
-  /** The number of peers. Default: 1. */
-  peers?: number | undefined
-  /** The protocols to serve. Default: all. */
-  serve?: readonly Protocol[] | undefined
-  /** If false, each protocol has its usual port. Default: true. */
-  randomPorts?: boolean | undefined
-  /** The IP address to listen on. Anybody who reaches it has all permissions. Default: 127.0.0.1. */
-  bind?: string | undefined
-  /** The host at which Kafka's clients reach the cluster. Default: `bind`, or `localhost` for 0.0.0.0. */
-  advertise?: string | undefined
-  /** A directory in which the cluster outlives the process. By default, all data is in memory. */
-  data?: string | undefined
-  /** See `PeerOptions.strict`. */
-  strict?: boolean | undefined
-  /** The token of the HTTP API. Default: a random token. */
-  token?: string | undefined
-}
 
 export interface DevCluster extends AsyncDisposable {
   /** The connection strings, such as `AMQP_URL`, and the variables that lead `grapevine` commands to the cluster. */
@@ -51,98 +33,132 @@ export interface DevCluster extends AsyncDisposable {
   link(): string
   /** Deletes everything that clients have created. Their connections stay open, except for MQTT's sessions. */
   reset(): Promise<void>
+  /** Makes a fault strike on its next occasion. Throws `InvalidOption` without the option `chaos`. */
+  inject(fault: Fault): void
   close(): Promise<void>
 }
 
-const flag = z.boolean().optional().describe('takes true or false')
-const text = z.string().min(1).optional().describe('takes a text')
-const protocols = Object.keys(ports) as Protocol[]
-const devOptions = z.strictObject({
-  peers: z.int().min(1).max(limits.devPeersMax).optional().describe(`takes 1 to ${limits.devPeersMax}`),
-  serve: z
-    .array(z.enum(protocols))
-    .optional()
-    .describe(`takes a list of ${protocols.join(', ')}`),
-  randomPorts: flag,
-  bind: z.string().refine(isIP).optional().describe('takes an IP address, such as 0.0.0.0'),
-  advertise: text,
-  data: text,
-  strict: flag,
-  token: text,
-})
-
 /** Resolves when all listeners accept clients. Rejects with `InvalidOption`, `ListenFailed` or `FolderInUse`. */
 export async function startCluster(options: DevOptions = {}): Promise<DevCluster> {
-  checkObject('options', options)
-  const checked = checkOptions(devOptions, options)
-  const { serve = protocols, randomPorts: hasRandomPorts = true, bind = '127.0.0.1', advertise } = checked
-  if (advertise !== undefined && /:\d+$/.test(advertise) && (checked.peers ?? 1) > 1)
-    throw invalidOption('advertise', 'can have a port only with one peer')
-  const members: Member[] = []
-  let closing: Promise<void> | undefined
-  const close = () => {
-    closing ??= Promise.all(members.map((member) => member.close())).then(() => undefined)
-    return closing
-  }
+  const cluster = new Cluster()
   try {
-    await startPeers(checked, { bind, advertise, hasRandomPorts, protocols: [...new Set(serve)] }, members)
-    for (const member of members) await member.listen()
-    let resetting: Promise<unknown> = Promise.resolve()
-    const reset = () => {
-      const done = resetting.then(() => empty((members[0] as Member).peer))
-      resetting = Promise.allSettled([done])
-      return done
-    }
-    const routes = (app: FastifyInstance) => app.post('/v1/dev/reset', () => reset().then(() => ({})))
-    // The API opens last, so that `grapevine wait` returns only when all is ready.
-    const gateways: Gateway[] = []
-    for (const member of members) gateways.push(await member.openApi(gateways[0]?.token ?? checked.token, routes))
-    const [{ address, token, link }] = gateways as [Gateway]
-    return {
-      env: { ...variablesOf(members.map(({ serves }) => serves)), GRAPEVINE_API: address, GRAPEVINE_TOKEN: token },
-      members: members.map(({ peer, serves }, at) => ({ peer, serves, api: (gateways[at] as Gateway).address })),
-      link,
-      reset,
-      close,
-      [Symbol.asyncDispose]: close,
-    }
+    await cluster.start(options)
+    return cluster
   } catch (error) {
-    await close()
+    await cluster.close()
     throw error
   }
 }
 
-/** Adds each peer to `members` as it starts, so that the caller can close the peers if a later one fails. */
-async function startPeers({ peers = 1, data, strict }: DevOptions, plan: Plan, members: Member[]): Promise<void> {
-  const mesh = await secretFor(data, peers)
-  const addresses: string[] = []
-  for (let at = 0; at < peers; at++) {
-    const name = `peer-${at + 1}`
-    const place = { data: data === undefined ? null : join(data, name), join: [...addresses], discover: false }
-    const peer = await createPeer({ ...place, name, mesh, strict, expectPeers: peers })
-    members.push(new Member(peer, plan, at))
-    addresses.push(...(await peer.status()).addresses)
-  }
-  const end = systemClock.now() + limits.devMeetMs
-  for (const { peer } of members)
-    while ((await peer.friends()).length < peers - 1) {
-      if (systemClock.now() > end)
-        throw new GrapevineError('ListenFailed', 'the peers cannot reach each other on loopback', { addresses })
-      await sleep(systemClock, 10)
-    }
-}
+const randomText = () => Buffer.from(systemRandom.bytes(24)).toString('hex')
 
-/** A secret of its own keeps the cluster apart from all other peers. */
-async function secretFor(data: string | undefined, peers: number): Promise<string> {
-  const fresh = Buffer.from(systemRandom.bytes(24)).toString('hex')
-  if (data === undefined) return fresh
-  await mkdir(data, { recursive: true })
-  const names = (await readdir(data)).filter((name) => !name.startsWith('.') && name !== 'lost+found')
-  if (names.length > 0 && !names.includes('secret'))
-    throw invalidOption('data', `is ${data}, which has other files: give an empty directory`)
-  const before = names.filter((name) => /^peer-\d+$/.test(name)).length
-  if (before > peers) throw invalidOption('peers', `must be at least ${before}, because ${data} has as many peers`)
-  const file = join(data, 'secret')
-  await writeFile(file, fresh, { flag: 'wx', mode: 0o600, flush: true }).catch(expecting('EEXIST'))
-  return readFile(file, 'utf8')
+class Cluster implements DevCluster {
+  env: Record<string, string> = {}
+  readonly #members: Member[] = []
+  #chaos: Chaos | undefined
+  #temporary: string | undefined
+  /** Resets and restarts run one at a time. */
+  #turn: Promise<unknown> = Promise.resolve()
+  #closing: Promise<void> | undefined
+
+  get members(): DevCluster['members'] {
+    return this.#members.map(({ peer, serves, gateway }) => ({ peer, serves, api: (gateway as Gateway).address }))
+  }
+
+  async start(options: DevOptions): Promise<void> {
+    const plan = planOf(options)
+    const { peers = 1, strict, token = randomText(), chaos, seed = 1, onFault = () => {} } = options
+    const dice = chaos && new Dice(seed, chaos, onFault)
+    // A peer can come back from the fault `kill` only with a disk.
+    if (dice !== undefined && options.data === undefined) this.#temporary = await mkdtemp(join(tmpdir(), 'grapevine-'))
+    const folder = options.data ?? this.#temporary
+    // A secret of its own keeps the cluster apart from all other peers.
+    const mesh = folder === undefined ? randomText() : await secretIn(folder, peers, randomText())
+    const common = {
+      mesh,
+      strict,
+      discover: false,
+      expectPeers: peers,
+      syncEveryMs: this.#temporary ? 60_000 : undefined,
+    }
+    const wrap = (peer: Peer) => (dice === undefined ? () => peer : faultyPeers(peer, dice))
+    for (let index = 0; index < peers; index++) {
+      const name = `peer-${index + 1}`
+      const own = { ...common, name, data: folder === undefined ? null : join(folder, name) }
+      const peer = await createPeer({ ...own, join: await this.#addresses() })
+      this.#members.push(new Member(peer, { plan, index, token, options: own, wrap, routes: this.#routes }))
+    }
+    await this.#met()
+    for (const member of this.#members) await member.listen()
+    // The API opens last, so that `grapevine wait` returns only when all is ready.
+    for (const member of this.#members) await member.openApi()
+    const variables = variablesOf(this.#members.map(({ serves }) => serves))
+    this.env = { ...variables, GRAPEVINE_API: this.members[0]?.api ?? '', GRAPEVINE_TOKEN: token }
+    this.#chaos = dice && new Chaos({ dice, members: this.#members, restart: this.#restart })
+  }
+
+  readonly link = (): string => this.#members[0]?.gateway?.link() ?? ''
+
+  readonly reset = (): Promise<void> => this.#inTurn(() => empty((this.#members[0] as Member).peer))
+
+  readonly inject = (fault: Fault): void => {
+    if (this.#chaos === undefined) throw invalidOption('chaos', 'is needed for faults: start with `--chaos manual`')
+    if (!faults.includes(fault)) throw invalidOption('fault', `takes one of ${faults.join(', ')}`)
+    this.#chaos.inject(fault)
+  }
+
+  readonly close = (): Promise<void> => {
+    this.#closing ??= this.#close()
+    return this.#closing
+  };
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    this.#chaos?.close()
+    await this.#turn
+    try {
+      await Promise.all(this.#members.map((member) => member.close()))
+    } finally {
+      if (this.#temporary !== undefined) await rm(this.#temporary, { recursive: true, force: true })
+    }
+  }
+
+  readonly #routes = (app: FastifyInstance): void => {
+    app.post('/v1/dev/reset', () => this.reset().then(() => ({})))
+    app.post<{ Params: { fault: Fault } }>('/v1/dev/chaos/:fault', async ({ params }) => {
+      this.inject(params.fault)
+      return {}
+    })
+  }
+
+  readonly #restart = (member: Member): Promise<void> =>
+    this.#inTurn(async () => {
+      await member.restart(await this.#addresses(member))
+      await this.#met()
+    }).catch((error) => process.emitWarning(`a peer could not start again: ${error}`))
+
+  #inTurn(act: () => Promise<void>): Promise<void> {
+    if (this.#closing !== undefined) return Promise.reject(closedError())
+    const done = this.#turn.then(act)
+    this.#turn = Promise.allSettled([done])
+    return done
+  }
+
+  async #addresses(except?: Member): Promise<string[]> {
+    const others = this.#members.filter((member) => member !== except)
+    return (await Promise.all(others.map(({ peer }) => peer.status()))).flatMap(({ addresses }) => addresses)
+  }
+
+  async #met(): Promise<void> {
+    const end = systemClock.now() + limits.devMeetMs
+    for (const { peer } of this.#members)
+      while ((await peer.friends()).length < this.#members.length - 1) {
+        if (systemClock.now() > end)
+          throw new GrapevineError('ListenFailed', 'the peers cannot reach each other on loopback', { addresses: [] })
+        await sleep(systemClock, 10)
+      }
+  }
 }

@@ -20,7 +20,7 @@ export function addressOf({ bind, hasRandomPorts }: Plan, peer: number, port = a
   return `${isIPv6(bind) ? `[${bind}]` : bind}:${hasRandomPorts ? 0 : port + peer * portStep}`
 }
 
-export function listenersOf(plan: Plan, peer: number): ListenerOptions[] {
+export function listenersOf(plan: Plan, peer: number): (ListenerOptions & { listen: string })[] {
   const host = reachableHostOf(plan.bind)
   const isShared = !isLoopback(plan.bind)
   const advertise = plan.advertise ?? (isShared && host !== plan.bind ? 'localhost' : isIPv6(host) ? `[${host}]` : host)

@@ -30,10 +30,8 @@ test(
     const [a, b, c] = members.map(({ peer }) => peer)
     const channel = await use(await connect(members[1].serves.amqp)).createConfirmChannel()
     const kafka = kafkaAt(members[2].serves.kafka)
-    const [admin, producer] = [kafka.admin(), kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })]
-    // KafkaJS fails once it has used a topic that no longer exists.
-    const lister = kafka.admin()
-    for (const client of [admin, lister, producer]) use(() => client.disconnect())
+    const [lister, producer] = [kafka.admin(), kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })]
+    for (const client of [lister, producer]) use(() => client.disconnect())
     await producer.connect()
     const contents = async (peer) => [
       await peer.queues(),
@@ -54,6 +52,9 @@ test(
       for (const queue of ['jobs', 'votes']) channel.sendToQueue(queue, Buffer.from('1'))
       await channel.waitForConfirms()
       assert.is((await channel.checkQueue('votes')).messageCount, 1)
+      // An admin client of KafkaJS fails once a topic that it has used is gone.
+      const admin = kafka.admin()
+      use(() => admin.disconnect())
       await admin.createTopics({ topics: [{ topic: 'orders' }] })
       assert.is((await producer.send({ topic: 'orders', messages: [{ value: '1' }] }))[0].baseOffset, '0')
       await admin.setOffsets({ groupId: 'billing', topic: 'orders', partitions: [{ partition: 0, offset: '1' }] })

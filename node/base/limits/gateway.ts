@@ -143,6 +143,8 @@ export const gatewayLimits = {
   /** The peers of `grapevine dev`, which share one process, and how long they may take to meet. */
   devPeersMax: 7,
   devMeetMs: 60 * second,
+  /** The queues, logs and groups for which `--chaos` counts occasions. The least recently used one starts again. */
+  devChaosPlacesMax: 100_000,
 
   /** The maximum number of connections to one gateway port. Further connections are closed immediately. */
   clientConnectionsMax: client.connectionsMax,
