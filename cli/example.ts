@@ -14,6 +14,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   dev: ['grapevine dev', 'grapevine dev --peers 3 --random-ports -- npm test'],
   chaos: ['grapevine chaos disconnect'],
+  apply: ['grapevine apply definitions.yaml --dry-run', 'grapevine apply definitions.yaml'],
+  export: ['grapevine export > definitions.yaml'],
   reset: ['grapevine reset'],
   wait: ['grapevine wait', 'grapevine wait --peers 3 --timeout 2m'],
   backup: ['grapevine backup peer.tgz'],

@@ -1,5 +1,6 @@
 import { type Command, CommanderError, Option } from 'commander'
 import { isError, version } from '../node/index.ts'
+import { addApply, addExport } from './command/apply.ts'
 import { addBackup, addRestore } from './command/backup.ts'
 import { addBench } from './command/bench.ts'
 import { addCompletion } from './command/completion.ts'
@@ -72,6 +73,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Schemas: [schema],
   Users: [user],
   Namespaces: [namespace, tenant],
+  Definitions: [addApply, addExport],
   Development: [addDev, addReset, addChaos],
   Tools: [addDemo, addBench, addSim, addCompletion],
 }

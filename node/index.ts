@@ -1,6 +1,6 @@
 /** The public API of the `grapevine` package. */
 import { resolve } from 'node:path'
-import type { BackupInfo, BackupOptions, Peer, RestoreOptions } from './base/types.ts'
+import type { Applied, ApplyOptions, BackupInfo, BackupOptions, Peer, RestoreOptions } from './base/types.ts'
 import type { ConnectOptions } from './client/client.ts'
 import type { Monitor } from './gateway/http/monitor.ts'
 import type { Gateway, GatewayOptions } from './gateway/http/server.ts'
@@ -45,6 +45,19 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 export async function connectPeer(options: ConnectOptions): Promise<Peer> {
   const client = await import('./client/client.ts')
   return client.connectPeer(options)
+}
+
+/**
+ * Creates or changes the objects that the definitions declare. If the definitions are at fault, rejects with
+ * `InvalidOption` and changes nothing. After `NoMajority` or `RegistryFull`, apply them again.
+ */
+export async function applyDefinitions(options: ApplyOptions): Promise<Applied> {
+  return (await import('./gateway/definitions.ts')).applyDefinitions(options)
+}
+
+/** Returns the definitions of all objects of the cluster, with the users' password hashes and secret keys. */
+export async function definitionsOf(peer: Peer): Promise<object> {
+  return (await import('./gateway/definitions.ts')).definitionsOf(peer)
 }
 
 /** Returns a single-use login link for the web console. Rejects with `ApiFailed` in the same cases as `connectPeer`. */

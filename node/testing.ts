@@ -1,4 +1,4 @@
 /** The entry point `grapevine/testing`, which starts the cluster of `grapevine dev` inside a test runner. */
-export type { Fault, FaultEvent } from './dev/chaos/dice.ts'
+export type { ChaosEvent, Fault } from './dev/chaos/dice.ts'
 export { type DevCluster, startCluster } from './dev/cluster.ts'
 export type { DevOptions } from './dev/options.ts'

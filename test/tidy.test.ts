@@ -185,7 +185,10 @@ test('imports inside node/ point down', () => {
 
 test('node/ has only the listed folders, and none imports a folder above it', () => {
   assert.equal([...new Set(globSync('node/*/*', { cwd: root }).map(folderOf))].sort(), folders.toSorted())
-  const heightOf = (path: string) => (folders.includes(folderOf(path)) ? folders.indexOf(folderOf(path)) : Infinity)
+  // `dev/` is built on the entry points, and only its own entry point may load it.
+  const entryHeightOf = (path: string) => (path === 'node/testing.ts' ? Infinity : folders.indexOf('dev') - 0.5)
+  const heightOf = (path: string) =>
+    folders.includes(folderOf(path)) ? folders.indexOf(folderOf(path)) : entryHeightOf(path)
   none(
     imports
       .filter(({ from, to }) => from.startsWith('node/') && isFile(to) && heightOf(to) > heightOf(from))

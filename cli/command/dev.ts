@@ -1,10 +1,11 @@
 import { randomInt } from 'node:crypto'
 import { flushCompileCache } from 'node:module'
 import { type Command, InvalidArgumentError } from 'commander'
-import { GrapevineError } from '../../node/index.ts'
+import { GrapevineError, isError } from '../../node/index.ts'
 import type { Protocol } from '../../node/serve.ts'
-import type { DevCluster, DevOptions, Fault, FaultEvent } from '../../node/testing.ts'
+import type { ChaosEvent, DevCluster, DevOptions, Fault } from '../../node/testing.ts'
 import { atLeastOne, count, folder } from '../argument.ts'
+import { definitionsDescription, readDefinitions } from '../definitions.ts'
 import { environmentWith, runChild } from '../dev/child.ts'
 import { withRunningApi } from '../open.ts'
 import { note, paint, tell, tellIfUnexpected, writeJson } from '../output.ts'
@@ -36,6 +37,7 @@ export function addDev(program: Command): void {
       `inject these faults often: ${faults}. With \`manual\`, only \`grapevine chaos\` does`,
       faultsIn,
     )
+    .option('--definitions <file>', definitionsDescription)
     .option('--seed <n>', 'repeat the choices of an earlier run with --chaos (default: random)', count)
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
     .option('--json', 'print a `ready` event, and each fault, as JSON lines')
@@ -71,10 +73,10 @@ function protocolsIn(text: string): Protocol[] {
   return serving(text).map(({ protocol }) => protocol)
 }
 
-async function dev(command: string[], given: DevOptions & { json?: boolean }): Promise<void> {
+async function dev(command: string[], given: DevOptions & { json?: boolean; definitions?: string }): Promise<void> {
   const { peers, serve, randomPorts = false, bind, advertise, data, strict, chaos, json } = given
   const { seed = chaos && randomInt(1_000_000) } = given
-  const onFault = ({ fault, what }: FaultEvent) => {
+  const onFault = ({ fault, what }: ChaosEvent) => {
     if (json) writeJson({ event: 'fault', fault, what }).catch(tellIfUnexpected)
     else note(`${paint('yellow', `chaos ${fault}:`)} ${what}`)
   }
@@ -83,7 +85,14 @@ async function dev(command: string[], given: DevOptions & { json?: boolean }): P
   const stop = command.length === 0 ? stopSignal() : new AbortController().signal
   const { startCluster } = await import('../../node/testing.ts')
   const options = { peers, serve, randomPorts, bind, advertise, data, strict, token, chaos, seed, onFault }
-  const cluster = await started(startCluster(options), stop)
+  const file = given.definitions === undefined ? undefined : await readDefinitions(given.definitions)
+  const starting = startCluster({ ...options, definitions: file?.definitions })
+  const explained = (error: unknown) =>
+    isError(error, 'InvalidOption') && !(error.data.option in options) ? (file?.explain(error) ?? error) : error
+  const cluster = await started(
+    starting.catch((error) => Promise.reject(explained(error))),
+    stop,
+  )
   try {
     if (json) await writeJson({ ...(await readyOf(cluster)), seed })
     else greet(cluster, command.length === 0 && token === undefined)

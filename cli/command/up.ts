@@ -17,6 +17,7 @@ import {
 import { type ListenerOptions, labelOf, type Server, serve } from '../../node/serve.ts'
 import { openApi } from '../api.ts'
 import { age, atLeastOne, count, duration, each, folder, size, user } from '../argument.ts'
+import { applyAtStart, definitionsDescription, readDefinitions } from '../definitions.ts'
 import { announce, defaultFolder, lastIn } from '../folder.ts'
 import { type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../open.ts'
 import { isBrokenPipe, note, paint, shellWord, tell, tellIfUnexpected, writeJson } from '../output.ts'
@@ -47,6 +48,7 @@ interface UpOptions extends PlaceOptions {
   neverAlone?: boolean
   neverDrop?: boolean
   strict?: boolean
+  definitions?: string
   monitor?: string
   serve?: ListenerOptions[]
   user?: Record<string, string>
@@ -144,6 +146,7 @@ export function addUp(program: Command): void {
       '--api <host:port>',
       'the address on which the local API listens. An address other than loopback must end with `?plain` (default: the port of the previous run, or a free port)',
     )
+    .option('--definitions <file>', definitionsDescription)
     .option('--tracing', 'create OpenTelemetry spans. To export them, load an OpenTelemetry SDK with `node --import`')
     .option(
       '--monitor <host:port>',
@@ -201,6 +204,7 @@ async function up(options: UpOptions): Promise<void> {
     maxMessageBytes: options.pulsarMaxMessage,
   })
   const asked = options.ephemeral ? null : resolve(options.data ?? defaultFolder())
+  const file = options.definitions === undefined ? undefined : await readDefinitions(options.definitions)
   const peer = await start(asked, options, stop)
   // Listens early, because another peer may connect before the start is complete.
   const events = peer.events()
@@ -211,6 +215,7 @@ async function up(options: UpOptions): Promise<void> {
   try {
     // Uses the resolved directory, because the given path may point elsewhere by the time the peer stops.
     const { id, addresses, data, mesh } = await peer.status()
+    if (file !== undefined) await started(applyAtStart(peer, file), stop)
     for (const listener of listeners) served.set(listener, await serve(peer, listener))
     // These open last, because their answers tell `grapevine wait` and probes that the peer is ready.
     gateway = await openApi(peer, data, options.api)

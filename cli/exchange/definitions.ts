@@ -1,5 +1,5 @@
 /** `grapevine exchange import` and `export`, which use the definitions format of RabbitMQ. */
-import { GrapevineError } from '../../node/index.ts'
+import { type Applied, GrapevineError } from '../../node/index.ts'
 import { parseExactly, trailingCommaIn } from '../document.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
@@ -15,9 +15,13 @@ export async function importFile(file: string, options: PlaceOptions): Promise<v
   const { importDefinitions } = await import('../../node/amqp.ts')
   const imported = await withPeer(options, ({ peer }) => importDefinitions({ peer, definitions }))
   if (options.json) return writeJson(imported)
+  await printImported(imported, 'imported')
+}
+
+export async function printImported(imported: NonNullable<Applied['imported']>, verb: string): Promise<void> {
   const { exchanges, queues, bindings, skipped } = imported
   const counts = [countOf(exchanges, 'exchange'), countOf(queues, 'queue'), countOf(bindings, 'binding')]
-  note(`imported ${counts.join(', ')}`)
+  note(`${verb} ${counts.join(', ')}`)
   if (skipped.length === 0) return
   const rows = skipped.map(({ what, name, vhost = '', reason }) => [what, name, vhost, reason])
   await write(table(['SKIPPED', 'NAME', 'VHOST', 'REASON'], rows))

@@ -1,6 +1,7 @@
 /** Re-exports all public types. Points in time are milliseconds since 1970, unless a name says otherwise. */
 export type * from './types/commit.ts'
 export type * from './types/common.ts'
+export type * from './types/definitions.ts'
 export type * from './types/exchange.ts'
 export type * from './types/group.ts'
 export type * from './types/log.ts'

@@ -28,7 +28,7 @@ const operations = [
   'twoPhaseCommit',
 ] as const
 
-const aclRecord = z.object({
+export const aclRecord = z.object({
   namespace: z.string(),
   /** A user's name, or `*` for all users. */
   user: z.string(),

@@ -15,7 +15,7 @@ import type { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
-import type { PeerEvent, PeerId, Schemas, ServedProtocol, TopicName } from '../base/types.ts'
+import type { DefinitionChange, PeerEvent, PeerId, Schemas, ServedProtocol, TopicName } from '../base/types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
@@ -26,6 +26,7 @@ import type { Policy } from '../messaging/queue/policies.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
 import type { Publication } from '../messaging/subject/parts.ts'
 import type { Connections } from './connections.ts'
+import type { DefinitionParts } from './definitions/kind.ts'
 import type { Endpoints } from './endpoints.ts'
 import { BrokerError, brokerErrors } from './errors.ts'
 import { LocalSubjects } from './local-subjects.ts'
@@ -68,12 +69,12 @@ export class Broker {
   readonly endpoints: Endpoints
   /** One function for each served protocol, which describes it for `status()`. See `gateway/served.ts`. */
   readonly serving: Set<() => ServedProtocol> = new Set()
-  readonly #parts: BrokerParts
+  readonly #parts: DefinitionParts
   readonly #shared: SharedCatalogState = { declaring: new Map(), making: new Set(), owners: new WeakMap() }
   /** Called before the peer stops taking messages, so that clients move to another peer instead of being refused. */
   readonly dismissals = new Set<() => void>()
 
-  constructor(parts: BrokerParts) {
+  constructor(parts: DefinitionParts) {
     parts.subjects.onClose(() => this.dismissClients())
     this.clock = parts.clock
     this.unmet = parts.unmet
@@ -157,6 +158,14 @@ export class Broker {
     return Promise.all(excesses).then((all) => {
       if (Math.max(...all) > 0) throw new Guard(anybody, namespace).refusal('quota', 'namespace', namespace)
     })
+  }
+
+  async definitions(): Promise<object> {
+    return (await import('./definitions/definitions.ts')).exportAll(this.#parts)
+  }
+
+  async applyDefinitions(definitions: unknown, isDryRun: boolean): Promise<DefinitionChange[]> {
+    return (await import('./definitions/definitions.ts')).applyAll(this.#parts, definitions, isDryRun)
   }
 
   /** Returns the backend of `peer.schemas()`. */

@@ -36,6 +36,10 @@ export type ParameterKind = keyof typeof shapes
 export const parameterKinds = Object.keys(shapes) as ParameterKind[]
 export type Parameter<Kind extends ParameterKind> = z.infer<(typeof shapes)[Kind]>
 
+export function isParameter(kind: ParameterKind, value: unknown): boolean {
+  return shapes[kind].safeParse(value).success
+}
+
 export class Parameters {
   readonly #registry: Registry
   readonly #accounts: Accounts

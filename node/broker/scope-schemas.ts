@@ -41,7 +41,7 @@ const number = z
   .min(1)
   .max(2 ** 31 - 1)
 const name = z.string().min(1).max(limits.schemaSubjectBytesMax)
-const definitionShape = z.strictObject({
+export const definitionShape = z.strictObject({
   format: z.enum(['avro', 'json', 'protobuf', 'pulsar']).describe('takes avro, json or protobuf'),
   schema: z
     .union([z.string(), z.custom<object>((given) => typeof given === 'object' && given !== null)])
@@ -259,11 +259,15 @@ export class ScopeSchemas {
   }
 
   #require(right: Right | 'see', subject: string): void {
-    const bytesMax = limits.schemaSubjectBytesMax
-    if (typeof subject !== 'string' || !/^\P{C}+$/u.test(subject) || Buffer.byteLength(subject) > bytesMax)
-      throw invalidArgument('subject', subject, `a printable text of 1 to ${bytesMax} bytes`)
+    checkSubject(subject)
     if (!this.may(right, subject)) throw this.#guard.refusal('forbidden', 'subject', subject)
   }
+}
+
+export function checkSubject(subject: string): void {
+  const bytesMax = limits.schemaSubjectBytesMax
+  if (typeof subject !== 'string' || !/^\P{C}+$/u.test(subject) || Buffer.byteLength(subject) > bytesMax)
+    throw invalidArgument('subject', subject, `a printable text of 1 to ${bytesMax} bytes`)
 }
 
 function shown({ subject, version, id, format, schema, references, metadata, ruleSet }: Version): SchemaVersion {

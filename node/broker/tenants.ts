@@ -80,7 +80,7 @@ export class MeshTenants implements Tenants {
   }
 }
 
-function checkTenantName(name: string): void {
+export function checkTenantName(name: string): void {
   if (typeof name !== 'string' || !tenantPattern.test(name) || name.length > limits.tenantNameCharsMax)
     throw invalidArgument('name', name, `1 to ${limits.tenantNameCharsMax} letters, digits and the characters -_.=:`)
 }

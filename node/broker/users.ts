@@ -35,6 +35,12 @@ export interface MeshUsersOptions {
   outdated(): readonly string[]
 }
 
+interface Credentials {
+  hash?: PasswordHash | undefined
+  secret?: string | undefined
+  scram?: Partial<Record<ScramHash, ScramKeys | undefined>> | undefined
+}
+
 const flag = z.boolean().optional().describe('takes true or false')
 const password = z.string().min(1).max(limits.passwordCharsMax)
 const takesPassword = `takes a text of 1 to ${limits.passwordCharsMax} characters`
@@ -76,6 +82,25 @@ export class MeshUsers implements Users {
   async addHashed(name: string, isAdministrator: boolean, hash: PasswordHash | undefined): Promise<void> {
     checkUserName(name)
     await this.#add(name, isAdministrator, hash && { hash })
+  }
+
+  /** Creates the user without a password, unless it exists. */
+  async ensure(name: string, isAdministrator: boolean): Promise<void> {
+    await this.#ready()
+    const account = this.accounts.find(name)
+    if (account === undefined) await this.#create(name, isAdministrator, undefined)
+    else if (account.isAdministrator !== isAdministrator) await this.setAdministrator(name, isAdministrator)
+  }
+
+  /** Replaces everything by which the user's logins are checked. */
+  async setCredentials(name: string, { hash, secret, scram = {} }: Credentials): Promise<void> {
+    await this.#find(name)
+    const { sha256, sha512 } = scram
+    // Earlier releases read SCRAM keys only from the password's entry, which has both or none.
+    const record = hash && { hash, secret, scram: sha256 && sha512 && { sha256, sha512 } }
+    await this.#put(entryNameOf(passwordEntries, name), record, this.accounts.changedAt(name))
+    if (record?.scram === undefined && (sha256 ?? sha512) !== undefined)
+      await this.setScramKeys(name, new Map(scramHashes.map((each) => [each, scram[each]])))
   }
 
   async remove(name: string): Promise<void> {
@@ -197,6 +222,10 @@ export class MeshUsers implements Users {
     await this.#ready()
     if (this.accounts.find(name) !== undefined)
       throw new GrapevineError('InvalidOption', `the user ${JSON.stringify(name)} already exists`, { option: 'name' })
+    await this.#create(name, isAdministrator, password)
+  }
+
+  async #create(name: string, isAdministrator: boolean, password: PasswordRecord | undefined): Promise<void> {
     const { registry, tell } = this.#options
     // Date the new user after all entries of any earlier user with this name, so that the old password and permissions
     // do not apply to the new user.
@@ -206,8 +235,7 @@ export class MeshUsers implements Users {
   }
 
   async #recordOf(name: string, password: string, sqs: boolean): Promise<PasswordRecord> {
-    // SQS clients send the user name inside a header in which these characters are separators.
-    if (sqs && /[\s:,=]/.test(name)) throw invalidOption('sqs', 'needs a user name without spaces, `:`, `,` and `=`')
+    if (sqs) checkSqsName(name)
     const scram = {
       sha256: this.#hasher.scramKeysOf(password, 'sha256'),
       sha512: this.#hasher.scramKeysOf(password, 'sha512'),
@@ -248,6 +276,11 @@ function noUser(name: string): GrapevineError<'InvalidOption'> {
 export function checkUserName(name: string): void {
   if (typeof name !== 'string' || !/^\P{C}+$/u.test(name) || name.length > limits.userNameCharsMax)
     throw invalidArgument('name', name, `a text of 1 to ${limits.userNameCharsMax} printable characters`)
+}
+
+/** SQS clients send the user name inside a header in which these characters are separators. */
+export function checkSqsName(name: string): void {
+  if (/[\s:,=]/.test(name)) throw invalidOption('sqs', 'needs a user name without spaces, `:`, `,` and `=`')
 }
 
 /** Validates permissions and returns all three patterns. An omitted pattern is empty. Throws `InvalidOption`. */

@@ -7,6 +7,7 @@ import type { Readable } from 'node:stream'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import type {
+  Applied,
   CodecName,
   CommitWork,
   Exchange,
@@ -211,6 +212,16 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   /** Used by the public `exportDefinitions`. */
   async exportDefinitions(): Promise<object> {
     return this.ask('POST /v1/exchanges/export', {})
+  }
+
+  /** Used by the public `applyDefinitions`. */
+  async applyDefinitions(definitions: unknown, dryRun: boolean): Promise<Applied> {
+    return this.ask('POST /v1/definitions/apply', { definitions, dryRun })
+  }
+
+  /** Used by `definitionsOf`. */
+  async definitions(): Promise<object> {
+    return this.ask('POST /v1/definitions/export', {})
   }
 
   /** Returns a stream with the bytes of a new backup. Used by `createBackup`. */

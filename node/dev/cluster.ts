@@ -14,6 +14,7 @@ import { limits } from '../base/limits.ts'
 import type { Peer } from '../base/types.ts'
 import { invalidOption } from '../base/validate.ts'
 import { createPeer } from '../create.ts'
+import { applyDefinitions } from '../gateway/definitions.ts'
 import type { Gateway } from '../gateway/http/server.ts'
 import { systemClock, systemRandom } from '../network/host/system.ts'
 import { Chaos, faultyPeers } from './chaos/chaos.ts'
@@ -57,6 +58,7 @@ class Cluster implements DevCluster {
   readonly #members: Member[] = []
   #chaos: Chaos | undefined
   #temporary: string | undefined
+  #definitions: unknown
   /** Resets and restarts run one at a time. */
   #turn: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
@@ -69,8 +71,9 @@ class Cluster implements DevCluster {
     const plan = planOf(options)
     const { peers = 1, strict, token = randomText(), chaos, seed = 1, onFault = () => {} } = options
     const dice = chaos && new Dice(seed, chaos, onFault)
-    // A peer can come back from the fault `kill` only with a disk.
-    if (dice !== undefined && options.data === undefined) this.#temporary = await mkdtemp(join(tmpdir(), 'grapevine-'))
+    // A peer needs a disk to come back from the fault `kill`, and to count for the majority of a quorum queue.
+    const needsDisk = dice !== undefined || peers > 1
+    if (needsDisk && options.data === undefined) this.#temporary = await mkdtemp(join(tmpdir(), 'grapevine-'))
     const folder = options.data ?? this.#temporary
     // A secret of its own keeps the cluster apart from all other peers.
     const mesh = folder === undefined ? randomText() : await secretIn(folder, peers, randomText())
@@ -89,6 +92,8 @@ class Cluster implements DevCluster {
       this.#members.push(new Member(peer, { plan, index, token, options: own, wrap, routes: this.#routes }))
     }
     await this.#met()
+    this.#definitions = options.definitions
+    await this.#define()
     for (const member of this.#members) await member.listen()
     // The API opens last, so that `grapevine wait` returns only when all is ready.
     for (const member of this.#members) await member.openApi()
@@ -99,7 +104,8 @@ class Cluster implements DevCluster {
 
   readonly link = (): string => this.#members[0]?.gateway?.link() ?? ''
 
-  readonly reset = (): Promise<void> => this.#inTurn(() => empty((this.#members[0] as Member).peer))
+  readonly reset = (): Promise<void> =>
+    this.#inTurn(() => empty((this.#members[0] as Member).peer).then(() => this.#define()))
 
   readonly inject = (fault: Fault): void => {
     if (this.#chaos === undefined) throw invalidOption('chaos', 'is needed for faults: start with `--chaos manual`')
@@ -114,6 +120,11 @@ class Cluster implements DevCluster {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  async #define(): Promise<void> {
+    const [{ peer }, definitions] = [this.#members[0] as Member, this.#definitions]
+    if (definitions !== undefined) await applyDefinitions({ peer, definitions })
   }
 
   async #close(): Promise<void> {

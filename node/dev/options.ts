@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { limits } from '../base/limits.ts'
 import { checkObject, checkOptions, invalidOption } from '../base/validate.ts'
 import { type Protocol, ports } from '../serve.ts'
-import { type Fault, type FaultEvent, faults } from './chaos/dice.ts'
+import { type ChaosEvent, type Fault, faults } from './chaos/dice.ts'
 import type { Plan } from './plan.ts'
 
 export interface DevOptions {
@@ -19,13 +19,15 @@ export interface DevOptions {
   advertise?: string | undefined
   /** A directory in which the cluster outlives the process. By default, all data is in memory. */
   data?: string | undefined
+  /** Parsed definitions, which are applied at the start and after each reset. */
+  definitions?: unknown
   /** See `PeerOptions.strict`. */
   strict?: boolean | undefined
   /** The faults that strike by themselves. With an empty list, faults come only from `inject`. */
   chaos?: readonly Fault[] | undefined
   /** Decides on which occasions the faults strike. Default: 1. */
   seed?: number | undefined
-  onFault?: ((event: FaultEvent) => void) | undefined
+  onFault?: ((event: ChaosEvent) => void) | undefined
   /** The token of the HTTP API. Default: a random token. */
   token?: string | undefined
 }
@@ -44,6 +46,7 @@ const devOptions = z.strictObject({
   advertise: text,
   data: text,
   strict: flag,
+  definitions: z.unknown().optional(),
   token: text,
   chaos: z
     .array(z.enum(faults))

@@ -41,6 +41,7 @@ import type {
   Schedules,
   Schemas,
   SchemasOptions,
+  ServedProtocol,
   Shortfall,
   Subjects,
   SubjectsOptions,
@@ -225,7 +226,7 @@ class RunningPeer implements Peer {
       friends: friends.list().length,
       topics: [...placement.held()].filter(([topic]) => !isOwn(topic)).length,
       bytes: { ...host.traffic(), stored: store.bytes() },
-      ...(broker.serving.size > 0 && { serves: [...broker.serving].map((describe) => describe()) }),
+      ...(broker.serving.size > 0 && { serves: apiFirst([...broker.serving].map((describe) => describe())) }),
     }
   }
 
@@ -482,4 +483,8 @@ class RunningPeer implements Peer {
 function patienceOf(options: { timeoutMs?: number }): number {
   checkNames('mesh', options)
   return confirmOptionsOf(options, meshTimeoutMs).timeoutMs
+}
+
+function apiFirst(served: ServedProtocol[]): ServedProtocol[] {
+  return served.toSorted((one, other) => Number(other.protocol === 'api') - Number(one.protocol === 'api'))
 }

@@ -13,13 +13,13 @@ import { Networks, whyNoNetworks } from '../../sim/real/hosts/network.ts'
 import { main } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 
-const all = suite('dev')
+const test = suite('dev')
 const obstacle = whyNoNetworks() ?? (process.getuid() === 0 ? undefined : 'needs root, to mount a hosts file')
-const test = obstacle === undefined ? all : (name) => all.skip(name, obstacle)
+const inNetworks = obstacle === undefined ? test : (name) => test.skip(name, obstacle)
 const options = { deadlineMs: 180_000 }
 const read = (name) => readFileSync(join(import.meta.dirname, '../../cli/deploy', name), 'utf8')
 const hasPulsar = spawnSync('python3', ['-c', 'import pulsar']).status === 0
-if (!hasPulsar) all.skip('Pulsar is served by the templates', 'needs pulsar-client')
+if (!hasPulsar) test.skip('Pulsar is served by the templates', 'needs pulsar-client')
 const LOGIN = 'shop:secret'
 const relay = `const net = require('node:net')
 for (const [from, to] of JSON.parse(process.argv[1]))
@@ -53,7 +53,14 @@ async function play(tools, containers, { inside, outside }) {
   }
   const start = (host, args, env = {}) => {
     const withNames = ['unshare', '-m', 'sh', '-c', `mount --bind ${hostsFile} /etc/hosts && exec "$@"`, 'sh']
-    const all = { PATH: process.env.PATH, HOME: process.env.HOME, XDG_DATA_HOME: folder, XDG_CONFIG_HOME: folder, XDG_RUNTIME_DIR: tools.dir(), ...env }
+    const all = {
+      PATH: process.env.PATH,
+      HOME: process.env.HOME,
+      XDG_DATA_HOME: folder,
+      XDG_CONFIG_HOME: folder,
+      XDG_RUNTIME_DIR: tools.dir(),
+      ...env,
+    }
     const child = host.spawn([...withNames, process.execPath, ...args], { env: all })
     let text = ''
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (text += chunk))
@@ -90,7 +97,7 @@ async function play(tools, containers, { inside, outside }) {
   await succeeds(laptop, clients, { NAME: 'outside', ...outside })
 }
 
-test(
+inNetworks(
   'the CI service serves the steps on the runner, and the steps in a container',
   (tools) => {
     const { services, env } = parse(read('ci.yaml')).jobs.test
@@ -111,7 +118,7 @@ test(
   options,
 )
 
-test(
+inNetworks(
   'the composed peers serve other containers and the host',
   (tools) => {
     const text = read('compose.yaml')
@@ -129,7 +136,7 @@ test(
   options,
 )
 
-test(
+inNetworks(
   'the stateful set serves other pods, and a forwarded port',
   (tools) => {
     const [, set, , service] = parseAllDocuments(read('kubernetes.yaml')).map((each) => each.toJS())
@@ -153,9 +160,9 @@ test(
   options,
 )
 
-all('the image of `dev` is built on the image of this version', () => {
+test('the image of `dev` is built on the image of this version', () => {
   assert.match(read('Containerfile.dev'), `FROM grapevine:${version}\n`)
   assert.match(read('ci.yaml'), `image: grapevine-dev:${version}\n`)
 })
 
-all.run()
+test.run()

@@ -54,7 +54,7 @@ export class Chaos {
   }
 }
 
-/** The other protocols promise more: MQTT's QoS 2 has no duplicates, and the management API removes a message at once. */
+/** The other protocols promise more: MQTT's QoS 2 has no duplicates, and the management API removes at once. */
 const redelivering: readonly Protocol[] = ['amqp', 'stomp', 'openwire']
 
 /** Returns the peer that each protocol serves. */

@@ -18,7 +18,7 @@ const periods = {
 export type Fault = keyof typeof periods
 export const faults = Object.keys(periods) as Fault[]
 
-export interface FaultEvent {
+export interface ChaosEvent {
   fault: Fault
   /** A sentence that says what has happened. */
   what: string
@@ -27,11 +27,11 @@ export interface FaultEvent {
 export class Dice {
   readonly #seed: number
   readonly #enabled: ReadonlySet<Fault>
-  readonly #onFault: (event: FaultEvent) => void
+  readonly #onFault: (event: ChaosEvent) => void
   readonly #occasions = new Map<string, number>()
   readonly #armed = new Set<Fault>()
 
-  constructor(seed: number, enabled: readonly Fault[], onFault: (event: FaultEvent) => void) {
+  constructor(seed: number, enabled: readonly Fault[], onFault: (event: ChaosEvent) => void) {
     this.#seed = seed
     this.#enabled = new Set(enabled)
     this.#onFault = onFault
@@ -42,7 +42,7 @@ export class Dice {
     this.#armed.add(fault)
   }
 
-  /** Counts an occasion. Each `place` counts by itself, so that concurrent clients do not change each other's faults. */
+  /** Counts an occasion. Each `place` counts by itself, so that clients do not change each other's faults. */
   strikes(fault: Fault, place: string, what: string): boolean {
     if (!this.#armed.delete(fault)) {
       if (!this.#enabled.has(fault)) return false

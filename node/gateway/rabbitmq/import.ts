@@ -26,6 +26,8 @@ export interface ImportOptions {
   definitions: unknown
 }
 
+type Import = ImportOptions & { dryRun?: boolean }
+
 /** The result of an import. The counts include objects that already existed with the same settings. */
 export interface Imported {
   exchanges: number
@@ -47,10 +49,13 @@ export interface RemoteImporter {
  * both cases, nothing is changed. If the import fails after it has made changes, it rolls them back.
  */
 export async function importDefinitions({ peer, definitions }: ImportOptions): Promise<Imported> {
-  const remote = peer as Peer & Partial<RemoteImporter>
-  if (remote.importDefinitions !== undefined) return remote.importDefinitions(definitions)
+  return (peer as Partial<RemoteImporter>).importDefinitions?.(definitions) ?? importHere({ peer, definitions })
+}
+
+/** Needs a peer in this process. */
+export async function importHere(options: Import): Promise<Imported> {
   try {
-    return await importHere({ peer, definitions })
+    return await planAndImport(options)
   } catch (error) {
     throw isRefusal(error) ? invalid(`cannot be imported: ${amqpErrorOf(error).message}`, error) : error
   }
@@ -59,7 +64,7 @@ export async function importDefinitions({ peer, definitions }: ImportOptions): P
 const longNumber = /^-?[\d.]{16,}$/
 const isRefusal = (error: unknown) => error instanceof AmqpError || error instanceof BrokerError
 
-async function importHere({ peer, definitions }: ImportOptions): Promise<Imported> {
+async function planAndImport({ peer, definitions, dryRun }: Import): Promise<Imported> {
   const broker = brokerOf(peer, 'amqp')
   adoptQueues(broker)
   const scopeOf = (vhost: string) => broker.enter(anybody, vhost)
@@ -81,6 +86,9 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
   }
   const quotas = await planQuotas(peer.users, read)
   const settings = planSettings(broker, read)
+  const counts = { exchanges: plan.exchanges.length, queues: plan.queues.length, bindings: plan.bindings.length }
+  const result = () => ({ ...counts, skipped: [plan, settings, quotas, users].flatMap(({ skipped }) => skipped) })
+  if (dryRun) return result()
   const undo = new Undo()
   try {
     await settings.apply(undo)
@@ -112,8 +120,7 @@ async function importHere({ peer, definitions }: ImportOptions): Promise<Importe
   } catch (error) {
     throw failureOf(error, await undo.run())
   }
-  const done = { exchanges: plan.exchanges.length, queues: plan.queues.length, bindings: plan.bindings.length }
-  return { ...done, skipped: [...plan.skipped, ...settings.skipped, ...quotas.skipped, ...users.skipped] }
+  return result()
 }
 
 function failureOf(error: unknown, left: number): unknown {

@@ -15,7 +15,7 @@ import { deadLetterRouteOf, type Rules, storedRules } from './rules.ts'
 export const policyTargets = ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'] as const
 export type PolicyTarget = 'classic_queues' | 'quorum_queues' | 'exchanges'
 
-const storedPolicy = z.object({
+export const storedPolicy = z.object({
   namespace: z.string(),
   name: z.string(),
   /** A regular expression. The policy applies to the queues whose names match it. */

@@ -102,6 +102,18 @@ export class Catalog {
       .filter(({ references }) => references.some((each) => each.subject === subject && each.version === version))
   }
 
+  copy(): Catalog {
+    const copy = new Catalog()
+    for (const [subject, settings] of this.settings) copy.apply({ type: 'settings', subject, settings })
+    for (const each of [...this.subjects.values()].flat()) {
+      const { subject, version, isDeleted } = each
+      copy.apply({ ...each, type: 'add', schema: each })
+      if (isDeleted) copy.apply({ type: 'delete', subject, versions: [version], isPermanent: false })
+    }
+    copy.lastId = this.lastId
+    return copy
+  }
+
   /** Ignores a change of an unknown type, which a later release may have written. */
   apply(change: Change): void {
     const { subject } = change

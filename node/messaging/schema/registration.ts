@@ -11,6 +11,8 @@ import type { Decision } from './journal.ts'
 
 export interface RegisterOptions extends Pick<Comparison, 'dialect'> {
   readonly label?: Label | undefined
+  /** Acts as in the mode `import`, whatever the mode of the subject. */
+  readonly isImport?: boolean | undefined
   /** The id that the schema had in another registry. It needs the mode `import`. */
   readonly id?: number | undefined
   /** The number of the new version. Only the mode `import` allows another number than the next. */
@@ -41,7 +43,7 @@ export class Registration {
     const { catalog, compiler, subject, candidate } = parts
     this.#parts = parts
     this.#options = options
-    this.#settings = catalog.settingsOf(subject)
+    this.#settings = { ...catalog.settingsOf(subject), ...(options.isImport && { mode: 'import' }) }
     this.#versions = catalog.versionsOf(subject)
     this.#identity = new Identity(compiler, candidate, catalog, options.isExact === true && !this.#settings.normalize)
   }
@@ -83,8 +85,8 @@ export class Registration {
     if (known !== undefined) return { result: known }
     const { catalog, subject, source, candidate } = this.#parts
     const { label, id: importedId } = this.#options
-    requireWritable(catalog, subject)
     const isImport = this.#settings.mode === 'import'
+    if (!isImport) requireWritable(catalog, subject)
     if (importedId !== undefined && !isImport)
       throw refused(subject, 'mode', `subject ${subject} is not in the mode IMPORT, so it chooses its own numbers`)
     const reasons = isImport ? [] : await this.problems()

@@ -14,7 +14,7 @@ import { type Catalog, type Settings, settingsBytesOf, type Version } from './ca
 import { isDescriptor, type Source } from './compiled.ts'
 import { type Candidate, Compiler } from './compiler.ts'
 import { invalidSchema, noId, noSubject, noVersion, referenced, refused } from './errors.ts'
-import { Journal, type JournalParts } from './journal.ts'
+import { type Decision, Journal, type JournalParts } from './journal.ts'
 import type { ProtobufSchema } from './protobuf/protobuf.ts'
 import { type RegisterOptions, Registration, requireWritable } from './registration.ts'
 import { Values, type ValuesParts } from './values.ts'
@@ -34,6 +34,10 @@ export interface CheckOptions extends Pick<RegisterOptions, 'dialect'> {
 
 export interface FindOptions extends Pick<RegisterOptions, 'isExact'> {
   readonly withDeleted?: boolean | undefined
+}
+
+interface DeclareOptions extends RegisterOptions {
+  readonly isDeleted?: boolean | undefined
 }
 
 export interface DeleteOptions {
@@ -125,6 +129,34 @@ export class NamespaceSchemas {
         isRewritten || source.references.length > 0 ? await this.#compiler.candidate(source, catalog) : first
       return this.#registration(catalog, { subject, source, candidate }, options).decide(Math.floor(this.#parts.now()))
     })
+  }
+
+  /**
+   * Registers a version from a file of definitions, and resolves with false if it exists. A version with an id is
+   * imported. With `copy`, only that catalog changes.
+   */
+  async declare(subject: string, source: Source, options: DeclareOptions, copy?: Catalog): Promise<boolean> {
+    const { id, version, isDeleted } = options
+    const make = async <R>(decide: (catalog: Catalog) => Promise<Decision<R>>): Promise<R> => {
+      if (copy === undefined) return this.journal.change(decide)
+      const { result, change } = await decide(copy)
+      if (change !== undefined) copy.apply(change)
+      return result
+    }
+    const added = await make<Version | undefined>(async (catalog) => {
+      const candidate = await this.#compiler.candidate(source, catalog)
+      const existing = typeof version === 'number' ? catalog.find(subject, version) : undefined
+      if (existing?.id === id && existing?.print === candidate.print) return { result: undefined }
+      const asked = { subject, source, candidate }
+      const registration = this.#registration(catalog, asked, { ...options, isImport: id !== undefined })
+      const { result, change } = await registration.decide(Math.floor(this.#parts.now()))
+      return change === undefined ? { result: undefined } : { result, change }
+    })
+    if (added !== undefined && isDeleted) {
+      const change = { type: 'delete', subject, versions: [added.version], isPermanent: false } as const
+      await make(async () => ({ result: undefined, change }))
+    }
+    return added !== undefined
   }
 
   /** Returns the reasons why the schema is not compatible. Rejects with `InvalidSchema` or `NoSchema`. */

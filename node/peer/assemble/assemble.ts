@@ -100,7 +100,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     isUsed: () => placement.known().has(schedulesTopic),
   })
   onClose(() => scheduler.close())
-  const [broker, application] = [new Broker(parts), new Application(parts, scheduler)]
+  const [broker, application] = [new Broker({ ...parts, namespaces }), new Application(parts, scheduler)]
   return {
     ...rooms,
     mesh,

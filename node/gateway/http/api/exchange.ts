@@ -1,6 +1,7 @@
 /** Defines the routes for exchanges. */
 import { z } from 'zod'
 import type {
+  Applied,
   BindOptions,
   ExchangeOptions,
   ExchangeSettings,
@@ -66,6 +67,16 @@ export const exchangeApi = {
   },
   'POST /v1/exchanges/export': {
     summary: 'Exports the exchanges, queues, bindings, policies and users of all namespaces in the format of RabbitMQ.',
+    body: z.unknown(),
+    answers: answer<object>('definitions'),
+  },
+  'POST /v1/definitions/apply': {
+    summary: 'Creates or changes the objects that the definitions declare.',
+    body: z.strictObject({ definitions: z.unknown(), dryRun: z.boolean().default(false) }),
+    answers: answer<Applied>('Applied'),
+  },
+  'POST /v1/definitions/export': {
+    summary: 'Exports the definitions of all objects.',
     body: z.unknown(),
     answers: answer<object>('definitions'),
   },

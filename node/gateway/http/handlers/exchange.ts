@@ -1,5 +1,6 @@
 /** Handles the routes for exchanges. */
 import { parseTopic } from '../../../base/wire/topic.ts'
+import { applyDefinitions, definitionsOf } from '../../definitions.ts'
 import type { exchangeApi } from '../api/exchange.ts'
 import type { ApiBroker } from '../broker.ts'
 import type { Body, Handlers } from '../route.ts'
@@ -26,6 +27,8 @@ export function exchangeHandlers({ peer, bindings }: ApiBroker): Handlers<typeof
       const { importDefinitions } = await import('../../rabbitmq/import.ts')
       return importDefinitions({ peer, definitions: body })
     },
+    'POST /v1/definitions/apply': ({ body }) => applyDefinitions({ peer, ...body }),
+    'POST /v1/definitions/export': () => definitionsOf(peer),
     'POST /v1/exchanges/export': async () => {
       const { exportDefinitions } = await import('../../rabbitmq/export.ts')
       return exportDefinitions({ peer })

@@ -1,0 +1,32 @@
+/** The public types for definitions. See docs/definitions.md. */
+import type { Peer } from './peer.ts'
+
+export interface ApplyOptions {
+  peer: Peer
+  /** The parsed file, in Grapevine's format or as RabbitMQ exports it. */
+  definitions: unknown
+  /** If true, only checks the definitions and reports the changes. */
+  dryRun?: boolean | undefined
+}
+
+export interface DefinitionChange {
+  /** The section of the file, such as `queues`. */
+  section: string
+  namespace?: string
+  name: string
+  action: 'create' | 'change'
+  /** The names of the changed settings. */
+  fields?: string[]
+}
+
+export interface Applied {
+  /** Empty for RabbitMQ's format. */
+  changes: DefinitionChange[]
+  /** Set for RabbitMQ's format. The counts include the objects that existed. */
+  imported?: {
+    exchanges: number
+    queues: number
+    bindings: number
+    skipped: { what: string; name: string; vhost?: string | undefined; reason: string }[]
+  }
+}

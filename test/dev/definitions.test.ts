@@ -1,0 +1,248 @@
+/** Definitions: export and apply, through the API and the command line. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { SQS } from '@aws-sdk/client-sqs'
+import { connect } from 'amqplib'
+import { Kafka, logLevel } from 'kafkajs'
+import * as assert from 'uvu/assert'
+import { parse } from 'yaml'
+import { applyDefinitions, definitionsOf } from '../../node/index.ts'
+import { serve } from '../../node/serve.ts'
+import { startCluster } from '../../node/testing.ts'
+import { Neighbourhood, ok } from '../helper/process.ts'
+import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
+
+const test = suite('definitions')
+const slow = { deadlineMs: 180_000 }
+const rights = { configure: '.*', write: '.*', read: '.*' }
+const record = (name, fields) => ({ format: 'avro', schema: { type: 'record', name, fields } })
+const sqsAt = (endpoint, accessKeyId = 'x', secretAccessKey = 'x') =>
+  new SQS({ endpoint, region: 'x', credentials: { accessKeyId, secretAccessKey } })
+const kafkaAt = (url, sasl) => new Kafka({ brokers: [new URL(url).host], sasl, logLevel: logLevel.NOTHING })
+const long = 'é'.repeat(120)
+
+async function call(method, url, body) {
+  const headers = { 'content-type': 'application/json', authorization: `Basic ${btoa('a:a')}` }
+  const response = await fetch(url, { method, headers, body: JSON.stringify(body) })
+  const text = await response.text()
+  assert.ok(response.ok, `${url}: ${text}`)
+  return text && JSON.parse(text)
+}
+
+/** Creates every kind of object, through the protocol that usually does. */
+async function fill(use, { env, members: [{ peer, serves }] }) {
+  const channel = await use(await connect(env.AMQP_URL)).createChannel()
+  await channel.assertExchange('rest', 'fanout', { internal: true, durable: false })
+  await channel.assertExchange('shop', 'topic', { alternateExchange: 'rest' })
+  await channel.assertExchange(long, 'headers')
+  await channel.assertQueue('orders', { messageTtl: 600_000, deadLetterExchange: long, maxPriority: 5 })
+  await channel.assertQueue(long, { arguments: { 'x-queue-type': 'quorum', 'x-delivery-limit': 7 } })
+  await channel.bindQueue('orders', 'shop', 'order.#')
+  await channel.bindQueue(long, long, '', { 'x-match': 'any', size: 1 })
+  await channel.bindExchange(long, 'shop', 'big.*')
+  await channel.bindQueue((await channel.assertQueue('', { exclusive: true })).queue, 'shop', 'temporary')
+  const sqs = sqsAt(serves.sqs)
+  await sqs.createQueue({
+    QueueName: 'mail.fifo',
+    Attributes: { FifoQueue: 'true', DelaySeconds: '0' },
+    tags: { a: 'b' },
+  })
+  const admin = kafkaAt(serves.kafka).admin()
+  use(() => admin.disconnect())
+  const configEntries = [{ name: 'cleanup.policy', value: 'compact' }]
+  await admin.createTopics({ topics: [{ topic: 'prices', numPartitions: 2, configEntries }] })
+  const [rabbitmq, pulsar] = [`${env.RABBITMQ_MANAGEMENT_URL}/api`, `${env.PULSAR_ADMIN_URL}/admin/v2`]
+  await call('PUT', `${rabbitmq}/policies/%2F/short`, { pattern: '^ord', definition: { 'max-length': 90 } })
+  await peer.tenants.create('acme', { administrators: ['ann'], maxQueues: 9 })
+  await peer.namespaces.create('acme/eu', { maxConnections: 5 })
+  await call('POST', `${pulsar}/namespaces/acme/eu/messageTTL`, 3_600)
+  await call('PUT', `${pulsar}/persistent/acme/eu/clicks/partitions`, 2)
+  await call('PUT', `${pulsar}/persistent/acme/eu/clicks/subscription/the%20billing`)
+  const options = { fifo: true, visibilityMs: 4_000, maxReceives: 2, deadLetter: 'failed', maxLength: 50 }
+  await peer.namespace('acme/eu').queue('jobs', options).configure({ backoffMs: 20, paused: true })
+  await peer.subjects().bind('alarms', 'home/#', { where: "level = 'high'" })
+  await peer.topic('news').configure({ retention: { maxRecords: 10 }, keep: 2 })
+  await peer.log('prices').bind({ exchange: 'shop', route: 'price' })
+  const schemas = peer.schemas()
+  await schemas.register('gone', { format: 'json', schema: {} })
+  await schemas.delete('gone')
+  await schemas.register('z-money', record('Money', [{ name: 'cents', type: 'int' }]))
+  const references = [{ name: 'Money', subject: 'z-money', version: 1 }]
+  await schemas.setCompatibility('none', 'sales-value')
+  await schemas.register('sales-value', { ...record('Sale', [{ name: 'sum', type: 'Money' }]), references })
+  await call('POST', `${env.SCHEMA_REGISTRY_URL}/subjects/sales-value/versions`, { schema: '"string"' })
+  await call('PUT', `${env.SCHEMA_REGISTRY_URL}/mode/z-money`, { mode: 'READONLY' })
+  await schemas.setRequired('sales', true)
+  await peer.users.add('ann', { password: 'secret', sqs: true, administrator: true })
+  await peer.users.setRights('ann', '/', rights)
+  await call('PUT', `${rabbitmq}/user-limits/ann/max-connections`, { value: 40 })
+  const acl = { namespace: '/', user: 'ann', host: '*', resource: 'topic', name: 'hr', operation: 'read' }
+  await peer.broker.users.addAcl({ ...acl, isPrefix: true, isAllowed: false })
+}
+
+test(
+  'an export, applied through three peers at once, makes the same cluster',
+  async ({ use }) => {
+    const source = use(await startCluster({ peers: 3 }))
+    await fill(use, source)
+    const definitions = await definitionsOf(source.members[0].peer)
+    const sections = `format tenants namespaces policies queues exchanges bindings subjectBindings topics logs
+      subscriptions logBindings schemaSettings schemas requiredSchemas users permissions acls parameters`
+    assert.equal(Object.keys(definitions), sections.split(/\s+/))
+    assert.equal(
+      definitions.queues.flatMap(({ name, engine }) => (engine === 'log' ? name : [])),
+      ['mail.fifo', long],
+    )
+    assert.equal(await definitionsOf(source.members[2].peer), definitions)
+    assert.equal(await applyDefinitions({ peer: source.members[1].peer, definitions }), { changes: [] })
+
+    const peers = use(await startCluster({ peers: 3, serve: [] })).members.map(({ peer }) => peer)
+    const { changes } = await applyDefinitions({ peer: peers[0], definitions, dryRun: true })
+    assert.is(changes.length, Object.values(definitions).flat().length - 1)
+    assert.equal(await definitionsOf(peers[0]), { format: 1 })
+    await Promise.all(peers.map((peer) => applyDefinitions({ peer, definitions })))
+    for (const peer of peers) assert.equal(await definitionsOf(peer), definitions)
+    assert.equal(await applyDefinitions({ peer: peers[1], definitions }), { changes: [] })
+
+    const [amqp, kafka, sqs] = await Promise.all(
+      ['amqp', 'kafka', 'sqs'].map(async (protocol, at) =>
+        use(await serve(peers[at], { protocol, listen: '127.0.0.1:0' })),
+      ),
+    )
+    const channel = await use(await connect(`amqp://ann:secret@${amqp.address}`)).createConfirmChannel()
+    await channel.assertQueue(long, { arguments: { 'x-queue-type': 'quorum', 'x-delivery-limit': 7 } })
+    channel.publish('shop', 'order.new', Buffer.from('1'))
+    for (const size of [1, '1']) channel.publish('shop', 'big.box', Buffer.from('2'), { headers: { size } })
+    await channel.waitForConfirms()
+    for (const queue of ['orders', long]) assert.is((await channel.checkQueue(queue)).messageCount, 1)
+    const admin = kafkaAt(kafka.endpoint, { mechanism: 'scram-sha-512', username: 'ann', password: 'secret' }).admin()
+    use(() => admin.disconnect())
+    const resources = [{ type: 2, name: 'prices', configNames: ['cleanup.policy'] }]
+    assert.is((await admin.describeConfigs({ resources })).resources[0].configEntries[0].configValue, 'compact')
+    const client = sqsAt(sqs.endpoint, 'ann', 'secret')
+    const { QueueUrl } = await client.getQueueUrl({ QueueName: 'mail.fifo' })
+    await client.sendMessage({ QueueUrl, MessageBody: 'hi', MessageGroupId: 'g', MessageDeduplicationId: '1' })
+    assert.is((await client.receiveMessage({ QueueUrl, WaitTimeSeconds: 20 })).Messages[0].Body, 'hi')
+    assert.equal((await client.listQueueTags({ QueueUrl })).Tags, { a: 'b' })
+    const framed = Uint8Array.of(0, 0, 0, 0, 3, 14)
+    assert.equal(await peers[2].schemas().decode('sales', [{ value: framed }]), ['{"sum":{"cents":7}}'])
+    const { settings } = await peers[2].namespace('acme/eu').queue('jobs', { fifo: true }).stats()
+    assert.equal([settings.visibilityMs, settings.maxReceives, settings.maxLength], [4_000, 2, 50])
+    assert.is(settings.deadLetter, 'failed')
+  },
+  slow,
+)
+
+const shop = `x-patient: &patient { visibilityMs: 30000, maxReceives: 9 }
+queues:
+  - { <<: *patient, name: orders, maxLength: 2, overflow: reject-publish }
+logs:
+  - { name: events, partitions: 2, compact: true }
+subscriptions:
+  - { log: events, name: billing, from: earliest }
+schemas:
+  - { subject: events-value, format: avro, schema: '"int"' }
+users:
+  - { name: ann, password: one }
+permissions:
+  - { user: ann, read: '.*' }
+`
+
+test(
+  'a second file changes only what it names, and a reset restores the first',
+  async ({ use }) => {
+    const { members, reset } = use(await startCluster({ serve: [], definitions: parse(shop, { merge: true }) }))
+    const [{ peer }] = members
+    const apply = async (text) => (await applyDefinitions({ peer, definitions: parse(text, { merge: true }) })).changes
+    assert.equal(await apply(shop), [])
+    const queue = peer.queue('orders')
+    for (const value of [1, 2]) await queue.send(value)
+    assert.is(await queue.send(3).catch(({ code }) => code), 'QueueTooLong')
+    const more = `{ queues: [{ name: orders, maxLength: 3 }], logs: [{ name: events, partitions: 3 }],
+      users: [{ name: ann, password: two }] }`
+    const shown = (await apply(more)).map(({ action, name, fields }) => `${action} ${name} ${fields}`)
+    assert.equal(shown, ['change orders maxLength', 'change events partitions', 'change ann password'])
+    await queue.send(3)
+    const { ready, settings } = await queue.stats()
+    assert.equal([ready, settings.maxLength, settings.maxReceives], [3, 3, 9])
+    assert.equal([(await peer.logs())[0].partitions, (await peer.log('events').settings()).compact], [3, true])
+    assert.equal(await apply(more), [])
+    await reset()
+    assert.equal([await apply(shop), (await peer.queue('orders').stats()).ready], [[], 0])
+  },
+  slow,
+)
+
+test(
+  'a mistake anywhere changes nothing, and the error names its place',
+  async ({ use }) => {
+    const [{ peer }] = use(await startCluster({ serve: [], definitions: parse(shop, { merge: true }) })).members
+    const before = await definitionsOf(peer)
+    const twice = { name: 'a', type: 'direct' }
+    const wrong = {
+      quees: { quees: [] },
+      format: { format: 2 },
+      'queues[0].maxLenght': { queues: [{ name: 'a', maxLenght: 1 }] },
+      'queues[0].name': { queues: [{ name: 'a'.repeat(256) }] },
+      'queues[0].visibilityMs': { queues: [{ name: 'a', visibilityMs: 1 }] },
+      'queues[0].fifo': { queues: [{ name: 'orders', fifo: true }] },
+      'policies[0].pattern': { policies: [{ name: 'a', pattern: '(' }] },
+      'exchanges[1]': { exchanges: [twice, twice] },
+      'bindings[0].source': { bindings: [{ source: 'none', queue: 'orders' }] },
+      'bindings[0].headers': { exchanges: [twice], bindings: [{ source: 'a', queue: 'orders', headers: { a: 'b' } }] },
+      'subjectBindings[0]': { subjectBindings: [{ filter: 'a', queue: 'orders', selector: 'a =' }] },
+      'logs[0].partitions': { logs: [{ name: 'events', partitions: 1 }] },
+      'subscriptions[0].log': { subscriptions: [{ log: 'none', name: 'a' }] },
+      'schemas[0]': { schemas: [{ subject: 'a', format: 'avro', schema: '"integer"' }] },
+      'schemas[1]': { schemas: ['"int"', '"string"'].map((schema) => ({ subject: 'a', format: 'avro', schema })) },
+      'requiredSchemas[0].name': { requiredSchemas: [{ name: 'orders' }] },
+      'users[0].password': { users: [{ name: 'bob', password: 1234 }] },
+      'users[0].sqs': { users: [{ name: 'ann', sqs: true }] },
+      'permissions[0].read': { permissions: [{ user: 'ann', read: '(' }] },
+      'parameters[0].value': { parameters: [{ kind: 'userLimit', names: ['ann', 'max-channels'], value: 'a' }] },
+    }
+    for (const [place, more] of Object.entries(wrong)) {
+      const error = await applyDefinitions({ peer, definitions: { tenants: [{ name: 'new' }], ...more } }).catch(
+        (e) => e,
+      )
+      assert.equal([error.code, error.data?.option], ['InvalidOption', place], error.stack)
+    }
+    assert.equal(await definitionsOf(peer), before)
+  },
+  slow,
+)
+
+test(
+  'three peers start with one file, which outlives a kill',
+  async (tools) => {
+    const here = new Neighbourhood(tools)
+    const fileOf = (name, text) => {
+      writeFileSync(join(here.root, name), text)
+      return join(here.root, name)
+    }
+    const file = fileOf('shop.yaml', Buffer.from(`\ufeff${shop.replaceAll('\n', '\r\n')}`, 'utf16le'))
+    const start = (more) => Promise.all(['a', 'b', 'c'].map((name) => here.up(name, ['--expect-peers', '3', ...more])))
+    const first = await start(['--definitions', file])
+    const exported = String((await ok(first[0].run(['export']))).stdout)
+    assert.is(parse(exported).logs[0].partitions, 2)
+    await Promise.all(first.map((peer) => peer.kill()))
+    const [a, b] = await start([])
+    await until(async () => String((await b.run(['export'])).stdout) === exported, 60_000)
+    assert.match((await ok(a.run(['apply', fileOf('again.yaml', exported)]))).stderr, 'made 0 changes')
+    const bad = await a.run(['apply', fileOf('bad.yaml', shop.replace('partitions: 2', 'partitions: two'))])
+    assert.equal(
+      [bad.code, /bad\.yaml:5: logs\[0\]\.partitions: expected number/.test(bad.stderr)],
+      [2, true],
+      bad.stderr,
+    )
+    const rabbitmq = fileOf('rabbit.json', JSON.stringify({ queues: [{ name: 'old', vhost: '/', durable: true }] }))
+    assert.match((await ok(a.run(['apply', rabbitmq, '--dry-run']))).stderr, 'would import 0 exchanges, 1 queue')
+    assert.is(String((await a.run(['export'])).stdout), exported)
+    await ok(a.run(['apply', rabbitmq]))
+    assert.match(String((await b.run(['export'])).stdout), 'name: old')
+  },
+  slow,
+)
+
+test.run()
