@@ -1,8 +1,9 @@
 /** The package as a user gets it: packed, installed in an empty folder, and run without TypeScript by each Node we promise. */
-import { spawnSync } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
 import * as assert from 'uvu/assert'
 import { version as ours } from '../node/base/version.ts'
 import { takeFirstSteps } from './helper/first-steps.ts'
@@ -119,6 +120,24 @@ test('its bill of materials and its licences cover the peer and the web console'
 })
 
 test('it runs a peer and the first program of the README', () => takeFirstSteps(user), { deadlineMs: 120_000 })
+
+test(
+  'eight runs of its `dev` at once serve all clients, share nothing and leave nothing',
+  async () => {
+    const hasPulsar = spawnSync('python3', ['-c', 'import pulsar']).status === 0
+    const clients = [process.execPath, join(root, 'test/dev/clients.ts'), ...(hasPulsar ? ['--pulsar'] : [])]
+    const own = folder('dev')
+    const env = { ...process.env, XDG_DATA_HOME: own, XDG_RUNTIME_DIR: own, TMPDIR: own }
+    const args = [join(user, 'node_modules/.bin/grapevine'), 'dev', '--random-ports', '--', ...clients]
+    const runs = Array.from({ length: 8 }, () => promisify(execFile)(process.execPath, args, { cwd: own, env }))
+    for (const { stdout } of await Promise.all(runs)) assert.is(stdout, 'all clients work\n')
+    assert.equal(
+      readdirSync(own).filter((name) => !name.includes('compile-cache')),
+      [],
+    )
+  },
+  { deadlineMs: 240_000 },
+)
 
 const missing = `no Node ${oldest} for this platform from the registry`
 for (const [version, node] of [

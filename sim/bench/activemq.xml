@@ -14,5 +14,10 @@
       <artifactId>activemq-kahadb-store</artifactId>
       <version>6.1.7</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.activemq</groupId>
+      <artifactId>activemq-stomp</artifactId>
+      <version>6.1.7</version>
+    </dependency>
   </dependencies>
 </project>

@@ -3,46 +3,25 @@
  * Usage: `node sim/bench/pulsar.ts [SYSTEM...]`. See docs/performance.md, "Pulsar clients".
  */
 import { spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { type Brokers, type CommandsIn, rateOf, withBrokers } from './brokers.ts'
-import { freePort } from './systems/daemon.ts'
+import { javaArgs, standalone } from './systems/pulsar.ts'
 import { servingPeers } from './systems/serving-peers.ts'
 
 const only = process.argv.slice(2)
-const classPath = process.env.PULSAR_CLASSPATH
-if (classPath === undefined) throw new Error('Set PULSAR_CLASSPATH, as docs/performance.md describes.')
+if (process.env.PULSAR_CLASSPATH === undefined)
+  throw new Error('Set PULSAR_CLASSPATH, as docs/performance.md describes.')
 
 const workloads = [
   { name: '100 B, batched', bytes: 100, messages: 1_000_000, isBatched: true },
   { name: '1 KiB, batched', bytes: 1_024, messages: 300_000, isBatched: true },
   { name: '1 KiB, single', bytes: 1_024, messages: 100_000, isBatched: false },
 ]
-const opened = ['java.io', 'java.nio', 'sun.nio.ch', 'jdk.internal.misc', 'sun.net', 'java.util.zip', 'java.lang']
-const modules = [...opened.map((name) => `java.base/${name}`), 'java.management/sun.management']
-const javaArgs = ['-Xmx2G', ...modules.flatMap((name) => ['--add-opens', `${name}=ALL-UNNAMED`]), '-cp', classPath]
 
 const systems: Record<string, CommandsIn> = {
   grapevine: (folder) => servingPeers('pulsar', folder, 1),
-  async pulsar(folder) {
-    const [port, config] = [await freePort(), join(folder, 'standalone.conf')]
-    const settings = {
-      ...{ clusterName: 'standalone', brokerServicePort: port, webServicePort: await freePort() },
-      ...{ bindAddress: '127.0.0.1', advertisedAddress: '127.0.0.1', allowLoopback: true, listeningInterface: 'lo' },
-      ...{ managedLedgerDefaultEnsembleSize: 1, managedLedgerDefaultWriteQuorum: 1, managedLedgerDefaultAckQuorum: 1 },
-      journalSyncData: true,
-    }
-    writeFileSync(
-      config,
-      Object.entries(settings)
-        .map(([name, value]) => `${name}=${value}\n`)
-        .join(''),
-    )
-    const folders = ['--metadata-dir', join(folder, 'metadata'), '--bookkeeper-dir', join(folder, 'bookies')]
-    const main = ['org.apache.pulsar.PulsarStandaloneStarter', '--config', config, '-nfw', '-nss', ...folders]
-    return [{ port, program: 'java', args: [...javaArgs, ...main, '--advertised-address', '127.0.0.1'] }]
-  },
+  pulsar: standalone,
   'grapevine-3': (folder) => servingPeers('pulsar', folder, 3),
 }
 

@@ -69,7 +69,7 @@ ${storage}
 async function ready(daemon: Daemon, port: number): Promise<Server> {
   const place = `http://127.0.0.1:${port}`
   await daemon.ready(() => createQueue(place))
-  return { place, stop: () => daemon.stop() }
+  return { place, group: daemon.pid, stop: () => daemon.stop() }
 }
 
 function versionIn(path: string): string | undefined {
