@@ -23,7 +23,7 @@ export async function applyAtStart(peer: Peer, { definitions, explain }: Definit
       for (const { what, name, reason } of imported?.skipped ?? []) tell(`skipped ${what} ${name}: ${reason}`)
       return
     } catch (error) {
-      if (!isError(error, 'NoMajority')) throw explain(error)
+      if (!isError(error) || !['NoMajority', 'ReadTimeout', 'ConfirmTimeout'].includes(error.code)) throw explain(error)
       tell(`the definitions wait for other peers: ${error.message}`)
       await sleep(1_000)
     }

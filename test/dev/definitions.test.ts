@@ -174,6 +174,15 @@ test(
   slow,
 )
 
+test("a policy from a file has RabbitMQ's keys in the management API", async ({ use }) => {
+  const policies = [{ name: 'short', pattern: '^a', maxLength: 5, maxReceives: 3, deadLetter: { exchange: 'dead' } }]
+  const { env } = use(await startCluster({ serve: ['rabbitmq-api'], definitions: { policies } }))
+  const definition = { 'max-length': 5, 'delivery-limit': 2, 'dead-letter-exchange': 'dead' }
+  assert.equal(await call('GET', `${env.RABBITMQ_MANAGEMENT_URL}/api/policies`), [
+    { vhost: '/', name: 'short', pattern: '^a', definition, priority: 0, 'apply-to': 'queues' },
+  ])
+})
+
 test(
   'a mistake anywhere changes nothing, and the error names its place',
   async ({ use }) => {

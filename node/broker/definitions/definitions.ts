@@ -15,6 +15,8 @@ import { routingKinds } from './routing.ts'
 import { schemaKinds } from './schemas.ts'
 
 const format = 1
+/** The sections in which `Lookup` searches. */
+const referenced = ['queues', 'exchanges', 'logs', 'users']
 
 interface Step {
   readonly change: DefinitionChange
@@ -51,6 +53,8 @@ export async function applyAll(parts: DefinitionParts, given: unknown, isDryRun:
   const lookup: Lookup = (section, id) => known.get(section)?.get(keyOf(kinds[section] as Kind, id))
   const stages: Step[][] = []
   for (const [section, kind] of Object.entries(kinds)) {
+    // Some lists need a majority, and a file without them must not wait for it.
+    if (!sections[section]?.length && !referenced.includes(section)) continue
     const own = new Map((await kind.list()).map((each) => [keyOf(kind, each), each]))
     known.set(section, own)
     const planner = { section, kind, own, lookup, seen: new Set<string>() }

@@ -1,7 +1,7 @@
 /** Converts between RabbitMQ policies and the core's policies, which are default rules for queues. */
 import { z } from 'zod'
 import { NamePattern } from '../../base/wire/name-pattern.ts'
-import { storedNameOf } from '../../base/wire/namespace.ts'
+import { nameOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { type Policy, policyTargets } from '../../broker/broker.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { checkArguments, checkOptions, rulesOf } from '../amqp091/arguments.ts'
@@ -63,14 +63,41 @@ export function policyOf(
   }
 }
 
-export function describePolicy({ namespace, name, source }: Policy): { vhost: string; name: string } {
-  return { vhost: namespace, name, ...source }
+export function describePolicy(policy: Policy): { vhost: string; name: string } {
+  const { namespace: vhost, name, source, pattern, priority, target = 'queues' } = policy
+  const settings = { pattern, definition: definitionOf(policy), priority, 'apply-to': target }
+  return { vhost, name, ...source, ...settings }
+}
+
+/** A file of definitions can create or change a policy without RabbitMQ's keys, so the rules take precedence. */
+function definitionOf({ namespace, source, rules, alternate }: Policy): Record<string, unknown> {
+  const given = Object(source.definition)
+  const route = typeof rules.deadLetter === 'object' ? rules.deadLetter : undefined
+  const { maxReceives = 0 } = rules
+  // A limit above the highest is stored as the highest.
+  const isExact = maxReceives > 0 && !(maxReceives === 1_000 && given['delivery-limit'] > maxReceives - 1)
+  const named = (key: string, stored: string | undefined) => {
+    const isGiven = typeof given[key] === 'string' && storedNameOf(namespace, given[key]) === stored
+    return [key, isGiven ? given[key] : stored && nameOf(stored)]
+  }
+  const derived = [
+    ['message-ttl', rules.expiresMs],
+    ['max-length', rules.maxLength],
+    ['max-length-bytes', rules.maxBytes],
+    ['overflow', rules.overflow],
+    ['expires', rules.unusedMs],
+    ['delivery-limit', isExact ? maxReceives - 1 : undefined],
+    named('dead-letter-exchange', route && (route.exchange ?? '')),
+    ['dead-letter-routing-key', route?.route],
+    named('alternate-exchange', alternate),
+  ]
+  return { ...given, ...Object.fromEntries(derived.filter(([, value]) => value !== undefined)) }
 }
 
 /** Of two numbers the lower applies. Otherwise the operator's value applies. */
 export function effectiveDefinitionOf(policy: Policy | undefined, operators: Policy | undefined): object {
-  const merged = { ...Object(policy?.source.definition) }
-  for (const [key, value] of Object.entries<number>(Object(operators?.source.definition)))
+  const merged = Object(policy && definitionOf(policy))
+  for (const [key, value] of Object.entries<number>(Object(operators && definitionOf(operators))))
     if (!(merged[key] >= 0 && merged[key] < value)) merged[key] = value
   return merged
 }
