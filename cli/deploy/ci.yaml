@@ -13,6 +13,7 @@ jobs:
       KAFKA_BOOTSTRAP_SERVERS: localhost:9092
       SCHEMA_REGISTRY_URL: http://localhost:8081
       AWS_ENDPOINT_URL_SQS: http://localhost:9324
+      AWS_ENDPOINT_URL_SNS: http://localhost:9324
       AWS_REGION: us-east-1
       AWS_ACCESS_KEY_ID: test
       AWS_SECRET_ACCESS_KEY: test

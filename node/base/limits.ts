@@ -23,6 +23,7 @@ import { relayLimits } from './limits/relay.ts'
 import { schemaLimits } from './limits/schema.ts'
 import { secretLimits } from './limits/secret.ts'
 import { selectorLimits } from './limits/selector.ts'
+import { snsLimits } from './limits/sns.ts'
 import { stompLimits } from './limits/stomp.ts'
 import { storeLimits } from './limits/store.ts'
 import { subjectLimits } from './limits/subject.ts'
@@ -53,6 +54,7 @@ export const limits = {
   ...schemaLimits,
   ...selectorLimits,
   ...pulsarLimits,
+  ...snsLimits,
   ...stompLimits,
   ...subjectLimits,
   ...tenantLimits,

@@ -2,10 +2,10 @@
 import type { TypedBindOptions } from '../base/message/properties.ts'
 import type { ExchangeBinding, ExchangeSettings, ExchangeType, TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
-import type { ExchangeFlags } from '../messaging/routing/entries.ts'
+import type { Binding, ExchangeFlags } from '../messaging/routing/entries.ts'
 import { type BrokerParts, type Guard, requireRoutes } from './parts.ts'
 
-export type { ExchangeFlags, TypedBindOptions }
+export type { Binding, ExchangeFlags, TypedBindOptions }
 
 /** Describes an exchange. The names do not have the namespace's prefix. */
 export interface ExchangeDescription extends ExchangeSettings {
@@ -84,6 +84,18 @@ export class Exchanges {
     return this.#parts.routing.flags(stored) ?? flags
   }
 
+  /** Replaces `flags.about`. Concurrent changes of its other fields, and of other fields in its `maps`, stay. */
+  describe(name: string, about: string, maps: readonly string[]): Promise<void> {
+    this.#guard.require('configure', 'exchange', name)
+    return this.#parts.routing.describe(this.#guard.storedName('exchange', name), about, maps)
+  }
+
+  /** Returns the bindings of one exchange, with the stored names of their destinations. */
+  async bindingsFrom(name: string): Promise<Binding[]> {
+    await this.#parts.queues.rules.catalog.loading
+    return this.#parts.routing.bindingsFrom(this.#guard.storedName('exchange', name))
+  }
+
   /** Deletes the exchange. Also succeeds if the exchange does not exist. */
   async delete(name: string, { ifUnused }: { ifUnused: boolean }): Promise<void> {
     const { routing } = this.#parts
@@ -100,6 +112,19 @@ export class Exchanges {
     this.#guard.require('write', 'exchange', destination)
     const [to, from] = [await this.#existing(destination), await this.source(source, options)]
     await this.#parts.routing.links[change](to, from, options)
+  }
+
+  /** Binds a durable queue of this namespace, given by its stored name, or removes that binding. */
+  async linkQueue(
+    change: 'bind' | 'unbind',
+    queue: TopicName,
+    source: string,
+    options: TypedBindOptions,
+  ): Promise<void> {
+    const name = this.#parts.queues.rules.catalog.nameOf(queue)
+    if (namespaceOf(queue) !== this.#guard.namespace) throw this.#guard.refusal('forbidden', 'queue', name)
+    this.#guard.require('write', 'queue', name)
+    await this.#parts.routing.queues[change](queue, await this.source(source, options), options)
   }
 
   /** Returns the stored name of an exchange, after checking that it exists and that the client may bind from it. */

@@ -47,7 +47,7 @@ const variables: Readonly<Record<Protocol, readonly string[]>> = {
   'rabbitmq-api': ['RABBITMQ_MANAGEMENT_URL'],
   kafka: ['KAFKA_BOOTSTRAP_SERVERS'],
   'schema-registry': ['SCHEMA_REGISTRY_URL'],
-  sqs: ['AWS_ENDPOINT_URL_SQS'],
+  sqs: ['AWS_ENDPOINT_URL_SQS', 'AWS_ENDPOINT_URL_SNS'],
   mqtt: ['MQTT_URL'],
   stomp: ['STOMP_URL'],
   openwire: ['ACTIVEMQ_URL'],

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { promisify } from 'node:util'
+import { SNS } from '@aws-sdk/client-sns'
 import { SQS } from '@aws-sdk/client-sqs'
 import { Client as StompClient } from '@stomp/stompjs'
 import amqp from 'amqplib'
@@ -52,6 +53,18 @@ const roundTrips = {
     const { QueueUrl } = await sqs.createQueue({ QueueName: `${name}-sqs` })
     await sqs.sendMessage({ QueueUrl, MessageBody: text })
     return (await sqs.receiveMessage({ QueueUrl, WaitTimeSeconds: 20 })).Messages[0].Body
+  },
+  async sns() {
+    const login = env.LOGIN ? { region: 'x', credentials: { accessKeyId: username, secretAccessKey: password } } : {}
+    // Without the variable, the SDK would send its requests to Amazon.
+    assert.ok(env.AWS_ENDPOINT_URL_SNS)
+    const [sns, sqs] = [new SNS(login), new SQS(login)]
+    const { QueueUrl } = await sqs.createQueue({ QueueName: `${name}-sns` })
+    const { Attributes } = await sqs.getQueueAttributes({ QueueUrl, AttributeNames: ['QueueArn'] })
+    const { TopicArn } = await sns.createTopic({ Name: `${name}-sns` })
+    await sns.subscribe({ TopicArn, Protocol: 'sqs', Endpoint: Attributes.QueueArn })
+    await sns.publish({ TopicArn, Message: text })
+    return JSON.parse((await sqs.receiveMessage({ QueueUrl, WaitTimeSeconds: 20 })).Messages[0].Body).Message
   },
   async mqtt() {
     const client = await mqtt.connectAsync(env.MQTT_URL, { username, password })

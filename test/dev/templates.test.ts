@@ -35,6 +35,7 @@ const variablesAt = (host, kafkaPort) => ({
   KAFKA_BOOTSTRAP_SERVERS: `${host}:${kafkaPort}`,
   SCHEMA_REGISTRY_URL: `http://${host}:8081`,
   AWS_ENDPOINT_URL_SQS: `http://${host}:9324`,
+  AWS_ENDPOINT_URL_SNS: `http://${host}:9324`,
   MQTT_URL: `mqtt://${host}:1883`,
   STOMP_URL: `stomp://${host}:61613`,
   PULSAR_URL: `pulsar://${host}:6650`,

@@ -29,7 +29,7 @@ export interface Revision {
   readonly since: number
   readonly value: string
   readonly time: number
-  /** The fields that hold further settings, each of which changes by itself. */
+  /** The fields that hold further settings, each of which changes by itself. They may be JSON texts. */
   readonly maps: readonly string[]
 }
 
@@ -74,12 +74,18 @@ function textOf(since: number, changes: readonly Change[]): string {
 function differences(before: Fields, after: Fields, maps: readonly string[]): Path[] {
   return Object.keys({ ...before, ...after }).flatMap((key) => {
     const [old, now] = [valueAt(before, [key]), valueAt(after, [key])]
-    if (!maps.includes(key) || typeof (old ?? now) !== 'object') return isDeepStrictEqual(old, now) ? [] : [[key]]
+    const isMap = maps.includes(key) && (typeof (old ?? now) === 'object' || (isMapText(old) && isMapText(now)))
+    if (!isMap) return isDeepStrictEqual(old, now) ? [] : [[key]]
     return differences(fieldsIn(old), fieldsIn(now), maps).map((path) => [key, ...path])
   })
 }
 
-function fieldsIn(value: unknown): Fields {
+function isMapText(value: unknown): boolean {
+  return typeof value === 'string' && value.startsWith('{') && jsonOf(value) !== undefined
+}
+
+function fieldsIn(given: unknown): Fields {
+  const value = isMapText(given) ? jsonOf(given as string) : given
   return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }
 
@@ -91,5 +97,8 @@ function valueAt(fields: Fields, [key = '', ...rest]: Path): unknown {
 function withValue(fields: Fields, path: Path, value: unknown): Fields {
   const [key = '', ...rest] = path
   if (isDeepStrictEqual(valueAt(fields, path), value)) return fields
-  return { ...fields, [key]: rest.length === 0 ? value : withValue(fieldsIn(valueAt(fields, [key])), rest, value) }
+  if (rest.length === 0) return { ...fields, [key]: value }
+  const old = valueAt(fields, [key])
+  const map = withValue(fieldsIn(old), rest, value)
+  return { ...fields, [key]: isMapText(old) ? JSON.stringify(map) : map }
 }

@@ -17,6 +17,8 @@ export const sqsHeaders = {
   sender: 'grapevine-sqs-sender',
 } as const
 const dedupHeader = 'grapevine-dedup'
+/** Marks a deduplication id that receivers do not see. No id of an SQS client has a space. */
+export const hiddenDedupPrefix = 'sns '
 const tenantHeader = 'grapevine-tenant'
 
 export interface Asked {
@@ -108,7 +110,7 @@ function systemAttributesOf(record: PolledRecord, headers: Headers, place: Place
     ApproximateReceiveCount: String(receivedBefore + attempt),
     ApproximateFirstReceiveTimestamp: String(Math.floor(firstReceivedAt)),
     SequenceNumber: sequenceOf(record, headers[sqsHeaders.sequence]),
-    MessageDeduplicationId: headers[dedupHeader],
+    MessageDeduplicationId: headers[dedupHeader]?.startsWith(hiddenDedupPrefix) ? undefined : headers[dedupHeader],
     MessageGroupId: headers[tenantHeader] ?? key,
     AWSTraceHeader: headers[sqsHeaders.trace],
     DeadLetterQueueSourceArn: source && arnOf(source, place),

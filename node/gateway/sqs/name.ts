@@ -11,7 +11,8 @@ import type { User } from '../../broker/permissions.ts'
 import { invalid, missing, noQueue } from './error.ts'
 
 const defaultAccount = '000000000000'
-const accountOf = (namespace: string) => /^(?:[-=:.\w]+\/)?(\d{12})$/.exec(namespace)?.[1] ?? defaultAccount
+export const accountOf = (namespace: string): string =>
+  /^(?:[-=:.\w]+\/)?(\d{12})$/.exec(namespace)?.[1] ?? defaultAccount
 const isAccount = (namespace: string) => accountOf(namespace) !== defaultAccount
 
 /**

@@ -107,6 +107,6 @@ const special = /[&<>"\0-\x08\x0b-\x1f\ufffe\uffff]|\p{Surrogate}/gu
  * Escapes text for XML. Characters that XML cannot represent are replaced with U+FFFD. They can occur in queue tags and
  * in error messages.
  */
-function escaped(text: string): string {
+export function escaped(text: string): string {
   return text.replace(special, (character) => entities[character] ?? '\ufffd')
 }

@@ -8,9 +8,9 @@ import type { Asked, Protocol } from './protocol.ts'
 import { jsonAnswers, xmlAnswers } from './query-answer.ts'
 
 const fieldsMax = 1_000
-const depthMax = 6
+const sqsDepthMax = 6
 
-type Tree = { [name: string]: Tree | string }
+export type Tree = { [name: string]: Tree | string }
 
 /** For each list parameter, maps its name in the Query protocol to its name in the JSON protocol. */
 const lists = new Map(
@@ -44,20 +44,24 @@ const rootActions = ['CreateQueue', 'ListQueues']
 export const query: Protocol = { read, ...xmlAnswers }
 export const queryWithJson: Protocol = { read, ...jsonAnswers }
 
-/** Parses a request, whose parameters may be in the URL, in the body, or in both. */
-function read(body: Buffer, _headers: unknown, url: string): Asked {
-  const [path, search] = splitUrl(url)
-  const form = new URLSearchParams(`${search}&${body}`)
+/** Parses the parameters of a request, which may be in the URL, in the body, or in both. */
+export function parametersIn(body: Buffer, url: string, depthMax: number): Tree {
+  const form = new URLSearchParams(`${splitUrl(url)[1]}&${body}`)
   if (form.size > fieldsMax)
     throw new SqsError('SerializationException', `The request has more than ${fieldsMax} parameters.`)
-  const { Action, Version: _, ...tree } = treeOf(form)
+  return treeOf(form, depthMax)
+}
+
+function read(body: Buffer, _headers: unknown, url: string): Asked {
+  const [path] = splitUrl(url)
+  const { Action, Version: _, ...tree } = parametersIn(body, url, sqsDepthMax)
   if (typeof Action !== 'string') throw new SqsError('MissingAction', 'The request has no parameter Action.')
   if (rootActions.includes(Action) && queuePath.test(path)) throw unknownAction(Action)
   // Old clients identify the queue only by the path of the URL.
   return { action: Action, input: { ...(path !== '/' && { QueueUrl: path }), ...inputOf(tree) } }
 }
 
-function treeOf(form: URLSearchParams): Tree {
+function treeOf(form: URLSearchParams, depthMax: number): Tree {
   const root = emptyTree()
   for (const [path, value] of form) {
     const names = path.split('.')
@@ -97,7 +101,7 @@ function inputOf(tree: Tree): Record<string, unknown> {
   return input
 }
 
-function inOrder(numbered: Tree): (Tree | string)[] {
+export function inOrder(numbered: Tree): (Tree | string)[] {
   return Object.entries(numbered)
     .sort(([a], [b]) => Number(a) - Number(b))
     .map(([, item]) => item)

@@ -7,7 +7,7 @@ import { type Call, queueOf } from './call.ts'
 import { firstSent } from './duplicate.ts'
 import { invalid, missing, SqsError } from './error.ts'
 import { type Input, idIn, integerIn, neededText } from './input.ts'
-import { md5, messageIdOf, sequenceOf, sqsHeaders } from './message.ts'
+import { hiddenDedupPrefix, md5, messageIdOf, sequenceOf, sqsHeaders } from './message.ts'
 import {
   attributesIn,
   checkCharacters,
@@ -21,13 +21,17 @@ import { attributesOf, type SqsQueue } from './queues.ts'
 const batchBytesMax = 1_048_576
 const delay = { min: 0, max: 900, reason: 'DelaySeconds must be >= 0 and <= 900.' }
 
-interface Outgoing {
+export interface Outgoing {
   body: string
   attributes: MessageAttributes
   system: MessageAttributes
   delaySeconds: number | undefined
   groupId: string | undefined
   dedupId: string | undefined
+  /** Set by a FIFO topic of SNS whose deduplication ids count across all message groups. */
+  dedupScope?: 'queue' | undefined
+  /** The id by which a FIFO topic of SNS deduplicates in a standard queue. */
+  topicDedupId?: string | undefined
 }
 
 export async function sendMessage(call: Call): Promise<object> {
@@ -100,7 +104,12 @@ function outgoingIn(input: Input): Outgoing {
   }
 }
 
-async function send({ queues, user, trace: requestTrace }: Call, queue: SqsQueue, message: Outgoing): Promise<object> {
+/** Resolves when the queue has confirmed the message. Calls in the same turn of the event loop keep their order. */
+export async function send(
+  { queues, user, trace: requestTrace }: Pick<Call, 'queues' | 'user' | 'trace'>,
+  queue: SqsQueue,
+  message: Outgoing,
+): Promise<object> {
   const { body, attributes, system } = message
   const defaults = usualOf(queue.name)
   const bytesMax = Number(queue.settings.attributes.MaximumMessageSize ?? defaults.MaximumMessageSize)
@@ -134,21 +143,22 @@ async function send({ queues, user, trace: requestTrace }: Call, queue: SqsQueue
     ...(sequence !== undefined && { SequenceNumber: sequenceOf(receipt, sequence) }),
   }
   return {
-    ...('dedupId' in options ? await firstSent(queues, queue, options, { receipt, ids }) : ids),
+    ...('groupId' in options ? await firstSent(queues, queue, options, { receipt, ids }) : ids),
     MD5OfMessageBody: md5(body),
     ...(sum !== undefined && { MD5OfMessageAttributes: sum }),
     ...(systemSum !== undefined && { MD5OfMessageSystemAttributes: systemSum }),
   }
 }
 
-function standardOptionsOf({ groupId, dedupId }: Outgoing) {
+function standardOptionsOf({ groupId, dedupId, topicDedupId }: Outgoing) {
   if (dedupId !== undefined) throw invalidHere('MessageDeduplicationId', dedupId)
   // In a standard queue, the message group id does not order messages. It names a tenant, and the queue shares its
   // deliveries fairly between tenants.
-  return { sequence: undefined, options: { tenant: groupId, headers: {} } }
+  const deduplication = topicDedupId !== undefined && { dedupId: `${hiddenDedupPrefix}${topicDedupId}` }
+  return { sequence: undefined, options: { tenant: groupId, ...deduplication, headers: {} } }
 }
 
-function fifoOptionsOf(queue: SqsQueue, { body, groupId, dedupId, delaySeconds }: Outgoing) {
+function fifoOptionsOf(queue: SqsQueue, { body, groupId, dedupId, dedupScope, delaySeconds }: Outgoing) {
   if (delaySeconds) throw invalidHere('DelaySeconds', delaySeconds)
   if (groupId === undefined) throw missing('MessageGroupId')
   const { ContentBasedDeduplication, DeduplicationScope } = attributesOf(queue)
@@ -159,7 +169,7 @@ function fifoOptionsOf(queue: SqsQueue, { body, groupId, dedupId, delaySeconds }
     options: {
       groupId,
       dedupId: dedupId ?? hash('sha256', body),
-      dedupScope: DeduplicationScope === 'messageGroup' ? ('group' as const) : ('queue' as const),
+      dedupScope: dedupScope ?? (DeduplicationScope === 'messageGroup' ? ('group' as const) : ('queue' as const)),
       headers: { [sqsHeaders.sequence]: sequence },
     },
   }
@@ -172,7 +182,7 @@ function invalidHere(name: string, value: unknown): SqsError {
 let lastSequence = 0n
 
 /** Returns an increasing 20-digit sequence number: the time in ms, followed by a counter within that millisecond. */
-function nextSequence(): string {
+export function nextSequence(): string {
   const now = BigInt(Date.now()) * 10_000_000n
   lastSequence = now > lastSequence ? now : lastSequence + 1n
   return String(lastSequence)

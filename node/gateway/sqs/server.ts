@@ -4,7 +4,7 @@
  * Requests arrive in the JSON protocol (`json.ts`) or the Query protocol (`query.ts`), which differ only in encoding.
  * `actions.ts` lists their handlers. The server rejects requests that exceed the size limits. If users are configured,
  * each request must be signed by a user. Otherwise no signature is needed, but requests from web pages of other origins
- * are rejected. See docs/sqs.md.
+ * are rejected. See docs/sqs.md. The same port serves SNS: see `../sns/service.ts`.
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -13,12 +13,14 @@ import { anybody, type User } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { Served } from '../served.ts'
+import type { SnsService } from '../sns/service.ts'
 import { actions } from './actions.ts'
 import { BodyReader, discard } from './body.ts'
 import type { Call } from './call.ts'
 import { SqsError, sqsErrorOf, unknownAction } from './error.ts'
 import { serverFor } from './http-server.ts'
 import { json } from './json.ts'
+import { splitUrl } from './name.ts'
 import { checkOrigin } from './origin.ts'
 import type { Protocol } from './protocol.ts'
 import { query, queryWithJson } from './query.ts'
@@ -72,6 +74,7 @@ export async function openSqs({ peer, listen = '127.0.0.1:9324', ...options }: S
   const queues = new Queues(broker, peer)
   const access = await Access.open('SQS', { ...options, listen, tokenKey: undefined }, broker)
   const served = new Served(broker, 'sqs')
+  let sns: Promise<SnsService> | undefined
   const core = {
     access,
     signatures: new SignatureReader((user) => access.passwordOf(user)),
@@ -79,6 +82,7 @@ export async function openSqs({ peer, listen = '127.0.0.1:9324', ...options }: S
     tasks: new MoveTasks(queues),
     bodies: new BodyReader(),
     served,
+    sns: () => (sns ??= import('../sns/service.ts').then(({ SnsService }) => new SnsService(broker, queues))),
   }
   const { server, close: closeServer } = serverFor(
     access,
@@ -111,14 +115,22 @@ interface Core extends Pick<Call, 'queues' | 'tasks'> {
   signatures: SignatureReader
   bodies: BodyReader
   served: Served
+  /** Loads SNS on first use. */
+  sns(): Promise<SnsService>
 }
 
 async function serve(core: Core, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const requestId = randomUUID()
-  const protocol = protocolOf(request)
+  let protocol = protocolOf(request)
   let [status, body, headers] = [200, '', {}]
   try {
-    body = await answer(protocol, core, request, { requestId, response })
+    if (request.method !== 'POST' && request.method !== 'GET')
+      throw new SqsError('UnknownOperationException', 'SQS accepts only GET and POST requests.')
+    const admitted = { ...(await authenticate(core, request)), requestId, response }
+    if (protocol !== json && isForSns(request, admitted.body)) {
+      const answered = await answerSns(core, request, admitted)
+      ;[protocol, status, body] = [query, answered.status, answered.body]
+    } else body = await answer(protocol, core, request, admitted)
   } catch (error) {
     const failure = sqsErrorOf(error)
     status = failure.status
@@ -145,16 +157,40 @@ function protocolOf({ headers }: IncomingMessage): Protocol {
   return headers.accept?.startsWith('application/json') ? queryWithJson : query
 }
 
+interface Admitted {
+  body: Buffer
+  user: User
+  requestId: string
+  response: ServerResponse
+}
+
+/** SNS has its own version of the Query protocol. Only the `UnsubscribeURL` of a notification names no version. */
+function isForSns({ url = '/' }: IncomingMessage, body: Buffer): boolean {
+  const version = 'Version=2010-03-31'
+  if (url.startsWith('/?Action=Unsubscribe&')) return true
+  return (body.includes(version) || url.includes(version)) && `&${splitUrl(url)[1]}&${body}&`.includes(`&${version}&`)
+}
+
+async function answerSns(core: Core, request: IncomingMessage, { body, user, requestId }: Admitted) {
+  const connection = core.served.connectionOf(request, user === anybody ? undefined : user.name)
+  return (await core.sns()).answer({
+    body,
+    url: request.url ?? '/',
+    user,
+    requestId,
+    place: placeOf(core.access, request),
+    trace: request.headers['x-amzn-trace-id']?.toString(),
+    onAction: (action) => connection.did(action),
+  })
+}
+
 async function answer(
   protocol: Protocol,
   core: Core,
   request: IncomingMessage,
-  { requestId, response }: { requestId: string; response: ServerResponse },
+  { body, user, requestId, response }: Admitted,
 ): Promise<string> {
-  const { headers, method, url = '/' } = request
-  if (method !== 'POST' && method !== 'GET')
-    throw new SqsError('UnknownOperationException', 'SQS accepts only GET and POST requests.')
-  const { body, user } = await authenticate(core, request)
+  const { headers, url = '/' } = request
   const { action, input } = protocol.read(body, headers, url)
   const act = actions.get(action)
   if (act === undefined) throw unknownAction(action)

@@ -264,6 +264,26 @@ export class Routing {
     return settings
   }
 
+  /**
+   * Replaces the gateway's description of an exchange, which is a JSON object. Concurrent changes of other fields of the
+   * description stay. `maps` names the fields that hold further such settings.
+   */
+  async describe(name: TopicName, about: string, maps: readonly string[]): Promise<void> {
+    const { registry, tell } = this.#options
+    const [settings, flags] = [this.settings(name), this.flags(name)]
+    if (settings === undefined || flags === undefined) throw noExchange(name)
+    const value = JSON.stringify({ ...settings, flags: { ...flags, about } })
+    await tell(
+      await registry.put(`${exchangeEntries}${name}`, value, 0, { fields: { maps: ['flags', 'about', ...maps] } }),
+    )
+  }
+
+  /** Returns an exchange's bindings. A binding is the same object for as long as its entry is unchanged. */
+  async bindingsFrom(exchange: TopicName): Promise<Binding[]> {
+    await this.#meet()
+    return this.#table.bindingsFrom(exchange)
+  }
+
   async exchanges(): Promise<ExchangeSummary[]> {
     await this.#meet()
     return [...this.#table.exchanges()]

@@ -102,6 +102,10 @@ export class RoutingTable {
     return this.#bindings.get(entry)
   }
 
+  bindingsFrom(exchange: TopicName): Binding[] {
+    return [...(this.#exchanges.get(exchange)?.bindings ?? [])]
+  }
+
   bindingsTo({ to, name }: Destination): Binding[] {
     return [...(this.#byDestination.get(`${to}/${name}`) ?? [])]
   }

@@ -1,0 +1,59 @@
+/** Sends the messages of one request to the queues of their subscriptions, through the write path of SQS. */
+import { limits } from '../../base/limits.ts'
+import { nameOf } from '../../base/wire/namespace.ts'
+import { isNoQueue } from '../sqs/error.ts'
+import { send } from '../sqs/send.ts'
+import type { Call } from './call.ts'
+import { SnsError, snsErrorOf } from './error.ts'
+import type { Notification } from './notification.ts'
+import type { Subscription } from './subscription.ts'
+
+/**
+ * Resolves when every matching queue has confirmed or failed, with an error for each message that a queue did not
+ * confirm. One queue's failure does not keep a message from the other queues.
+ */
+export async function fanOut(
+  call: Call,
+  subscriptions: readonly Subscription[],
+  notifications: readonly Notification[],
+): Promise<Map<Notification, SnsError>> {
+  const failures = new Map<Notification, SnsError>()
+  const pending = subscriptions.values()
+  const work = async () => {
+    for (const subscription of pending) {
+      const fail = (notification: Notification, error: unknown) => {
+        // A queue that was deleted meanwhile has taken its subscription with it.
+        if (isNoQueue(error)) return
+        const { code, message } = snsErrorOf(error)
+        const sentence = `Queue ${nameOf(subscription.queue)} did not confirm the message, but other queues may have it: ${message}`
+        failures.set(notification, new SnsError(code, sentence, error))
+      }
+      await deliver(call, subscription, notifications, fail)
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(limits.snsFanOutMax, subscriptions.length) }, work))
+  return failures
+}
+
+async function deliver(
+  call: Call,
+  subscription: Subscription,
+  notifications: readonly Notification[],
+  fail: (notification: Notification, error: unknown) => void,
+): Promise<void> {
+  let wanted = notifications
+  try {
+    wanted = notifications.filter((each) => each.isFor(subscription))
+    if (wanted.length === 0) return
+    const queue = await call.queues.get(subscription.queue)
+    await call.queues.admit(
+      queue,
+      wanted.reduce((sum, { bytes }) => sum + bytes, 0),
+    )
+    // All sends begin in one turn, which keeps the order of a batch.
+    const sendOne = async (each: Notification) => send(call, queue, each.outgoingFor(subscription))
+    await Promise.all(wanted.map((each) => sendOne(each).catch((error) => fail(each, error))))
+  } catch (error) {
+    for (const each of wanted) fail(each, error)
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Parses a filter policy. A message matches if it meets one condition of every key, and one branch of every `$or`.
+ * Amazon's measure of complexity multiplies the keys' numbers of conditions and their depths, and adds up branches.
+ */
+import { limits } from '../../base/limits.ts'
+import { jsonOf } from '../../base/wire/json.ts'
+import { type Input, isObject } from '../sqs/input.ts'
+import { badPolicy, conditionOf, isOperator } from './condition.ts'
+import { invalid } from './error.ts'
+import { Fields } from './fields.ts'
+
+export type Filter = (fields: Fields) => boolean
+
+interface Part {
+  matches: Filter
+  /** The most keys that are compared together. */
+  keys: number
+  combinations: number
+}
+
+interface Level {
+  isForBody: boolean
+  depth: number
+  /** The number of objects and `$or` lists around this level, which bounds the stack. */
+  nesting: number
+}
+
+const nothing = new Fields([], true)
+const tooComplex = 'Filter policy is too complex'
+
+/** Throws `InvalidParameter` if the policy is invalid or exceeds a limit. */
+export function filterOf(text: string, isForBody: boolean): Filter {
+  const { snsFilterBytesMax, snsFilterKeysMax, snsFilterCombinationsMax } = limits
+  if (Buffer.byteLength(text) > snsFilterBytesMax)
+    throw badPolicy(`Filter policy can not have more than ${snsFilterBytesMax} bytes`)
+  const policy = jsonOf(text)
+  if (policy === undefined) throw badPolicy('failed to parse JSON.')
+  if (!isObject(policy)) throw badPolicy('Filter is not an object')
+  const { matches, keys, combinations } = allOf(policy, { isForBody, depth: 1, nesting: 0 })
+  if (keys > snsFilterKeysMax) throw badPolicy(`Filter policy can not have more than ${snsFilterKeysMax} keys`)
+  if (combinations > snsFilterCombinationsMax) throw badPolicy(tooComplex)
+  return matches
+}
+
+function allOf(policy: Input, level: Level): Part {
+  const parts = Object.entries(policy).map(([key, value]) => partOf(key, value, level))
+  if (parts.length === 0) throw badPolicy('Empty objects are not allowed')
+  return {
+    matches: (fields) => parts.every(({ matches }) => matches(fields)),
+    keys: parts.reduce((sum, { keys }) => sum + keys, 0),
+    combinations: parts.reduce((product, { combinations }) => product * combinations, 1),
+  }
+}
+
+function partOf(key: string, value: unknown, outer: Level): Part {
+  const level = { ...outer, nesting: outer.nesting + 1 }
+  if (level.nesting > limits.snsFilterCombinationsMax) throw badPolicy(tooComplex)
+  const dot = level.isForBody ? key.indexOf('.') : -1
+  if (dot >= 0) return inside(key.slice(0, dot), partOf(key.slice(dot + 1), value, level))
+  if (key === '$or' && isBranches(value)) return anyOf(value.map((branch) => allOf(branch, level)))
+  if (Array.isArray(value)) return leafOf(key, value, level)
+  if (!isObject(value)) throw badPolicy(`"${key}" must be an object or an array`)
+  const inner = allOf(value, { ...level, depth: level.depth + 1 })
+  if (!level.isForBody) throw invalid('Filter policy scope MessageAttributes does not support nested filter policy')
+  return inside(key, inner)
+}
+
+/** As at Amazon, `$or` is an ordinary key unless it has two or more objects without operators. */
+function isBranches(value: unknown): value is Input[] {
+  const isBranch = (each: unknown) => isObject(each) && !Object.keys(each).some(isOperator)
+  return Array.isArray(value) && value.length > 1 && value.every(isBranch)
+}
+
+function anyOf(branches: readonly Part[]): Part {
+  return {
+    matches: (fields) => branches.some(({ matches }) => matches(fields)),
+    keys: Math.max(...branches.map(({ keys }) => keys)),
+    combinations: branches.reduce((sum, { combinations }) => sum + combinations, 0),
+  }
+}
+
+function inside(key: string, part: Part): Part {
+  const matches: Filter = (fields) => {
+    const { objects } = fields.get(key)
+    return objects.length === 0 ? part.matches(nothing) : objects.some(part.matches)
+  }
+  return { ...part, matches }
+}
+
+function leafOf(key: string, given: readonly unknown[], { depth }: Level): Part {
+  if (given.length === 0) throw badPolicy('Empty arrays are not allowed')
+  const conditions = given.map(conditionOf)
+  const isWanted = (value: unknown) => conditions.some((condition) => condition(value))
+  const matches: Filter = (fields) => {
+    const { values } = fields.get(key)
+    return values.length === 0 ? isWanted(undefined) : values.some(isWanted)
+  }
+  return { matches, keys: 1, combinations: given.length * depth }
+}

@@ -1,0 +1,61 @@
+/** The attributes that a client of SNS can set. As at Amazon, unknown attributes are refused. */
+import { z } from 'zod'
+import { jsonOf } from '../../base/wire/json.ts'
+import { harmless, honoured, type Option, OptionTable, refused, unmet } from '../kit/option-table.ts'
+
+const heading = { system: 'SNS', version: '2010-03-31' }
+const flag = z.enum(['true', 'false'])
+const short = z.string().max(2_048)
+const isEmpty = (value: unknown): boolean => value === ''
+const isOff = (value: unknown): boolean => value === '' || value === '{}'
+const jsonUpTo = (chars: number) =>
+  z
+    .string()
+    .max(chars)
+    .refine((text) => text === '' || jsonOf(text, z.looseObject({})) !== undefined)
+const deliveryPolicy = harmless('It only tunes deliveries over HTTP.', jsonUpTo(2_048))
+
+function feedbackOf(kinds: readonly string[], option: Option): Record<string, Option> {
+  const names = ['SuccessFeedbackRoleArn', 'SuccessFeedbackSampleRate', 'FailureFeedbackRoleArn']
+  return Object.fromEntries(kinds.flatMap((kind) => names.map((name) => [`${kind}${name}`, option])))
+}
+
+export const topicAttributes = new OptionTable(
+  { ...heading, title: 'Topic attributes' },
+  {
+    FifoTopic: honoured(flag),
+    ContentBasedDeduplication: honoured(flag),
+    FifoThroughputScope: honoured(z.enum(['Topic', 'MessageGroup']), 'It sets the scope of deduplication ids.'),
+    DisplayName: harmless('It only appears in email and SMS.', z.string().max(100)),
+    DeliveryPolicy: deliveryPolicy,
+    TracingConfig: harmless('The trace header is always passed on.', z.enum(['PassThrough', 'Active'])),
+    ...feedbackOf(
+      ['SQS', 'HTTP', 'Lambda', 'Firehose', 'Application'],
+      harmless('It only tunes logging to CloudWatch.', short),
+    ),
+    ArchivePolicy: refused('Topics keep no messages.', isOff),
+    DataProtectionPolicy: refused('Grapevine does not inspect messages for sensitive data.', isOff),
+    Policy: { ...unmet("Only the permissions of Grapevine's users decide access.", isEmpty), shape: jsonUpTo(30_720) },
+    KmsMasterKeyId: {
+      ...unmet('Grapevine does not encrypt stored messages: encrypt the disk instead.', isEmpty),
+      shape: short,
+    },
+    SignatureVersion: { ...unmet('Notifications are not signed.'), shape: z.enum(['1', '2']) },
+  },
+)
+
+export const subscriptionAttributes = new OptionTable(
+  { ...heading, title: 'Subscription attributes' },
+  {
+    RawMessageDelivery: honoured(flag),
+    FilterPolicy: honoured(z.string()),
+    FilterPolicyScope: honoured(z.enum(['MessageAttributes', 'MessageBody'])),
+    DeliveryPolicy: deliveryPolicy,
+    ReplayPolicy: refused('Topics keep no messages.', isOff),
+    SubscriptionRoleArn: refused('It is only for Firehose.', isEmpty),
+    RedrivePolicy: {
+      ...unmet('If a queue does not take a message, the publisher gets an error instead.', isEmpty),
+      shape: short,
+    },
+  },
+)

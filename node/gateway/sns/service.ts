@@ -1,0 +1,85 @@
+/**
+ * Amazon SNS, on the port of SQS. `../sqs/server.ts` logs the user in, and loads this file on first use. See docs/sns.md.
+ *
+ * - `topic.ts` stores a topic as an exchange, and `subscription.ts` stores a subscription as a binding.
+ * - `topic-actions.ts`, `subscription-actions.ts`, `tags.ts` and `publish.ts` have the actions.
+ * - `filter.ts` chooses the subscriptions for a message, and `fan-out.ts` sends it to their queues as SQS does.
+ */
+import type { Broker } from '../contract.ts'
+import { parametersIn } from '../sqs/query.ts'
+import type { Queues } from '../sqs/queues.ts'
+import { RecentAnswers } from '../sqs/recent.ts'
+import type { Action, Call } from './call.ts'
+import { SnsError, snsErrorOf } from './error.ts'
+import { publish, publishBatch } from './publish.ts'
+import {
+  getSubscriptionAttributes,
+  listSubscriptions,
+  listSubscriptionsByTopic,
+  setSubscriptionAttributes,
+  subscribe,
+  unsubscribe,
+} from './subscription-actions.ts'
+import { listTagsForResource, tagResource, untagResource } from './tags.ts'
+import { createTopic, deleteTopic, getTopicAttributes, listTopics, setTopicAttributes } from './topic-actions.ts'
+import { answerOf, errorAnswerOf, neededText } from './wire.ts'
+
+const actions: ReadonlyMap<string, Action> = new Map(
+  Object.entries({
+    CreateTopic: createTopic,
+    DeleteTopic: deleteTopic,
+    GetSubscriptionAttributes: getSubscriptionAttributes,
+    GetTopicAttributes: getTopicAttributes,
+    ListSubscriptions: listSubscriptions,
+    ListSubscriptionsByTopic: listSubscriptionsByTopic,
+    ListTagsForResource: listTagsForResource,
+    ListTopics: listTopics,
+    Publish: publish,
+    PublishBatch: publishBatch,
+    SetSubscriptionAttributes: setSubscriptionAttributes,
+    SetTopicAttributes: setTopicAttributes,
+    Subscribe: subscribe,
+    TagResource: tagResource,
+    Unsubscribe: unsubscribe,
+    UntagResource: untagResource,
+  }),
+)
+
+/** The longest name is `PublishBatchRequestEntries.member.1.MessageAttributes.entry.1.Value.DataType`. */
+const depthMax = 8
+
+interface Request extends Pick<Call, 'user' | 'place' | 'trace'> {
+  body: Buffer
+  url: string
+  requestId: string
+  onAction(action: string): void
+}
+
+export class SnsService {
+  readonly #shared: Pick<Call, 'broker' | 'queues' | 'published'>
+
+  constructor(broker: Broker, queues: Queues) {
+    this.#shared = { broker, queues, published: new RecentAnswers(broker.clock) }
+  }
+
+  /** Resolves with the XML of the result or of the error. */
+  async answer({ body, url, requestId, onAction, ...caller }: Request): Promise<{ status: number; body: string }> {
+    let action = ''
+    try {
+      const input = parametersIn(body, url, depthMax)
+      action = neededText(input, 'Action')
+      const act = actions.get(action)
+      if (act === undefined) throw unsupported(action)
+      onAction(action)
+      return { status: 200, body: answerOf(action, await act({ ...this.#shared, ...caller, input }), requestId) }
+    } catch (error) {
+      const failure = snsErrorOf(error, action === 'CreateTopic' ? 'TopicLimitExceeded' : undefined)
+      return { status: failure.status, body: errorAnswerOf(failure, requestId) }
+    }
+  }
+}
+
+function unsupported(action: string): SnsError {
+  const sentence = `Grapevine does not support the SNS action ${action.slice(0, 100)}. It serves topics, their tags, and subscriptions of SQS queues.`
+  return new SnsError('InvalidAction', sentence)
+}
