@@ -52,9 +52,18 @@ export const modules: Record<string, string> = {
   'grapevine/pulsar': pathToFileURL(packaged('node/pulsar')).href,
   'grapevine/pulsar-admin': pathToFileURL(packaged('node/pulsar-admin')).href,
   ...Object.fromEntries(
-    ['@aws-sdk/client-sqs', 'amqplib', 'it-pipe', 'kafkajs', 'mqtt', 'rhea', '@stomp/stompjs', 'uvu', 'uvu/assert'].map(
-      (name) => [name, import.meta.resolve(name)],
-    ),
+    [
+      '@aws-sdk/client-sns',
+      '@aws-sdk/client-sqs',
+      'amqplib',
+      'it-pipe',
+      'kafkajs',
+      'mqtt',
+      'rhea',
+      '@stomp/stompjs',
+      'uvu',
+      'uvu/assert',
+    ].map((name) => [name, import.meta.resolve(name)]),
   ),
 }
 

@@ -147,4 +147,20 @@ for (const where of ['one peer', 'both sides of a partition'])
         )
     }))
 
+test('concurrent changes inside a JSON text all take effect, and the text stays a text', async ({ use }) => {
+  const { all, sites, meet } = await sitesOf(use, 2)
+  const put = ({ registry }, tags) =>
+    registry.put('other/a', JSON.stringify({ about: JSON.stringify({ tags }) }), 0, {
+      fields: { maps: ['about', 'tags'] },
+    })
+  await put(sites[0], { old: '1', kept: '1' })
+  await meet()
+  await put(sites[0], { kept: '1', a: '1' })
+  await all.pass(10)
+  await put(sites[1], { old: '1', kept: '1', b: '1' })
+  await meet()
+  for (const { registry } of sites)
+    assert.equal(JSON.parse(JSON.parse(registry.get('other/a').value).about), { tags: { kept: '1', a: '1', b: '1' } })
+})
+
 test.run()
