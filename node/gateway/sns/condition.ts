@@ -80,7 +80,7 @@ function wildcard(pattern: string): (text: string) => boolean {
 
 function exists(operand: unknown): Condition {
   if (typeof operand !== 'boolean') throw badPolicy('exists match pattern must be either true or false.')
-  return (value) => (value !== undefined) === operand
+  return operand ? (value) => value !== undefined && value !== null && value !== '' : (value) => value === undefined
 }
 
 function anythingBut(operand: unknown): Condition {

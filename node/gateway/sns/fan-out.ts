@@ -8,6 +8,8 @@ import { SnsError, snsErrorOf } from './error.ts'
 import type { Notification } from './notification.ts'
 import type { Subscription } from './subscription.ts'
 
+const unknownQueue = { code: 'InternalError', message: 'This peer does not know the queue yet. Try again.' } as const
+
 /**
  * Resolves when every matching queue has confirmed or failed, with an error for each message that a queue did not
  * confirm. One queue's failure does not keep a message from the other queues.
@@ -23,8 +25,8 @@ export async function fanOut(
     for (const subscription of pending) {
       const fail = (notification: Notification, error: unknown) => {
         // A queue that was deleted meanwhile has taken its subscription with it.
-        if (isNoQueue(error)) return
-        const { code, message } = snsErrorOf(error)
+        if (isNoQueue(error) && call.broker.queueRegistry.isDeleted(subscription.queue)) return
+        const { code, message } = isNoQueue(error) ? unknownQueue : snsErrorOf(error)
         const sentence = `Queue ${nameOf(subscription.queue)} did not confirm the message, but other queues may have it: ${message}`
         failures.set(notification, new SnsError(code, sentence, error))
       }

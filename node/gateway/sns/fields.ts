@@ -56,8 +56,9 @@ export function bodyFields(body: string): Fields | undefined {
   return isObject(value) ? new Fields(Object.entries(value), true) : undefined
 }
 
-/** As at Amazon, policies do not see binary attributes. */
-export function attributeFields(attributes: MessageAttributes): Fields {
+/** As at Amazon, policies do not see binary attributes, and no policy matches a message without any attribute. */
+export function attributeFields(attributes: MessageAttributes): Fields | undefined {
+  if (Object.keys(attributes).length === 0) return undefined
   const entries = Object.entries(attributes).flatMap(([name, { DataType, StringValue }]): Entry[] => {
     if (StringValue === undefined) return []
     if (DataType.startsWith('Number')) return [[name, Number(StringValue)]]

@@ -1,4 +1,4 @@
-/** Reads and writes SNS's form of the Query protocol, in which lists have `member` items and maps have `entry` items. */
+/** Reads and writes SNS's Query protocol, in which lists have `member` items and maps have `entry` items. */
 import { inOrder, type Tree } from '../sqs/query.ts'
 import { escaped } from '../sqs/query-answer.ts'
 import { invalid, type SnsError } from './error.ts'

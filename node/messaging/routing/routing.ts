@@ -265,8 +265,8 @@ export class Routing {
   }
 
   /**
-   * Replaces the gateway's description of an exchange, which is a JSON object. Concurrent changes of other fields of the
-   * description stay. `maps` names the fields that hold further such settings.
+   * Replaces the gateway's description of an exchange, which is a JSON object. Concurrent changes of other fields of
+   * the description stay. `maps` names the fields that hold further such settings.
    */
   async describe(name: TopicName, about: string, maps: readonly string[]): Promise<void> {
     const { registry, tell } = this.#options

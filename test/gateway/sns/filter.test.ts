@@ -32,7 +32,7 @@ const cases = [
   on({ numeric: ['=', 3.015e2] }, [301.5], [301]),
   on({ cidr: '10.0.0.0/24' }, ['10.0.0.255'], ['10.0.1.0', '::1', 'x']),
   on({ cidr: '2001:db8::/32' }, ['2001:db8::1'], ['2001:db9::1', '10.0.0.1']),
-  on({ exists: true }, [null, ''], [undefined, [], { b: 1 }]),
+  on({ exists: true }, [0, false, 'x'], [undefined, null, '', [], { b: 1 }]),
   [{ a: { b: [{ exists: false }] } }, [{}, { a: 1 }, { a: { c: 1 } }], [{ a: { b: 1 } }]],
   [{ a: { b: [1], c: [2] } }, [{ a: [{ b: 1, c: 2 }] }, { 'a.b': 1, a: { c: 2 } }], [{ a: [{ b: 1 }, { c: 2 }] }]],
   [{ 'a.b': [1] }, [{ a: { b: 1 } }, { 'a.b': 1 }], [{ b: 1 }]],
@@ -58,6 +58,7 @@ test('an attribute is compared by its data type', () => {
     bytes: { DataType: 'Binary', BinaryValue: 'AA==' },
   })
   assert.ok(parse({ 'a.b': [1.5], text: ['1'], list: [2], bytes: [{ exists: false }] }, false)(fields))
+  assert.is(attributeFields({}), undefined)
   assert.not(parse({ text: [1] }, false)(fields))
   assert.throws(() => parse({ a: { b: [1] } }, false), /does not support nested/)
 })
