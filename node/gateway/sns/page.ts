@@ -10,10 +10,10 @@ export function pageOf<T>(
   arnOf: (item: T) => string,
 ): { items: T[]; NextToken?: string } {
   const token = textIn(input, 'NextToken') ?? ''
-  const after = Buffer.from(token, 'base64url').toString()
+  const after = Buffer.from(token, 'base64').toString()
   if (token !== '' && !after.startsWith('arn:')) throw invalid('NextToken')
   const rest = all.filter((item) => arnOf(item) > after).sort((a, b) => (arnOf(a) < arnOf(b) ? -1 : 1))
   const items = rest.slice(0, limits.snsPageMax)
   if (items.length === rest.length) return { items }
-  return { items, NextToken: Buffer.from(arnOf(items.at(-1) as T)).toString('base64url') }
+  return { items, NextToken: Buffer.from(arnOf(items.at(-1) as T)).toString('base64') }
 }
