@@ -19,7 +19,9 @@ export const definitionsDescription =
 export async function applyAtStart(peer: Peer, { definitions, explain }: DefinitionsFile): Promise<void> {
   for (;;) {
     try {
-      const { imported } = await applyDefinitions({ peer, definitions })
+      // An object may have been changed since the last start, and that must not keep the peer down.
+      const { changes, imported } = await applyDefinitions({ peer, definitions, skipConflicts: true })
+      for (const { section, name, reason } of changes) if (reason) tell(`skipped ${name} in ${section}: ${reason}`)
       for (const { what, name, reason } of imported?.skipped ?? []) tell(`skipped ${what} ${name}: ${reason}`)
       return
     } catch (error) {

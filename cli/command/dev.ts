@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { flushCompileCache } from 'node:module'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, InvalidArgumentError } from 'commander'
 import { GrapevineError, isError } from '../../node/index.ts'
 import type { Protocol } from '../../node/serve.ts'
@@ -51,7 +52,7 @@ export function addReset(program: Command): void {
     .option('--api <host:port>', apiDescription)
     .action(async ({ api }: { api?: string }) => {
       await postToDev(api, 'reset')
-      note('the cluster is empty')
+      note('the cluster was reset')
     })
 }
 
@@ -123,14 +124,25 @@ function greet({ env, link }: DevCluster, showsToken: boolean): void {
   for (const [name, value] of [...shown, ['console', paint('cyan', link())]]) note(`  ${name?.padEnd(24)} ${value}`)
 }
 
+const restartMs = 10_000
+
 /** Rejects with `ApiFailed`. */
 async function postToDev(api = '127.0.0.1:7400', path: string): Promise<void> {
   const failure = (why: string, status = 0, cause?: unknown) => new GrapevineError('ApiFailed', why, { status }, cause)
-  const response = await withRunningApi({ api }, ({ token }) =>
-    fetch(`http://${api}/v1/dev/${path}`, { method: 'POST', headers: { authorization: `Bearer ${token}` } }).catch(
-      (error) => Promise.reject(failure(`no cluster answers at ${api}: give its address with --api`, 0, error)),
-    ),
-  )
+  const post = async ({ token }: { token: string }): Promise<Response> => {
+    // Under `dev --chaos`, the peer may be starting again.
+    for (const end = Date.now() + (api === process.env.GRAPEVINE_API ? restartMs : 0); ; await sleep(200)) {
+      try {
+        return await fetch(`http://${api}/v1/dev/${path}`, {
+          method: 'POST',
+          headers: { authorization: `Bearer ${token}` },
+        })
+      } catch (error) {
+        if (Date.now() >= end) throw failure(`no cluster answers at ${api}: give its address with --api`, 0, error)
+      }
+    }
+  }
+  const response = await withRunningApi({ api }, post)
   if (response === undefined || response.ok) return
   if (response.status === 404) throw failure(`the peer at ${api} was not started by \`grapevine dev\``, 404)
   throw failure(((await response.json()) as { message: string }).message, response.status)

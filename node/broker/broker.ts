@@ -15,7 +15,15 @@ import type { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
-import type { DefinitionChange, PeerEvent, PeerId, Schemas, ServedProtocol, TopicName } from '../base/types.ts'
+import type {
+  ApplyOptions,
+  DefinitionChange,
+  PeerEvent,
+  PeerId,
+  Schemas,
+  ServedProtocol,
+  TopicName,
+} from '../base/types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
@@ -164,8 +172,8 @@ export class Broker {
     return (await import('./definitions/definitions.ts')).exportAll(this.#parts)
   }
 
-  async applyDefinitions(definitions: unknown, isDryRun: boolean): Promise<DefinitionChange[]> {
-    return (await import('./definitions/definitions.ts')).applyAll(this.#parts, definitions, isDryRun)
+  async applyDefinitions(options: Omit<ApplyOptions, 'peer'>): Promise<DefinitionChange[]> {
+    return (await import('./definitions/definitions.ts')).applyAll(this.#parts, options)
   }
 
   /** Returns the backend of `peer.schemas()`. */

@@ -27,6 +27,15 @@ export class DurableQueue implements QueueEngine {
     return this.#parts.queues.rules.catalog.settingsOf(this.#name, protocol)
   }
 
+  conflictWith(given: Rules): keyof Rules | undefined {
+    const own = this.#parts.queues.rules.catalog.ownRulesOf(this.#name)
+    const isOther = ([name, rule]: [string, unknown]) => {
+      const has = own?.[name as keyof Rules]
+      return has !== undefined && !(name === 'maxReceives' && has === 0) && JSON.stringify(has) !== JSON.stringify(rule)
+    }
+    return own?.locked ? (Object.entries(additionsTo(own, given)).find(isOther)?.[0] as keyof Rules) : undefined
+  }
+
   touch(): void {
     this.#parts.queues.rules.usage.touch(this.#name)
   }
@@ -84,9 +93,10 @@ export class DurableQueue implements QueueEngine {
     return (await this.open()).purge({ keepInFlight: true })
   }
 
-  async addRules(added: Rules, defaults: Rules): Promise<void> {
+  async addRules(given: Rules, defaults: Rules): Promise<void> {
     const { catalog } = this.#parts.queues.rules
     const own = catalog.ownRulesOf(this.#name)
+    const added = own?.locked ? additionsTo(own, given) : given
     const rules = Object.entries({ ...defaults, ...own, ...added })
     if (rules.every(([name, rule]) => JSON.stringify(rule) === JSON.stringify(own?.[name as keyof Rules]))) return
     // Open the queue first, because only a peer that has it open updates the group's settings to match new rules.
@@ -121,4 +131,10 @@ export class DurableQueue implements QueueEngine {
     if (!this.#parts.queues.rules.catalog.has(topic))
       throw new GrapevineError('TopicDeleted', `queue ${topic} was deleted`, { topic })
   }
+}
+
+/** Leaves out the protocol's defaults, which must not replace the rules of a locked queue. */
+function additionsTo(own: Rules, { keepPlace: _, ...given }: Rules): Rules {
+  const { maxReceives, hasDefaultReceives, ...others } = given
+  return hasDefaultReceives && own.maxReceives && !own.hasDefaultReceives ? others : given
 }

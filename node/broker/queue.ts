@@ -53,6 +53,7 @@ export interface QueueEngine {
   browse(selector: Selector | undefined): AsyncIterable<BrowsedMessage>
   purge(): Promise<number>
   addRules(rules: Rules, defaults: Rules): Promise<void>
+  conflictWith?(rules: Rules): keyof Rules | undefined
   bind(change: 'bind' | 'unbind', exchange: TopicName, options: TypedBindOptions): Promise<void>
   /** Passes the current counts to `check`, and deletes the queue unless `check` throws. */
   delete(check: (counts: QueueCounts) => void): Promise<QueueCounts>
@@ -173,6 +174,11 @@ export class BrokerQueue {
   /** Removes the messages that are not in flight, and resolves with their number. */
   async purge(): Promise<number> {
     return this.#unlessGone(this.#with('read').purge())
+  }
+
+  /** Returns a rule to which a file of definitions has given another value. */
+  conflictWith(rules: Rules): keyof Rules | undefined {
+    return this.#engine.conflictWith?.(rules)
   }
 
   /** Sets `rules` on a durable queue, and the `defaults` that it lacks. Its other rules stay unchanged. */

@@ -8,6 +8,7 @@ import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import type {
   Applied,
+  ApplyOptions,
   CodecName,
   CommitWork,
   Exchange,
@@ -215,8 +216,8 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   }
 
   /** Used by the public `applyDefinitions`. */
-  async applyDefinitions(definitions: unknown, dryRun: boolean): Promise<Applied> {
-    return this.ask('POST /v1/definitions/apply', { definitions, dryRun })
+  async applyDefinitions(options: Omit<ApplyOptions, 'peer'>): Promise<Applied> {
+    return this.ask('POST /v1/definitions/apply', options)
   }
 
   /** Used by `definitionsOf`. */

@@ -4,15 +4,15 @@ import { brokerOf } from './contract.ts'
 
 /** A client object for a peer that runs in another process. */
 export interface RemoteDefinitions {
-  applyDefinitions(definitions: unknown, dryRun: boolean): Promise<Applied>
+  applyDefinitions(options: Omit<ApplyOptions, 'peer'>): Promise<Applied>
   definitions(): Promise<object>
 }
 
-export async function applyDefinitions({ peer, definitions, dryRun = false }: ApplyOptions): Promise<Applied> {
+export async function applyDefinitions({ peer, ...options }: ApplyOptions): Promise<Applied> {
+  const { definitions, dryRun = false } = options
   const remote = peer as Partial<RemoteDefinitions>
-  if (remote.applyDefinitions !== undefined) return remote.applyDefinitions(definitions, dryRun)
-  if (!isFromRabbitmq(definitions))
-    return { changes: await brokerOf(peer, 'api').applyDefinitions(definitions, dryRun) }
+  if (remote.applyDefinitions !== undefined) return remote.applyDefinitions(options)
+  if (!isFromRabbitmq(definitions)) return { changes: await brokerOf(peer, 'api').applyDefinitions(options) }
   const { importHere } = await import('./rabbitmq/import.ts')
   return { changes: [], imported: await importHere({ peer, definitions, dryRun }) }
 }

@@ -1,6 +1,7 @@
 /** Definitions: export and apply, through the API and the command line. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { SNS } from '@aws-sdk/client-sns'
 import { SQS } from '@aws-sdk/client-sqs'
 import { connect } from 'amqplib'
 import { Kafka, logLevel } from 'kafkajs'
@@ -19,6 +20,8 @@ const rights = { configure: '.*', write: '.*', read: '.*' }
 const record = (name, fields) => ({ format: 'avro', schema: { type: 'record', name, fields } })
 const sqsAt = (endpoint, accessKeyId = 'x', secretAccessKey = 'x') =>
   new SQS({ endpoint, region: 'x', credentials: { accessKeyId, secretAccessKey } })
+const snsAt = (endpoint, accessKeyId = 'x', secretAccessKey = 'x') =>
+  new SNS({ endpoint, region: 'x', credentials: { accessKeyId, secretAccessKey } })
 const kafkaAt = (url, sasl) => new Kafka({ brokers: [new URL(url).host], sasl, logLevel: logLevel.NOTHING })
 const long = 'é'.repeat(120)
 
@@ -48,6 +51,11 @@ async function fill(use, { env, members: [{ peer, serves }] }) {
     Attributes: { FifoQueue: 'true', DelaySeconds: '0' },
     tags: { a: 'b' },
   })
+  await sqs.createQueue({ QueueName: 'inbox' })
+  const sns = snsAt(serves.sqs)
+  const { TopicArn } = await sns.createTopic({ Name: 'letters' })
+  const Attributes = { RawMessageDelivery: 'true' }
+  await sns.subscribe({ TopicArn, Protocol: 'sqs', Endpoint: 'arn:aws:sqs:x:000000000000:inbox', Attributes })
   const admin = kafkaAt(serves.kafka).admin()
   use(() => admin.disconnect())
   const configEntries = [{ name: 'cleanup.policy', value: 'compact' }]
@@ -125,6 +133,9 @@ test(
     await client.sendMessage({ QueueUrl, MessageBody: 'hi', MessageGroupId: 'g', MessageDeduplicationId: '1' })
     assert.is((await client.receiveMessage({ QueueUrl, WaitTimeSeconds: 20 })).Messages[0].Body, 'hi')
     assert.equal((await client.listQueueTags({ QueueUrl })).Tags, { a: 'b' })
+    const TopicArn = 'arn:aws:sns:x:000000000000:letters'
+    await snsAt(sqs.endpoint, 'ann', 'secret').publish({ TopicArn, Message: 'raw' })
+    assert.is((await client.receiveMessage({ QueueUrl: 'inbox', WaitTimeSeconds: 20 })).Messages[0].Body, 'raw')
     const framed = Uint8Array.of(0, 0, 0, 0, 3, 14)
     assert.equal(await peers[2].schemas().decode('sales', [{ value: framed }]), ['{"sum":{"cents":7}}'])
     const { settings } = await peers[2].namespace('acme/eu').queue('jobs', { fifo: true }).stats()
@@ -182,6 +193,63 @@ test("a policy from a file has RabbitMQ's keys in the management API", async ({ 
     { vhost: '/', name: 'short', pattern: '^a', definition, priority: 0, 'apply-to': 'queues' },
   ])
 })
+
+test(
+  'AMQP and SQS clients find the settings of a file, and cannot contradict them',
+  async ({ use }) => {
+    const definitions = parse(`queues:
+      - { name: plain }
+      - { name: short, maxLength: 1000, overflow: reject-publish }
+      - { name: mail, maxReceives: 3, deadLetterQueue: failed, visibilityMs: 2000 }
+      - { name: votes, quorum: true, maxReceives: 4 }
+      - { name: sums.fifo, fifo: true }`)
+    const { env, members } = use(await startCluster({ peers: 3, serve: ['amqp', 'sqs'], definitions }))
+    const [{ peer, serves }] = members
+    const connection = use(await connect(env.AMQP_URL))
+    const channel = await connection.createConfirmChannel()
+    await channel.assertQueue('plain')
+    for (const text of 'ab') channel.sendToQueue('plain', Buffer.from(text))
+    await channel.waitForConfirms()
+    for (let i = 0; i < 8; i++) {
+      const message = await channel.get('plain')
+      assert.is(String(message.content), 'a')
+      channel.nack(message)
+    }
+    await channel.assertQueue('short', { maxLength: 1_000 })
+    await channel.assertQueue('votes', { arguments: { 'x-queue-type': 'quorum' } })
+    const other = (await connection.createChannel()).on('error', () => {})
+    assert.is(await other.assertQueue('short', { maxLength: 2 }).catch(({ code }) => code), 406)
+
+    const sqs = sqsAt(serves.sqs)
+    const RedrivePolicy = '{"deadLetterTargetArn":"arn:aws:sqs:x:000000000000:failed","maxReceiveCount":3}'
+    const failed = await sqs.createQueue({ QueueName: 'failed' })
+    const { QueueUrl } = await sqs.createQueue({
+      QueueName: 'mail',
+      Attributes: { RedrivePolicy, VisibilityTimeout: '2' },
+    })
+    assert.equal((await sqs.listDeadLetterSourceQueues(failed)).queueUrls, [QueueUrl])
+    const refusal = await sqs.createQueue({ QueueName: 'mail', Attributes: { VisibilityTimeout: '9' } }).catch(String)
+    assert.match(refusal, 'different value for attribute VisibilityTimeout')
+    const Attributes = { FifoQueue: 'true', ContentBasedDeduplication: 'true' }
+    const sums = await sqs.createQueue({ QueueName: 'sums.fifo', Attributes })
+    await sqs.sendMessage({ QueueUrl: sums.QueueUrl, MessageBody: '1', MessageGroupId: 'g' })
+
+    const { queues } = await definitionsOf(peer)
+    assert.equal(
+      queues.flatMap(({ name, engine }) => (engine === 'log' ? name : [])),
+      ['sums.fifo', 'votes'],
+    )
+    assert.equal(await applyDefinitions({ peer, definitions }), { changes: [] })
+    const stale = { queues: [{ name: 'failed', expiresMs: 60_000 }, { name: 'more' }] }
+    assert.match(await applyDefinitions({ peer, definitions: stale }).catch(String), 'a client has declared the queue')
+    const { changes } = await applyDefinitions({ peer, definitions: stale, skipConflicts: true })
+    assert.equal(
+      changes.map(({ action }) => action),
+      ['skip', 'create'],
+    )
+  },
+  slow,
+)
 
 test(
   'a mistake anywhere changes nothing, and the error names its place',

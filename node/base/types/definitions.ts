@@ -7,6 +7,8 @@ export interface ApplyOptions {
   definitions: unknown
   /** If true, only checks the definitions and reports the changes. */
   dryRun?: boolean | undefined
+  /** If true, an existing object that cannot be changed to match its definition is skipped instead of refused. */
+  skipConflicts?: boolean | undefined
 }
 
 export interface DefinitionChange {
@@ -14,7 +16,9 @@ export interface DefinitionChange {
   section: string
   namespace?: string
   name: string
-  action: 'create' | 'change'
+  action: 'create' | 'change' | 'skip'
+  /** Why the object was skipped. */
+  reason?: string
   /** The names of the changed settings. */
   fields?: string[]
 }

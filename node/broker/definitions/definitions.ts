@@ -4,11 +4,11 @@
  */
 import { type ErrorCode, GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { DefinitionChange } from '../../base/types.ts'
+import type { ApplyOptions, DefinitionChange } from '../../base/types.ts'
 import { checkNamespace } from '../../base/validate.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { namespaceKinds, userKinds } from './access.ts'
-import { type Defined, type DefinitionParts, type Kind, type Lookup, problem } from './kind.ts'
+import { Conflict, conflict, type Defined, type DefinitionParts, type Kind, type Lookup, problem } from './kind.ts'
 import { logKinds } from './logs.ts'
 import { queueKinds } from './queues.ts'
 import { routingKinds } from './routing.ts'
@@ -46,18 +46,20 @@ export async function exportAll(parts: DefinitionParts): Promise<Defined> {
 }
 
 /** Rejects with `InvalidOption`, whose `option` is a path such as `queues[2].name`, if the definitions are at fault. */
-export async function applyAll(parts: DefinitionParts, given: unknown, isDryRun: boolean): Promise<DefinitionChange[]> {
+export async function applyAll(
+  parts: DefinitionParts,
+  { definitions: given, dryRun, skipConflicts }: Omit<ApplyOptions, 'peer'>,
+): Promise<DefinitionChange[]> {
   const kinds = await kindsOf(parts)
   const sections = sectionsIn(given, Object.keys(kinds))
   const known = new Map<string, Map<string, Defined>>()
   const lookup: Lookup = (section, id) => known.get(section)?.get(keyOf(kinds[section] as Kind, id))
   const stages: Step[][] = []
   for (const [section, kind] of Object.entries(kinds)) {
-    // Some lists need a majority, and a file without them must not wait for it.
     if (!sections[section]?.length && !referenced.includes(section)) continue
-    const own = new Map((await kind.list()).map((each) => [keyOf(kind, each), each]))
+    const own = new Map((kind.isRemote ? [] : await kind.list()).map((each) => [keyOf(kind, each), each]))
     known.set(section, own)
-    const planner = { section, kind, own, lookup, seen: new Set<string>() }
+    const planner = { section, kind, own, lookup, skipConflicts, seen: new Set<string>() }
     const steps: Step[] = []
     for (const [at, each] of (sections[section] ?? []).entries()) {
       const step = await stepOf(planner, each).catch((error) => Promise.reject(located(`${section}[${at}]`, error)))
@@ -66,7 +68,7 @@ export async function applyAll(parts: DefinitionParts, given: unknown, isDryRun:
     const size = section === 'schemas' ? 1 : limits.importedAtOnce
     for (let at = 0; at < steps.length; at += size) stages.push(steps.slice(at, at + size))
   }
-  if (!isDryRun) for (const stage of stages) await run(stage)
+  if (!dryRun) for (const stage of stages) await run(stage)
   return stages.flat().map(({ change }) => change)
 }
 
@@ -90,10 +92,14 @@ interface Planner {
   readonly own: Map<string, Defined>
   readonly seen: Set<string>
   readonly lookup: Lookup
+  readonly skipConflicts: boolean | undefined
 }
 
 /** Returns undefined if the object is as defined. */
-async function stepOf({ section, kind, own, seen, lookup }: Planner, entry: unknown): Promise<Step | undefined> {
+async function stepOf(
+  { section, kind, own, seen, lookup, skipConflicts }: Planner,
+  entry: unknown,
+): Promise<Step | undefined> {
   const given = parsed(kind, entry)
   const key = keyOf(kind, given)
   if (seen.has(key)) throw problem('', 'it is defined twice')
@@ -104,11 +110,7 @@ async function stepOf({ section, kind, own, seen, lookup }: Planner, entry: unkn
   const fields = Object.keys(given).filter((field) => !kind.initial?.includes(field) && differs(field))
   if (current !== undefined && fields.length === 0) return undefined
   const fixed = current && kind.fixed?.(current).find((field) => fields.includes(field))
-  if (fixed !== undefined)
-    throw problem(fixed, `it exists with ${JSON.stringify(current?.[fixed]) ?? 'none'}, which cannot be changed`)
   const wanted = { ...kind.defaults, ...current, ...given }
-  await kind.check?.(wanted, current, lookup)
-  own.set(key, wanted)
   const named = kind.id.filter((field) => field !== 'namespace').map((field) => given[field])
   const name = named.filter((part) => part !== '' && ['string', 'number'].includes(typeof part)).join(' ')
   const change: DefinitionChange = {
@@ -117,6 +119,16 @@ async function stepOf({ section, kind, own, seen, lookup }: Planner, entry: unkn
     name: section === 'schemas' ? String(given.subject) : name,
     ...(current === undefined ? { action: 'create' } : { action: 'change', fields }),
   }
+  try {
+    if (fixed !== undefined)
+      throw conflict(fixed, `it exists with ${JSON.stringify(current?.[fixed]) ?? 'none'}, which cannot be changed`)
+    await kind.check?.(wanted, current, lookup, fields)
+  } catch (error) {
+    if (!skipConflicts || !(error instanceof Conflict)) throw error
+    const reason = `${error.data.option}: ${error.message}`
+    return { change: { ...change, action: 'skip', reason }, put: async () => {} }
+  }
+  own.set(key, wanted)
   return { change, put: () => kind.put(wanted, current, fields) }
 }
 

@@ -32,10 +32,12 @@ export interface Kind<D extends Defined = Defined> {
   /** Returns the fields of an existing object that cannot be changed. */
   fixed?(current: D): readonly (keyof D & string)[]
   list(): Promise<D[]> | D[]
+  /** Set if `list` needs the leaders of logs. Applying then uses only `find`. */
+  readonly isRemote?: boolean
   /** Replaces the listed object with the one that the definition is compared to. */
   find?(given: D, listed: D | undefined): Promise<D | undefined>
   /** Throws unless `put` can succeed. Changes nothing. */
-  check?(wanted: D, current: D | undefined, lookup: Lookup): Promise<void> | void
+  check?(wanted: D, current: D | undefined, lookup: Lookup, changed: readonly string[]): Promise<void> | void
   /** Another peer may be doing the same at this moment. */
   put(wanted: D, current: D | undefined, changed: readonly string[]): Promise<unknown>
 }
@@ -52,6 +54,13 @@ export const inNamespace = { namespace: text.default(defaultNamespace) }
 
 export function problem(field: string, sentence: string): GrapevineError<'InvalidOption'> {
   return new GrapevineError('InvalidOption', sentence, { option: field })
+}
+
+/** The definition is valid, but the object cannot be changed to match it. */
+export class Conflict extends GrapevineError<'InvalidOption'> {}
+
+export function conflict(field: string, sentence: string): Conflict {
+  return new Conflict('InvalidOption', sentence, { option: field })
 }
 
 export function storedOf(namespace: string, name: string, field = 'name'): TopicName {

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import { type StoredSettings, storedSettings } from '../../cluster/registry/topics.ts'
@@ -13,6 +14,7 @@ import { codecOf } from '../../messaging/topic/codec.ts'
 import { changed } from '../../messaging/topic/settings.ts'
 import { PartitionGroups } from '../log-groups.ts'
 import {
+  conflict,
   type DefinitionParts,
   flag,
   inNamespace,
@@ -61,6 +63,7 @@ export function logKinds(parts: DefinitionParts): Record<string, Kind> {
     return entry
   }
   const groupsOf = (entry: LogEntry) => topicsOf(entry).map((each) => new PartitionGroups(logs, each, () => {}))
+  const subscriptions = new Map<string, ReturnType<typeof subscriptionsOf>>()
   return {
     topics: kindOf(topic, {
       id: ['namespace', 'name'],
@@ -99,7 +102,7 @@ export function logKinds(parts: DefinitionParts): Record<string, Kind> {
       check({ namespace, name, partitions = 1 }, current) {
         readableOf(namespace, name)
         if (partitions < (current?.partitions ?? 1))
-          throw problem('partitions', `the log has ${current?.partitions} partitions, and can only grow`)
+          throw conflict('partitions', `the log has ${current?.partitions} partitions, and can only grow`)
       },
       async put({ namespace, name, partitions = 1, replicas = 3, keyHash, keyIndex, compact, ...rest }) {
         const stored: StoredSettings = { ...rest, compact: compact || undefined }
@@ -118,8 +121,13 @@ export function logKinds(parts: DefinitionParts): Record<string, Kind> {
       defaults: { properties: {} },
       initial: ['from'],
       list: async () => (await Promise.all(all().map((entry) => subscriptionsOf(entry, groupsOf(entry))))).flat(),
-      // A definition without `partitions` asks for all of them.
-      find: async ({ partitions }, listed) => (listed?.partitions && !partitions ? undefined : listed),
+      isRemote: true,
+      async find({ namespace, log, name, partitions }) {
+        const entry = logs.entries.find(readableOf(namespace, log, 'log'))
+        const own = entry && (await getOrAdd(subscriptions, entry.id, () => subscriptionsOf(entry, groupsOf(entry))))
+        // A definition without `partitions` asks for all of them.
+        return own?.find((each) => each.name === name && (partitions || !each.partitions))
+      },
       check({ namespace, log, name, partitions = [] }, _, lookup) {
         const count = Number(requireDefined(lookup, 'logs', { namespace, name: log }, 'log').partitions)
         if (partitions.some((each) => each >= count)) throw problem('partitions', `the log has ${count} partitions`)

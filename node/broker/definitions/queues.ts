@@ -7,9 +7,11 @@ import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { queueGroup } from '../../messaging/group/settings.ts'
 import { attributesOf } from '../../messaging/queue/headers.ts'
 import { policyTargets, storedPolicy } from '../../messaging/queue/policies.ts'
+import { changedRetention } from '../../messaging/queue/retention.ts'
 import { deadLetterRouteOf, groupSettingsOf, type Rules, storedRules } from '../../messaging/queue/rules.ts'
 import { checkQueueOptions, defaultSettingsOf } from '../../messaging/queue/settings.ts'
 import {
+  conflict,
   type DefinitionParts,
   flag,
   inNamespace,
@@ -23,6 +25,9 @@ import {
 
 /** The registry entries that gateways keep for a queue. */
 const protocols = ['amqp', 'jms', 'mqtt', 'sqs', 'sqs-tags'] as const
+/** The settings that such an entry repeats, so that its clients would go on seeing the old value. */
+const mirrored = `expiresMs delayMs maxLength maxBytes overflow maxPriority maxReceives deadLetter deadLetterQueue
+  unusedMs autoDelete singleActive visibilityMs`.split(/\s+/)
 const options = z.object({
   fifo: flag,
   quorum: flag,
@@ -101,6 +106,8 @@ export function queueKinds(parts: DefinitionParts): Record<string, Kind> {
     }),
     queues: kindOf(queue, {
       id: ['namespace', 'name'],
+      // As in RabbitMQ and SQS, no message becomes a dead letter by default.
+      defaults: { maxReceives: 0, keepPlace: true, locked: true },
       fixed: ({ engine }) => (engine === 'log' ? ['engine', 'fifo'] : ['engine', 'fifo', 'quorum']),
       list: () => Promise.all(queues.rules.catalog.names().map((stored) => definitionOf(parts, stored))),
       // An export leaves out the options that follow from the defaults, the engine or a rule.
@@ -112,13 +119,16 @@ export function queueKinds(parts: DefinitionParts): Record<string, Kind> {
           ...(listed.engine === 'log' && { quorum }),
           ...(listed.maxPriority !== undefined && { strictPriority }),
         },
-      check(wanted) {
+      check(wanted, current, _, changed) {
+        const stale = changed.find((field) => mirrored.includes(field))
+        if (current?.protocols && !current.locked && stale !== undefined && !changed.includes('protocols'))
+          throw conflict(stale, 'a client has declared the queue with another value: use a policy, or that protocol')
         const stored = storedOf(wanted.namespace, wanted.name)
         if (temporary.has(stored)) throw problem('name', 'a temporary queue has this name')
         checkQueueOptions(stored, { ...optionsOf(wanted), deadLetter: 'unused' })
         if (rulesOf(wanted).deadLetterQueue === stored) throw problem('deadLetterQueue', 'it is the queue itself')
       },
-      put: (wanted, _, changed) => put(parts, wanted, changed),
+      put: (wanted, current, changed) => put(parts, wanted, current, changed),
     }),
   }
 }
@@ -144,7 +154,6 @@ async function definitionOf(parts: DefinitionParts, stored: TopicName): Promise<
   const usual: Record<string, unknown> = {
     ...defaultSettingsOf(stored),
     ...groupSettingsOf(stored, (each) => catalog.rulesOf(each)),
-    quorum: isOnLog,
   }
   const settings = Object.entries((await settingsOf(parts, stored)) ?? {})
   const isOwn = ([name, value]: [string, unknown]) => (value || 0) !== (usual[name] || 0)
@@ -152,20 +161,25 @@ async function definitionOf(parts: DefinitionParts, stored: TopicName): Promise<
   const { maxReceives, keepPlace, maxLength, maxBytes } = own
   const deadLetterQueue = own.deadLetter as TopicName | undefined
   const rules: Rules = {
+    ...{ maxReceives: defaultSettingsOf(stored).maxReceives, keepPlace: false, locked: false },
+    ...((maxReceives ?? catalog.ownRulesOf(stored)?.maxReceives) === undefined && { hasDefaultReceives: true }),
     ...withoutUndefined({ maxReceives, keepPlace, maxLength, maxBytes, deadLetterQueue }),
     ...(own.dropDead && { deadLetter: 'drop' }),
     ...catalog.ownRulesOf(stored),
   }
+  const isFifo = own.type === 'key-shared'
   const kept = protocols.flatMap((protocol) => {
     const text = catalog.settingsOf(stored, protocol)
     return text === undefined ? [] : [[protocol, JSON.parse(text)]]
   })
+  const isChosen =
+    engines.defaultOf(namespaceOf(stored)) ?? (!rules.locked && kept.length === 0 && (isFifo || own.quorum))
   return {
     namespace: namespaceOf(stored),
     name: catalog.nameOf(stored),
     // Without an engine, the quorum queue of a lone peer gets a log in a cluster of three.
-    engine: isOnLog ? 'log' : engines.defaultOf(namespaceOf(stored)) && 'classic',
-    ...options.parse({ ...own, ...(own.type === 'key-shared' && { fifo: true }) }),
+    engine: isOnLog ? 'log' : isChosen ? 'classic' : undefined,
+    ...options.parse({ ...own, fifo: isFifo || undefined, quorum: isOnLog ? undefined : own.quorum }),
     ...withExchange(storedRules.omit({ name: true }).parse(rules), (exchange) => parts.routing.nameOf(exchange)),
     deadLetterQueue: rules.deadLetterQueue && catalog.nameOf(rules.deadLetterQueue),
     paused: catalog.isPaused(stored) || undefined,
@@ -186,15 +200,23 @@ function rulesOf({ namespace, name, deadLetterQueue, ...rest }: Queue): Rules {
 }
 
 async function put(
-  { queues, queueRegistry }: DefinitionParts,
+  { queues, queueRegistry, clock }: DefinitionParts,
   wanted: Queue,
+  current: Queue | undefined,
   changed: readonly string[],
 ): Promise<void> {
   const { catalog, usage } = queues.rules
   const stored = storedOf(wanted.namespace, wanted.name)
-  const [rules, asked] = [rulesOf(wanted), optionsOf(wanted)]
-  const { engine, fifo: isFifo = false, protocols: { amqp, sqs } = {} } = wanted
-  const isStrict = Object(amqp?.arguments)['x-queue-type'] === 'quorum' || (isFifo && sqs !== undefined)
+  const asked = optionsOf(wanted)
+  const rules = { ...rulesOf(wanted) }
+  const isAlone = (field: string, other: string) => current && changed.includes(field) && !changed.includes(other)
+  if (isAlone('maxReceives', 'hasDefaultReceives')) rules.hasDefaultReceives = undefined
+  if (isAlone('expiresMs', 'retention') && rules.retention && rules.expiresMs) {
+    const change = { ms: rules.expiresMs, beforeMs: current?.expiresMs, now: Math.floor(clock.now()) }
+    rules.retention = changedRetention(rules.retention, change)
+  }
+  const { engine, fifo: isFifo = false, protocols: { amqp } = {} } = wanted
+  const isStrict = Object(amqp?.arguments)['x-queue-type'] === 'quorum' || isFifo || wanted.quorum
   await queues.engines.prepare(stored, { engine, isFifo, isStrict })
   // Only a peer that has the queue open applies new rules to its group, and sends expired messages on in time.
   if (Object.keys(asked).length > 0) await queues.queue(stored, { ...asked, codec: 'bytes' }).configure()

@@ -52,6 +52,7 @@ const binding = z.strictObject({
   ...target,
   ...storedBinding.shape,
   route: storedBinding.shape.route.default(''),
+  headers: z.record(z.string(), z.union([z.string(), z.literal(true)], 'give a text in quotes, or true')).optional(),
 })
 const subjectBinding = z.strictObject({
   ...inNamespace,

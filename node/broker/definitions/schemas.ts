@@ -7,11 +7,14 @@ import { metadataShape, ruleSetShape } from '../../messaging/schema/contract.ts'
 import { checkSubject, definitionShape, levels } from '../scope-schemas.ts'
 import { type DefinitionParts, flag, inNamespace, type Kind, kindOf, problem, readableOf, text } from './kind.ts'
 
+/** Also accepts Confluent's spelling, such as `FULL_TRANSITIVE`. */
+const spelled = <S extends z.ZodType>(shape: S) =>
+  z.preprocess((given) => (typeof given === 'string' ? given.toLowerCase().replace('_', '-') : given), shape)
 const settings = z.strictObject({
   ...inNamespace,
   /** The empty subject stands for the namespace. */
   subject: z.string().default(''),
-  compatibility: z.enum(levels).optional(),
+  compatibility: spelled(z.enum(levels)).optional(),
   mode: z.enum(['read-write', 'read-only', 'import']).optional(),
   json: z.enum(['accept', 'refuse']).optional(),
   ...{ alias: text.optional(), compatibilityGroup: text.optional() },
@@ -24,6 +27,7 @@ const number = z.int32().min(1).optional()
 const schema = definitionShape.extend({
   ...inNamespace,
   subject: text,
+  format: spelled(definitionShape.shape.format),
   id: number,
   version: number,
   label: z.strictObject({ name: z.string(), properties: z.record(z.string(), z.string()) }).optional(),
@@ -73,6 +77,7 @@ export function schemaKinds({ schemas }: DefinitionParts): Record<string, Kind> 
             schema.strip().parse({ namespace, ...version, exact: forms?.exact !== undefined, deleted }),
           ),
         ),
+      isRemote: true,
       async find(given) {
         checkSubject(given.subject)
         return (await declare(given, await copyOf(given.namespace))) ? undefined : given

@@ -103,12 +103,15 @@ function declarationOf({ namespace, clock }: Scope, name: string, settings: Queu
 
 /**
  * Throws `AmqpError` if the requested settings (`asked`) conflict with those of the existing queue. If the queue was
- * not declared through AMQP, any settings are accepted.
+ * not declared through AMQP, any settings are accepted that do not contradict a file of definitions.
  */
 export function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost: string): void {
   const { name } = queue
   const has = settingsOf(queue)
   if (queue.isLocked || (has !== undefined && has.exclusive !== asked.exclusive)) throw lockedError(name)
+  const rule = has === undefined && queue.conflictWith(givenRulesOf(vhost, asked))
+  const conflict = `inequivalent arg for queue '${name}' in vhost '${vhost}': its definition has another ${rule}`
+  if (rule) throw new AmqpError('PRECONDITION_FAILED', conflict)
   if (has === undefined) return
   const refuse = (argument: string, received: unknown, current: unknown) => {
     const shown = (value: unknown) => (value === undefined ? 'none' : `'${value}'`)

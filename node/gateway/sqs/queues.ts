@@ -18,7 +18,7 @@ import { type Attributes, checkAttributes, usualOf } from './attributes.ts'
 import type { SentIds } from './duplicate.ts'
 import { invalid, isNoQueue, noQueue, SqsError } from './error.ts'
 import { MoveEntries } from './move-entries.ts'
-import { isFifoName } from './name.ts'
+import { arnOf, isFifoName } from './name.ts'
 import { allows, checkAllowPolicy, type RedrivePolicy, redrivePolicyOf } from './policy.ts'
 import { RecentAnswers } from './recent.ts'
 import { rulesOf, withRules } from './rules.ts'
@@ -114,7 +114,7 @@ export class Queues {
       throw noQueue()
     }
     // Read the settings again, because they may have arrived from other peers during the call to `#exists`.
-    const settings = stored ?? this.#settingsOf(name) ?? unset
+    const settings = this.#withDefined(name, stored ?? this.#settingsOf(name) ?? unset)
     const { createdMs } = settings
     let handle = this.#handles.get(name)
     if (handle === undefined || handle.createdMs !== createdMs)
@@ -144,14 +144,14 @@ export class Queues {
   async create(name: string, asked: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
     checkAttributes(name, asked, this.unmet)
     const known = await this.get(name).catch(expecting(isNoQueue))
+    if (known?.rules.locked) return this.#adopt(known, asked)
     if (known !== undefined) {
       if (this.#difference(name, asked) === undefined) return
       // Another peer may be creating the queue at this moment, and its attributes may still be on their way.
       await this.#catalog.refresh()
       const other = this.#difference(name, asked)
       if (other === undefined) return
-      const sentence = `A queue already exists with the same name and a different value for attribute ${other}`
-      throw new SqsError('QueueNameExists', sentence)
+      throw existsWithOther(other)
     }
     if (this.#broker.isTemporary(name))
       throw new SqsError('QueueNameExists', 'An AMQP client has declared a non-durable queue with this name.')
@@ -165,6 +165,36 @@ export class Queues {
     await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked, true)
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
     await this.#open(name, coreOptionsOf(name, attributes))
+  }
+
+  /** A queue from a file of definitions takes the attributes that it lacks, and must agree in the others. */
+  async #adopt(queue: SqsQueue, { FifoQueue: _, ...asked }: Attributes): Promise<void> {
+    const { name, core, settings, rules } = queue
+    const { visibilityMs } = (await core.stats()).settings
+    const has: Attributes = {
+      ...withRules(settings.attributes, rules),
+      ...(visibilityMs !== limits.queueVisibilityMs && { VisibilityTimeout: String(Math.round(visibilityMs / 1_000)) }),
+    }
+    const { known = [], added = [] } = Object.groupBy(Object.entries(asked), ([each]) =>
+      each in has ? 'known' : 'added',
+    )
+    // The file names no region, so the two ARNs may differ.
+    const isSameRedrive =
+      JSON.stringify(redrivePolicyOf(name, asked.RedrivePolicy)) === JSON.stringify(settings.redrive)
+    const compared = known.filter(([each]) => each !== 'RedrivePolicy' || !isSameRedrive)
+    const other = firstDifference(name, has, Object.fromEntries(compared))
+    if (other !== undefined) throw existsWithOther(other)
+    if (added.length > 0) await this.change(queue, Object.fromEntries(added))
+  }
+
+  /** Shows the dead-letter queue from a file of definitions as a redrive policy. */
+  #withDefined(name: string, settings: Settings): Settings {
+    const { locked, deadLetterQueue: deadLetter, maxReceives } = this.#rulesOf(name)
+    if (!locked || deadLetter === undefined || !maxReceives) return settings
+    const redrive = { deadLetter, maxReceives }
+    if (JSON.stringify(redrive) === JSON.stringify(settings.redrive)) return settings
+    const policy = { deadLetterTargetArn: arnOf(deadLetter, { region: 'us-east-1' }), maxReceiveCount: maxReceives }
+    return { ...settings, redrive, attributes: { ...settings.attributes, RedrivePolicy: JSON.stringify(policy) } }
   }
 
   /** Returns the first requested attribute that has another value in the existing queue. */
@@ -246,10 +276,11 @@ export class Queues {
 
   /** Returns the queues that use this queue as their dead-letter queue. */
   sourcesOf(deadLetter: string): string[] {
-    const sources = this.#registry
-      .names(settingsEntry)
-      .filter((name) => this.#settingsOf(name)?.redrive?.deadLetter === deadLetter)
-    return sources.sort()
+    const targetOf = (name: string) => this.#withDefined(name, this.#settingsOf(name) ?? unset).redrive?.deadLetter
+    return this.#catalog
+      .declared()
+      .filter((name) => targetOf(name) === deadLetter)
+      .sort()
   }
 
   /** Returns the expiry options for a message that is sent to the queue now. Throws `QueueDoesNotExist`. */
@@ -359,4 +390,9 @@ function coreOptionsOf(name: string, stored: Attributes): Omit<QueueOptions, 'co
     maxReceives,
     ...(deadLetter !== undefined && { deadLetter }),
   }
+}
+
+function existsWithOther(attribute: string): SqsError {
+  const sentence = `A queue already exists with the same name and a different value for attribute ${attribute}`
+  return new SqsError('QueueNameExists', sentence)
 }

@@ -72,6 +72,8 @@ export const storedRules = z.object({
   hasTwoPriorities: flag,
   /** If true, all messages get the default priority. */
   ignorePriority: flag,
+  /** Set for a queue from a file of definitions. A client's declaration can add rules, but cannot change any. */
+  locked: flag,
   /** See `QueueRules.backoffMs`. */
   backoffMs: count,
   backoffMaxMs: count,

@@ -72,7 +72,11 @@ export const exchangeApi = {
   },
   'POST /v1/definitions/apply': {
     summary: 'Creates or changes the objects that the definitions declare.',
-    body: z.strictObject({ definitions: z.unknown(), dryRun: z.boolean().default(false) }),
+    body: z.strictObject({
+      definitions: z.unknown(),
+      dryRun: z.boolean().optional(),
+      skipConflicts: z.boolean().optional(),
+    }),
     answers: answer<Applied>('Applied'),
   },
   'POST /v1/definitions/export': {
