@@ -20,7 +20,7 @@ export function addDev(program: Command): void {
   program
     .command('dev')
     .description(
-      'Run an isolated cluster with all protocols, for development and tests. It accepts any login, and keeps nothing.',
+      'Run an isolated cluster with all protocols, for development and tests. It accepts any login, and by default keeps nothing.',
     )
     .argument('[command...]', 'a command to run with the connection strings in its environment. Put `--` before it')
     .option(

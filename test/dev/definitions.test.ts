@@ -185,6 +185,16 @@ test(
   slow,
 )
 
+test('SQS receives from a queue that a reset has defined again', async ({ use }) => {
+  const { members, reset } = use(await startCluster({ serve: ['sqs'], definitions: { queues: [{ name: 'jobs' }] } }))
+  const sqs = sqsAt(members[0].serves.sqs)
+  for (const MessageBody of 'abc') {
+    await sqs.sendMessage({ QueueUrl: 'jobs', MessageBody })
+    assert.is((await sqs.receiveMessage({ QueueUrl: 'jobs', WaitTimeSeconds: 5 })).Messages[0].Body, MessageBody)
+    await reset()
+  }
+})
+
 test("a policy from a file has RabbitMQ's keys in the management API", async ({ use }) => {
   const policies = [{ name: 'short', pattern: '^a', maxLength: 5, maxReceives: 3, deadLetter: { exchange: 'dead' } }]
   const { env } = use(await startCluster({ serve: ['rabbitmq-api'], definitions: { policies } }))

@@ -77,6 +77,11 @@ export class QueueRegistry {
     return this.#topics.isDeleted(queue)
   }
 
+  /** Returns when the queue was last deleted, or 0. */
+  deletedAt(queue: TopicName): number {
+    return this.#topics.deletedAt(queue)
+  }
+
   /**
    * Writes a setting, and recreates the queue if it was deleted. `later` is an optional second setting, which gets a
    * later timestamp but is sent to other peers first. Rejects with `RegistryFull`, or with `InvalidOption` if a value

@@ -40,7 +40,10 @@ export const topicAttributes = new OptionTable(
       ...unmet('Grapevine does not encrypt stored messages: encrypt the disk instead.', isEmpty),
       shape: short,
     },
-    SignatureVersion: { ...unmet('Notifications are not signed.'), shape: z.enum(['1', '2']) },
+    SignatureVersion: {
+      ...unmet('Notifications are not signed.', (value) => value === '1'),
+      shape: z.enum(['1', '2']),
+    },
   },
 )
 

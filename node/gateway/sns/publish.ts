@@ -77,7 +77,9 @@ async function publishAll(
   const { published, place, broker } = call
   const [{ attributes, createdMs }, subscriptions] = [await topic.get(), await subscriptionsOf(topic)]
   const timestamp = new Date(broker.clock.now()).toISOString()
-  const origin = { topicArn: topic.arn, attributes, endpoint: place.endpoint, timestamp }
+  // A consumer may dispatch on the ARN that the publisher uses, which can still have the account at Amazon.
+  const topicArn = textIn(call.input, 'TopicArn') ?? textIn(call.input, 'TargetArn') ?? topic.arn
+  const origin = { topicArn, attributes, endpoint: place.endpoint, timestamp }
   const planned = messages.map((message) => {
     const group = attributes.FifoThroughputScope === 'MessageGroup' ? message.groupId : ''
     const dedupKey = message.dedupId && JSON.stringify([topic.namespace, topic.name, createdMs, group, message.dedupId])

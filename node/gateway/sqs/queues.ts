@@ -52,6 +52,7 @@ export interface Settings {
 interface Handle {
   core: Promise<PolledQueue>
   createdMs: number
+  deletedAt: number
   checkedAt: number
 }
 
@@ -106,7 +107,9 @@ export class Queues {
 
   /** Opens a queue. Rejects with `QueueDoesNotExist` if there is no such queue. */
   async get(name: string): Promise<SqsQueue> {
-    const checkedAt = this.#handles.get(name)?.checkedAt ?? Number.NEGATIVE_INFINITY
+    const used = this.#handles.get(name)
+    const isCurrent = used !== undefined && used.deletedAt === this.#registry.deletedAt(name as TopicName)
+    const checkedAt = isCurrent ? used.checkedAt : Number.NEGATIVE_INFINITY
     const stored = this.#settingsOf(name)
     const isKnown = stored !== undefined || this.clock.now() - checkedAt < knownMs
     if (!isKnown && !(await this.#exists(name))) {
@@ -117,8 +120,10 @@ export class Queues {
     const settings = this.#withDefined(name, stored ?? this.#settingsOf(name) ?? unset)
     const { createdMs } = settings
     let handle = this.#handles.get(name)
-    if (handle === undefined || handle.createdMs !== createdMs)
-      handle = { core: this.#open(name, {}), createdMs, checkedAt: 0 }
+    // A queue that another protocol has deleted and created again has no `createdMs`.
+    const deletedAt = this.#registry.deletedAt(name as TopicName)
+    if (handle === undefined || handle.createdMs !== createdMs || handle.deletedAt !== deletedAt)
+      handle = { core: this.#open(name, {}), createdMs, deletedAt, checkedAt: 0 }
     if (!isKnown) handle.checkedAt = this.clock.now()
     this.#handles.set(name, handle)
     try {

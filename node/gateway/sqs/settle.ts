@@ -36,13 +36,13 @@ async function remove(queue: SqsQueue, input: Input): Promise<object> {
   // The acknowledgement failed, and `lost` is the reason:
   // - `'settled'` means that the delivery was already settled. That is not an error, because SQS allows a client to
   //   delete a message twice.
-  // - Any other reason means that the handle has expired. A FIFO queue then reports an error. A standard queue reports
-  //   success, but still redelivers the message.
+  // - Any other reason means that the handle has expired. A FIFO queue then reports an error. As at Amazon, a
+  //   standard queue deletes the message even if it has been delivered again.
   if (queue.isFifo && lost !== 'settled') throw expired(handle)
   // A settled message is not always deleted: setting its visibility timeout to 0 also settles it, but requeues it. So
-  // delete the message now, unless it has already been redelivered.
-  const latest = lost === 'settled' ? await queue.core.latestDelivery(receipt) : undefined
-  if (latest?.isSame) await leaseLostReasonOf(latest.settling.ack())
+  // delete the message now.
+  const latest = await queue.core.latestDelivery(receipt)
+  if (latest !== undefined && (latest.isSame || !queue.isFifo)) await leaseLostReasonOf(latest.settling.ack())
   return {}
 }
 

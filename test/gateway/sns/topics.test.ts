@@ -65,6 +65,14 @@ test('what Grapevine does not do is refused with an error of SNS', async ({ use 
   }
 })
 
+test("an envelope has the publisher's ARN, even with an account at Amazon", async ({ use }) => {
+  const at = await servedBy(use)
+  const TopicArn = (await at.topic('orders')).replace('000000000000', '123456789012')
+  await at.subscribe(TopicArn, 'jobs')
+  await at.sns.publish({ TopicArn, Message: 'x' })
+  assert.is(JSON.parse((await at.bodies('jobs', 1))[0]).TopicArn, TopicArn)
+})
+
 test('each action needs its permissions, and accounts are apart', async ({ use }) => {
   const at = await servedBy(use)
   const [mine, other] = [await at.topic('mine'), await at.topic('other')]

@@ -71,6 +71,14 @@ test(
     const latest = await a.receive()
     await a.remove(latest)
     assert.match(await refusalOf(a.change(5, latest)), /Message does not exist/)
+
+    for (const VisibilityTimeout of [0, 900]) {
+      await a.send('overtaken')
+      const first = await b.receive({ VisibilityTimeout: 0 })
+      await c.receive({ VisibilityTimeout })
+      await a.remove(first)
+      assert.is(await a.records(), 0)
+    }
   },
   patient,
 )
