@@ -198,7 +198,9 @@ test('what SQS does not allow in a text comes in base64', async ({ use }) => {
   const values = [Buffer.from([255, 0]), Buffer.from('a\u0001'), Buffer.from('tab\t')]
   for (const value of values) await queue.send(value, { headers: { odd: '\u0001', 'no name': 'x', kind: 'y' } })
   const { QueueUrl = '' } = await endpoint.client.send(new sqs.GetQueueUrlCommand({ QueueName: 'raw' }))
-  const messages = await receiveFrom(endpoint, QueueUrl, { MessageAttributeNames: ['All'] })
+  const messages = []
+  while (messages.length < 3)
+    messages.push(...(await receiveFrom(endpoint, QueueUrl, { MessageAttributeNames: ['All'] })))
   assert.equal(messages.map(({ Body }) => Body).sort(), ['/wA=', 'YQE=', 'tab\t'])
   assert.equal(Object.keys(messages[0]?.MessageAttributes ?? {}), ['kind'])
 })
