@@ -50,9 +50,11 @@ export function addReset(program: Command): void {
     .command('reset')
     .description('Delete everything in a cluster of `grapevine dev`. Clients stay connected.')
     .option('--api <host:port>', apiDescription)
-    .action(async ({ api }: { api?: string }) => {
+    .option('--json', 'print the result as JSON')
+    .action(async ({ api, json }: { api?: string; json?: boolean }) => {
       await postToDev(api, 'reset')
-      note('the cluster was reset')
+      if (json) await writeJson({ reset: true })
+      else note('the cluster was reset')
     })
 }
 
@@ -62,7 +64,11 @@ export function addChaos(program: Command): void {
     .description('Make a fault strike on its next occasion, in a cluster of `grapevine dev --chaos`.')
     .argument('<fault>', `one of ${faults}`)
     .option('--api <host:port>', apiDescription)
-    .action((fault: string, { api }: { api?: string }) => postToDev(api, `chaos/${encodeURIComponent(fault)}`))
+    .option('--json', 'print the result as JSON')
+    .action(async (fault: string, { api, json }: { api?: string; json?: boolean }) => {
+      await postToDev(api, `chaos/${encodeURIComponent(fault)}`)
+      if (json) await writeJson({ armed: fault })
+    })
 }
 
 function faultsIn(text: string): Fault[] {

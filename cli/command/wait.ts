@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander'
 import { connectPeer, GrapevineError, isError } from '../../node/index.ts'
 import { atLeastOne, folder, period, periodText } from '../argument.ts'
 import { withRunningApi } from '../open.ts'
+import { writeJson } from '../output.ts'
 import { apiDescription } from '../shared-options.ts'
 
 interface WaitOptions {
@@ -10,6 +11,7 @@ interface WaitOptions {
   api?: string
   peers?: number
   timeout: number
+  json?: boolean
 }
 
 const pollMs = 100
@@ -22,6 +24,7 @@ export function addWait(program: Command): void {
     .option('--api <host:port>', apiDescription)
     .option('--peers <n>', 'also wait until this many members of the cluster are running', atLeastOne)
     .addOption(new Option('--timeout <duration>', 'fail after this time').argParser(period).default(60_000, '1m'))
+    .option('--json', 'print the result as JSON')
     .action(wait)
 }
 
@@ -34,7 +37,7 @@ async function wait(options: WaitOptions): Promise<void> {
       await sleep(pollMs)
   }
   await Promise.race([poll(), timedOut])
-  if (obstacle === undefined) return
+  if (obstacle === undefined) return options.json ? writeJson({ ready: true }) : undefined
   throw new GrapevineError('ApiFailed', `not ready after ${periodText(options.timeout)}: ${obstacle}`, { status: 0 })
 }
 
