@@ -68,7 +68,7 @@ export async function pageLink(options: ConnectOptions): Promise<string> {
 
 /**
  * Serves the local HTTP API and the web console for an embedded peer. Rejects with `InvalidOption` if the address is
- * not a loopback address, and with `ListenFailed` if the address is in use.
+ * beyond loopback and `plain` is not set, and with `ListenFailed` if the address is in use.
  */
 export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const server = await import('./gateway/http/server.ts')
