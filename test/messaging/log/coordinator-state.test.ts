@@ -133,6 +133,8 @@ for (const classic of ['eager', 'cooperative'])
           await member.step(state)
           const owned = [...all.values()].flatMap((each) => each.owned)
           assert.is(new Set(owned).size, owned.length)
+          const shown = state.describe({ group })
+          if (shown.state === 'Stable' && round > 0) assert.is(shown.type, type)
         }
       const described = state.describe({ group })
       assert.equal([described.type, described.state], [type, 'Stable'])

@@ -1,5 +1,5 @@
 /** Converts a group with members to the other protocol, so that its consumers can change theirs one at a time. */
-import type { StoredAssignedGroup } from './assigned-group.ts'
+import type { AssignedGroup, StoredAssignedGroup } from './assigned-group.ts'
 import type { StoredClassicGroup } from './classic-group.ts'
 import { refuse } from './refusal.ts'
 
@@ -23,13 +23,15 @@ export function upgraded({ generation, members }: StoredClassicGroup): StoredAss
  * Returns undefined unless all members are classic. It also waits until all have reached the group's epoch, which then
  * becomes the generation, so that their commits stay valid.
  */
-export function downgraded({ state, generation, members }: StoredAssignedGroup): StoredClassicGroup | undefined {
+export function downgraded(group: AssignedGroup): StoredClassicGroup | undefined {
+  if (!group.isClassic) return undefined
+  const { state, generation, members } = group.stored
   const converted = members.flatMap(({ classic, id, instance, client, host, peer, names, partitions, ...times }) => {
     const { sessionMs = 0, rebalanceMs } = times
     const member = { id, instance, client, host, peer, names, partitions, sessionMs, rebalanceMs }
     return classic === undefined ? [] : { ...member, ...classic, protocolType: 'consumer', assignment: '' }
   })
-  if (state !== 'Stable' || converted.length < members.length) return undefined
+  if (state !== 'Stable') return undefined
   const [protocolType, protocol] = ['consumer', converted[0]?.protocols[0]?.name ?? '']
   return {
     type: 'classic',

@@ -103,7 +103,7 @@ export class CoordinatorState {
     if (group instanceof ClassicGroup) group.heartbeat(member)
     else {
       group.classicHeartbeat(member)
-      const classic = group.isClassic ? downgraded(group.stored) : undefined
+      const classic = downgraded(group)
       if (classic === undefined) return {}
       this.#addClassic(name, classic)
       this.#save(name)
@@ -163,23 +163,17 @@ export class CoordinatorState {
   }
 
   describe({ group }: Named): StoredClassicGroup | StoredAssignedGroup {
-    return this.#groups.get(group)?.group.stored ?? refuse('no-group')
+    return shown(this.#groups.get(group)?.group ?? refuse('no-group'))
   }
 
   list({ prefix }: { prefix: string }): { groups: (Named & { type: string; state: string; protocolType: string })[] } {
     const groups = [...this.#groups].filter(([name]) => name.startsWith(prefix))
     return {
-      groups: groups.map(
-        ([
-          group,
-          {
-            group: { stored },
-          },
-        ]) => {
-          const protocolType = stored.type === 'classic' ? stored.protocolType : 'consumer'
-          return { group, type: stored.type, state: stored.state, protocolType }
-        },
-      ),
+      groups: groups.map(([group, known]) => {
+        const stored = shown(known.group)
+        const protocolType = stored.type === 'classic' ? stored.protocolType : 'consumer'
+        return { group, type: stored.type, state: stored.state, protocolType }
+      }),
     }
   }
 
@@ -362,4 +356,9 @@ export class CoordinatorState {
 
 function plain({ partition, offset, metadata, epoch }: CommittedOffset): CommittedOffset {
   return { partition, offset, metadata, ...(epoch !== undefined && { epoch }) }
+}
+
+/** A group converts back with its next heartbeat. Until then, it must not look like a settled consumer group. */
+function shown(group: ClassicGroup | AssignedGroup): StoredClassicGroup | StoredAssignedGroup {
+  return (group instanceof AssignedGroup && downgraded(group)) || group.stored
 }
