@@ -36,6 +36,12 @@ export class DurableQueue implements QueueEngine {
     return own?.locked ? (Object.entries(additionsTo(own, given)).find(isOther)?.[0] as keyof Rules) : undefined
   }
 
+  async isDefinedAsClassic(): Promise<boolean> {
+    const { rules, engines } = this.#parts.queues
+    if (!rules.catalog.ownRulesOf(this.#name)?.locked || engines.logs.has(this.#name)) return false
+    return !(await (await this.open()).stats()).settings.quorum
+  }
+
   touch(): void {
     this.#parts.queues.rules.usage.touch(this.#name)
   }

@@ -9,12 +9,11 @@ export interface RemoteDefinitions {
 }
 
 export async function applyDefinitions({ peer, ...options }: ApplyOptions): Promise<Applied> {
-  const { definitions, dryRun = false } = options
   const remote = peer as Partial<RemoteDefinitions>
   if (remote.applyDefinitions !== undefined) return remote.applyDefinitions(options)
-  if (!isFromRabbitmq(definitions)) return { changes: await brokerOf(peer, 'api').applyDefinitions(options) }
+  if (!isFromRabbitmq(options.definitions)) return { changes: await brokerOf(peer, 'api').applyDefinitions(options) }
   const { importHere } = await import('./rabbitmq/import.ts')
-  return { changes: [], imported: await importHere({ peer, definitions, dryRun }) }
+  return { changes: [], imported: await importHere({ peer, ...options }) }
 }
 
 export async function definitionsOf(peer: Peer): Promise<object> {

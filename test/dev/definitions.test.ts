@@ -227,8 +227,11 @@ test(
     }
     await channel.assertQueue('short', { maxLength: 1_000 })
     await channel.assertQueue('votes', { arguments: { 'x-queue-type': 'quorum' } })
-    const other = (await connection.createChannel()).on('error', () => {})
-    assert.is(await other.assertQueue('short', { maxLength: 2 }).catch(({ code }) => code), 406)
+    const contradictions = { short: { maxLength: 2 }, plain: { arguments: { 'x-queue-type': 'quorum' } } }
+    for (const [name, settings] of Object.entries(contradictions)) {
+      const other = (await connection.createChannel()).on('error', () => {})
+      assert.is(await other.assertQueue(name, settings).catch(({ code }) => code), 406)
+    }
 
     const sqs = sqsAt(serves.sqs)
     const RedrivePolicy = '{"deadLetterTargetArn":"arn:aws:sqs:x:000000000000:failed","maxReceiveCount":3}'
@@ -257,6 +260,14 @@ test(
       changes.map(({ action }) => action),
       ['skip', 'create'],
     )
+    await channel.assertExchange('shop', 'topic')
+    const exported = {
+      exchanges: [{ name: 'shop', vhost: '/', type: 'direct', durable: true }],
+      queues: ['short', 'new'].map((name) => ({ name, vhost: '/', durable: true, arguments: { 'x-max-length': 2 } })),
+    }
+    assert.match(await applyDefinitions({ peer, definitions: exported }).catch(String), 'exists with other settings')
+    const { imported } = await applyDefinitions({ peer, definitions: exported, skipConflicts: true })
+    assert.equal([imported.queues, imported.skipped.map(({ name }) => name)], [1, ['shop', 'short']])
   },
   slow,
 )

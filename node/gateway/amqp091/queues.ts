@@ -50,7 +50,7 @@ export async function declareQueue(scope: Scope, name: string, asked: QueueSetti
     return { queue: await scope.queues.generate(serverNamePrefix, declaration), isNew: true }
   const declared = await scope.queues.declare(name || `${serverNamePrefix}${crypto.randomUUID()}`, declaration)
   if (declared.isNew) return declared
-  checkSame(declared.queue, settings, scope.namespace)
+  await checkSame(declared.queue, settings, scope.namespace)
   const given = givenRulesOf(scope.namespace, settings)
   if (Object.keys(given).length > 0 && settingsOf(declared.queue) === undefined) await declared.queue.addRules(given)
   return declared
@@ -102,21 +102,25 @@ function declarationOf({ namespace, clock }: Scope, name: string, settings: Queu
 }
 
 /**
- * Throws `AmqpError` if the requested settings (`asked`) conflict with those of the existing queue. If the queue was
+ * Rejects with `AmqpError` if the requested settings (`asked`) conflict with those of the existing queue. If the queue was
  * not declared through AMQP, any settings are accepted that do not contradict a file of definitions.
  */
-export function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost: string): void {
+export async function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost: string): Promise<void> {
   const { name } = queue
   const has = settingsOf(queue)
   if (queue.isLocked || (has !== undefined && has.exclusive !== asked.exclusive)) throw lockedError(name)
   const rule = has === undefined && queue.conflictWith(givenRulesOf(vhost, asked))
   const conflict = `inequivalent arg for queue '${name}' in vhost '${vhost}': its definition has another ${rule}`
   if (rule) throw new AmqpError('PRECONDITION_FAILED', conflict)
-  if (has === undefined) return
   const refuse = (argument: string, received: unknown, current: unknown) => {
     const shown = (value: unknown) => (value === undefined ? 'none' : `'${value}'`)
     const sentence = `inequivalent arg '${argument}' for queue '${name}' in vhost '${vhost}': received ${shown(received)} but current is ${shown(current)}`
     return new AmqpError('PRECONDITION_FAILED', sentence)
+  }
+  if (has === undefined) {
+    const isQuorum = asked.arguments['x-queue-type'] === 'quorum'
+    if (isQuorum && (await queue.isDefinedAsClassic())) throw refuse('x-queue-type', 'quorum', 'classic')
+    return
   }
   if (has.durable !== asked.durable) throw refuse('durable', asked.durable, has.durable)
   if (has.autoDelete !== asked.autoDelete) throw refuse('auto_delete', asked.autoDelete, has.autoDelete)

@@ -5,7 +5,7 @@
 
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Peer } from '../../base/types.ts'
+import type { ApplyOptions, Peer } from '../../base/types.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
@@ -26,7 +26,7 @@ export interface ImportOptions {
   definitions: unknown
 }
 
-type Import = ImportOptions & { dryRun?: boolean }
+type Import = ImportOptions & Pick<ApplyOptions, 'dryRun' | 'skipConflicts'>
 
 /** The result of an import. The counts include objects that already existed with the same settings. */
 export interface Imported {
@@ -64,12 +64,12 @@ export async function importHere(options: Import): Promise<Imported> {
 const longNumber = /^-?[\d.]{16,}$/
 const isRefusal = (error: unknown) => error instanceof AmqpError || error instanceof BrokerError
 
-async function planAndImport({ peer, definitions, dryRun }: Import): Promise<Imported> {
+async function planAndImport({ peer, definitions, dryRun, skipConflicts }: Import): Promise<Imported> {
   const broker = brokerOf(peer, 'amqp')
   adoptQueues(broker)
   const scopeOf = (vhost: string) => broker.enter(anybody, vhost)
   const read = readDefinitions(definitions)
-  const plan = await new Planner(scopeOf).plan(read)
+  const plan = await new Planner(scopeOf, skipConflicts).plan(read)
   const users = await planUsers(broker, read)
   const bind = async (defined: DefinedBinding) => {
     const { vhost, source, destination, destination_type: to, routing_key: routingKey, arguments: given } = defined

@@ -30,6 +30,7 @@ export interface Plan {
 
 export class Planner {
   readonly #scopeOf: (vhost: string) => Scope
+  readonly #skipsConflicts: boolean
   /**
    * `#types` maps each exchange that the import will declare to its type. `#planned` lists the queues that the import
    * will declare. Both use the internal names from `storedNameOf`, which identify the namespace too.
@@ -38,7 +39,8 @@ export class Planner {
   readonly #planned = new Set<string | undefined>()
   readonly #skipped: Skipped[] = []
 
-  constructor(scopeOf: (vhost: string) => Scope) {
+  constructor(scopeOf: (vhost: string) => Scope, skipsConflicts = false) {
+    this.#skipsConflicts = skipsConflicts
     this.#scopeOf = scopeOf
   }
 
@@ -65,6 +67,11 @@ export class Planner {
     return []
   }
 
+  #conflict(what: string, named: Named, error: unknown): [] {
+    if (!this.#skipsConflicts || !(error instanceof AmqpError)) throw error
+    return this.#skip(what, named, error.message)
+  }
+
   async #planExchange(exchange: DefinedExchange): Promise<Plan['exchanges'][number][]> {
     const { vhost, name, durable, auto_delete: autoDelete, internal, arguments: given } = exchange
     const type = routingTypeOf(exchange)
@@ -78,8 +85,10 @@ export class Planner {
     const has = await this.#scopeOf(vhost).exchanges.find(name)
     const { isDurable = durable, isAutoDelete = autoDelete, isInternal = internal } = has?.flags ?? {}
     const hasOtherFlags = isDurable !== durable || isAutoDelete !== autoDelete || isInternal !== internal
-    if (has !== undefined && (has.type !== type || has.alternate !== alternate || hasOtherFlags))
-      throw new AmqpError('PRECONDITION_FAILED', `exchange '${name}' in vhost '${vhost}' exists with other settings`)
+    if (has !== undefined && (has.type !== type || has.alternate !== alternate || hasOtherFlags)) {
+      const sentence = `exchange '${name}' in vhost '${vhost}' exists with other settings`
+      return this.#conflict('exchange', exchange, new AmqpError('PRECONDITION_FAILED', sentence))
+    }
     this.#types.set(stored, type)
     const lost = Object.keys(given).filter((argument) => exchangeArguments.find(argument) === undefined)
     if (lost.length > 0)
@@ -97,7 +106,12 @@ export class Planner {
     const settings = { durable, exclusive, autoDelete, arguments: queue.arguments }
     checkArguments(settings.arguments, name, this.#scopeOf(vhost))
     const found = await this.#scopeOf(vhost).queues.find(name)
-    if (found !== undefined) checkSame(found, await withDefaultType(this.#scopeOf(vhost), name, settings), vhost)
+    try {
+      if (found !== undefined)
+        await checkSame(found, await withDefaultType(this.#scopeOf(vhost), name, settings), vhost)
+    } catch (error) {
+      return this.#conflict('queue', queue, error)
+    }
     this.#planned.add(storedName(vhost, name))
     return [{ vhost, name, settings }]
   }
