@@ -1,6 +1,7 @@
 /**
- * Applies the priorities of consumers to classic queues. A consumer pauses while a consumer with a higher priority has
- * room. The peers tell each other of such consumers. This state is local, and a silent peer outranks nobody.
+ * Applies the priorities of consumers to classic queues. While a consumer with a higher priority has room, a consumer
+ * gets only the message groups that it owns. The peers tell each other of consumers with room. This state is local, and
+ * a silent peer outranks nobody.
  */
 import { z } from 'zod'
 import { within } from '../base/async.ts'

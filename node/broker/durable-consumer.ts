@@ -35,7 +35,7 @@ export class DurableConsumer implements Consumer {
   readonly #change = new Wakeup()
   readonly #name: string
   readonly #unrank: (() => void) | undefined
-  #isOutranked = false
+  #isPaused = false
   #isClosed = false
 
   constructor({ queue, seat, credit, where, sink, budget }: DurableConsumerParts, parts: BrokerParts) {
@@ -54,7 +54,8 @@ export class DurableConsumer implements Consumer {
     if (credit === 0) this.#records.limit(0)
     this.#credit = new Credit(credit, clock, () => this.#applyLimit())
     this.#name = queue.name
-    // The leader of a log applies priorities itself. A single active consumer has no rivals.
+    // The leader of a log applies priorities itself. As in RabbitMQ, a classic queue's single active
+    // consumer ignores them.
     const isRanked = !parts.logs.queues.has(queue.name) && !parts.queues.rules.catalog.rulesOf(queue.name)?.singleActive
     this.#unrank = isRanked ? parts.ranks.add(queue.name, this.#ranked(seat.priority ?? 0)) : undefined
     // The pump fails if the queue is deleted on any peer, or if this peer closes. `#onEnded` then notifies the sink.
@@ -89,15 +90,16 @@ export class DurableConsumer implements Consumer {
       priority,
       hasRoom: () => this.#records.takesAny && this.#sink.hasRoom(),
       setOutranked: (isOutranked) => {
-        if (isOutranked === this.#isOutranked) return
-        this.#isOutranked = isOutranked
+        const isPaused = this.#records.outrank(isOutranked)
+        if (isPaused === this.#isPaused) return
+        this.#isPaused = isPaused
         this.#applyLimit()
       },
     }
   }
 
   #applyLimit(): void {
-    this.#records.limit(this.#isOutranked ? 0 : concurrencyOf(this.#credit.value))
+    this.#records.limit(this.#isPaused ? 0 : concurrencyOf(this.#credit.value))
     this.#change.wake()
   }
 
@@ -124,7 +126,7 @@ export class DurableConsumer implements Consumer {
       const isForbidden = this.#sink.mayRead?.(record.headers) === false
       if (isForbidden && this.#unwatchRights === undefined) this.#selectReadable()
       this.#parts.ranks.update(this.#name)
-      if (!isForbidden && !this.#isOutranked && this.#left === undefined && this.#sink.hasRoom()) {
+      if (!isForbidden && !this.#isPaused && this.#left === undefined && this.#sink.hasRoom()) {
         record.countIn(this.#flow)
         this.#sink.onDelivery(record)
       } else record.returnUnused()

@@ -63,11 +63,11 @@ export function clientOf(host, { user = anybody, namespace = '/' } = {}) {
       }),
 
     /** With `isAcking`, acknowledges each message at once. Otherwise the messages use up the credit. */
-    consume: (name, { credit = 100, isExclusive = false, isAcking = true } = {}) =>
+    consume: (name, { credit = 100, isExclusive = false, isAcking = true, priority = 0 } = {}) =>
       withQueue(name, async (queue) => {
         const state = { got: [], isCancelled: false, credit, texts: () => state.got.map(textOf) }
         const consumer = await queue.consume(
-          { credit, isExclusive, priority: 0 },
+          { credit, isExclusive, priority },
           {
             hasRoom: () => isAcking || state.got.length < state.credit,
             onDelivery(delivery) {

@@ -49,7 +49,7 @@ export const queueArguments = new OptionTable(headingOf('Queue arguments'), {
 export const consumerArguments = new OptionTable(headingOf('Consumer arguments'), {
   'x-priority': honoured(
     z.union([z.number(), z.bigint()]),
-    'In a classic queue with sticky groups or a single active consumer, it has no effect.',
+    "As in RabbitMQ, it does not choose a classic queue's single active consumer.",
   ),
   'x-consumer-timeout': shared['x-consumer-timeout'],
   'x-cancel-on-ha-failover': harmless('RabbitMQ 4 has no mirrored queues.'),

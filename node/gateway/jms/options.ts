@@ -19,10 +19,7 @@ export const consumerOptions = new OptionTable(
     noLocal: honoured(flag),
     exclusive: honoured(flag),
     prefetchSize: honoured(z.unknown(), 'STOMP takes it only as a header.'),
-    priority: honoured(
-      z.unknown().transform((value) => Number(value) | 0),
-      'In a classic queue with message groups, it applies only between exclusive consumers.',
-    ),
+    priority: honoured(z.unknown().transform((value) => Number(value) | 0)),
     retroactive: honoured(flag, "As with ActiveMQ's default policy, it gives a plain subscriber the retained message."),
     dispatchAsync: threading,
     optimizedAcknowledge: threading,

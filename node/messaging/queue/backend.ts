@@ -58,6 +58,7 @@ export interface EngineConsumer<T> extends PullIterator<DeliveredRecord<T>> {
   readonly isOverLimit: boolean
   /** Undefined for a queue on a log, whose leader applies the priorities of consumers. */
   readonly takesAny?: boolean
+  outrank?(isOutranked: boolean): boolean
   /** Once the consumer has ended, resolves when its engine knows that. */
   readonly left?: Promise<void> | undefined
   serveClient(budget: LoadBudget): void

@@ -83,6 +83,11 @@ export class QueueConsumer<T> implements AsyncIterable<DeliveredRecord<T>>, Asyn
     this.#apply('limit', (consumer) => consumer.limit(concurrency))
   }
 
+  /** Returns true if the caller must pause the consumer. */
+  outrank(isOutranked: boolean): boolean {
+    return this.#current?.outrank?.(isOutranked) ?? isOutranked
+  }
+
   select(selector: Selector): void {
     this.#apply('select', (consumer) => consumer.select(selector))
   }

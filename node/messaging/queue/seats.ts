@@ -23,8 +23,6 @@ export interface QueueSeat extends Seat {
   /** Unique within this process. */
   readonly id: number
   readonly isExclusive: boolean
-  /** Default: 0. */
-  readonly priority?: number
   /**
    * Resolves when the consumer is admitted, or rejects with `GroupInUse` if it conflicts with an exclusive consumer.
    * Undefined if the consumer was admitted immediately.

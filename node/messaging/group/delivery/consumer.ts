@@ -31,6 +31,8 @@ export interface Seat {
    * undefined if the consumer may receive records immediately.
    */
   readonly active: Promise<void> | undefined
+  /** Default: 0. */
+  readonly priority?: number
   /**
    * Unregisters the consumer. That may trigger a queue rule such as `autoDelete`, and the promise resolves after the
    * rule has been applied. Safe to call twice.
@@ -66,6 +68,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
   #inFlight = 0
   #dispatcher: Dispatcher | undefined
   #unaskedSince: number | undefined
+  #isOutranked = false
 
   /** Throws `InvalidOption`. */
   constructor(member: Member, codec: Codec, options: ConsumeOptions, takeSeat?: () => Seat) {
@@ -144,9 +147,20 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
     this.onOffer()
   }
 
-  /** Whether the consumer has room, and would take any record of the queue. */
+  /** Whether the consumer has room, and would take any record outside the message groups of other consumers. */
   get takesAny(): boolean {
-    return this.#dispatcher !== undefined && !this.isOver && !this.#picks && this.#room + this.#borrower.asked > 0
+    if (this.#dispatcher === undefined || this.isOver || this.#selector !== undefined) return false
+    return this.#room + this.#borrower.asked > 0
+  }
+
+  /**
+   * Says whether a consumer with a higher priority has room. Returns true if the caller must pause this consumer. In a
+   * queue with message groups it goes on instead, but only with its own groups.
+   */
+  outrank(isOutranked: boolean): boolean {
+    if (this.#isOutranked && !isOutranked) this.#picked?.wake()
+    this.#isOutranked = isOutranked
+    return isOutranked && !this.#member.queue.hasGroups
   }
 
   /** Whether the application has more records in flight than the current concurrency allows. */
@@ -280,6 +294,8 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
       pickers &&
       new PickedRecords(pickers, {
         selector: this.#selector,
+        priority: this.#seat?.priority ?? 0,
+        isOutranked: () => this.#isOutranked,
         // Records that were assigned to us before we began to pick come first.
         room: () => (this.waiting > 0 && this.#dispatcher?.assignedCount(this) === this.#inFlight ? this.#room : 0),
         onChange: () => {

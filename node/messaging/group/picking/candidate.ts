@@ -46,6 +46,10 @@ export interface PickedRecord {
 export interface Taker {
   /** Whether a message group stays with this taker, which may then have many records of the group at once. */
   readonly keepsGroups: boolean
+  /** A record without an owner goes to the highest priority that has room. Default: 0. */
+  readonly priority?: number
+  /** True while a consumer with a higher priority has room on any peer. The taker then gets only its own groups. */
+  readonly isOutranked?: boolean
   /** Returns how many records the taker accepts now. */
   pickRoom(): number
   onPicked(records: readonly PickedRecord[]): void

@@ -54,13 +54,18 @@ export class Choice {
   /** Whether a taker is a `receive()` call, which gets one record of a group at a time. */
   readonly #hasPollers: boolean
   #room = 0
+  /** The room for records without an owner. Outranked takers have none. */
+  #openRoom = 0
   #bytes = 0
 
   constructor(input: ChoiceInput) {
     this.#input = input
     this.#rooms = new Map(input.rooms)
     this.#hasPollers = [...input.rooms.keys()].some(({ keepsGroups }) => !keepsGroups)
-    for (const room of input.rooms.values()) this.#room += room
+    for (const [taker, room] of input.rooms) {
+      this.#room += room
+      if (!taker.isOutranked) this.#openRoom += room
+    }
     for (const candidate of input.candidates) {
       const isFull = this.chosen.length >= limits.groupPickMax || this.#bytes >= limits.groupLoadedBytesMax
       if (this.#room === 0 || isFull) return
@@ -86,9 +91,9 @@ export class Choice {
   }
 
   /** Returns whether the candidate was chosen. */
-  #consider(candidate: Candidate, standing: Standing): boolean {
+  #consider(candidate: Candidate, standing: Standing, owner?: Taker): boolean {
     const { now } = this.#input
-    if (standing === 'ours') return false
+    if (standing === 'ours' || (this.#openRoom === 0 && !owner?.isOutranked)) return false
     if (standing === 'busy' || candidate.retryAt > now) {
       this.#waitUntil(Math.max(candidate.retryAt, standing === 'busy' ? now + limits.groupPickRetryMs : 0))
       return false
@@ -97,6 +102,7 @@ export class Choice {
     // A doubtful record is usually refused, so it must not use up the room that a free record could fill.
     if (standing === 'doubtful') return true
     this.#room--
+    if (!owner?.isOutranked) this.#openRoom--
     this.#bytes += candidate.bytes
     return true
   }
@@ -121,7 +127,7 @@ export class Choice {
       return
     }
     const room = this.#rooms.get(owner) ?? 0
-    if (room === 0 || !this.#consider(candidate, standing)) return
+    if (room === 0 || !this.#consider(candidate, standing, owner)) return
     this.#rooms.set(owner, room - 1)
     // A consumer on another peer may have taken over the group, so the later records wait for the answer.
     if (next !== undefined || standing === 'free') this.#next.set(group, owner)

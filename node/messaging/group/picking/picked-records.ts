@@ -7,6 +7,8 @@ import type { Pickers, Picking } from './pickers.ts'
 
 export interface PickedRecordsOptions {
   selector: Selector | undefined
+  priority: number
+  isOutranked(): boolean
   /** Returns how many more records the consumer wants now. */
   room(): number
   /** Called when records have arrived, or when settled records have made room. */
@@ -23,6 +25,14 @@ export class PickedRecords implements Taker {
   constructor(pickers: Pickers, options: PickedRecordsOptions) {
     this.#options = options
     this.#picking = pickers.join(this, options.selector ?? 'all')
+  }
+
+  get priority(): number {
+    return this.#options.priority
+  }
+
+  get isOutranked(): boolean {
+    return this.#options.isOutranked()
   }
 
   /** Includes the records that were settled since the picker's last round. */

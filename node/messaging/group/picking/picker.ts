@@ -175,10 +175,13 @@ export class Picker {
   }
 
   #takerFor(group: string | undefined, rooms: Map<Taker, number>): Taker | undefined {
-    if (group === undefined) return rooms.keys().next().value
-    const owner = this.#owners.get(group)
+    const owner = group === undefined ? undefined : this.#owners.get(group)
     if (typeof owner === 'object') return rooms.has(owner) ? owner : undefined
-    return [...rooms.keys()].sort((a, b) => this.#owners.countOf(a) - this.#owners.countOf(b))[0]
+    const loadOf = (taker: Taker) => (group === undefined ? 0 : this.#owners.countOf(taker))
+    const isBefore = (a: Taker, b: Taker) => ((a.priority ?? 0) - (b.priority ?? 0) || loadOf(b) - loadOf(a)) > 0
+    let best: Taker | undefined
+    for (const taker of rooms.keys()) if (!taker.isOutranked && (!best || isBefore(taker, best))) best = taker
+    return best
   }
 
   #endTurn(taker: Taker, rooms: Map<Taker, number>): void {
