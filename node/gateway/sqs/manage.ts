@@ -1,6 +1,6 @@
 /** The actions that create, list, configure, purge and delete queues. */
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
-import { type Attributes, attributesIn, checkAsked } from './attributes.ts'
+import { type Attributes, attributesIn, checkAsked, checkAttributes } from './attributes.ts'
 import { type Call, queueOf } from './call.ts'
 import { SqsError } from './error.ts'
 import { integerIn, neededText, textIn, textMapIn, textsIn } from './input.ts'
@@ -136,6 +136,19 @@ export async function setQueueAttributes(call: Call): Promise<object> {
       'Invalid value for the parameter FifoQueue. Reason: Modifying queue type is not supported.',
     )
   requireRedriveRights(call, queue.name, changes, queue.rules)
+  if (queue.isFifo && changes.DelaySeconds !== undefined) await checkNewDelay(call, queue, changes.DelaySeconds)
   await call.queues.change(queue, changes)
   return {}
+}
+
+/** Amazon applies a FIFO queue's new delay to the waiting messages too, which Grapevine cannot do. */
+async function checkNewDelay({ queues }: Call, { core, name, rules }: SqsQueue, DelaySeconds: string): Promise<void> {
+  checkAttributes(name, { DelaySeconds }, queues.unmet)
+  const longerMs = Number(DelaySeconds) * 1_000 - (rules.delayMs ?? 0)
+  if (longerMs === 0) return
+  const { ready, delayed } = await core.stats()
+  if (delayed === 0 && (longerMs < 0 || ready === 0)) return
+  const reason = 'The messages that already wait in a FIFO queue keep their delay: change it while the queue is empty.'
+  if (!queues.unmet.tolerate('SQS', 'DelaySeconds', reason))
+    throw new SqsError('InvalidAttributeValue', `Invalid value for the parameter DelaySeconds. Reason: ${reason}`)
 }

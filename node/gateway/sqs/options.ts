@@ -14,7 +14,10 @@ const noEncryption = 'Grapevine does not encrypt stored messages: encrypt the di
 export const queueAttributes = new OptionTable(
   { system: 'SQS', version: '2012-11-05', title: 'Queue attributes' },
   {
-    DelaySeconds: honoured(range(0, 900)),
+    DelaySeconds: honoured(
+      range(0, 900),
+      'A change is unmet if it would apply to the waiting messages of a FIFO queue.',
+    ),
     MaximumMessageSize: honoured(range(1_024, 1_048_576)),
     MessageRetentionPeriod: honoured(range(60, 1_209_600)),
     ReceiveMessageWaitTimeSeconds: honoured(range(0, 20)),

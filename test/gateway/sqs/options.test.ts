@@ -137,6 +137,22 @@ test('access policies, encryption and purging by a reader are reported, or refus
   }
 })
 
+test('a new delay that would apply to the waiting messages of a FIFO queue is reported, or refused', async ({
+  use,
+}) => {
+  for (const strict of [false, true]) {
+    const peer = await peerOf(use, { strict })
+    const sqs = await sqsOf(use, peer)
+    const { QueueUrl } = await sqs.createQueue({ QueueName: 'jobs.fifo', Attributes: fifo })
+    const setDelay = (DelaySeconds) => works(sqs.setQueueAttributes({ QueueUrl, Attributes: { DelaySeconds } }))
+    const reported = async () => (await peer.status()).troubles.map(({ option }) => option)
+    assert.ok(await setDelay('900'))
+    await sqs.sendMessage({ QueueUrl, MessageBody: 'a', MessageGroupId: 'g', MessageDeduplicationId: 'a' })
+    assert.equal([await setDelay('900'), await reported()], [true, []])
+    assert.equal([await setDelay('0'), await reported()], strict ? [false, []] : [true, ['DelaySeconds']])
+  }
+})
+
 test('any peer repeats the answer to a receive attempt', async ({ use }) => {
   const peers = await meshOf(use, 3)
   for (const peer of peers) await friendly(peer, 2)
