@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { closedError, GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock, Random } from '../base/ports.ts'
-import type { PasswordOptions, Quota, Rights, UserOptions, UserSummary, Users } from '../base/types.ts'
+import type { PasswordOptions, PeerId, Quota, Rights, UserOptions, UserSummary, Users } from '../base/types.ts'
 import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../base/validate.ts'
 import { NamePattern } from '../base/wire/name-pattern.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
@@ -32,7 +32,7 @@ export interface MeshUsersOptions {
   /** Resolves when this peer has fetched the registry from the cluster that it is joining. */
   met(): Promise<void>
   /** Lists the members of earlier releases, which ignore ACLs. */
-  outdated(): readonly string[]
+  outdated(): PeerId[]
 }
 
 interface Credentials {
@@ -147,6 +147,12 @@ export class MeshUsers implements Users {
     if (outdated.length > 0)
       throw invalidOption('acl', `denies, which earlier releases ignore: upgrade or remove ${outdated.join(', ')}`)
     await this.#put(aclEntryNameOf(acl), acl, 0)
+  }
+
+  /** Lists the members that ignore a stored denial, because they joined or were downgraded after it was added. */
+  ignoringAcls(): PeerId[] {
+    const outdated = this.#options.outdated()
+    return outdated.length > 0 && this.accounts.acls.all().some(({ isAllowed }) => !isAllowed) ? outdated : []
   }
 
   async removeAcls(acls: readonly Acl[]): Promise<void> {

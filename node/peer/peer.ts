@@ -207,6 +207,7 @@ class RunningPeer implements Peer {
   async status(): Promise<PeerStatus> {
     const { host, store, presence, friends, placement, broker, secondDisk } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
+    const ignoringAcls = broker.users.ignoringAcls()
     return {
       id: host.id,
       name: presence.self().name,
@@ -221,6 +222,7 @@ class RunningPeer implements Peer {
       reachability: friends.reachability(),
       neverAlone: secondDisk.isOn,
       confirmedAlone: secondDisk.loneRecords,
+      ...(ignoringAcls.length > 0 && { ignoringAcls }),
       troubles: [...this.#assembly.events.troubles],
       peersKnown: [...presence.cards()].length,
       friends: friends.list().length,

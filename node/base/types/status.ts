@@ -110,6 +110,8 @@ export interface PeerStatus {
   neverAlone?: boolean
   /** How many records this peer has confirmed without a second copy since its start, in a cluster with other disks. */
   confirmedAlone?: number
+  /** The members of earlier releases, if the cluster has an ACL that denies. Missing if there are none. */
+  ignoringAcls?: PeerId[]
   /** The last 50 events that reported a problem since the peer started, oldest first. */
   troubles: PeerEvent[]
   peersKnown: number

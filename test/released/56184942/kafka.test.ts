@@ -1,6 +1,7 @@
 /** Compaction and ACLs in a cluster that still has a peer of release 0.2.0, and after that peer's upgrade. */
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
+import { findingsOf } from '../../../node/base/diagnosis/diagnosis.ts'
 import { Neighbourhood } from '../../../sim/real/chaos/neighbourhood.ts'
 import { addressOf, addUser, changeLimits, connect, contentsOf, create, produce } from '../../gateway/kafka/tools.ts'
 import { eventsOf, peerOf } from '../../helper/mesh.ts'
@@ -74,6 +75,12 @@ async function upgrade(tools): Promise<void> {
   for (const topic of led.values()) await send(readers[1], topic, [{ key: 'later', value: '2' }])
   for (const topic of led.values()) await have(readers, topic, /^kept=1 later=2$/)
   assert.not(events.flat().some(({ type }) => type === 'misbehaved'))
+
+  const ignoring = async () =>
+    findingsOf({ status: await peers[0].status(), at: 0 }).find(({ cause }) => cause === 'acls-ignored')
+  assert.is(await ignoring(), undefined)
+  const late = await before.up('late', ['--no-discovery', '--join', (await peers[0].status()).addresses[0]])
+  assert.match((await until(ignoring, 20_000, 'the finding')).says, late.id.slice(-6))
 }
 
 if ('missing' in released) test.skip(name, released.missing)
