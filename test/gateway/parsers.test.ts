@@ -1,14 +1,35 @@
 /** Seeded mutations for the gateways' small parsers. The parsers of frames have theirs beside their codecs' tests. */
+
+import { parse as queryIn } from 'node:querystring'
 import * as assert from 'uvu/assert'
 import { deathsOf, withDeath } from '../../node/base/message/deaths.ts'
 import { jmsHeadersOf, jmsPartsIn } from '../../node/base/message/jms.ts'
 import { unpackContent } from '../../node/base/message/overflow.ts'
 import { typedValueOf } from '../../node/base/message/values.ts'
+import { jsonOf } from '../../node/base/wire/json.ts'
 import { anybody } from '../../node/broker/permissions.ts'
+import { UnmetOptions } from '../../node/broker/unmet-options.ts'
+import { queryParameters as rabbitmqQuery } from '../../node/gateway/amqp091/options.ts'
+import { api } from '../../node/gateway/http/api/api.ts'
+import {
+  checkShape,
+  consumeOpening,
+  consumerMessage,
+  openFrame,
+  openOutgoing,
+  packOutgoing,
+  parseJson,
+} from '../../node/gateway/http/frame.ts'
+import { appendHead, readOpening } from '../../node/gateway/http/log-frame.ts'
 import { destinationOf, hasWildcard, optionsOf, partsOf } from '../../node/gateway/jms/destination.ts'
 import { decodeMap, decodeStream, encodeMap, encodeStream } from '../../node/gateway/jms/primitives.ts'
 import { parseTopicName } from '../../node/gateway/pulsar/names.ts'
+import { parseQuery } from '../../node/gateway/pulsar-admin/call.ts'
+import { queryParameters as pulsarQuery } from '../../node/gateway/pulsar-admin/options.ts'
 import { decodeId } from '../../node/gateway/pulsar-admin/websocket/ids.ts'
+import { readDefinitions } from '../../node/gateway/rabbitmq/definitions.ts'
+import { shaped } from '../../node/gateway/rabbitmq/lists.ts'
+import { queryOf } from '../../node/gateway/schema-registry/request.ts'
 import { json } from '../../node/gateway/sqs/json.ts'
 import { attributesIn, attributesOf, md5Of } from '../../node/gateway/sqs/message-attributes.ts'
 import { queueInArn, queueInUrl } from '../../node/gateway/sqs/name.ts'
@@ -18,6 +39,7 @@ import { SignatureReader } from '../../node/gateway/sqs/signature.ts'
 import { withStatements } from '../../node/gateway/sqs/statements.ts'
 import { mutated, random } from '../helper/random.ts'
 import { suite } from '../helper/suite.ts'
+import { exported } from './rabbitmq/definitions.ts'
 
 const test = suite('gateway')
 const arn = 'arn:aws:sqs:eu-west-1:000000000000:jobs'
@@ -38,6 +60,8 @@ const jmsHeaders = jmsHeadersOf({ priority: 7, isPersistent: false, timestamp: 5
 ])
 const lines = (headers) => Object.entries(headers).flat().join('\n')
 const headersIn = (text) => Object.fromEntries([...text.matchAll(/(.*)\n(.*)\n?/g)].map((match) => match.slice(1)))
+const unmet = new UnmetOptions({ emit() {} }, true)
+const queues = [{ name: 'jobs', stats: { ready: 1 } }, { name: 'mail', stats: null }, {}]
 
 /** Each parser has a valid input, and the class of the errors that it may throw. */
 const parsers = {
@@ -92,6 +116,51 @@ const parsers = {
   'a JMS stream': [encodeStream(values), (_, bytes) => decodeStream(bytes), 'JmsError'],
   "a Pulsar topic's name": ['persistent://public/default/a-partition-1', (text) => parseTopicName(text), 'PulsarError'],
   "an id of Pulsar's WebSocket API": ['CAEQAhgD', (text) => decodeId(text), 'HttpError'],
+  "a query of Pulsar's admin API": [
+    'force=true&authoritative=false&initialPosition=latest&messagePosition=3',
+    (text) => parseQuery(pulsarQuery, new URLSearchParams(text), { unmet }, 412),
+    'HttpError',
+  ],
+  'a query of the schema registry': [
+    'deleted=true&normalize=false&offset=1&limit=5&subject=a&subject=b',
+    (text) => queryOf(new URLSearchParams(text), unmet),
+    'RegistryError',
+  ],
+  "a query of RabbitMQ's API": [
+    'page=1&page_size=2&name=^(j|M).[a-z]%2B$&use_regex=true&sort=stats.ready&sort_reverse=true&columns=name,stats.ready',
+    (text) => rabbitmqQuery.problemIn(queryIn(text), unmet) ?? shaped(queues, queryIn(text)),
+    'AmqpError',
+  ],
+  'a query of the local API': [
+    'timeoutMs=500&id=a',
+    (text) => checkShape(queryIn(text), api['GET /v1/why'].query),
+    'GrapevineError',
+  ],
+  "a consumer's first message": [
+    JSON.stringify({ topic: 'a', group: 'b', options: { from: { time: 5 } }, concurrency: 'unlimited', where: 'a' }),
+    (text) => parseJson(text, consumeOpening),
+    'GrapevineError',
+  ],
+  "a consumer's acknowledgements": [
+    JSON.stringify({ type: 'acks', id: 1, ranges: [[10, 25]] }),
+    (text) => parseJson(text, consumerMessage),
+    'GrapevineError',
+  ],
+  "a log reader's first message": [
+    JSON.stringify({ log: 'a', from: { offset: 5 }, next: [[0, 10]], raw: true }),
+    (text) => parseJson(text, readOpening),
+    'GrapevineError',
+  ],
+  'a frame that appends to a log': [
+    packOutgoing({ id: 3, partition: 1, expect: null }, [
+      { value: Buffer.from('v'), key: 'k', headers: { a: 'b' }, time: 0 },
+    ]),
+    (_, bytes) => {
+      const { head, body } = openFrame(bytes, appendHead)
+      return openOutgoing(body, head.count)
+    },
+    'GrapevineError',
+  ],
 }
 
 for (const [what, [valid, parse, refusal]] of Object.entries(parsers))
@@ -107,5 +176,25 @@ for (const [what, [valid, parse, refusal]] of Object.entries(parsers))
       }
     }
   })
+
+// Damaged bytes are seldom JSON, so this test replaces values instead.
+test("RabbitMQ's definitions are read or refused, whichever value is replaced", () => {
+  const draw = random(1)
+  const odd = [undefined, null, true, -1, 1.5, 1e30, '', '\ud800', [], [null], [[]], {}, { name: {} }]
+  const seen = new Set()
+  for (let round = 0; round < 2_000; round++) {
+    const text = JSON.stringify(exported, (_, value) =>
+      draw() < 0.01 ? structuredClone(odd[Math.floor(draw() * odd.length)]) : value,
+    )
+    try {
+      readDefinitions(jsonOf(text))
+      seen.add('read')
+    } catch (error) {
+      assert.is(error.code, 'InvalidOption', `${text}: ${error.stack}`)
+      seen.add('refused')
+    }
+  }
+  assert.is(seen.size, 2)
+})
 
 test.run()

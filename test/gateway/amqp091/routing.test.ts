@@ -174,4 +174,23 @@ test('vhosts have queues of their own, and names may have any characters', async
   assert.is(message?.fields.routingKey, 'my jobs/ü')
 })
 
+test('as in RabbitMQ, a delayed message outlives its exchange, and follows the bindings of the next', async ({
+  use,
+}) => {
+  const channel = await channelTo(use, await endpointOf(use))
+  const declare = async (queue) => {
+    await channel.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } })
+    await channel.assertQueue(queue)
+    await channel.bindQueue(queue, 'later', '')
+  }
+  await declare('old')
+  await channel.assertQueue('new')
+  channel.publish('later', '', Buffer.from('job'), { headers: { 'x-delay': 2_000 } })
+  await channel.waitForConfirms()
+  await channel.deleteExchange('later')
+  await declare('new')
+  assert.equal(textsOf(await received(channel, 'new', 1)), ['job'])
+  assert.is(await channel.get('old'), false)
+})
+
 test.run()

@@ -101,6 +101,13 @@ test('a delay counts from when it was written, also if it is heard late, and nev
   )
 })
 
+test('the visibility timeouts of another member are tracked up to the limit', () => {
+  const { all, clock } = loans()
+  const [max, until] = [limits.groupAttemptsMax, clock.now() + 30_000]
+  all.onAttempts([[feed, [[3, 1, Array.from({ length: max + 1 }, (_, index) => index)]]]], until, ann)
+  assert.equal([all.heldUntil(feed, max - 1), all.heldUntil(feed, max)], [until, undefined])
+})
+
 test('what a member has handed out stays out, whatever others say of their own attempts', () => {
   const { all, clock } = loans()
   const now = clock.now()
