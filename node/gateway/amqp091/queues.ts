@@ -102,8 +102,8 @@ function declarationOf({ namespace, clock }: Scope, name: string, settings: Queu
 }
 
 /**
- * Rejects with `AmqpError` if the requested settings (`asked`) conflict with those of the existing queue. If the queue was
- * not declared through AMQP, any settings are accepted that do not contradict a file of definitions.
+ * Rejects with `AmqpError` if the requested settings (`asked`) conflict with those of the existing queue. If the queue
+ * was not declared through AMQP, any settings are accepted that do not contradict a file of definitions.
  */
 export async function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost: string): Promise<void> {
   const { name } = queue
