@@ -49,17 +49,25 @@ export function faultyProducer({ dice, clock }: Weather, place: string, producer
   return Object.defineProperty(producer, 'outcomes', { get: () => current, set })
 }
 
+/**
+ * After a lost confirmation, a producer of a log sends all of its later entries again. If each of those were an
+ * occasion, a long pipeline would never end.
+ */
+const pipelinedPerOccasion = 100
+
 export function faultyLogs(weather: Weather, logs: ScopeLogs): ScopeLogs {
+  let [pending, pipelined] = [0, 0]
+  const confirm = (log: string, storing: Promise<number>) => {
+    const isOccasion = pending++ === 0 || ++pipelined % pipelinedPerOccasion === 0
+    return (isOccasion ? confirmBadly(weather, `log ${log}`, storing) : storing).finally(() => pending--)
+  }
   const faulty = (log: BrokerLog | undefined) =>
     log &&
     withOverrides(log, {
       partition(number) {
         const partition = log.partition(number)
         return (
-          partition &&
-          withOverrides(partition, {
-            append: (...block) => confirmBadly(weather, `log ${log.name}`, partition.append(...block)),
-          })
+          partition && withOverrides(partition, { append: (...block) => confirm(log.name, partition.append(...block)) })
         )
       },
     })
