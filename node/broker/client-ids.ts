@@ -2,6 +2,7 @@
 import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Session, SessionOptions } from '../messaging/subject/session.ts'
+import { clientIdPrefix } from '../messaging/subject/sessions.ts'
 import type { BrokerParts, Guard } from './parts.ts'
 
 export interface ClientIdClaim {
@@ -26,7 +27,7 @@ export class ClientIds {
    */
   async claim(id: string, options: Pick<SessionOptions, 'takesOver' | 'onLost'>): Promise<ClientIdClaim | undefined> {
     const { namespace } = this.#guard
-    const key = `client/${id}`
+    const key = clientIdPrefix + id
     if (Buffer.byteLength(key) > limits.keyBytesMax) throw this.#guard.refusal('invalid-name', 'subject', id)
     const sessions = await this.#parts.subjects.space(namespace).sessions()
     const session = await sessions.claim(namespace, key, options)

@@ -25,6 +25,9 @@ export const ownerCalls: Subject<OwnerRequest, boolean> = {
   answer: z.boolean(),
 }
 
+/** Begins the keys that only reserve the id of a connection. */
+export const clientIdPrefix = 'client/'
+
 export class Sessions {
   readonly parts: SubjectParts
   readonly table: SessionTable

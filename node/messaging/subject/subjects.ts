@@ -19,7 +19,7 @@ import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { SubjectBindings } from './bindings.ts'
 import { type Publication, type SubjectParts, spaceIdOf, topicOf, topicPrefixes } from './parts.ts'
-import { ownerCalls } from './sessions.ts'
+import { clientIdPrefix, ownerCalls } from './sessions.ts'
 import { Space } from './space.ts'
 
 export interface SubjectRoute {
@@ -101,7 +101,8 @@ export class Subjects {
     const has = (kind: 'sessions' | 'retained') => known.has(topicOf(kind, spaceIdOf(namespace)))
     const sessions = has('sessions') ? await this.space(namespace).sessions() : undefined
     await sessions?.table.barrier.pass()
-    const keys = [...(sessions?.table.rows.keys() ?? [])]
+    // A client id holds no data, and deleting it would disconnect its owner.
+    const keys = [...(sessions?.table.rows.keys() ?? [])].filter((key) => !key.startsWith(clientIdPrefix))
     const retained = async () => (has('retained') ? [...(await this.space(namespace).retained()).names()] : [])
     if (keys.length === 0 && (await retained()).length === 0) return undefined
     const clear = (name: string) =>
