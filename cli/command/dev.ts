@@ -103,6 +103,7 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
   try {
     if (json) await writeJson({ ...(await readyOf(cluster)), seed })
     else greet(cluster, command.length === 0 && token === undefined)
+    for (const warning of cluster.warnings) tell(warning)
     if (chaos?.length && !json) tell(`chaos is on: repeat this run with --seed ${seed}`)
     if (bind !== undefined && !/^(127\.|::1$)/.test(bind))
       tell(`${paint('yellow', 'no login')} on ${bind}: anybody on the network can read, send and delete messages`)

@@ -114,7 +114,7 @@ export function requireRoutes(
   { exchange, routes }: { exchange: TopicName; routes: readonly string[] },
 ): void {
   const [{ routing, parameters }, { user, namespace }] = [parts, guard]
-  if (routing.settings(exchange)?.type !== 'topic') return
+  if (user.isUnrestricted || routing.settings(exchange)?.type !== 'topic') return
   for (const route of routes)
     if (!parameters.mayRoute(right, [user.name, namespace, routing.nameOf(exchange)], route))
       throw guard.refusal('forbidden', 'topic', route)

@@ -15,6 +15,8 @@ export interface User {
   mayEnter(namespace: string): boolean
   /** `name` is the name of the queue or exchange as the client knows it, without the namespace's prefix. */
   may(right: Right, namespace: string, name: string): boolean
+  /** Set if not even the topic permissions of a user with the same name apply. */
+  readonly isUnrestricted?: boolean
   /** Set for a connection to which Kafka's ACLs apply. */
   readonly acls?: Rulings
   /** Returns the regular expression of the read permission, or undefined if the user may read everything. */
@@ -22,4 +24,4 @@ export interface User {
 }
 
 /** A user with all permissions. It stands for clients of a port that requires no login, and for the peer's own code. */
-export const anybody: User = { name: '', namespaces: [], mayEnter: () => true, may: () => true }
+export const anybody: User = { name: '', isUnrestricted: true, namespaces: [], mayEnter: () => true, may: () => true }

@@ -30,6 +30,8 @@ export interface DevCluster extends AsyncDisposable {
   readonly env: Readonly<Record<string, string>>
   /** Each peer, with the URL of each of its listeners, and the `HOST:PORT` of its HTTP API. */
   readonly members: readonly { peer: Peer; serves: Readonly<Record<string, string>>; api: string }[]
+  /** One sentence for each part of the definitions that has no effect. */
+  readonly warnings: readonly string[]
   /** Returns a link to the web console. The link works once. */
   link(): string
   /** Deletes everything that clients have created. Their connections stay open, except for MQTT's sessions. */
@@ -55,6 +57,7 @@ const randomText = () => Buffer.from(systemRandom.bytes(24)).toString('hex')
 
 class Cluster implements DevCluster {
   env: Record<string, string> = {}
+  warnings: string[] = []
   readonly #members: Member[] = []
   #chaos: Chaos | undefined
   #temporary: string | undefined
@@ -93,7 +96,11 @@ class Cluster implements DevCluster {
     }
     await this.#met()
     this.#definitions = options.definitions
-    await this.#define()
+    this.warnings = await this.#define()
+    if (strict && this.warnings.length > 0)
+      throw invalidOption('strict', `refuses the definitions: ${this.warnings[0]}`)
+    if ((await this.#members[0]?.peer.users.list())?.length)
+      this.warnings.push('passwords and permissions are not checked: use `grapevine up` to test them')
     for (const member of this.#members) await member.listen()
     // The API opens last, so that `grapevine wait` returns only when all is ready.
     for (const member of this.#members) await member.openApi()
@@ -105,7 +112,10 @@ class Cluster implements DevCluster {
   readonly link = (): string => this.#members[0]?.gateway?.link() ?? ''
 
   readonly reset = (): Promise<void> =>
-    this.#inTurn(() => empty((this.#members[0] as Member).peer).then(() => this.#define()))
+    this.#inTurn(async () => {
+      await empty((this.#members[0] as Member).peer)
+      await this.#define()
+    })
 
   readonly inject = (fault: Fault): void => {
     if (this.#chaos === undefined) throw invalidOption('chaos', 'is needed for faults: start with `--chaos manual`')
@@ -122,9 +132,10 @@ class Cluster implements DevCluster {
     return this.close()
   }
 
-  async #define(): Promise<void> {
+  async #define(): Promise<string[]> {
     const [{ peer }, definitions] = [this.#members[0] as Member, this.#definitions]
-    if (definitions !== undefined) await applyDefinitions({ peer, definitions })
+    const { imported } = definitions === undefined ? {} : await applyDefinitions({ peer, definitions })
+    return (imported?.skipped ?? []).map(({ what, name, reason }) => `skipped ${what} ${name}: ${reason}`)
   }
 
   async #close(): Promise<void> {

@@ -47,7 +47,7 @@ test('patterns that make a backtracking engine run for years are answered', () =
 
 test('patterns that are malformed, too large or beyond linear time are refused', () => {
   const malformed = ['(', 'a)', '[a', '*', 'a\\', 'a{3,2}', '[z-a]']
-  const unsupported = ['(a)\\1', '(?<=a)b', '(?i)a', 'a++', '[[:alpha:]]', '\\p{L}']
+  const unsupported = ['(a)\\1', '(?<=a)b', '(?x)a', 'a(?i)b', 'a++', '[[:alpha:]]', '\\p{L}']
   for (const pattern of [...malformed, ...unsupported, '(a{99}){99}', '(){99999999999}', 'a'.repeat(3_000)])
     assert.throws(
       () => new NamePattern(pattern),
@@ -60,6 +60,14 @@ test('a permission can list five hundred long names', () => {
   const names = Array.from({ length: 500 }, (_, n) => `company-department-service-topic-number-${n}`)
   const pattern = new NamePattern(names.map((name) => `^${name}$`).join('|'), limits.permissionCharsMax)
   assert.equal([pattern.matches(names[499]), pattern.matches(`${names[499]}0`)], [true, false])
+})
+
+test('a leading (?i) ignores case', () => {
+  const pattern = new NamePattern('(?i)^Re[j-k][^a]\\.$')
+  assert.equal(
+    ['rejb.', 'REKB.', 'rejA.', 'rejbx'].map((name) => pattern.matches(name)),
+    [true, true, false, false],
+  )
 })
 
 test.run()

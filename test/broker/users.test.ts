@@ -188,7 +188,7 @@ test('users of a RabbitMQ keep their passwords and permissions, and a second imp
     ],
     permissions: [
       ...['ann', 'old', 'taken'].map((user) => ({ user, vhost: 'shop', ...all })),
-      { user: 'ann', vhost: '/', ...all, read: '(?i)jobs' },
+      { user: 'ann', vhost: '/', ...all, read: '(?x)jobs' },
     ],
   })
   for (const before of [1, 4]) {

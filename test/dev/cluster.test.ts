@@ -1,5 +1,6 @@
 /** `grapevine/testing`, and the listeners on which it is built. */
 import { request } from 'node:http'
+import { createConnection } from 'node:net'
 import { connect } from 'amqplib'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import mqtt from 'mqtt'
@@ -33,6 +34,12 @@ test(
     const [lister, producer] = [kafka.admin(), kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })]
     for (const client of [lister, producer]) use(() => client.disconnect())
     await producer.connect()
+    const stomp = new URL(members[1].serves.stomp)
+    const named = createConnection(Number(stomp.port), stomp.hostname)
+    use(() => named.destroy())
+    let frames = ''
+    named.on('data', (data) => (frames += data)).write('CONNECT\naccept-version:1.2\nclient-id:ann\n\n\0')
+    await until(() => frames.includes('CONNECTED'))
     const contents = async (peer) => [
       await peer.queues(),
       await peer.topics(),
@@ -70,9 +77,33 @@ test(
       await reset()
       for (const peer of [a, b, c]) assert.equal((await contents(peer)).flat(), [])
     }
+    named.write('SEND\ndestination:/queue/after\nreceipt:1\n\n\0')
+    await until(() => /RECEIPT|ERROR/.test(frames))
+    assert.not.match(frames, 'ERROR')
   },
   slow,
 )
+
+test("RabbitMQ's definitions take effect, or cause a warning", async ({ use }) => {
+  const queue = (name, more) => ({ name, vhost: '/', durable: true, ...more })
+  const definitions = {
+    queues: [queue('plain', { durable: false }), queue('stream', { arguments: { 'x-queue-type': 'stream' } })],
+    users: [{ name: 'ann', password: 'secret', tags: [] }],
+    permissions: [{ user: 'ann', vhost: '/', configure: '', write: '', read: '' }],
+    topic_permissions: [{ user: 'ann', vhost: '/', exchange: 'amq.topic', write: '^$', read: '^$' }],
+  }
+  const { env, warnings } = use(await startCluster({ serve: ['amqp'], definitions }))
+  assert.equal(warnings, [
+    'skipped queue stream: the queue type stream is not supported',
+    'passwords and permissions are not checked: use `grapevine up` to test them',
+  ])
+  const channel = await use(await connect(`amqp://ann:wrong@${new URL(env.AMQP_URL).host}`)).createConfirmChannel()
+  await channel.bindQueue('plain', 'amq.topic', 'a')
+  channel.publish('amq.topic', 'a', Buffer.from('1'))
+  await channel.waitForConfirms()
+  assert.is((await channel.checkQueue('plain')).messageCount, 1)
+  assert.match(await startCluster({ serve: [], definitions, strict: true }).catch(String), 'skipped queue stream')
+})
 
 test('wrong options are refused', async ({ dir }) => {
   const wrong = [{ peers: 0 }, { peers: 8 }, { serve: ['nats'] }, { bind: 'here' }, { port: 1 }, { data: '.' }]

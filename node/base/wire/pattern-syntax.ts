@@ -1,6 +1,7 @@
 /**
  * Parses a regular expression. Rejects features that `name-pattern.ts` cannot match in linear time, or that RabbitMQ
- * and JavaScript interpret differently: back references, lookbehind, flags, possessive repeats and POSIX classes.
+ * and JavaScript interpret differently: back references, lookbehind, possessive repeats, POSIX classes, and all flags
+ * but a leading `(?i)`.
  */
 
 export type Expression =
@@ -33,26 +34,27 @@ const positions = new Map<string, (name: string, at: number) => boolean>([
 
 /** Throws `SyntaxError` if the pattern is invalid or unsupported. */
 export function parsePattern(text: string): Expression {
+  const ignoresCase = text.startsWith('(?i)')
   // Reversed, so that `pop` returns the next token.
-  const tokens = (text.match(token) ?? []).reverse()
-  const expression = choiceIn(tokens)
+  const tokens = (text.slice(ignoresCase ? 4 : 0).match(token) ?? []).reverse()
+  const expression = choiceIn(tokens, ignoresCase)
   if (tokens.length > 0) throw new SyntaxError('a ) has no (')
   return expression
 }
 
-function choiceIn(tokens: string[]): Expression {
-  const ways = [sequenceIn(tokens)]
+function choiceIn(tokens: string[], ignoresCase: boolean): Expression {
+  const ways = [sequenceIn(tokens, ignoresCase)]
   while (tokens.at(-1) === '|') {
     tokens.pop()
-    ways.push(sequenceIn(tokens))
+    ways.push(sequenceIn(tokens, ignoresCase))
   }
   return { type: 'choice', ways }
 }
 
-function sequenceIn(tokens: string[]): Expression {
+function sequenceIn(tokens: string[], ignoresCase: boolean): Expression {
   const parts: Expression[] = []
   while (tokens.length > 0 && tokens.at(-1) !== '|' && tokens.at(-1) !== ')') {
-    const inner = atomIn(tokens)
+    const inner = atomIn(tokens, ignoresCase)
     const bounds = boundsOf(tokens.at(-1) ?? '')
     if (bounds !== undefined) tokens.pop()
     parts.push(bounds === undefined ? inner : { type: 'repeat', inner, ...bounds })
@@ -70,10 +72,10 @@ function boundsOf(text: string): { min: number; max: number } | undefined {
   return { min, max }
 }
 
-function atomIn(tokens: string[]): Expression {
+function atomIn(tokens: string[], ignoresCase: boolean): Expression {
   const text = tokens.pop() as string
   if (text.startsWith('(')) {
-    const inner = choiceIn(tokens)
+    const inner = choiceIn(tokens, ignoresCase)
     if (tokens.pop() !== ')') throw new SyntaxError('a ( has no )')
     return text === '(?=' || text === '(?!' ? { type: 'ahead', inner, isNegated: text === '(?!' } : inner
   }
@@ -81,18 +83,18 @@ function atomIn(tokens: string[]): Expression {
     throw new SyntaxError(`${text} has nothing to repeat; flags, lookbehind and possessive repeats are not supported`)
   if (text === '[' || text === '\\') throw new SyntaxError(`${text} is not finished`)
   const holds = positions.get(text)
-  return holds === undefined ? { type: 'char', matches: matcherOf(text) } : { type: 'position', holds }
+  return holds === undefined ? { type: 'char', matches: matcherOf(text, ignoresCase) } : { type: 'position', holds }
 }
 
-function matcherOf(text: string): (char: string) => boolean {
+function matcherOf(text: string, ignoresCase: boolean): (char: string) => boolean {
   if (text === '.') return (char) => char !== '\n'
-  if (text.length === 1) return (char) => char === text
+  if (text.length === 1 && !(ignoresCase && /[a-z]/i.test(text))) return (char) => char === text
   const escapes = text.match(/\\x[\da-fA-F]{2}|\\./gs) ?? []
   const unknown = escapes.find((each) => !/^\\(?:x..|[dDwWsStnrf]|[^a-zA-Z\d])$/s.test(each))
   if (unknown !== undefined) throw new SyntaxError(`${unknown} is not supported`)
   if (/\[:\^?\w+:\]/.test(text)) throw new SyntaxError('classes such as [:alpha:] are not supported')
   // A native RegExp is safe here, because a single class or escape cannot backtrack. A `]` at the start of a class is
   // escaped, because RabbitMQ treats it as a literal character.
-  const single = new RegExp(text.replace(/^(\[\^?)\]/, '$1\\]'))
+  const single = new RegExp(text.replace(/^(\[\^?)\]/, '$1\\]'), ignoresCase ? 'i' : '')
   return (char) => single.test(char)
 }

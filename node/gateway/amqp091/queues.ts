@@ -89,6 +89,10 @@ function kindOf(name: string, { exclusive, durable }: QueueSettings, rules: Rule
   return durable || (name !== '' && !rules.autoDelete && !isBounded) ? 'durable' : 'temporary'
 }
 
+export function isStoredOnDisk(vhost: string, name: string, settings: QueueSettings): boolean {
+  return kindOf(name, settings, rulesOf(vhost, settings)) === 'durable'
+}
+
 function declarationOf({ namespace, clock }: Scope, name: string, settings: QueueSettings): Declaration {
   const rules = rulesOf(namespace, settings)
   return {

@@ -10,7 +10,7 @@ import { checkArguments, type QueueSettings } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { type ExchangeDeclaration, headersIn, predeclared, routingTypeOf } from '../amqp091/exchanges.ts'
 import { exchangeArguments } from '../amqp091/options.ts'
-import { checkSame, settingsOf, withDefaultType } from '../amqp091/queues.ts'
+import { checkSame, isStoredOnDisk, settingsOf, withDefaultType } from '../amqp091/queues.ts'
 import type { DefinedBinding, DefinedExchange, DefinedQueue, Definitions } from './definitions.ts'
 import { type DefinedPolicy, policyOf } from './policies.ts'
 import { type Skipped, skippedIn } from './skipped.ts'
@@ -101,10 +101,10 @@ export class Planner {
     const type = queue.arguments['x-queue-type'] ?? 'classic'
     if (type !== 'classic' && type !== 'quorum')
       return this.#skip('queue', queue, `the queue type ${String(type)} is not supported`)
-    if (!durable || exclusive)
-      return this.#skip('queue', queue, 'it is not durable, so the applications that use it declare it')
     const settings = { durable, exclusive, autoDelete, arguments: queue.arguments }
     checkArguments(settings.arguments, name, this.#scopeOf(vhost))
+    if (!isStoredOnDisk(vhost, name, settings))
+      return this.#skip('queue', queue, 'it is not durable, so the applications that use it declare it')
     const found = await this.#scopeOf(vhost).queues.find(name)
     try {
       if (found !== undefined)

@@ -46,7 +46,7 @@ export const exported = {
     queue('eu', { arguments: { 'x-message-ttl': 60_000, 'x-queue-type': 'classic' } }),
     queue('rest'),
     queue('log', { arguments: { 'x-queue-type': 'stream' }, type: 'stream' }),
-    queue('passing', { durable: false }),
+    queue('passing', { durable: false, auto_delete: true }),
     queue('my queue', { vhost: 'shop' }),
   ],
   bindings: [
