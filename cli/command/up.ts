@@ -47,6 +47,8 @@ interface UpOptions extends PlaceOptions {
   expectPeers?: number
   neverAlone?: boolean
   neverDrop?: boolean
+  minFreeDisk?: number
+  maxMemory?: number
   strict?: boolean
   definitions?: string
   monitor?: string
@@ -122,6 +124,16 @@ export function addUp(program: Command): void {
     .option(
       '--never-drop',
       'keep the unacknowledged messages of all queues and durable subscribers despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
+    )
+    .option(
+      '--min-free-disk <size>',
+      'block publishers while the disk has less free space (default: 256MiB, or a tenth of a smaller disk)',
+      size,
+    )
+    .option(
+      '--max-memory <size>',
+      "block publishers while the process uses more memory (default: 80 % of the container's or the machine's memory)",
+      size,
     )
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
     .option(
@@ -292,6 +304,8 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     expectPeers,
     neverAlone: options.neverAlone,
     neverDrop: options.neverDrop,
+    minFreeBytes: options.minFreeDisk,
+    maxMemoryBytes: options.maxMemory,
     strict: options.strict,
     name,
     zone: options.zone,

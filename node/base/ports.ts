@@ -97,8 +97,17 @@ export interface Disk {
   list(folder: string): Promise<string[]>
   /** Removes a file or a whole directory, if it exists. */
   remove(path: string): Promise<void>
-  /** Returns the free space of the file system. Only a real disk has this method. */
-  freeBytes?(): Promise<number>
+  /** Missing if the space is not limited by a file system. */
+  readonly room?: DiskRoom | undefined
+}
+
+/** The free space of a disk, and the reserve that a peer keeps for the time when the disk is full. */
+export interface DiskRoom {
+  measure(): Promise<{ freeBytes: number; totalBytes: number }>
+  /** Releases at least `bytes` of the reserve, but keeps `keptBytes`. Resolves with false if nothing was released. */
+  spendReserve(bytes: number, keptBytes: number): Promise<boolean>
+  /** Brings the reserve closer to this size, as far as the free space allows. Never rejects. */
+  keepReserve(bytes: number): Promise<void>
 }
 
 /** The database for a peer's metadata, such as subscription cursors and known peers. Its contents can be rebuilt. */

@@ -64,6 +64,7 @@ export class Broker {
   readonly catalog: Catalog
   readonly engines: Engines
   readonly secondDisk: BrokerParts['secondDisk']
+  readonly pressure: BrokerParts['pressure']
   /** Stores the protocol-specific settings of queues, and shares them with all peers. */
   readonly queueRegistry: QueueRegistry
   readonly users: MeshUsers
@@ -89,6 +90,7 @@ export class Broker {
     this.intake = parts.queues.rules.intake
     this.catalog = parts.queues.rules.catalog
     this.secondDisk = parts.secondDisk
+    this.pressure = parts.pressure
     this.engines = parts.queues.engines
     this.queueRegistry = parts.queueRegistry
     this.users = parts.users

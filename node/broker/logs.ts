@@ -85,6 +85,11 @@ export class ScopeLogs {
     return this.#logs.copies.places
   }
 
+  /** False if no partition can be short of disk space, so that its leader need not be asked. */
+  get mayLackDisks(): boolean {
+    return this.#logs.mayLackDisks
+  }
+
   byId(id: string, right: Wanted): BrokerLog | undefined {
     const name = this.#nameOf(id)
     return name === undefined ? undefined : this.find(name, right)

@@ -8,7 +8,7 @@ import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import { PeerEvents } from '../base/peer-events.ts'
-import { diskErrors, expecting, operatingErrors, withTasks } from '../base/tasks.ts'
+import { operatingErrors, withTasks } from '../base/tasks.ts'
 import type {
   ClusterSecret,
   CodecName,
@@ -205,6 +205,7 @@ class RunningPeer implements Peer {
   }
 
   async status(): Promise<PeerStatus> {
+    await this.#running.store.space.measure()
     const { host, store, presence, friends, placement, broker, secondDisk } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     const ignoringAcls = broker.users.ignoringAcls()
@@ -366,7 +367,7 @@ class RunningPeer implements Peer {
     const { friends, presence, sync } = this.#running
     const { id, name, addresses, since, bytes } = await this.status()
     const topics = (await this.topics()).filter(({ held }) => held !== 'none')
-    const freeBytes = await this.#assembly.ports.disk.freeBytes?.().catch(expecting(...diskErrors))
+    const { freeBytes } = this.#running.store.space
     return {
       id,
       name,

@@ -191,7 +191,10 @@ export const gatewayLimits = {
   clientPublishingBytesMax: client.publishingBytesMax,
   /** The total of `clientPublishingBytesMax` for all clients. It must stay below `publishQueueBytesMax`. */
   allClientsPublishingBytesMax: client.allPublishingBytesMax,
-  /** How long publishers are blocked after a write failed on a full disk. It must exceed `storageToldEveryMs`. */
+  /**
+   * How long publishers are blocked after a write has exceeded a quota of the file system. Also how long a shortage
+   * must last before senders that can be refused get an error instead of waiting.
+   */
   clientBlockedMs: client.blockedMs,
   /**
    * The timeouts for the headers and for a whole request, on the local API and the management API. Both close the

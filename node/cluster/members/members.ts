@@ -59,6 +59,7 @@ export class Members {
   readonly entries: MemberEntries
   readonly #options: MembersOptions
   readonly #inMemory = new Set<PeerId>()
+  readonly #lowOnDisk = new Set<PeerId>()
   readonly #absences = new Map<PeerId, Absence>()
   readonly #offPresence: () => void
   #ticking: Timer | undefined
@@ -124,6 +125,21 @@ export class Members {
   /** The cards of version 0.1.0 do not say this, so only a peer that is known to run in memory has no disk. */
   hasDisk(peer: PeerId): boolean {
     return this.cardOf(peer)?.storage !== 'memory'
+  }
+
+  isLowOnDisk(peer: PeerId): boolean {
+    return this.cardOf(peer)?.isLowOnDisk === true
+  }
+
+  get isAnyLowOnDisk(): boolean {
+    return this.#lowOnDisk.size > 0 || this.isLowOnDisk(this.me)
+  }
+
+  /** Whether half of the running members with a disk are low on it, so that new records may find no majority. */
+  get areLowOnDisk(): boolean {
+    if (!this.isAnyLowOnDisk) return false
+    const withDisk = this.cards().filter(({ storage }) => storage !== 'memory')
+    return withDisk.length > 0 && 2 * withDisk.filter(({ isLowOnDisk }) => isLowOnDisk).length >= withDisk.length
   }
 
   /** Returns the peer's zone. For an absent member, that is the zone of its last run. */
@@ -214,6 +230,8 @@ export class Members {
   }
 
   #onCard(peer: PeerId): void {
+    if (this.isLowOnDisk(peer)) this.#lowOnDisk.add(peer)
+    else this.#lowOnDisk.delete(peer)
     const card = this.cardOf(peer)
     if (card === undefined) {
       if (this.#inMemory.delete(peer)) this.#beginAbsence(peer, true)

@@ -407,6 +407,11 @@ export class Channel {
 
   #dispatch(method: Method, content: Content | undefined): Promise<void> | void {
     if (content !== undefined && method.name === 'basic.publish') {
+      const admitted = this.session.admit()
+      if (admitted !== undefined) {
+        const kept = detached(content)
+        return admitted.then(() => (this.#state === 'open' ? this.#dispatch(method, kept) : undefined))
+      }
       if (this.transaction === undefined) return this.publisher.publish(method.fields, content)
       this.transaction.publish(method.fields, content)
       return

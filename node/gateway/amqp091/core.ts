@@ -17,6 +17,8 @@ export interface Session {
   readonly consumerCount: number
   /** Whether the client supports consumer cancel notifications. */
   readonly takesCancels: boolean
+  /** Returns a promise while publishers are blocked. */
+  admit(): Promise<void> | undefined
   /** Adds `bytes` to the total of published bytes that are not stored yet. A high total throttles the client. */
   hold(bytes: number): void
   /** Adds one request to the client's statistics. */

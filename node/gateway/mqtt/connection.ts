@@ -104,8 +104,6 @@ export class Connection implements Conversation {
     this.#mqtt?.deliveries.resume()
   }
 
-  onBlocked(): void {}
-
   onForced(reason: string): void {
     this.#fail(new MqttError(reason === closingReason ? 'shuttingDown' : 'administrative', reason))
   }

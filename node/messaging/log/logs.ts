@@ -410,6 +410,10 @@ export class Logs {
     return this.registers.requests.ask(topic, request, timeoutMs)
   }
 
+  get mayLackDisks(): boolean {
+    return this.#options.members.isAnyLowOnDisk
+  }
+
   /** Makes all local group members hand over their partitions and leave their groups. */
   async drain(): Promise<void> {
     this.bindings.close()

@@ -79,6 +79,8 @@ export interface TopicsOptions {
   secondDisk: SecondDisk
   traffic: Traffic
   isQueue(topic: TopicName): boolean
+  /** Returns an error while the topic takes no new records, because disk space is short. */
+  refusalOf(topic: TopicName): Error | undefined
   /** Whether the topic stores a queue whose clients expect a second copy of each confirmed message. */
   isStrictQueue(topic: TopicName): boolean
   /** Returns undefined unless the topic has the name of a queue that is on a log. */
@@ -220,6 +222,8 @@ export class Topics {
   /** An application's `publishMany` passes a queue's length limit, but not the size limit of the peer. */
   writerOf(topic: TopicName, isInternal = true): RecordWriter {
     const writer = this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
+    const refusal = this.#options.refusalOf(topic)
+    if (refusal !== undefined) return new FullWriter(writer, refusal, isInternal)
     if (!this.isFull(topic)) return writer
     const message = `queue ${topic} has reached this peer's size limit: send again after consumers have acknowledged some messages`
     return new FullWriter(writer, new GrapevineError('QueueTooLong', message, { queue: topic }), isInternal)

@@ -55,6 +55,7 @@ export class OwnCard {
   #isClosed = false
   #role: Card['role']
   #isLeaving = false
+  #isLowOnDisk = false
 
   constructor(options: OwnCardOptions, mesh: Mesh) {
     this.#options = options
@@ -107,6 +108,12 @@ export class OwnCard {
 
   #addresses(): string[] {
     return [...this.#options.addresses().slice(0, limits.addressesPerCardMax - this.#relayed.length), ...this.#relayed]
+  }
+
+  setLowOnDisk(isLow: boolean): void {
+    this.#isLowOnDisk = isLow
+    this.#listed = undefined
+    this.#issue()
   }
 
   announceLeaving(isForGood: boolean): void {
@@ -196,6 +203,7 @@ export class OwnCard {
       ...(zone && { zone }),
       ...(storage && { storage }),
       ...(this.#isLeaving && { isLeaving: true as const }),
+      ...(this.#isLowOnDisk && { isLowOnDisk: true as const }),
     }
     const draft = { addresses, role: this.#role, version, ...about, ...when, ...retention }
     const whole = signCard({ ...draft, topics: this.#topics }, key)

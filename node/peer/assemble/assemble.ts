@@ -10,6 +10,7 @@ import { Inventory } from '../../broker/inventory.ts'
 import { storedSizes } from '../../broker/namespace-contents.ts'
 import { MeshNamespaces } from '../../broker/namespaces.ts'
 import { Parameters } from '../../broker/parameters.ts'
+import { Pressure } from '../../broker/pressure.ts'
 import { Scheduler } from '../../broker/schedules.ts'
 import { MeshTenants } from '../../broker/tenants.ts'
 import { Usage } from '../../broker/usage.ts'
@@ -21,6 +22,7 @@ import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
 import { findPeer } from '../mesh/removal.ts'
 import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
+import { watchDisk } from './disk-needs.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
 
@@ -30,10 +32,14 @@ const earlyEventsMs = 1_000
 export async function assemble(assembly: Assembly): Promise<void> {
   const network = await assembleNetwork(assembly)
   assembly.rooms = withAdministration(assembly, { ...network, ...assembleMessaging(assembly, network) })
+  watchDisk(assembly, assembly.rooms)
   await resume(assembly, assembly.rooms)
 }
 
-function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
+function withAdministration(
+  { options, ports, events, peer, onClose }: Assembly,
+  rooms: NetworkRooms & MessagingRooms,
+): Rooms {
   const { clock, random } = ports
   const { store, host, presence, entries, exchange, calls, members, friends, sync } = rooms
   const { placement, topics, groups, logs } = rooms
@@ -84,14 +90,22 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     others: () => others().filter((id) => !members.isUnreachable(id)),
     members: () => members.entries.peers(),
     queues: async () => rooms.queues.list(placement.known()),
-    describePeer: async () => ({
-      ...ports.memory?.(),
-      upMs: Math.floor(clock.now()) - logs.run,
-      isDiskFull: events.storage !== 'open',
-      freeBytes: await ports.disk.freeBytes?.().catch(expecting(...diskErrors)),
-    }),
+    describePeer: async () => {
+      await store.space.measure()
+      const upMs = Math.floor(clock.now()) - logs.run
+      return { ...ports.memory?.(), upMs, isDiskFull: events.storage !== 'open', freeBytes: store.space.freeBytes }
+    },
   })
-  const administration = { parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
+  const pressure = new Pressure({
+    space: store.space,
+    members,
+    clock,
+    memory: ports.memory,
+    memoryBytesMax: options.maxMemoryBytes,
+    onLimit: events.onLimit,
+  })
+  onClose(() => pressure.close())
+  const administration = { pressure, parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
   const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,

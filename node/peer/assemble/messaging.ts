@@ -87,6 +87,12 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     gate,
     traffic: new Traffic(clock),
     isQueue: (topic) => !isOwn(topic) && queues.rules.catalog.has(topic),
+    refusalOf: (topic) => {
+      const isShort = store.space.isLow || members.areLowOnDisk
+      return isShort && (!isOwn(topic) || topic.startsWith(topicPrefixes.messages))
+        ? store.space.refusal(topic)
+        : undefined
+    },
     isStrictQueue: (topic) => queues.engines.shouldMigrate(topic),
     logQueueOf: (topic) => logs.queues.open(topic),
     logQueueNames: () => logs.queues.names(),
@@ -110,6 +116,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     deadLettersOf: (member) => queues.deadOf(member),
     isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
     recovery: () => commits.recovery,
+    yieldsTo: (peer) => store.space.isTight && !members.isLowOnDisk(peer),
     sendDeadLetter: (member, ...dead) =>
       deadLetters.sendOf({ ...member.options, rules: queues.rulesOf(member) }, ...dead),
   })

@@ -1,4 +1,4 @@
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import { version } from '../../base/version.ts'
@@ -54,6 +54,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     {
       data: options.data,
       topicBytesMax: Math.min(options.retention.maxBytes ?? Infinity, ports.disk.bytesMax ?? Infinity),
+      freeBytesMin: options.minFreeBytes,
       onDamage: (event) => events.emit(event),
     },
   )
@@ -318,7 +319,9 @@ function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]
       events.emit({ type: 'fork', topic, feed: proof.feed, publisher: author, seq: proof.seq })
     },
     onStorageError: (topic, error) => {
-      ports.log.warn({ topic, err: error }, 'cannot store the records that other peers send')
+      // A full disk refuses batch after batch, and has its own event.
+      if (!isError(error, 'StorageFull'))
+        ports.log.warn({ topic, err: error }, 'cannot store the records that other peers send')
       events.onStorageError(topic, error)
     },
     onFull: (topic) => events.emit({ type: 'topic-full', topic }),

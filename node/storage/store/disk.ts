@@ -9,7 +9,7 @@ import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer, WriteOptions } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
-import { freeBytesAt } from './reserve.ts'
+import { systemRoom } from './reserve.ts'
 
 /** O_DSYNC is used only on Linux. On macOS it may leave data in the drive's cache, and Windows has no such flag. */
 const writesThrough = process.platform === 'linux'
@@ -43,7 +43,7 @@ export function systemDisk(root: string, policy?: SyncPolicy): Disk {
   const writer = new Writer(syncsLate ? undefined : policy)
   return {
     syncsLate,
-    freeBytes: () => freeBytesAt(top),
+    room: systemRoom(at('state')),
     async open(path, { grows = false } = {}) {
       const full = at(path)
       const handle = (await open(full, flags).catch(expecting('ENOENT'))) ?? (await create(full, flags, top))

@@ -1,33 +1,54 @@
 /**
- * Reserves disk space in a file that is released when a peer starts on a full disk. LevelDB needs free space to open,
- * and the peer cannot delete any records until LevelDB is open.
+ * Reserves disk space in a file, which is released piece by piece when the disk is full. A peer needs room to open its
+ * state database and to record acknowledgements before it can delete any records.
  */
 import { createHash } from 'node:crypto'
-import { open, rm, stat, statfs } from 'node:fs/promises'
+import { open, stat, statfs, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { DiskRoom } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
 
-/** On opening, LevelDB writes a table of up to 4 MiB before it deletes its log. The rest covers `spareBytes`. */
-const reserveBytes = 8 * 2 ** 20
-/** The space that is left free for the small files that a starting peer writes. */
-const spareBytes = 256 * 1024
+/** The space that is left free for small files. It is also the smallest piece that is released. */
+export const spareBytes = 256 * 1024
+/** Released space is left alone for this many measurements, so that the write that needs it gets it. */
+const restingCalls = 5
+const growthBytesMax = 32 * 2 ** 20
 
 /** The reserve holds pseudo-random bytes, because a compressing file system would store zeros without using space. */
 const noise = createHash('shake256', { outputLength: 128 * 1024 }).digest()
 
-const pathIn = (folder: string) => join(folder, 'reserve')
+/** `folder` is the directory of the state database. */
+export function systemRoom(folder: string): DiskRoom {
+  let [lastSize, restsFor] = [0, 0]
+  return {
+    async measure() {
+      const disk = await statfs(folder)
+      return { freeBytes: freeBytesOf(disk), totalBytes: freeBytesOf({ ...disk, bavail: disk.blocks }) }
+    },
+    spendReserve: (bytes, keptBytes) => spendReserve(folder, bytes, keptBytes),
+    async keepReserve(bytes) {
+      const size = await sizeIn(folder)
+      restsFor = size < lastSize ? restingCalls : Math.max(0, restsFor - 1)
+      if (size > 2 * bytes) await spendReserve(folder, size - bytes, bytes)
+      else if (size < bytes && restsFor === 0) await keepReserve(folder, bytes)
+      lastSize = await sizeIn(folder)
+    },
+  }
+}
 
-export async function spendReserve(folder: string): Promise<boolean> {
-  const bytes = await sizeIn(folder)
-  await rm(pathIn(folder), { force: true })
-  return bytes > 0
+/** Releases `bytes`, but keeps `keptBytes`. Resolves with false if nothing was released. */
+export async function spendReserve(folder: string, bytes: number, keptBytes = 0): Promise<boolean> {
+  const size = await sizeIn(folder)
+  const rest = Math.ceil(Math.max(keptBytes, size - bytes - spareBytes))
+  if (rest >= size) return false
+  return (await truncate(pathIn(folder), rest).then(() => true, expecting(isSystemError))) === true
 }
 
 /** Grows the reserve file as far as free space allows. Never rejects, because a peer can run without a reserve. */
-export async function keepReserve(folder: string): Promise<void> {
+export async function keepReserve(folder: string, bytes: number): Promise<void> {
   try {
     const size = await sizeIn(folder)
-    const missing = Math.min(reserveBytes - size, (await freeBytesAt(folder)) - spareBytes)
+    const missing = Math.floor(Math.min(bytes - size, growthBytesMax, (await freeBytesAt(folder)) - spareBytes))
     if (missing <= 0) return
     const file = await open(pathIn(folder), 'a', 0o600)
     try {
@@ -53,6 +74,10 @@ export async function freeBytesAt(path: string): Promise<number> {
  */
 export function freeBytesOf({ bavail, bsize, frsize }: { bavail: number; bsize: number; frsize?: number }): number {
   return bavail * (frsize ?? bsize)
+}
+
+function pathIn(folder: string): string {
+  return join(folder, 'reserve')
 }
 
 async function sizeIn(folder: string): Promise<number> {

@@ -6,13 +6,14 @@ import { open, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
 import { closedError, GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { makeFolder } from './disk.ts'
 import { folderNotCreated } from './folder-access.ts'
 import { isDiskFull } from './log-tail.ts'
-import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
+import { freeBytesAt, keepReserve, spareBytes, spendReserve } from './reserve.ts'
 import { compactCleared, compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
 
 interface PutGroup {
@@ -54,11 +55,12 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
   }
   try {
     const level = await openLevel(path).catch((error) => openAgain(path, error))
-    await keepReserve(path)
+    await keepReserve(path, limits.diskReserveBytesMin)
     const freeBytes = () => freeBytesAt(path)
     const stopCompacting = clock && compactWhenQuiet(level, clock, freeBytes)
     if (clock) compactCleared(level, clock, freeBytes)
-    const state = reopenAfterFailure(level as unknown as StateDb, async () => (await freeBytes()) >= reopenBytes)
+    const hasRoom = async () => (await freeBytes()) >= reopenBytes
+    const state = reopenAfterFailure(level as unknown as StateDb, hasRoom, roomMakerFor(path, clock))
     return withClosedError(state, () => {
       stopCompacting?.()
       release()
@@ -77,7 +79,7 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
 
 async function openAgain(path: string, error: unknown): Promise<Level> {
   if (isOutOfSpace(error, await freeBytesAt(path))) {
-    if (!(await spendReserve(path))) throw error
+    if (!(await spendReserve(path, tableBytes))) throw error
     return openLevel(path).catch((next) => openAgain(path, next))
   }
   if (!isRepairable(error)) throw error
@@ -155,11 +157,27 @@ const reopenBytes = 2 ** 20
 const tableBytes = 5 * 2 ** 20
 const writes = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
 
+type MakeRoom = (hasFailed: boolean) => Promise<unknown> | undefined
+
+/** Spends the reserve before a write would fail, because reopening the database disturbs its readers. */
+function roomMakerFor(path: string, clock: Clock | undefined): MakeRoom {
+  let roomyAt = Number.NEGATIVE_INFINITY
+  const makeRoom = async (bytes: number) => {
+    const freeBytes = (await freeBytesAt(path).catch(expecting(isSystemError))) ?? bytes
+    if (freeBytes < bytes) await spendReserve(path, bytes - freeBytes)
+    else if (clock && freeBytes > limits.diskFreeBytesMin) roomyAt = clock.now()
+  }
+  return (hasFailed) => {
+    if (hasFailed) return makeRoom(tableBytes)
+    return clock && Math.abs(clock.now() - roomyAt) < limits.diskMeasureMs ? undefined : makeRoom(spareBytes / 2)
+  }
+}
+
 /**
  * Serialises writes, and reopens the database after a failed write, because LevelDB would otherwise lose later writes.
  * See docs/architecture/store.md, "Writing and syncing".
  */
-export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>): StateDb {
+export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>, makeRoom?: MakeRoom): StateDb {
   let last: Promise<unknown> = Promise.resolve()
   let failed: unknown
   let isClosed = false
@@ -171,19 +189,27 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     await level.open()
     failed = undefined
   }
+  const attempt = async (act: () => Promise<unknown>): Promise<unknown> => {
+    // Never reopen after `close`, because that would lock the directory again.
+    const making = isClosed ? undefined : makeRoom?.(failed !== undefined)
+    if (making !== undefined) await making
+    if (failed !== undefined && !isClosed) await reopen()
+    return act().catch(async (error) => {
+      if (reasonOf(error).code === 'LEVEL_IO_ERROR') {
+        failed = error
+        if (!(await hasRoom())) error.code = 'ENOSPC'
+      }
+      throw error
+    })
+  }
   const write = (act: () => Promise<unknown>): Promise<unknown> => {
     waitingPuts = undefined
     unfinished++
     const written: Promise<unknown> = last.then(async () => {
       if (waitingPuts?.written === written) waitingPuts = undefined
-      // Never reopen after `close`, because that would lock the directory again.
-      if (failed !== undefined && !isClosed) await reopen()
-      return act().catch(async (error) => {
-        if (reasonOf(error).code === 'LEVEL_IO_ERROR') {
-          failed = error
-          if (!(await hasRoom())) error.code = 'ENOSPC'
-        }
-        throw error
+      return attempt(act).catch((error) => {
+        if (makeRoom === undefined || isClosed || !isDiskFull(error)) throw error
+        return attempt(act)
       })
     })
     const finish = () => unfinished--

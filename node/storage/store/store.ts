@@ -22,11 +22,13 @@ import { OpenFiles } from './files.ts'
 import { checkFolder, markFolder, topicFolder, topicsOf } from './folder.ts'
 import { SegmentLog } from './log.ts'
 import { segmentsPerTopicMin, storageError } from './log-tail.ts'
+import { DiskSpace } from './space.ts'
 import { SyncMarks } from './sync-marks.ts'
 import type { DamageEvent, DamageFound, TopicLog } from './topic-log.ts'
 
 export interface Store {
   readonly state: StateDb
+  readonly space: DiskSpace
   readonly found: readonly DamageFound[]
   /** Resolves when the background scrub has checked all records for damage, or when the store is closed. */
   readonly scrubbed: Promise<void>
@@ -51,6 +53,7 @@ export interface StoreOptions {
   data: string | null
   onDamage?: (event: DamageEvent) => void
   topicBytesMax?: number
+  freeBytesMin?: number | undefined
   /** The maximum size of a segment. The default depends on the kind of topic. */
   segmentBytesMax?: number
 }
@@ -72,7 +75,10 @@ export async function openStore(ports: StorePorts, options: StoreOptions): Promi
   try {
     if (kind === 'new') await markFolder(ports.disk)
     const store = new SegmentStore(ports, state, await SyncMarks.open(ports.disk, ports.clock), options)
-    await store.openAll()
+    await store.openAll().catch((error) => {
+      store.space.close()
+      throw error
+    })
     return store
   } catch (error) {
     await state.close()
@@ -82,6 +88,7 @@ export async function openStore(ports: StorePorts, options: StoreOptions): Promi
 
 class SegmentStore implements Store {
   readonly state: StateDb
+  readonly space: DiskSpace
   readonly found: DamageFound[] = []
   scrubbed = Promise.resolve()
   readonly #ports: StorePorts
@@ -101,6 +108,13 @@ class SegmentStore implements Store {
     this.state = state
     this.#marks = marks
     this.#options = options
+    const { freeBytesMin } = options
+    this.space = new DiskSpace({
+      room: ports.disk.room,
+      clock: ports.clock,
+      freeBytesMin,
+      storedBytes: () => this.bytes(),
+    })
     this.#cache = new BatchCache(limits.cacheBytesMax, ports.clock)
     this.#files = new OpenFiles(ports.disk, limits.openFilesMax, ports.clock)
   }
@@ -112,6 +126,7 @@ class SegmentStore implements Store {
         this.found.push({ topic, file: error.data.folder, position: 0, bytes: 0, kind: 'misplaced' })
       })
     }
+    await this.space.measure()
     this.scrubbed = this.#scrub([...this.#logs.values()])
   }
 
@@ -156,6 +171,7 @@ class SegmentStore implements Store {
 
   async close(): Promise<void> {
     this.#cache.close()
+    this.space.close()
     await Promise.allSettled(this.#opening.values())
     await Promise.all([...this.#logs.values()].map((log) => log.close()))
     await this.#files.close()
@@ -177,6 +193,7 @@ class SegmentStore implements Store {
         throw storageError(error, topic)
       }),
       disk,
+      space: this.space,
       files: this.#files,
       cache: this.#cache,
       marks: this.#marks,

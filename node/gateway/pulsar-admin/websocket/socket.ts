@@ -74,9 +74,6 @@ export class WebSocketConversation implements Conversation {
     if (this.#state === 'open') this.#endpoint?.onRoom()
   }
 
-  /** The WebSocket API cannot tell a client that it is blocked. */
-  onBlocked(): void {}
-
   onForced(reason: string): void {
     if (this.#state === 'opening') this.#refuse(503, reason)
     else this.#close(closeCodes.goingAway, reason)

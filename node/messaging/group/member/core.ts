@@ -66,6 +66,8 @@ export interface MemberParts {
   random: Random
   onMisbehaved(peer: PeerId, reason: string): void
   isRemoved?: (peer: PeerId) => boolean
+  /** Whether this peer's disk refuses records that the other peer can store. */
+  yieldsTo?: (peer: PeerId) => boolean
   onLimit: OnLimit
   newLoadBudget(): LoadBudget
   /** Resolves when the commits that were unfinished at the peer's start have acknowledged their messages. */

@@ -45,7 +45,7 @@ export class LeaderDuties {
    * and transfers leadership if another voter is better suited.
    */
   tick(lead: Lead): void {
-    const { clock, me, isAlive, isLeaving, send, ranked, desiredVoters } = this.#options
+    const { clock, me, isAlive, isLeaving, isLowOnDisk, send, ranked, desiredVoters } = this.#options
     const now = clock.now()
     const { voters, term } = lead.opening as Opening
     const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
@@ -82,7 +82,9 @@ export class LeaderDuties {
       this.#reelectSelf(lead, desired).catch(this.#options.onFailed)
       return
     }
-    const there = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
+    const staying = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
+    const withRoom = staying.filter((voter) => !isLowOnDisk(voter))
+    const there = withRoom.length > 0 ? withRoom : staying
     const first = there.find((voter) => voter === this.sources.main) ?? ranked(there)[0]
     const mustGo = !there.includes(me) && now - this.#invitedAt >= limits.logVoteMs
     if (
@@ -90,7 +92,7 @@ export class LeaderDuties {
       first !== me &&
       (mustGo || now - this.leadSince >= limits.logLeadMsMin) &&
       isCaughtUp(first) &&
-      (isLeaving(me) || this.#options.mayTransfer())
+      (!there.includes(me) || this.#options.mayTransfer())
     ) {
       this.leadSince = this.#invitedAt = now
       send(first, { type: 'invite', term })

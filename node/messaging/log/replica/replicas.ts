@@ -4,8 +4,10 @@ import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
-import { coordinatorLog } from '../../../base/wire/topic.ts'
+import type { Batch } from '../../../base/wire/head.ts'
+import { coordinatorLog, schemaLogPrefix } from '../../../base/wire/topic.ts'
 import { paceOf } from '../../../cluster/registry/log-cleaning.ts'
+import type { Need } from '../../../storage/store/space.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { queueGroup } from '../../group/settings.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
@@ -179,6 +181,8 @@ export class Replicas {
       mayTransfer: () =>
         entry.name !== coordinatorLog && this.#logs.queues.mayTransfer(topic) && this.pacing.mayTransfer(),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
+      isLowOnDisk: (replica) => this.#options.members.isLowOnDisk(peerOf(replica)),
+      isInternal: isInternal(entry),
       ranked: (replicas) => {
         const peers = presence.ranked(topic, replicas.map(peerOf))
         return replicas.toSorted((a, b) => peers.indexOf(peerOf(a)) - peers.indexOf(peerOf(b)))
@@ -205,6 +209,16 @@ export class Replicas {
     this.#logs.beginTicking()
     this.#logs.changed(topic)
     return partition
+  }
+
+  /** Says how much the partition depends on these batches being stored on this peer. */
+  needOf(topic: TopicName, batches: readonly Batch[]): Need {
+    const entry = this.#logs.entries.ofTopic(topic)
+    // A batch with one record has only the leader's notes, such as an opening or acknowledgements.
+    if (batches.every(({ head }) => head.fields.count === 1)) return 'urgent'
+    const partition = this.partitions.get(topic)
+    if (entry !== undefined && isInternal(entry)) return 'urgent'
+    return partition?.isLeading || (partition?.isVoter && partition.lacksDisks) ? 'needed' : 'bulk'
   }
 
   #ageNow(): number {
@@ -238,4 +252,8 @@ export class Replicas {
   async #catchUp(topic: TopicName): Promise<void> {
     await this.#options.sync.settled(topic, fetchMs, 'level')
   }
+}
+
+function isInternal({ name }: LogEntry): boolean {
+  return name === coordinatorLog || name.startsWith(schemaLogPrefix)
 }
