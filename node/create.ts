@@ -3,9 +3,11 @@
  * connects to a peer in another process does not need it.
  */
 import { lookup } from 'node:dns/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import { hostname, totalmem } from 'node:os'
 import { limits } from './base/limits.ts'
 import type { Ports, StateDb, Timers } from './base/ports.ts'
+import { expecting, isSystemError } from './base/tasks.ts'
 import type { Peer } from './base/types.ts'
 import { isLoopback } from './network/host/address.ts'
 import type { Discovery } from './network/host/discovery.ts'
@@ -45,6 +47,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     wideArea: systemWideArea,
     isBusy: systemIsBusy,
     memory: () => ({ memoryBytes: process.memoryUsage.rss(), memoryBytesMax: memoryBytes() }),
+    openFiles,
     log,
     meter: metrics,
     tracer: tracing?.hops,
@@ -115,4 +118,12 @@ function nearby({ mesh, listen }: CheckedOptions, host: Host): Discovery[] {
   const places: Discovery[] = [new Rendezvous(mesh, systemClock)]
   if (!listen.every(isLoopback)) places.push(new MdnsDiscovery(mesh, host))
   return places
+}
+
+/** Only Linux has these files. */
+async function openFiles(): Promise<{ used: number; max: number } | undefined> {
+  const reading = Promise.all([readdir('/proc/self/fd'), readFile('/proc/self/limits', 'utf8')])
+  const [files, text] = (await reading.catch(expecting(isSystemError))) ?? []
+  const max = /^Max open files +(\d+)/m.exec(text ?? '')?.[1]
+  return files && max ? { used: files.length, max: Number(max) } : undefined
 }

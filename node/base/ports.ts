@@ -10,9 +10,8 @@ import type { Libp2pOptions } from 'libp2p'
 import type { Logger } from 'pino'
 import type { Tasks } from './tasks.ts'
 import type {
+  ClusterInventory,
   FriendStatus,
-  GroupStatus,
-  LogGroupStatus,
   PeerEvent,
   PeerId,
   PeerStatus,
@@ -149,11 +148,9 @@ export interface Snapshot {
   topics: TopicStatus[]
   /** The under-replicated objects. Omits log partitions of which this peer has no replica. */
   shortfalls: Shortfall[]
-  /** The groups that have a consumer on this peer. */
-  groups: GroupStatus[]
-  /** The groups of Kafka clients, if this peer is their coordinator. */
-  logGroups: Pick<LogGroupStatus, 'log' | 'name' | 'lag' | 'members'>[]
-  queues: { name: TopicName; ready: number; inFlight: number; delayed: number }[]
+  /** The slots that this peer holds in each group that is open on it. */
+  slots: { topic: TopicName; group: string; held: number }[]
+  inventory: Omit<ClusterInventory, 'schemas' | 'connections'>
 }
 
 /** A peer starts with `Ports<Timers>`, and adds its own tasks to the clock. */
@@ -173,6 +170,8 @@ export interface Ports<C extends Timers = Clock> {
   log: Pick<Logger, 'info' | 'warn'>
   /** Whether the CPU has been busy recently, so that incoming messages may have been delayed. Default: always false. */
   isBusy?(): boolean
+  /** Counts the open files and sockets of the process. Resolves with undefined if the system does not tell. */
+  openFiles?(): Promise<{ used: number; max: number } | undefined>
   /** Returns the memory that the process uses, and the memory that it may use. */
   memory?(): { memoryBytes: number; memoryBytesMax: number }
   meter?: Meter

@@ -84,6 +84,7 @@ const names = {
   migrate: ['onProgress'],
   drain: ['timeoutMs'],
   mesh: ['timeoutMs'],
+  inventory: ['namespace'],
   nack: ['delayMs'],
   schemas: ['namespace'],
   subjects: ['codec', 'namespace'],

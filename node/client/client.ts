@@ -9,6 +9,7 @@ import { NamespaceView } from '../base/namespace.ts'
 import type {
   Applied,
   ApplyOptions,
+  ClusterInventory,
   CodecName,
   CommitWork,
   Exchange,
@@ -16,6 +17,7 @@ import type {
   ExchangeSummary,
   FriendStatus,
   GroupSummary,
+  InventoryOptions,
   Log,
   LogOptions,
   LogSummary,
@@ -273,6 +275,11 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
 
   shortfalls(): Promise<Shortfall[]> {
     return this.ask('GET /v1/shortfalls')
+  }
+
+  async inventory(options: InventoryOptions = {}): Promise<ClusterInventory> {
+    checkNames('inventory', options)
+    return this.ask('GET /v1/inventory', options)
   }
 
   topics(): Promise<TopicStatus[]> {

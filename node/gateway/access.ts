@@ -75,6 +75,8 @@ export class Access {
     this.logins = new Logins({ ...parts, isOnLoopback: isLoopback(parts.where.host) })
   }
 
+  readonly #expiries = () => expiriesOf(this.certificate)
+
   /**
    * Loads the users and the certificate. `protocol` is the protocol's name for error messages. Throws `InvalidOption`
    * if an option or a file is invalid.
@@ -174,6 +176,7 @@ export class Access {
   watch(server: Server | SecureServer, { report }: Broker): void {
     const { passwords, certificate } = this.#parts
     const onRefused = (reason: string) => report({ type: 'file-refused', reason, time: Date.now() })
+    this.#parts.broker.inventory.certificates.add(this.#expiries)
     if (passwords instanceof WatchedFiles) passwords.watch({ onRefused, onChange: () => this.logins.announceChange() })
     if ('setSecureContext' in server)
       certificate?.watch({ onRefused, onChange: (changed) => server.setSecureContext(changed) })
@@ -183,6 +186,7 @@ export class Access {
     const { passwords, certificate } = this.#parts
     if (passwords instanceof WatchedFiles) passwords.close()
     certificate?.close()
+    this.#parts.broker.inventory.certificates.delete(this.#expiries)
     this.logins.close()
   }
 }
@@ -208,6 +212,16 @@ async function hasUsers({ users: { accounts } }: Broker): Promise<boolean> {
   // Wait until the registry has been replicated to this peer. A new peer knows no users before that.
   if (!accounts.areUsed) await accounts.ready()
   return accounts.areUsed
+}
+
+/** A chain ends with the first of its certificates, and so do the clients of an authority. */
+function expiriesOf({ cert, ca }: Partial<Certificate> = {}) {
+  const all = `${cert}${ca}`.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
+  return all.map((text) => {
+    const { subject = '', serialNumber, validTo } = new X509Certificate(text)
+    const name = `${subject.replaceAll('\n', ', ')} (serial ${serialNumber})`
+    return { kind: 'certificate' as const, name, at: Date.parse(validTo) }
+  })
 }
 
 function certificateOf({ cert, key, ca }: TlsFiles): Promise<WatchedFiles<Certificate>> {

@@ -10,6 +10,7 @@ import { NamespaceView } from '../base/namespace.ts'
 import { PeerEvents } from '../base/peer-events.ts'
 import { operatingErrors, withTasks } from '../base/tasks.ts'
 import type {
+  ClusterInventory,
   ClusterSecret,
   CodecName,
   CommitWork,
@@ -19,6 +20,7 @@ import type {
   ExchangeSummary,
   FriendStatus,
   GroupSummary,
+  InventoryOptions,
   Log,
   LogOptions,
   LogSummary,
@@ -52,7 +54,7 @@ import type {
   TopicStatus,
   TransactionSummary,
 } from '../base/types.ts'
-import { checkNames, confirmOptionsOf } from '../base/validate.ts'
+import { checkNames, checkNamespace, confirmOptionsOf } from '../base/validate.ts'
 import { version } from '../base/version.ts'
 import { parseRecordId } from '../base/wire/record-id.ts'
 import { isOwn, parseTopic, passingKindOf } from '../base/wire/topic.ts'
@@ -61,7 +63,6 @@ import { lazySchemas } from '../broker/schemas.ts'
 import type { MeshUsers } from '../broker/users.ts'
 import { pinningDisk } from '../cluster/backup/pins.ts'
 import type { Claims } from '../cluster/claim/claims.ts'
-import { groupsCoordinatedHere } from '../messaging/log/group/coordinated.ts'
 import { abortTransaction, listTransactions } from '../messaging/log/transaction/admin.ts'
 import type { ProducerParts } from '../messaging/log/transaction/calls.ts'
 import { localProducerParts } from '../messaging/log/transaction/local-calls.ts'
@@ -263,6 +264,12 @@ class RunningPeer implements Peer {
     return this.#running.membership.list.shortfalls(false)
   }
 
+  async inventory(options: InventoryOptions = {}): Promise<ClusterInventory> {
+    checkNames('inventory', options)
+    if (options.namespace !== undefined) checkNamespace(options.namespace)
+    return this.#running.broker.inventory.merged.all(options.namespace)
+  }
+
   async topics(): Promise<TopicStatus[]> {
     const { placement, presence, queues } = this.#running
     const list: TopicStatus[] = []
@@ -411,18 +418,13 @@ class RunningPeer implements Peer {
   }
 
   async #measure(): Promise<string> {
-    const { groups, queues, logs, membership } = this.#running
-    const shortfalls = await membership.list.shortfalls(true)
+    const { groups, broker, membership } = this.#running
+    const [shortfalls, inventory] = await Promise.all([
+      membership.list.shortfalls(true),
+      broker.inventory.merged.backlogs(),
+    ])
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
-    const snapshot = {
-      status,
-      friends,
-      topics,
-      shortfalls,
-      groups: await groups.joined(),
-      logGroups: await groupsCoordinatedHere(logs),
-      queues: await queues.counts(),
-    }
+    const snapshot = { status, friends, topics, shortfalls, inventory, slots: groups.slots() }
     return (await this.#assembly.ports.meter?.expose(snapshot)) ?? ''
   }
 

@@ -6,6 +6,7 @@
 import { NamespaceView } from '../../node/base/namespace.ts'
 import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type {
+  ClusterInventory,
   CodecName,
   DrainOptions,
   Exchange,
@@ -13,6 +14,7 @@ import type {
   ExchangeSummary,
   FriendStatus,
   GroupSummary,
+  InventoryOptions,
   Log,
   LogOptions,
   LogSummary,
@@ -376,6 +378,10 @@ export class SimulatedPeer implements Peer {
 
   shortfalls(): Promise<Shortfall[]> {
     return this.#ask((peer) => peer.shortfalls())
+  }
+
+  inventory(options?: InventoryOptions): Promise<ClusterInventory> {
+    return this.#ask((peer) => peer.inventory(options))
   }
 
   topics(): Promise<TopicStatus[]> {

@@ -2,12 +2,14 @@
  * Diagnoses a running peer and its cluster, for `grapevine doctor` and the web console. `gatherFacts` queries the peer
  * through its public API, and `findingsOf` is a pure function from those facts to findings with advice.
  */
+import { backlogFindings } from './backlog.ts'
 import { clusterFindings } from './cluster.ts'
 import { connectionFindings } from './connection.ts'
 import { diskFindings } from './disk.ts'
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
 import { logFindings, supersededFindings } from './log.ts'
+import { resourceFindings } from './resources.ts'
 import { routerFindings } from './routers.ts'
 import { exclusionFindings, removalFindings, shortfallFindings, singleReplicaFindings } from './shortfall.ts'
 import { troubleFinding } from './trouble.ts'
@@ -19,12 +21,14 @@ export { type Finding, wrong } from './finding.ts'
 export function findingsOf(facts: Facts): Finding[] {
   return [
     ...diskFindings(facts),
+    ...resourceFindings(facts),
     ...(facts.status?.troubles ?? []).flatMap((trouble) => troubleFinding(trouble) ?? []),
     ...connectionFindings(facts),
     ...routerFindings(facts),
     ...clusterFindings(facts),
     ...singleReplicaFindings(facts),
     ...workFindings(facts),
+    ...backlogFindings(facts),
     ...logFindings(facts),
     ...shortfallFindings(facts),
     ...removalFindings(facts),

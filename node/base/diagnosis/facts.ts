@@ -2,6 +2,7 @@
 import { statfs } from 'node:fs/promises'
 import { expecting, isSystemError } from '../tasks.ts'
 import type {
+  ClusterInventory,
   GroupSummary,
   LogStatus,
   Member,
@@ -17,6 +18,10 @@ export interface Facts {
   status?: PeerStatus
   mesh?: MeshPeer[]
   topics?: TopicStatus[]
+  inventory?: ClusterInventory | undefined
+  /** The age of a backlog's oldest message from which the backlog counts as stuck. Default: `limits.stuckMs`. */
+  stuckMs?: number | undefined
+  /** These two lists and `freeBytes` are read only from a peer of an earlier release, which has no inventory. */
   groups?: GroupSummary[]
   queues?: QueueSummary[]
   logs?: LogStatus[]
@@ -37,25 +42,26 @@ const meshMs = 2_000
 /** The time that a new topic or log gets to acquire its replicas before a shortfall counts. */
 const settleMs = 3_000
 
-/** The peer must run on this machine, because the free disk space is read from the local file system. */
 export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
   // Taken when the other peers answer, because counting the backlog of groups and queues can take longer.
   let at = 0
-  const [status, mesh, topics, groups, queues, logs, members, shortfalls] = await Promise.all([
+  const [status, mesh, topics, [inventory], logs, members, shortfalls] = await Promise.all([
     peer.status(),
     peer.mesh({ timeoutMs: meshMs }).finally(() => {
       at = time.now()
     }),
     peer.topics(),
-    peer.groups(),
-    peer.queues(),
+    orNone(async () => [await peer.inventory()]),
     logStatusesOf(peer),
     orNone(() => peer.peers()),
     orNone(() => lastingShortfalls(peer, time)),
   ])
+  const facts = { status, mesh, topics, logs, members, shortfalls, at }
+  if (inventory !== undefined) return { ...facts, inventory }
+  const [groups, queues] = await Promise.all([peer.groups(), peer.queues()])
   const disk = status.data === null ? undefined : await statfs(status.data).catch(expecting(isSystemError))
   const freeBytes = disk && disk.bavail * (disk.frsize ?? disk.bsize)
-  return { status, mesh, topics, groups, queues, logs, members, shortfalls, freeBytes, at }
+  return { ...facts, groups, queues, freeBytes }
 }
 
 /** Returns the shortfalls that still exist after `settleMs`. */

@@ -136,6 +136,19 @@ export const gatewayLimits = {
   /** Other lists travel in pages of half a frame, and end after this many rows from one peer. */
   inventoryPageBytes: 128 * KiB,
   inventoryRowsMax: 500_000,
+  inventorySessionsMax: 10_000,
+  /** A peer answers with the backlogs that it has counted within the first time. The reader waits for the second. */
+  inventoryCountMs: 2 * second,
+  inventoryAskMs: 3 * second,
+  /** The backlogs that a peer counts at the same time. */
+  inventoryCountsMax: 32,
+  /** The delayed messages that the search for a queue's oldest message skips. Beyond that, its age is unknown. */
+  inventoryDelayedMax: 100_000,
+  /** The shortest time over which the rate of a subscription is measured. */
+  inventorySampleMs: 5 * second,
+  /** `doctor` calls a backlog stuck if its oldest message has this age, and names this many backlogs for each cause. */
+  stuckMs: 60 * second,
+  findingsPerCauseMax: 20,
   /** A peer has statistics for this many queues, and as many exchanges. Above that, the oldest begin again at 0. */
   flowsMax: 200_000,
   /** The longest delay of a delayed exchange. As in RabbitMQ, a message with a longer delay is routed at once. */

@@ -4,6 +4,7 @@ import type { CommitWork, Schedules } from './commit.ts'
 import type { CodecName, PeerId, TopicName } from './common.ts'
 import type { Exchange, ExchangeOptions, ExchangeSummary } from './exchange.ts'
 import type { GroupSummary } from './group.ts'
+import type { ClusterInventory, InventoryOptions } from './inventory.ts'
 import type { Log, LogOptions, LogSummary } from './log.ts'
 import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
@@ -229,6 +230,11 @@ export interface Peer extends AsyncDisposable {
   readonly users: Users
   /** Lists everything that is under-replicated, which means that it has too few running replicas or voters. */
   shortfalls(): Promise<Shortfall[]>
+  /**
+   * Lists the queues, logs, subscriptions, sessions, schemas and connections of the whole cluster, with their backlogs
+   * and consumers, and what can run out on each peer. Rejects with `InvalidOption`.
+   */
+  inventory(options?: InventoryOptions): Promise<ClusterInventory>
   /** Lists the known topics, sorted by name, with the amount that this peer stores of each topic. */
   topics(): Promise<TopicStatus[]>
   /**

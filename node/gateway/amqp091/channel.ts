@@ -217,6 +217,7 @@ export class Channel {
     const { tag } = options
     const { outbox, budget, takesCancels } = this.session
     const consumer = new Consumer({
+      connection: this.session.client,
       ...options,
       prefetch: this.prefetch,
       sharedRoom: () => this.#sharedRoom,

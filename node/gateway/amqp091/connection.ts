@@ -118,6 +118,10 @@ export class Connection implements Session, Conversation {
     }
   }
 
+  get client(): ClientConnection {
+    return this.#client
+  }
+
   *consumers(): Generator<ConsumerInfo> {
     const { name: connection, namespace, user } = this.#client.describe()
     for (const [channel, { consumers }] of this.#channels)

@@ -1,4 +1,5 @@
 /** The state and services that all channels of a connection share. */
+import type { Connected } from '../../broker/consumer.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
 import type { Gets } from './gets.ts'
@@ -6,6 +7,7 @@ import type { MethodName } from './methods.ts'
 import type { Outbox } from './outbox.ts'
 
 export interface Session {
+  readonly client: Connected
   readonly scope: Scope
   readonly user: string
   /** Whether the user may publish with the `user_id` of another user. */

@@ -311,6 +311,11 @@ export class Member {
     return this.hasMembers
   }
 
+  get slotsHeld(): number {
+    const { roster, parts } = this.#core
+    return roster.terms().filter((_, slot) => roster.holderOf(slot) === parts.me).length
+  }
+
   get hasMembers(): boolean {
     return this.#core.roster.active(this.#core.clock.now()).length > 0
   }

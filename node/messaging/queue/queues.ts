@@ -24,7 +24,7 @@ import { findRecord } from '../topic/find.ts'
 import type { Topics } from '../topic/topics.ts'
 import { rulesWith } from './asked-rules.ts'
 import type { LogBackend, LogEngine } from './backend.ts'
-import { ClassicQueue, countsOf, type OpenQueue, type QueueCounts, sharesOf } from './classic.ts'
+import { ClassicQueue, type OpenQueue, sharesOf } from './classic.ts'
 import type { EarlySends } from './early-sends.ts'
 import { Engines } from './engines.ts'
 import { attributesOf } from './headers.ts'
@@ -168,19 +168,6 @@ export class Queues {
     })
   }
 
-  /** Returns the message counts of each queue that this peer has open or leads. Dead letters are not counted. */
-  async counts(): Promise<QueueCounts[]> {
-    const { logs } = this.engines
-    const open = [...this.#open].filter(([name, { member }]) => member.isOpen && !logs.has(name))
-    const led = logs.led().map(async (name) => {
-      const queue = logs.open(name)
-      return queue && { name, settings: queue.settings, ...(await queue.counts(limits.queueCountMs)) }
-    })
-    const all = [...open.map(([name, { member }]) => countsOf(name, member)), ...led]
-    const found = await Promise.all(all.map((counting) => counting.catch(expecting(...operatingErrors))))
-    return found.filter((counts) => counts !== undefined)
-  }
-
   /**
    * Returns how many unsettled records each client has. A client is identified by the `holder` object that it passed to
    * `receive`.
@@ -190,6 +177,22 @@ export class Queues {
     for (const { receiver } of this.#open.values()) receiver.countHeld(held)
     for (const queue of this.engines.logs.opened()) queue.countHeld(held)
     return held
+  }
+
+  /** Like `held`, for each queue. */
+  *heldByQueue(): Generator<[TopicName, Map<object, number>]> {
+    const onLogs = Array.from(this.engines.logs.opened(), (queue) => [queue.log.name, queue] as const)
+    const classic = Array.from(this.#open, ([name, { receiver }]) => [name, receiver] as const)
+    for (const [name, queue] of [...classic, ...onLogs]) {
+      const held = new Map<object, number>()
+      queue.countHeld(held)
+      yield [name, held]
+    }
+  }
+
+  /** Returns the dead-letter queue that the queue's rules name, or the default. */
+  deadLetterOf(name: TopicName): string {
+    return this.#settingsByRules(name).deadLetter ?? defaultSettingsOf(name).deadLetter
   }
 
   /**

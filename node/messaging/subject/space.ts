@@ -10,6 +10,7 @@ import { MessageCleanup } from './cleanup.ts'
 import { type SubjectParts, topicOf } from './parts.ts'
 import { Readers } from './readers.ts'
 import { RetainedValues } from './retained.ts'
+import { SessionBacklogs } from './session-backlog.ts'
 import { Sessions } from './sessions.ts'
 
 /** Opens something once. After a failure, the next caller tries again. */
@@ -42,6 +43,7 @@ export class Space {
   readonly id: string
   readonly messagesTopic: TopicName
   readonly retainedTopic: TopicName
+  readonly backlogs: SessionBacklogs
   readonly #messages = new Lazy(() => this.#openMessages())
   readonly #retained = new Lazy(() => this.#openRetained())
   readonly #sessions = new Lazy(() => this.#openSessions())
@@ -55,6 +57,7 @@ export class Space {
     this.id = id
     this.messagesTopic = topicOf('messages', id)
     this.retainedTopic = topicOf('retained', id)
+    this.backlogs = new SessionBacklogs(parts.clock)
     const cleanup = new MessageCleanup(this)
     this.#timer = parts.clock.every(
       limits.subjectSweepMs,
@@ -65,6 +68,10 @@ export class Space {
   /** The offset of the oldest message that a subscriber on this peer has yet to read. */
   get oldestOffset(): number {
     return this.#messages.value?.readers.oldestOffset ?? Number.POSITIVE_INFINITY
+  }
+
+  get retainedCount(): number {
+    return this.#retained.value?.values.size ?? 0
   }
 
   get openSessions(): Sessions | undefined {

@@ -238,8 +238,8 @@ export class Topics {
     }
   }
 
-  subscriptions(topic: TopicName): Promise<SubscriptionSummary[]> {
-    return subscriptionsOf(topic, { ...this.#options, topics: this })
+  subscriptions(topic: TopicName, withAges?: boolean): Promise<SubscriptionSummary[]> {
+    return subscriptionsOf(topic, { ...this.#options, topics: this }, withAges)
   }
 
   async #configure(topic: TopicName, change: TopicChange, codec: CodecName): Promise<TopicSettings> {

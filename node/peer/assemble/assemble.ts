@@ -22,6 +22,7 @@ import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
 import { findPeer } from '../mesh/removal.ts'
 import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
+import { describeProcess } from './describe-process.ts'
 import { watchDisk } from './disk-needs.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
@@ -36,10 +37,8 @@ export async function assemble(assembly: Assembly): Promise<void> {
   await resume(assembly, assembly.rooms)
 }
 
-function withAdministration(
-  { options, ports, events, peer, onClose }: Assembly,
-  rooms: NetworkRooms & MessagingRooms,
-): Rooms {
+function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
+  const { options, ports, events, peer, onClose } = assembly
   const { clock, random } = ports
   const { store, host, presence, entries, exchange, calls, members, friends, sync } = rooms
   const { placement, topics, groups, logs } = rooms
@@ -87,14 +86,9 @@ function withAdministration(
     me: host.id,
     clock,
     connections,
+    tenancy,
     others: () => others().filter((id) => !members.isUnreachable(id)),
-    members: () => members.entries.peers(),
-    queues: async () => rooms.queues.list(placement.known()),
-    describePeer: async () => {
-      await store.space.measure()
-      const upMs = Math.floor(clock.now()) - logs.run
-      return { ...ports.memory?.(), upMs, isDiskFull: events.storage !== 'open', freeBytes: store.space.freeBytes }
-    },
+    describePeer: () => describeProcess(assembly, rooms, pressure),
   })
   const pressure = new Pressure({
     space: store.space,

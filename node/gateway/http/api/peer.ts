@@ -4,6 +4,7 @@ import type { Readable } from 'node:stream'
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
 import type {
+  ClusterInventory,
   FriendStatus,
   IssuedInvite,
   Member,
@@ -32,6 +33,11 @@ export const peerApi = {
   'GET /v1/topics': {
     summary: 'Lists all known topics, and how much of each this peer stores.',
     answers: answer<TopicStatus[]>('TopicStatus[]'),
+  },
+  'GET /v1/inventory': {
+    summary: 'Lists everything that the cluster holds, with backlogs and consumers, and what can run out on each peer.',
+    query: z.strictObject({ namespace: z.string().optional() }),
+    answers: answer<ClusterInventory>('ClusterInventory'),
   },
   'GET /v1/mesh': {
     summary: 'Lists all peers of the cluster that respond, this peer first.',

@@ -12,6 +12,7 @@ export function peerHandlers(peer: Peer & { archive?(): Promise<Readable> }): Ha
     'GET /v1/status': () => peer.status(),
     'GET /v1/friends': () => peer.friends(),
     'GET /v1/topics': () => peer.topics(),
+    'GET /v1/inventory': ({ query }) => peer.inventory(query),
     'GET /v1/mesh': ({ query }) => peer.mesh(query),
     'GET /v1/why': ({ query: { id, timeoutMs } }) => peer.why(id, { timeoutMs }),
     'GET /v1/openapi.json': () => describeApi(),
