@@ -1,7 +1,6 @@
 /** Selects a command's peer: the one at `--api`, else the one that runs in the data directory, else a temporary one. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  type ConnectOptions,
   connectPeer,
   createPeer,
   GrapevineError,
@@ -11,7 +10,8 @@ import {
   type PeerOptions,
 } from '../node/index.ts'
 import type { Defaults } from './config/command.ts'
-import { defaultFolder, runningIn, tokenIn } from './folder.ts'
+import { defaultFolder, runningIn } from './folder.ts'
+import { type Login, loginAt } from './login.ts'
 import { note, paint, tell } from './output.ts'
 import { stopSignal } from './stop.ts'
 
@@ -172,13 +172,13 @@ function tellConnection(state: 'waiting' | 'connected', reason?: GrapevineError)
 
 export async function withRunningApi<T>(
   { api, data }: Pick<PlaceOptions, 'api' | 'data'>,
-  act: (place: ConnectOptions) => Promise<T>,
+  act: (place: Login) => Promise<T>,
 ): Promise<T | undefined> {
   const folder = data ?? defaultFolder()
   if (api !== undefined) {
-    const token = process.env.GRAPEVINE_TOKEN || (await tokenIn(folder))
-    if (token) return act({ api, token })
-    const message = `no token for ${api}: give the data directory of that peer with --data, or set GRAPEVINE_TOKEN`
+    const login = await loginAt(api, folder)
+    if (login) return act(login)
+    const message = `no token for ${api}: give the data directory of that peer with --data, set GRAPEVINE_TOKEN, or log in with --api USER@HOST:PORT`
     throw new GrapevineError('ApiFailed', message, { status: 401 })
   }
   const running = await runningIn(folder).catch((error: unknown) => {

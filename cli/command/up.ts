@@ -74,6 +74,8 @@ interface Ready {
   id: string
   addresses: string[]
   api: string
+  /** The URL of the API and the console for other machines. */
+  remote?: string
   page: string
   data: string | null
   mesh: PeerStatus['mesh']
@@ -156,7 +158,7 @@ export function addUp(program: Command): void {
     )
     .option(
       '--api <host:port>',
-      'the address on which the local API listens. An address other than loopback must end with `?plain` (default: the port of the previous run, or a free port)',
+      'the address of the API and the web console. An address other than loopback uses TLS and needs --tls-cert, unless it ends with `?plain`. `?tls` asks for TLS on loopback (default: on loopback, the port of the previous run, or a free port)',
     )
     .option('--definitions <file>', definitionsDescription)
     .option('--tracing', 'create OpenTelemetry spans. To export them, load an OpenTelemetry SDK with `node --import`')
@@ -196,7 +198,7 @@ export function addUp(program: Command): void {
       "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",
     )
     .option('--pulsar-max-message <size>', "the largest message of Pulsar's clients (default and at most: 5MiB)", size)
-    .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve opens (PEM)')
+    .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve and --api open (PEM)')
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
     .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')
     .addOption(
@@ -230,13 +232,14 @@ async function up(options: UpOptions): Promise<void> {
     if (file !== undefined) await started(applyAtStart(peer, file), stop)
     for (const listener of listeners) served.set(listener, await serve(peer, listener))
     // These open last, because their answers tell `grapevine wait` and probes that the peer is ready.
-    gateway = await openApi(peer, data, options.api)
+    gateway = await openApi(peer, data, options.api, servingOptionsOf(options).tls)
     if (options.monitor !== undefined) monitor = await startMonitor({ peer, listen: options.monitor })
     const serves = Object.fromEntries([...served].map(([listener, { endpoint }]) => [labelOf(listener), endpoint]))
     const ready = {
       id,
       addresses,
       api: gateway.address,
+      remote: gateway.remote,
       page: gateway.link(),
       data,
       mesh,
@@ -346,7 +349,7 @@ async function tellUnreached(peer: Peer, stop: AbortSignal): Promise<void> {
 }
 
 function greet(
-  { id, addresses, api, page, data, mesh, monitor, serves = {} }: Ready,
+  { id, addresses, api, remote, page, data, mesh, monitor, serves = {} }: Ready,
   token: string,
   isDefault: boolean,
 ): void {
@@ -357,6 +360,7 @@ function greet(
   note(`  cluster ${mesh === 'secret' ? 'only peers with the same secret' : 'open to all peers without a secret'}`)
   note(`  api     ${api}`)
   note(`  console ${paint('cyan', page)}`)
+  if (remote !== undefined) note(`  remote  ${remote}`)
   if (monitor !== undefined) note(`  monitor http://${monitor}/metrics`)
   for (const [name, endpoint] of Object.entries(serves)) note(`  ${name.padEnd(7)} ${endpoint}`)
   const flag = data === null ? ` --api ${api}` : isDefault ? '' : ` --data ${shellWord(data)}`

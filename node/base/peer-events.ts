@@ -102,6 +102,7 @@ export class PeerEvents {
     const { meter, log } = this.#ports
     this.stream.emit(event)
     meter?.happened(event.type)
+    if (event.type === 'changed') log.info(event, event.type)
     if (!isTrouble.has(event.type)) return
     this.troubles.push(event)
     if (this.troubles.length > limits.troublesMax) {

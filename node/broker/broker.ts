@@ -25,6 +25,7 @@ import type {
   TopicName,
 } from '../base/types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../base/wire/namespace.ts'
+import { logTopicOf } from '../base/wire/topic.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
@@ -147,6 +148,11 @@ export class Broker {
     if (tenants.size === 1) return first
     const sentence = `user ${user.name} belongs to several tenants, and this protocol cannot choose between them: use one user for each tenant`
     throw new BrokerError('forbidden', { kind: 'namespace', namespace: first, name: first }, sentence)
+  }
+
+  /** Returns the stored name of the log with this id. */
+  logNameOf(id: string): string | undefined {
+    return this.#parts.logs.entries.ofTopic(logTopicOf(id, 0))?.name
   }
 
   /** Opens a scope for the user. Throws `BrokerError` if the user has no permissions in the namespace. */

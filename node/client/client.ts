@@ -66,6 +66,7 @@ import { codecOf } from '../messaging/topic/codec.ts'
 import { patternIn } from '../messaging/topic/pattern.ts'
 import { remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
+import { type ApiAccess, endpointOf } from './endpoint.ts'
 import { remoteEvents } from './events.ts'
 import { remoteExchange } from './exchange.ts'
 import { Link } from './link.ts'
@@ -77,24 +78,28 @@ import { RemoteQueue } from './queue.ts'
 import { remoteSchemas } from './schemas.ts'
 import { RemoteSender } from './sender.ts'
 import { Session } from './session.ts'
-import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
+import { askJson, connectionClosed, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
 import { runTask } from './tasks.ts'
 import { publishing, RemoteTopic } from './topic.ts'
 
-export interface ConnectOptions extends LinkOptions {
-  /** The `HOST:PORT` of the peer's local API, which `grapevine up` prints. */
-  api: string
+export interface ConnectOptions extends LinkOptions, Pick<ApiAccess, 'api' | 'ca'> {
   /** The content of the file `token` in the peer's data directory. */
   token: string
+}
+
+/** Logs in as a user of the cluster. Beyond loopback, an `api` without a scheme then means `https`. */
+export interface LoginOptions extends Omit<ConnectOptions, 'token'> {
+  user: string
+  password: string
 }
 
 /**
  * Connects to a running peer. Rejects with `ApiFailed` if the peer refuses the connection or does not respond within 5
  * seconds. Also rejects with `InvalidOption`.
  */
-export async function connectPeer({ api, token, ...options }: ConnectOptions): Promise<Peer> {
-  const endpoint = endpointOf(api, token)
+export async function connectPeer(options: ConnectOptions | LoginOptions): Promise<Peer> {
+  const endpoint = endpointOf(options)
   checkLinkOptions(options)
   const { id } = await identifyPeer(endpoint)
   const { onConnection } = options
@@ -110,8 +115,8 @@ export async function connectPeer({ api, token, ...options }: ConnectOptions): P
 }
 
 /** Returns a single-use login link for the web console. Rejects with `ApiFailed` in the same cases as `connectPeer`. */
-export async function pageLink({ api, token }: ConnectOptions): Promise<string> {
-  const endpoint = endpointOf(api, token)
+export async function pageLink(options: ConnectOptions | LoginOptions): Promise<string> {
+  const endpoint = endpointOf(options)
   await identifyPeer(endpoint)
   const { path } = await askJson(endpoint, 'POST /v1/link')
   return `${endpoint.url}${path}`

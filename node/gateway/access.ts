@@ -11,6 +11,7 @@ import { GrapevineError } from '../base/errors.ts'
 import type { User } from '../broker/permissions.ts'
 import type { Broker } from './contract.ts'
 import {
+  basicCredentialsIn,
   isLoopback,
   type ListenAddress,
   parseHostPort,
@@ -18,7 +19,8 @@ import {
   type RequestHeaders,
   refusalOf,
 } from './http/guard.ts'
-import { Logins } from './kit/login.ts'
+import { LoginLimit } from './http/login-limit.ts'
+import { type Login, Logins } from './kit/login.ts'
 import { tokenKeyOf } from './kit/token.ts'
 import { passwordsOf, type Users } from './users.ts'
 import { WatchedFiles } from './watched-files.ts'
@@ -69,10 +71,13 @@ interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous'> 
 export class Access {
   readonly #parts: Parts
   readonly logins: Logins
+  /** For logins over HTTP, where a client can try a password with every request. */
+  readonly loginLimit: LoginLimit
 
   private constructor(parts: Parts) {
     this.#parts = parts
     this.logins = new Logins({ ...parts, isOnLoopback: isLoopback(parts.where.host) })
+    this.loginLimit = new LoginLimit(parts.broker.clock)
   }
 
   readonly #expiries = () => expiriesOf(this.certificate)
@@ -126,7 +131,14 @@ export class Access {
 
   /** Without a login, only the headers keep web pages out. Beyond loopback, clients may use any name of the host. */
   refusalOf(headers: RequestHeaders): Refusal | undefined {
-    return refusalOf(headers, undefined, isLoopback(this.where.host))
+    return refusalOf(headers, isLoopback(this.where.host))
+  }
+
+  /** Like `Logins.logInWithHeader`, within `loginLimit`. A signed token cannot be guessed, so it needs no limit. */
+  logInWithHeader(authorization: string | undefined, address: string): Promise<Login | undefined> {
+    const logIn = () => this.logins.logInWithHeader(authorization, address)
+    const name = basicCredentialsIn(authorization)?.name ?? /^Bearer +([^:]*):/i.exec(authorization ?? '')?.[1]
+    return name === undefined ? logIn() : this.loginLimit.attempt(address, name, logIn)
   }
 
   /** Whether anybody may use the protocol, with any credentials. */

@@ -322,6 +322,7 @@ export class SimulatedPeer implements Peer {
     remove: (name) => this.#ask((peer) => peer.users.remove(name)),
     setPassword: (...given) => this.#ask((peer) => peer.users.setPassword(...given)),
     setAdministrator: (...given) => this.#ask((peer) => peer.users.setAdministrator(...given)),
+    setReadOnly: (...given) => this.#ask((peer) => peer.users.setReadOnly(...given)),
     setRights: (...given) => this.#ask((peer) => peer.users.setRights(...given)),
     clearRights: (...given) => this.#ask((peer) => peer.users.clearRights(...given)),
     quotas: () => this.#ask((peer) => peer.users.quotas()),

@@ -48,10 +48,24 @@ export const gatewayLimits = {
   apiLogsMax: 1_000,
   /** The longest time that one request may wait for messages from a queue (long polling). */
   apiPollMs: 60 * second,
-  /**
-   * Unused login links for the web console, and separately its browser sessions. Above the limit, the oldest expire.
-   */
+  /** One user's unused sign-in links, and separately its browser sessions. Above the limit, the oldest expire. */
   apiSessionsMax: 100,
+  /** How long a browser's session lasts, and how often the sessions of open WebSockets are checked. */
+  apiSessionMs: 12 * 60 * 60 * second,
+  apiSessionCheckMs: 10 * second,
+  /** The body of a request that needs no login. A larger request is refused with status 413. */
+  apiLoginBytesMax: 16 * KiB,
+  /** A name that is checked against a user's permissions, or logged. A request with a longer name is refused. */
+  apiNameCharsMax: 4_096,
+  /**
+   * The failed logins on an HTTP port from one address within `loginFailuresMs`, for one user name and for all names.
+   * At a limit, the logins are refused with status 429 until the period ends.
+   */
+  loginFailuresMax: 10,
+  loginFailuresPerAddressMax: 100,
+  loginFailuresMs: 60 * second,
+  /** The addresses and names whose failed logins are counted. Above the limit, the oldest count is forgotten. */
+  loginCountersMax: 20_000,
   /** The number of records that the web console shows at once, and the bytes that it shows of each value. */
   apiRecordsMax: 500,
   apiShownBytes: 16 * KiB,

@@ -21,7 +21,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     'GET /v1/queues': () => broker.peer.queues(),
     'POST /v1/queue/receive': async ({ query, body, request, reply }) => {
       const { max, waitMs, runs, where } = body
-      const connection = served.connectionOf(request.raw)
+      const connection = served.connectionOf(request.raw, request.apiCaller.account?.name)
       const hangUp = hangUpSignal(reply)
       connection.wait(1)
       const asked = { max, waitMs, runs, where, signal: hangUp }
