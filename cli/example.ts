@@ -228,6 +228,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'grapevine up --join "$(ssh other grapevine invite)"',
   ],
   demo: ['grapevine demo', 'grapevine demo --peers 4 --seconds 30 --no-open'],
+  inventory: ['grapevine inventory', 'grapevine inventory consumers --namespace shop'],
   doctor: ['grapevine doctor', 'grapevine doctor --json'],
   completion: [
     'source <(grapevine completion bash)              # in ~/.bashrc (zsh works the same way)',

@@ -5,6 +5,7 @@
 import { lookup } from 'node:dns/promises'
 import { readdir, readFile } from 'node:fs/promises'
 import { hostname, totalmem } from 'node:os'
+import { kindOf, LogLimit } from './base/diagnosis/log-limit.ts'
 import { limits } from './base/limits.ts'
 import type { Ports, StateDb, Timers } from './base/ports.ts'
 import { expecting, isSystemError } from './base/tasks.ts'
@@ -33,7 +34,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   const checked = { ...asked, data, name: asked.name ?? machineName() }
   const metrics = new Metrics(stopwatch)
   const tracing = checked.tracing ? await import('./peer/tracing/tracing.ts') : undefined
-  const log = await logOf(checked.logLevel)
+  const log = await logOf(checked)
   const turn = turnBetweenWrites()
   const ports: Ports = {
     clock: systemClock,
@@ -93,10 +94,18 @@ export async function createPeerOn(ports: Ports<Timers>, options: PeerOptions = 
 }
 
 /** Loads pino only if the peer logs, which shortens the start. */
-async function logOf(level: CheckedOptions['logLevel']): Promise<Ports['log']> {
+async function logOf({ logLevel: level, logEvents }: CheckedOptions): Promise<Ports['log']> {
   if (level === 'silent') return { info() {}, warn() {} }
   const { pino } = await import('pino')
-  return pino<never>({ name: 'grapevine', level }, pino.destination(2))
+  const [log, limit] = [pino<never>({ name: 'grapevine', level }, pino.destination(2)), new LogLimit()]
+  const isWanted = (fields: object) => logEvents || !('type' in fields) || 'err' in fields
+  return {
+    info: (fields: object, message: string) => void (isWanted(fields) && log.info(fields, message)),
+    warn(fields: object, message: string) {
+      const skipped = isWanted(fields) ? limit.admit(kindOf(fields, message), systemClock.now()) : undefined
+      if (skipped !== undefined) log.warn(skipped === 0 ? fields : { ...fields, skipped }, message)
+    },
+  }
 }
 
 function machineName(): string | undefined {

@@ -2,6 +2,7 @@ import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
+import { kindOf, LogLimit } from '../../node/base/diagnosis/diagnosis.ts'
 import {
   createPeer,
   decodeInvite,
@@ -57,6 +58,8 @@ interface UpOptions extends PlaceOptions {
   users?: string
   tokenKey?: string
   pulsarMaxMessage?: number
+  mqttSessionExpiry?: number
+  mqttMaxBacklog?: number
   kafkaAdvertise?: string
   kafkaPartitions?: number
   kafkaAutoCreate: boolean
@@ -198,13 +201,24 @@ export function addUp(program: Command): void {
       "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",
     )
     .option('--pulsar-max-message <size>', "the largest message of Pulsar's clients (default and at most: 5MiB)", size)
+    .option(
+      '--mqtt-session-expiry <duration>',
+      "end an MQTT session that has been offline for this long, such as 7d, even if its client asked for more. The session's messages are lost (default: no limit)",
+      age,
+    )
+    .option(
+      '--mqtt-max-backlog <n>',
+      "end an offline MQTT session when more messages than this wait for it. The session's messages are lost (default: no limit)",
+      atLeastOne,
+    )
     .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve and --api open (PEM)')
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
     .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')
     .addOption(
-      new Option('--log <level>', 'write diagnostic messages of this level to stderr')
-        .choices(['silent', 'error', 'warn', 'info', 'debug'])
-        .default('silent'),
+      new Option(
+        '--log <level>',
+        'write diagnostic messages of this level to stderr, as JSON lines (default: warn)',
+      ).choices(['silent', 'error', 'warn', 'info', 'debug']),
     )
     .option('--json', 'print a `ready` event and then all events of the peer as JSON lines')
     .action(up)
@@ -215,6 +229,7 @@ async function up(options: UpOptions): Promise<void> {
   const listeners = withDefaults(options.serve ?? [], {
     ...servingOptionsOf(options),
     ...kafkaOptionsOf(options),
+    ...mqttOptionsOf(options),
     maxMessageBytes: options.pulsarMaxMessage,
   })
   const asked = options.ephemeral ? null : resolve(options.data ?? defaultFolder())
@@ -296,6 +311,14 @@ function kafkaOptionsOf(options: UpOptions): Pick<ListenerOptions, 'advertise' |
   return { advertise, partitions, autoCreate }
 }
 
+/** Throws `InvalidOption`. */
+function mqttOptionsOf(options: UpOptions): Pick<ListenerOptions, 'sessionExpiryMs' | 'maxBacklog'> {
+  const { mqttSessionExpiry: sessionExpiryMs, mqttMaxBacklog: maxBacklog } = options
+  if ((sessionExpiryMs ?? maxBacklog) !== undefined && !options.serve?.some(({ protocol }) => protocol === 'mqtt'))
+    throw new GrapevineError('InvalidOption', 'the --mqtt options need --serve mqtt', { option: 'serve' })
+  return { sessionExpiryMs, maxBacklog }
+}
+
 function start(data: string | null, options: UpOptions, stop: AbortSignal): Promise<Peer> {
   const { name, carry, changeMesh, keep, expectPeers, log, maxAge, maxBytes, syncEvery, tracing } = options
   const settings: PeerOptions = {
@@ -315,7 +338,9 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     announce: options.announce,
     syncEveryMs: syncEvery,
     retention: { maxAgeMs: maxAge, maxBytes },
-    logLevel: log,
+    logLevel: log ?? 'warn',
+    // Without --json, `follow` writes the events to stderr as sentences.
+    logEvents: log !== undefined || options.json === true,
     tracing,
   }
   // Waiting is pointless if a running peer holds the directory. If `peer.json` has our own process id, the file is
@@ -331,11 +356,16 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
 }
 
 async function follow(events: AsyncIterable<PeerEvent>, json: boolean, onRemoved: () => void): Promise<void> {
+  const limit = new LogLimit()
   for await (const event of events) {
     const { type, ...rest } = event
     if (type === 'removed') onRemoved()
     if (json) await writeJson({ event: type, ...rest })
-    else (everyday.has(type) ? note : tell)(sentenceOf(event))
+    else if (everyday.has(type)) note(sentenceOf(event))
+    else {
+      const skipped = limit.admit(kindOf(rest as object, type), event.time)
+      if (skipped !== undefined) tell(sentenceOf(event) + (skipped === 0 ? '' : ` (${skipped} more were left out)`))
+    }
   }
 }
 

@@ -7,7 +7,6 @@ import type { WebSocketsComponents } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { AbstractLevel } from 'abstract-level'
 import type { Libp2pOptions } from 'libp2p'
-import type { Logger } from 'pino'
 import type { Tasks } from './tasks.ts'
 import type {
   ClusterInventory,
@@ -167,7 +166,7 @@ export interface Ports<C extends Timers = Clock> {
   network(prologue: Uint8Array): NetworkParts
   /** Without this port, the peer neither uses nor offers relays. */
   wideArea?: WideArea
-  log: Pick<Logger, 'info' | 'warn'>
+  log: Record<'info' | 'warn', (fields: object, message: string) => void>
   /** Whether the CPU has been busy recently, so that incoming messages may have been delayed. Default: always false. */
   isBusy?(): boolean
   /** Counts the open files and sockets of the process. Resolves with undefined if the system does not tell. */

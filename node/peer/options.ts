@@ -122,6 +122,8 @@ export interface PeerOptions {
   tracing?: boolean
   /** The level of the JSON log that the peer writes to standard error. Default: `silent`. */
   logLevel?: LogLevel
+  /** If false, the log leaves out events without a stack trace, for a program that prints them. Default: true. */
+  logEvents?: boolean
 }
 
 /** The validated options, with defaults applied. Each invite in `join` has been replaced by its addresses. */
@@ -183,6 +185,7 @@ const shape = z.strictObject({
   confirmTimeoutMs: duration.default(limits.confirmTimeoutMs).describe('takes milliseconds above 0'),
   retention: z.custom<object>(isPlainObject).default({}).describe('takes { maxAgeMs, maxBytes }'),
   tracing: flag(false),
+  logEvents: flag(true),
   logLevel: z
     .enum(levels)
     .default('silent')

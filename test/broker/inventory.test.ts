@@ -1,9 +1,13 @@
 /** The inventory and the metrics, with clients of several protocols that have left their backlogs behind. */
+
+import { connect } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
+import { CreateQueueCommand, ReceiveMessageCommand, SQSClient } from '@aws-sdk/client-sqs'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
 import { connectPeer, startGateway } from '../../node/index.ts'
+import { Lag } from '../../node/messaging/group/delivery/lag.ts'
 import { serve } from '../../node/serve.ts'
 import { channelTo, endpointOf } from '../gateway/amqp091/endpoint.ts'
 import { addressesOf, codeOf, friendly, peerOf } from '../helper/mesh.ts'
@@ -164,7 +168,9 @@ test(
   { deadlineMs: 120_000 },
 )
 
-test('a count follows delays, acknowledgements and purges', async ({ use }) => {
+test('a count follows delays, acknowledgements and purges, and an unchanged queue is not read again', async ({
+  use,
+}) => {
   const peer = await peerOf(use)
   const queue = peer.queue('jobs')
   const counts = async () => {
@@ -180,8 +186,69 @@ test('a count follows delays, acknowledgements and purges', async ({ use }) => {
   await job.ack()
   await eventually(counts, [9_999, 0, 1, true])
 
+  const { bySlot } = Lag.prototype
+  use(() => Object.assign(Lag.prototype, { bySlot }))
+  await eventually(async () => {
+    let scans = 0
+    Lag.prototype.bySlot = function (low) {
+      scans++
+      return bySlot.call(this, low)
+    }
+    await peer.metrics()
+    return scans
+  }, 0)
+
   await queue.purge()
   await eventually(counts, [0, 0, 0, false])
+})
+
+test('the consumers of other protocols are listed with what they hold', async ({ use }) => {
+  const peer = await peerOf(use)
+  const open = async (protocol) => use(await serve(peer, { protocol, listen: '127.0.0.1:0' }))
+  const credentials = { accessKeyId: 'any', secretAccessKey: 'any' }
+  const sqs = new SQSClient({ endpoint: (await open('sqs')).endpoint, region: 'us-east-1', credentials })
+  use(() => sqs.destroy())
+  const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: 'polled' }))
+  for (const name of ['polled', 'pushed']) for (const { value } of values(3)) await peer.queue(name).send(value)
+  await sqs.send(new ReceiveMessageCommand({ QueueUrl, WaitTimeSeconds: 10 }))
+
+  const stomp = connect(Number((await open('stomp')).address.split(':')[1]), '127.0.0.1').resume()
+  use(() => stomp.destroy())
+  stomp.write('CONNECT\naccept-version:1.2\nhost:/\n\n\0')
+  stomp.write('SUBSCRIBE\nid:1\ndestination:/queue/pushed\nack:client\nactivemq.prefetchSize:2\n\n\0')
+
+  const mqtt = await connectAsync((await open('mqtt')).endpoint, { clientId: 'lamp' })
+  use(() => mqtt.endAsync(true))
+  await mqtt.subscribeAsync('$share/lamps/home/#', { qos: 1 })
+
+  const log = peer.log('orders')
+  await log.create()
+  await log.appendMany(values(3))
+  const records = log.group('mail', { mode: 'shared', from: 'earliest' }).consume()[Symbol.asyncIterator]()
+  await (await records.next()).value.ack()
+  const { value: held } = await records.next()
+
+  const listed = async () => {
+    const { queues, subscriptions } = await peer.inventory()
+    return [...queues, ...subscriptions].map(({ name, backlog, consumers }) => [
+      `${name} ${backlog}`,
+      ...consumers.map(({ protocol, address, unacknowledged }) => [
+        protocol.split(' ')[0],
+        address?.split(':')[0],
+        unacknowledged,
+      ]),
+    ])
+  }
+  const ofQueues = [
+    ['$share/lamps/home/# 0', ['MQTT', '127.0.0.1', 0]],
+    ['ActiveMQ.DLQ 0'],
+    ['polled 3', ['SQS', '127.0.0.1', 1]],
+    ['pushed 3', ['STOMP', '127.0.0.1', 2]],
+  ]
+  await eventually(listed, [...ofQueues, ['mail 2', ['grapevine', undefined, 1]]])
+  await held.ack()
+  await records.return()
+  await eventually(listed, [...ofQueues, ['mail 1']])
 })
 
 test.run()

@@ -59,7 +59,7 @@ function waitingText({
   return `${many(backlog, 'message')}, the oldest for ${durationText(oldestAgeMs)}`
 }
 
-function consumerText(
+export function consumerText(
   { protocol, name, address, user, prefetch, unacknowledged }: InventoryConsumer,
   peer: string,
 ): string {

@@ -15,8 +15,10 @@ import { exclusionFindings, removalFindings, shortfallFindings, singleReplicaFin
 import { troubleFinding } from './trouble.ts'
 import { workFindings } from './work.ts'
 
+export { consumerText } from './backlog.ts'
 export { type Facts, gatherFacts, logStatusesOf } from './facts.ts'
-export { type Finding, wrong } from './finding.ts'
+export { durationText, type Finding, wrong } from './finding.ts'
+export { kindOf, LogLimit } from './log-limit.ts'
 
 export function findingsOf(facts: Facts): Finding[] {
   return [

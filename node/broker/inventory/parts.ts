@@ -23,8 +23,8 @@ export interface InventoryParts
 }
 
 /**
- * Counts the items, a few at a time, and resolves with the rows that are ready within `limits.inventoryCountMs`. A slow
- * count goes on afterwards, so that the next reading finds its result.
+ * Counts the items, a few at a time, and resolves with the rows that are ready within `limits.inventoryCountMs`. The
+ * other counts go on afterwards, so that the next reading finds their results.
  */
 export async function countAll<T, R>(
   clock: Clock,
@@ -33,15 +33,12 @@ export async function countAll<T, R>(
 ): Promise<R[]> {
   const [rows, remaining] = [[] as (R | R[])[], [...items].values()]
   const onFailed = clock.tasks.reporting('count a backlog', operatingErrors)
-  let isLate = false
   const work = async () => {
     for (const item of remaining) {
       rows.push((await count(item).catch(onFailed)) ?? [])
       await clock.breathe()
-      if (isLate) return
     }
   }
   await waitAtMost(clock, limits.inventoryCountMs, Promise.all(Array.from({ length: limits.inventoryCountsMax }, work)))
-  isLate = true
   return rows.flat() as R[]
 }
