@@ -94,7 +94,7 @@ export async function createPeerOn(ports: Ports<Timers>, options: PeerOptions = 
 }
 
 /** Loads pino only if the peer logs, which shortens the start. */
-async function logOf({ logLevel: level, logEvents }: CheckedOptions): Promise<Ports['log']> {
+async function logOf({ logLevel: level, logEvents = true }: CheckedOptions): Promise<Ports['log']> {
   if (level === 'silent') return { info() {}, warn() {} }
   const { pino } = await import('pino')
   const [log, limit] = [pino<never>({ name: 'grapevine', level }, pino.destination(2)), new LogLimit()]

@@ -185,7 +185,7 @@ const shape = z.strictObject({
   confirmTimeoutMs: duration.default(limits.confirmTimeoutMs).describe('takes milliseconds above 0'),
   retention: z.custom<object>(isPlainObject).default({}).describe('takes { maxAgeMs, maxBytes }'),
   tracing: flag(false),
-  logEvents: flag(true),
+  logEvents: z.boolean().optional().describe('takes true or false'),
   logLevel: z
     .enum(levels)
     .default('silent')
