@@ -16,7 +16,14 @@ import { DnsDiscovery } from './network/host/dns-discovery.ts'
 import type { Host } from './network/host/host.ts'
 import { MdnsDiscovery } from './network/host/mdns.ts'
 import { Rendezvous } from './network/host/rendezvous.ts'
-import { stopwatch, systemClock, systemIsBusy, systemRandom, turnBetweenWrites } from './network/host/system.ts'
+import {
+  stopwatch,
+  systemClock,
+  systemIsBusy,
+  systemLoad,
+  systemRandom,
+  turnBetweenWrites,
+} from './network/host/system.ts'
 import { systemNetwork } from './network/host/system-network.ts'
 import { systemWideArea } from './network/host/wide/system.ts'
 import { Metrics } from './peer/metrics/metrics.ts'
@@ -47,6 +54,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     network: systemNetwork,
     wideArea: systemWideArea,
     isBusy: systemIsBusy,
+    load: systemLoad(),
     memory: () => ({ memoryBytes: process.memoryUsage.rss(), memoryBytesMax: memoryBytes() }),
     openFiles,
     log,

@@ -171,6 +171,8 @@ export interface Ports<C extends Timers = Clock> {
   isBusy?(): boolean
   /** Counts the open files and sockets of the process. Resolves with undefined if the system does not tell. */
   openFiles?(): Promise<{ used: number; max: number } | undefined>
+  /** Returns the share of the time since the last call in which the event loop was busy. */
+  load?: (() => number) | undefined
   /** Returns the memory that the process uses, and the memory that it may use. */
   memory?(): { memoryBytes: number; memoryBytesMax: number }
   meter?: Meter
