@@ -3,6 +3,7 @@ import { limits } from '../base/limits.ts'
 import type { Clock, Ports, Timer } from '../base/ports.ts'
 import type { Members } from '../cluster/members/members.ts'
 import type { OnLimit } from '../messaging/topic/stall-alerts.ts'
+import type { Presence } from '../network/presence/presence.ts'
 import type { DiskSpace } from '../storage/store/space.ts'
 
 export type Shortage = 'disk' | 'memory'
@@ -10,6 +11,7 @@ export type Shortage = 'disk' | 'memory'
 export interface PressureOptions {
   space: DiskSpace
   members: Pick<Members, 'areLowOnDisk'>
+  presence: Pick<Presence, 'onChange'>
   clock: Clock
   memory: Ports['memory']
   /** The watermark. The default is a share of the memory that the process may use. */
@@ -25,17 +27,17 @@ export class Pressure {
   /** Called when `shortage` has changed. */
   readonly listeners = new Set<() => void>()
   readonly #options: PressureOptions
-  readonly #timer: Timer
+  readonly #timer: Timer | undefined
+  readonly #offPresence: () => void
   #shortage: Shortage | undefined
   #endMemoryAlarm: (() => void) | undefined
 
   constructor(options: PressureOptions) {
     this.#options = options
     options.space.onChange(() => this.#update())
-    this.#timer = options.clock.every(limits.memoryMeasureMs, () => {
-      this.#measureMemory()
-      this.#update()
-    })
+    this.#offPresence = options.presence.onChange(() => this.#update())
+    this.#timer = options.memory && options.clock.every(limits.memoryMeasureMs, () => this.#measureMemory())
+    this.#update()
   }
 
   get shortage(): Shortage | undefined {
@@ -49,7 +51,8 @@ export class Pressure {
   }
 
   close(): void {
-    this.#timer.cancel()
+    this.#timer?.cancel()
+    this.#offPresence()
   }
 
   #measureMemory(): void {
@@ -62,6 +65,7 @@ export class Pressure {
       this.#endMemoryAlarm?.()
       this.#endMemoryAlarm = undefined
     }
+    this.#update()
   }
 
   #update(): void {

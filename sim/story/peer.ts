@@ -154,13 +154,19 @@ export class SimulatedPeer implements Peer {
     this.#host.skewMs += byMs
   }
 
-  /** Leaves only `leftBytes` free on the disk. Writes that do not fit fail with ENOSPC until `freeDisk()` is called. */
-  async fillDisk(leftBytes = 0): Promise<void> {
-    this.#host.disk.capacity = this.#host.disk.used + leftBytes
+  /** Leaves only `leftBytes` free on the disk. New records that do not fit are refused until `freeDisk()` is called. */
+  fillDisk(leftBytes = 0): Promise<void> {
+    return this.#resize(this.#host.disk.used + leftBytes)
   }
 
-  async freeDisk(): Promise<void> {
-    this.#host.disk.capacity = Number.POSITIVE_INFINITY
+  freeDisk(): Promise<void> {
+    return this.#resize(Number.POSITIVE_INFINITY)
+  }
+
+  async #resize(capacity: number): Promise<void> {
+    this.#host.disk.capacity = capacity
+    // A peer measures its disk for its status.
+    if (this.running && !this.#host.paused) await this.status()
   }
 
   /** Flips one random bit in a file of stored records. Returns undefined if the peer has no such file yet. */

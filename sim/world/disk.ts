@@ -28,12 +28,18 @@ export class SimDisk implements Disk {
   capacity = Number.POSITIVE_INFINITY
   /** The space that the peer has reserved. It is not part of `capacity` until the peer releases it. */
   #reserveBytes = 0
+  /** Released space does not count as free, so that even a watermark of one byte holds. */
+  #spentBytes = 0
   readonly room: DiskRoom = {
-    measure: async () => ({ freeBytes: Math.min(this.freeBytes, roomyBytes), totalBytes: roomyBytes }),
+    measure: async () => ({
+      freeBytes: Math.min(Math.max(0, this.freeBytes - this.#spentBytes), roomyBytes),
+      totalBytes: roomyBytes,
+    }),
     spendReserve: async (bytes, keptBytes) => this.spendReserve(bytes, keptBytes),
     keepReserve: async (bytes) => {
       const addedBytes = Math.max(0, Math.min(bytes - this.#reserveBytes, this.freeBytes - spareBytes))
       this.#reserveBytes += addedBytes
+      this.#spentBytes = Math.max(0, this.#spentBytes - addedBytes)
       this.capacity -= addedBytes
     },
   }
@@ -73,6 +79,7 @@ export class SimDisk implements Disk {
   spendReserve(bytes: number, keptBytes = 0): boolean {
     const spentBytes = Math.max(0, Math.min(bytes + spareBytes, this.#reserveBytes - keptBytes))
     this.#reserveBytes -= spentBytes
+    this.#spentBytes += spentBytes
     this.capacity += spentBytes
     return spentBytes > 0
   }

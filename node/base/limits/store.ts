@@ -24,6 +24,8 @@ export const storeLimits = {
   diskReserveShare: 1 / 32,
   diskReserveBytesMin: 8 * MiB,
   diskReserveBytesMax: 256 * MiB,
+  /** How often a write takes space from the reserve. Another write or program can get that space first. */
+  diskAttemptsMax: 6,
   /**
    * The default watermark of the memory, as a share of the container's or the machine's memory. Above it, the
    * publishers of the served protocols are blocked, until the process uses less than `memoryLiftShare` of it.

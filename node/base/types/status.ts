@@ -98,8 +98,8 @@ export interface PeerStatus {
   mesh: string
   since: number
   /**
-   * `open` is the normal state. `draining` means that the peer is shutting down and rejects publishes. `full` and
-   * `failing` mean that a disk write failed within the last minute, for lack of space or for another reason.
+   * `open` is the normal state. `draining` means that the peer is shutting down and rejects publishes. `full` means
+   * that the disk is below its watermark. `full` and `failing` also mean that a write failed within the last minute.
    */
   state: 'open' | 'draining' | 'full' | 'failing'
   settings: PeerSettings

@@ -128,7 +128,13 @@ export class Members {
   }
 
   isLowOnDisk(peer: PeerId): boolean {
-    return this.cardOf(peer)?.isLowOnDisk === true
+    return this.cardOf(peer)?.lowSince !== undefined
+  }
+
+  /** Whether the peer has had room for longer than this peer, and therefore has the records that this peer refused. */
+  hasOutlasted(peer: PeerId): boolean {
+    const sinceOf = (each: PeerId) => this.cardOf(each)?.lowSince ?? Number.POSITIVE_INFINITY
+    return sinceOf(peer) > sinceOf(this.me)
   }
 
   get isAnyLowOnDisk(): boolean {
@@ -139,7 +145,9 @@ export class Members {
   get areLowOnDisk(): boolean {
     if (!this.isAnyLowOnDisk) return false
     const withDisk = this.cards().filter(({ storage }) => storage !== 'memory')
-    return withDisk.length > 0 && 2 * withDisk.filter(({ isLowOnDisk }) => isLowOnDisk).length >= withDisk.length
+    return (
+      withDisk.length > 0 && 2 * withDisk.filter(({ lowSince }) => lowSince !== undefined).length >= withDisk.length
+    )
   }
 
   /** Returns the peer's zone. For an absent member, that is the zone of its last run. */

@@ -151,7 +151,8 @@ export class Channel {
       return undefined
     const { pattern, envelope } = alike
     let size = pattern.bodySizeAt(bytes, at)
-    if (size === 0 || !this.publisher.producer.takesAlike(envelope)) return undefined
+    if (size === 0 || this.session.admit() !== undefined || !this.publisher.producer.takesAlike(envelope))
+      return undefined
     const bodies: Uint8Array[] = []
     let [next, sum] = [at, 0]
     for (; size > 0; size = pattern.bodySizeAt(bytes, next)) {

@@ -111,8 +111,9 @@ export class ClientConnection implements OpenConnection {
       onData: (chunk) => {
         this.#lastActivityAt = clock.now()
         this.#receivedBytes += chunk.length
-        if (this.#soleNamespace !== '') this.#throttle.collect(this.#soleNamespace, chunk.length)
+        const namespace = this.#soleNamespace
         this.conversation.onData(chunk)
+        if (namespace !== '' && !this.#isEnding) this.#throttle.collect(namespace, chunk.length)
       },
       onSent: () => {
         if (this.#isPaused) this.#lastActivityAt = clock.now()
@@ -218,6 +219,7 @@ export class ClientConnection implements OpenConnection {
    */
   hold(bytes: number): void {
     if (bytes > 0 && this.#parts.broker.pressure.shortage === 'memory') this.#block()
+    if (bytes > 0) this.#throttle.isPublishing = true
     this.#heldBytes += bytes
     this.budget.hold(bytes)
   }
@@ -238,6 +240,11 @@ export class ClientConnection implements OpenConnection {
     }
     const leftMs = pressure.since + limits.clientBlockedMs - this.clock.now()
     return (leftMs > 0 ? waitAtMost(this.clock, leftMs, lifted) : Promise.resolve()).then(refuse)
+  }
+
+  /** Undefined unless the client is blocked. Also resolves if the connection is lost. */
+  get unblocked(): Promise<void> | undefined {
+    return this.#blocking?.promise
   }
 
   onPressure(): void {

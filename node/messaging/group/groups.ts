@@ -280,12 +280,14 @@ export class Groups {
   /** Compacts every large control topic on this peer, including those of groups in which the peer is not a member. */
   #compactControlLogs(): void {
     const { placement, clock } = this.#parts
+    // On a full disk, the control topics live on the reserve.
+    const maxBytes = this.#parts.isAnyLowOnDisk?.() ? limits.groupNoticeSegmentBytes : limits.groupNoticeBytes
     for (const [topic, { log }] of placement.held()) {
-      if (log.bytes <= limits.groupNoticeBytes || passingKindOf(topic) !== controlPrefix) continue
+      if (log.bytes <= maxBytes || passingKindOf(topic) !== controlPrefix) continue
       const onLost = () => this.#onMessagesLost(topic)
       const compaction = this.#compactions.get(log) ?? new ControlLogCompaction(log, clock, { onLost })
       this.#compactions.set(log, compaction)
-      clock.tasks.run('compact a control topic', compaction.run(), operatingErrors)
+      clock.tasks.run('compact a control topic', compaction.run(maxBytes), operatingErrors)
     }
   }
 }

@@ -55,7 +55,7 @@ export class OwnCard {
   #isClosed = false
   #role: Card['role']
   #isLeaving = false
-  #isLowOnDisk = false
+  #lowSince: number | undefined
 
   constructor(options: OwnCardOptions, mesh: Mesh) {
     this.#options = options
@@ -111,7 +111,7 @@ export class OwnCard {
   }
 
   setLowOnDisk(isLow: boolean): void {
-    this.#isLowOnDisk = isLow
+    this.#lowSince = isLow ? Math.floor(this.#options.clock.now()) : undefined
     this.#listed = undefined
     this.#issue()
   }
@@ -203,7 +203,7 @@ export class OwnCard {
       ...(zone && { zone }),
       ...(storage && { storage }),
       ...(this.#isLeaving && { isLeaving: true as const }),
-      ...(this.#isLowOnDisk && { isLowOnDisk: true as const }),
+      ...(this.#lowSince !== undefined && { lowSince: this.#lowSince }),
     }
     const draft = { addresses, role: this.#role, version, ...about, ...when, ...retention }
     const whole = signCard({ ...draft, topics: this.#topics }, key)

@@ -73,7 +73,13 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
   const ranks = new ConsumerRanks({ me: host.id, calls, clock: host.clock, others })
   onClose(() => ranks.close())
   const { tenancy } = users.accounts
-  const usage = new Usage({ tenancy, connections, clock: host.clock, stored: () => storedSizes(rooms) })
+  const usage = new Usage({
+    tenancy,
+    connections,
+    clock: host.clock,
+    load: ports.load,
+    stored: () => storedSizes(rooms),
+  })
   onClose(() => usage.close())
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
@@ -93,6 +99,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
   const pressure = new Pressure({
     space: store.space,
     members,
+    presence,
     clock,
     memory: ports.memory,
     memoryBytesMax: options.maxMemoryBytes,

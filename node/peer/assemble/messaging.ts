@@ -116,7 +116,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     deadLettersOf: (member) => queues.deadOf(member),
     isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
     recovery: () => commits.recovery,
-    yieldsTo: (peer) => store.space.isTight && !members.isLowOnDisk(peer),
+    isAnyLowOnDisk: () => members.isAnyLowOnDisk,
+    yieldsTo: (peer, topic) => store.space.refused.has(topic) && members.hasOutlasted(peer),
     sendDeadLetter: (member, ...dead) =>
       deadLetters.sendOf({ ...member.options, rules: queues.rulesOf(member) }, ...dead),
   })

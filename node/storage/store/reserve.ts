@@ -8,8 +8,10 @@ import { join } from 'node:path'
 import type { DiskRoom } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
 
-/** The space that is left free for small files. It is also the smallest piece that is released. */
-export const spareBytes = 256 * 1024
+/** The space that is left free for small files. */
+const spareBytes = 256 * 1024
+/** Little more than a write needs is released, because another program may take the rest. */
+export const blockBytes = 4_096
 /** Released space is left alone for this many measurements, so that the write that needs it gets it. */
 const restingCalls = 5
 const growthBytesMax = 32 * 2 ** 20
@@ -18,44 +20,63 @@ const growthBytesMax = 32 * 2 ** 20
 const noise = createHash('shake256', { outputLength: 128 * 1024 }).digest()
 
 /** `folder` is the directory of the state database. */
-export function systemRoom(folder: string): DiskRoom {
-  let [lastSize, restsFor] = [0, 0]
-  return {
-    async measure() {
-      const disk = await statfs(folder)
-      return { freeBytes: freeBytesOf(disk), totalBytes: freeBytesOf({ ...disk, bavail: disk.blocks }) }
-    },
-    spendReserve: (bytes, keptBytes) => spendReserve(folder, bytes, keptBytes),
-    async keepReserve(bytes) {
-      const size = await sizeIn(folder)
-      restsFor = size < lastSize ? restingCalls : Math.max(0, restsFor - 1)
-      if (size > 2 * bytes) await spendReserve(folder, size - bytes, bytes)
-      else if (size < bytes && restsFor === 0) await keepReserve(folder, bytes)
-      lastSize = await sizeIn(folder)
-    },
+export class SystemRoom implements DiskRoom {
+  readonly #folder: string
+  #wantedBytes = 0
+  #lastSize = 0
+  #restsFor = 0
+  /** Whether the disk has less room than the reserve should have. Files are then not preallocated. */
+  isShort = false
+
+  constructor(folder: string) {
+    this.#folder = folder
+  }
+
+  async measure(): Promise<{ freeBytes: number; totalBytes: number }> {
+    const disk = await statfs(this.#folder)
+    this.isShort = freeBytesOf(disk) < this.#wantedBytes
+    return { freeBytes: freeBytesOf(disk), totalBytes: freeBytesOf({ ...disk, bavail: disk.blocks }) }
+  }
+
+  spendReserve(bytes: number, keptBytes: number): Promise<boolean> {
+    return spendReserve(this.#folder, bytes, keptBytes)
+  }
+
+  async keepReserve(bytes: number): Promise<void> {
+    const size = await sizeIn(this.#folder)
+    this.#wantedBytes = bytes
+    this.#restsFor = size < this.#lastSize ? restingCalls : Math.max(0, this.#restsFor - 1)
+    if (size > 2 * bytes) await this.spendReserve(size - bytes, bytes)
+    else if (size < bytes && this.#restsFor === 0) await keepReserve(this.#folder, bytes)
+    this.#lastSize = await sizeIn(this.#folder)
+  }
+
+  /** Call this after removing a file. The reserve takes the space before another program does. */
+  onFreed(): Promise<void> | undefined {
+    return this.#lastSize < this.#wantedBytes ? keepReserve(this.#folder, this.#wantedBytes, 4 * blockBytes) : undefined
   }
 }
 
 /** Releases `bytes`, but keeps `keptBytes`. Resolves with false if nothing was released. */
 export async function spendReserve(folder: string, bytes: number, keptBytes = 0): Promise<boolean> {
   const size = await sizeIn(folder)
-  const rest = Math.ceil(Math.max(keptBytes, size - bytes - spareBytes))
+  const rest = Math.max(Math.ceil(keptBytes), (Math.floor((size - bytes) / blockBytes) - 1) * blockBytes)
   if (rest >= size) return false
   return (await truncate(pathIn(folder), rest).then(() => true, expecting(isSystemError))) === true
 }
 
 /** Grows the reserve file as far as free space allows. Never rejects, because a peer can run without a reserve. */
-export async function keepReserve(folder: string, bytes: number): Promise<void> {
+export async function keepReserve(folder: string, bytes: number, leftBytes = spareBytes): Promise<void> {
   try {
     const size = await sizeIn(folder)
-    const missing = Math.floor(Math.min(bytes - size, growthBytesMax, (await freeBytesAt(folder)) - spareBytes))
+    const missing = Math.floor(Math.min(bytes - size, growthBytesMax, (await freeBytesAt(folder)) - leftBytes))
     if (missing <= 0) return
     const file = await open(pathIn(folder), 'a', 0o600)
     try {
       const whole = new Array<Uint8Array>(Math.floor(missing / noise.length)).fill(noise)
       const { bytesWritten } = await file.writev([...whole, noise.subarray(0, missing % noise.length)])
-      // A short write means that a quota was reached. Release `spareBytes` again.
-      if (bytesWritten < missing) await file.truncate(Math.max(0, size + bytesWritten - spareBytes))
+      // A short write means that a quota was reached. Release `leftBytes` again.
+      if (bytesWritten < missing) await file.truncate(Math.max(0, size + bytesWritten - leftBytes))
     } finally {
       await file.close()
     }

@@ -24,8 +24,6 @@ export interface SpaceOptions {
   storedBytes(): number
 }
 
-/** Another program can take the released space before the write does. */
-const attemptsMax = 4
 /** Publishers go on when this multiple of the watermark is free, so that they are not blocked again at once. */
 const liftFactor = 1.25
 
@@ -39,12 +37,14 @@ export class DiskSpace {
   isTight = false
   /** The layers above know what a topic is for. */
   needOf: (topic: TopicName, batches: readonly Batch[]) => Need = () => 'bulk'
+  /** The topics of which a write was refused since the disk became tight. */
+  readonly refused = new Set<TopicName>()
   readonly #options: SpaceOptions
   readonly #listeners = new Set<() => void>()
   readonly #timer: Timer | undefined
   #writtenBytes = 0
   #measuring: Promise<void> | undefined
-  #refusedAt = Number.NEGATIVE_INFINITY
+  #overQuota: Timer | undefined
 
   constructor(options: SpaceOptions) {
     const { room, clock } = options
@@ -54,10 +54,10 @@ export class DiskSpace {
 
   /** Whether a write has just failed although the disk has room, as it does at a quota of the file system. */
   get isOverQuota(): boolean {
-    return this.#options.clock.now() - this.#refusedAt < limits.clientBlockedMs
+    return this.#overQuota !== undefined
   }
 
-  /** Calls `act` when `isLow` changes, or `isOverQuota` becomes true. */
+  /** Calls `act` when `isLow` or `isOverQuota` changes. */
   onChange(act: () => void): void {
     this.#listeners.add(act)
   }
@@ -74,7 +74,11 @@ export class DiskSpace {
     const { room, clock } = this.#options
     // A write without batches starts a new segment, so that the previous one can be removed.
     const needOf = () => (batches.length === 0 ? 'urgent' : this.needOf(topic, batches))
-    if (this.isTight && needOf() === 'bulk') return Promise.reject(this.refusal(topic))
+    const refuse = (error: unknown) => {
+      if (this.isTight) this.refused.add(topic)
+      return Promise.reject(error)
+    }
+    if (this.isTight && needOf() === 'bulk') return refuse(this.refusal(topic))
     this.#writtenBytes += bytes
     const marginBytes = (this.freeBytes ?? Number.POSITIVE_INFINITY) - this.freeBytesMin / (this.isLow ? 2 : 1)
     if (!this.isTight && this.#writtenBytes > marginBytes) clock.tasks.run('measure the disk', this.measure())
@@ -82,13 +86,11 @@ export class DiskSpace {
       write().catch(async (error) => {
         if (!isError(error, 'StorageFull')) throw error
         await this.measure()
-        if (!this.isLow) {
-          this.#refusedAt = clock.now()
-          this.#tell()
-        }
+        if (!this.isLow) this.#onOverQuota()
         const need = needOf()
         const keptBytes = need === 'needed' ? this.#reserveBytes / 2 : 0
-        if (need === 'bulk' || number === attemptsMax || !(await room?.spendReserve(bytes, keptBytes))) throw error
+        if (need === 'bulk' || number === limits.diskAttemptsMax || !(await room?.spendReserve(bytes, keptBytes)))
+          return refuse(error)
         return attempt(number + 1)
       })
     return attempt(1)
@@ -101,6 +103,7 @@ export class DiskSpace {
 
   close(): void {
     this.#timer?.cancel()
+    this.#overQuota?.cancel()
     this.#listeners.clear()
   }
 
@@ -124,9 +127,18 @@ export class DiskSpace {
     this.freeBytes = freeBytes
     this.freeBytesMin = this.#options.freeBytesMin ?? usual
     this.isTight = freeBytes < this.freeBytesMin / 2
+    if (!this.isTight) this.refused.clear()
     const isLow = freeBytes < this.freeBytesMin * (this.isLow ? liftFactor : 1)
     if (isLow === this.isLow) return
     this.isLow = isLow
+    this.#tell()
+  }
+
+  #onOverQuota(): void {
+    this.#overQuota ??= this.#options.clock.after(limits.clientBlockedMs, () => {
+      this.#overQuota = undefined
+      this.#tell()
+    })
     this.#tell()
   }
 

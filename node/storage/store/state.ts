@@ -13,8 +13,9 @@ import { jsonOf } from '../../base/wire/json.ts'
 import { makeFolder } from './disk.ts'
 import { folderNotCreated } from './folder-access.ts'
 import { isDiskFull } from './log-tail.ts'
-import { freeBytesAt, keepReserve, spareBytes, spendReserve } from './reserve.ts'
+import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
 import { compactCleared, compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
+import { StateRoom } from './state-room.ts'
 
 interface PutGroup {
   readonly puts: { type: 'put'; key: string; value: Uint8Array }[]
@@ -59,8 +60,8 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
     const freeBytes = () => freeBytesAt(path)
     const stopCompacting = clock && compactWhenQuiet(level, clock, freeBytes)
     if (clock) compactCleared(level, clock, freeBytes)
-    const hasRoom = async () => (await freeBytes()) >= reopenBytes
-    const state = reopenAfterFailure(level as unknown as StateDb, hasRoom, roomMakerFor(path, clock))
+    const room = new StateRoom(path, clock)
+    const state = reopenAfterFailure(level as unknown as StateDb, room.isEnoughToReopen, room)
     return withClosedError(state, () => {
       stopCompacting?.()
       release()
@@ -152,32 +153,15 @@ async function folderIdentity(path: string): Promise<string> {
   return ino === 0n ? await realpath(path) : `${dev}:${ino}`
 }
 
-const reopenBytes = 2 ** 20
 /** Exceeds the size of the largest table that LevelDB writes when it opens. */
 const tableBytes = 5 * 2 ** 20
 const writes = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
-
-type MakeRoom = (hasFailed: boolean) => Promise<unknown> | undefined
-
-/** Spends the reserve before a write would fail, because reopening the database disturbs its readers. */
-function roomMakerFor(path: string, clock: Clock | undefined): MakeRoom {
-  let roomyAt = Number.NEGATIVE_INFINITY
-  const makeRoom = async (bytes: number) => {
-    const freeBytes = (await freeBytesAt(path).catch(expecting(isSystemError))) ?? bytes
-    if (freeBytes < bytes) await spendReserve(path, bytes - freeBytes)
-    else if (clock && freeBytes > limits.diskFreeBytesMin) roomyAt = clock.now()
-  }
-  return (hasFailed) => {
-    if (hasFailed) return makeRoom(tableBytes)
-    return clock && Math.abs(clock.now() - roomyAt) < limits.diskMeasureMs ? undefined : makeRoom(spareBytes / 2)
-  }
-}
 
 /**
  * Serialises writes, and reopens the database after a failed write, because LevelDB would otherwise lose later writes.
  * See docs/architecture/store.md, "Writing and syncing".
  */
-export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>, makeRoom?: MakeRoom): StateDb {
+export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>, room?: StateRoom): StateDb {
   let last: Promise<unknown> = Promise.resolve()
   let failed: unknown
   let isClosed = false
@@ -189,9 +173,9 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     await level.open()
     failed = undefined
   }
-  const attempt = async (act: () => Promise<unknown>): Promise<unknown> => {
+  const attempt = async (act: () => Promise<unknown>, bytes: number): Promise<unknown> => {
     // Never reopen after `close`, because that would lock the directory again.
-    const making = isClosed ? undefined : makeRoom?.(failed !== undefined)
+    const making = isClosed ? undefined : failed === undefined ? room?.beforeWrite(bytes) : room?.beforeReopening()
     if (making !== undefined) await making
     if (failed !== undefined && !isClosed) await reopen()
     return act().catch(async (error) => {
@@ -202,15 +186,24 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
       throw error
     })
   }
-  const write = (act: () => Promise<unknown>): Promise<unknown> => {
+  const write = (act: () => Promise<unknown>, changes: unknown): Promise<unknown> => {
     waitingPuts = undefined
     unfinished++
     const written: Promise<unknown> = last.then(async () => {
       if (waitingPuts?.written === written) waitingPuts = undefined
-      return attempt(act).catch((error) => {
-        if (makeRoom === undefined || isClosed || !isDiskFull(error)) throw error
-        return attempt(act)
-      })
+      for (let tries = 1; ; tries++) {
+        try {
+          return await attempt(act, bytesOf(changes))
+        } catch (error) {
+          if (
+            room === undefined ||
+            isClosed ||
+            tries === limits.diskAttemptsMax ||
+            ![error, reasonOf(error)].some(isDiskFull)
+          )
+            throw error
+        }
+      }
     })
     const finish = () => unfinished--
     // The caller gets the error from `written`.
@@ -225,7 +218,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     group.written = write(() => {
       const { puts, sync } = group
       return puts.length > 1 ? level.batch(puts, { sync } as object) : level.put(key, value, { sync } as object)
-    })
+    }, group.puts)
     if (unfinished > 1) waitingPuts = group
     return group.written
   }
@@ -235,9 +228,16 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
       if (typeof value !== 'function') return value
       if (name === 'close') isClosed = true
       if (name === 'put') return put
-      return writes.has(name) ? (...given: unknown[]) => write(() => value.apply(target, given)) : value.bind(target)
+      return writes.has(name)
+        ? (...given: unknown[]) => write(() => value.apply(target, given), given[0])
+        : value.bind(target)
     },
   })
+}
+
+function bytesOf(changes: unknown): number {
+  const all: { key: string; value?: Uint8Array }[] = Array.isArray(changes) ? changes : []
+  return all.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 
 /** Makes calls after `close` fail with `PeerClosed`. A database that failed to reopen keeps its original error. */

@@ -289,6 +289,7 @@ export class Machine {
       send: (to, message) => cluster.send(this, to, message),
       isAlive: (replica) => cluster.hears(this, replica),
       isLeaving: () => false,
+      isLowOnDisk: () => false,
       ranked: (replicas) => [...replicas].sort(),
       desiredVoters: (voters) => cluster.desiredVoters(this, voters),
       witnesses: () => undefined,

@@ -10,8 +10,8 @@ export class Beating {
   #isAsking = false
   #leaveBy = Number.POSITIVE_INFINITY
   #idle = false
-  /** Whether this member leaves its slots to the others, because its disk would not store their records. */
-  #isYielding = false
+  /** Whether this member neither holds slots nor borrows, because its disk would not store the records. */
+  isYielding = false
 
   constructor(core: MemberCore) {
     this.#core = core
@@ -20,7 +20,7 @@ export class Beating {
   activate(): void {
     const { parts, options, clock, roster, heartbeat } = this.#core
     this.#core.member.wakeUp()
-    if (!this.#isYielding) roster.enter(clock.now(), parts.sync.holders(options.control).length > 0)
+    if (!this.isYielding) roster.enter(clock.now(), parts.sync.holders(options.control).length > 0)
     this.#leaveBy = Number.POSITIVE_INFINITY
     if (!heartbeat.isRunning) heartbeat.start()
   }
@@ -36,10 +36,12 @@ export class Beating {
   }
 
   #yieldOnFullDisk(now: number): void {
-    const { parts, roster, consumers } = this.#core
-    const wasYielding = this.#isYielding
-    this.#isYielding = roster.active(now).some((peer) => peer !== parts.me && parts.yieldsTo?.(peer))
-    if (this.#isYielding) roster.leave()
+    const { parts, options, roster, consumers, lastBeats } = this.#core
+    const wasYielding = this.isYielding
+    this.isYielding = roster
+      .active(now)
+      .some((peer) => lastBeats.isServing(peer) && parts.yieldsTo?.(peer, options.topic))
+    if (this.isYielding) roster.leave()
     else if (wasYielding && consumers.isActive) this.activate()
   }
 
@@ -74,6 +76,7 @@ export class Beating {
       type: 'beat' as const,
       ...beat,
       ...rests,
+      ...(parts.isAnyLowOnDisk?.() && consumers.isServing && { serves: true }),
       ...(tails && { tails }),
       ...sharing.beatFields(),
     }
