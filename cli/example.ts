@@ -173,6 +173,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'peer show': ['grapevine peer show shop-2'],
   'peer create': ['grapevine peer create shop-4'],
   'peer delete': ['grapevine peer delete shop-2', 'grapevine peer delete shop-2 --force'],
+  'peer rebalance': ['grapevine peer rebalance --dry-run', 'grapevine peer rebalance --rate 10MiB'],
   user: ['grapevine user create shop', "grapevine user set-permissions shop --configure '.*' --write '.*' --read '.*'"],
   'user list': ['grapevine user list'],
   'user show': ['grapevine user show shop'],

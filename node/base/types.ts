@@ -1,4 +1,5 @@
 /** Re-exports all public types. Points in time are milliseconds since 1970, unless a name says otherwise. */
+export type * from './types/balance.ts'
 export type * from './types/commit.ts'
 export type * from './types/common.ts'
 export type * from './types/definitions.ts'

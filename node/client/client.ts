@@ -10,6 +10,7 @@ import type {
   Applied,
   ApplyOptions,
   ClusterInventory,
+  Balance,
   CodecName,
   CommitWork,
   Exchange,
@@ -34,6 +35,7 @@ import type {
   Queue,
   QueueOptions,
   QueueSummary,
+  RebalanceOptions,
   RecordSight,
   RemovePeerOptions,
   RequestOptions,
@@ -276,6 +278,14 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
     } finally {
       this.release(open)
     }
+  }
+
+  balance(): Promise<Balance> {
+    return this.ask('GET /v1/peers/balance')
+  }
+
+  async rebalance(options: RebalanceOptions = {}): Promise<Balance> {
+    return this.ask('POST /v1/peers/rebalance', options)
   }
 
   shortfalls(): Promise<Shortfall[]> {

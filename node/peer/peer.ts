@@ -11,6 +11,7 @@ import { PeerEvents } from '../base/peer-events.ts'
 import { operatingErrors, withTasks } from '../base/tasks.ts'
 import type {
   ClusterInventory,
+  Balance,
   ClusterSecret,
   CodecName,
   CommitWork,
@@ -37,6 +38,7 @@ import type {
   Queue,
   QueueOptions,
   QueueSummary,
+  RebalanceOptions,
   RecordSight,
   RemovePeerOptions,
   RequestOptions,
@@ -254,6 +256,14 @@ class RunningPeer implements Peer {
 
   removePeer(name: string, options: RemovePeerOptions = {}): Promise<Member> {
     return this.#running.membership.removal.remove(name, options)
+  }
+
+  async balance(): Promise<Balance> {
+    return this.#running.logs.rebalancer.balance()
+  }
+
+  async rebalance(options: RebalanceOptions = {}): Promise<Balance> {
+    return this.#running.logs.rebalancer.rebalance(options)
   }
 
   get users(): MeshUsers {

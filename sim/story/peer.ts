@@ -7,6 +7,7 @@ import { NamespaceView } from '../../node/base/namespace.ts'
 import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type {
   ClusterInventory,
+  Balance,
   CodecName,
   DrainOptions,
   Exchange,
@@ -29,6 +30,7 @@ import type {
   Queue,
   QueueOptions,
   QueueSummary,
+  RebalanceOptions,
   Receipt,
   RecordSight,
   RemovePeerOptions,
@@ -320,6 +322,14 @@ export class SimulatedPeer implements Peer {
 
   removePeer(name: string, options?: RemovePeerOptions): Promise<Member> {
     return this.#ask((peer) => peer.removePeer(name, options))
+  }
+
+  balance(): Promise<Balance> {
+    return this.#ask((peer) => peer.balance())
+  }
+
+  rebalance(options?: RebalanceOptions): Promise<Balance> {
+    return this.#ask((peer) => peer.rebalance(options))
   }
 
   readonly users: Peer['users'] = {

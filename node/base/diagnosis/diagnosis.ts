@@ -3,6 +3,7 @@
  * through its public API, and `findingsOf` is a pure function from those facts to findings with advice.
  */
 import { backlogFindings } from './backlog.ts'
+import { balanceFindings } from './balance.ts'
 import { clusterFindings } from './cluster.ts'
 import { connectionFindings } from './connection.ts'
 import { diskFindings } from './disk.ts'
@@ -33,6 +34,7 @@ export function findingsOf(facts: Facts): Finding[] {
     ...backlogFindings(facts),
     ...logFindings(facts),
     ...shortfallFindings(facts),
+    ...balanceFindings(facts),
     ...removalFindings(facts),
     ...exclusionFindings(facts),
     ...supersededFindings(facts),

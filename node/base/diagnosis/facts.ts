@@ -3,6 +3,7 @@ import { statfs } from 'node:fs/promises'
 import { expecting, isSystemError } from '../tasks.ts'
 import type {
   ClusterInventory,
+  Balance,
   GroupSummary,
   LogStatus,
   Member,
@@ -27,6 +28,7 @@ export interface Facts {
   logs?: LogStatus[]
   members?: Member[]
   shortfalls?: Shortfall[]
+  balance?: Balance
   /** Free space on the disk of the data directory. Undefined for a peer in memory. */
   freeBytes?: number
   /** The time on this machine when the other peers reported their clocks. */
@@ -45,7 +47,7 @@ const settleMs = 3_000
 export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
   // Taken when the other peers answer, because counting the backlog of groups and queues can take longer.
   let at = 0
-  const [status, mesh, topics, [inventory], logs, members, shortfalls] = await Promise.all([
+  const [status, mesh, topics, [inventory], logs, members, shortfalls, [balance]] = await Promise.all([
     peer.status(),
     peer.mesh({ timeoutMs: meshMs }).finally(() => {
       at = time.now()
@@ -55,8 +57,9 @@ export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
     logStatusesOf(peer),
     orNone(() => peer.peers()),
     orNone(() => lastingShortfalls(peer, time)),
+    orNone(async () => [await peer.balance()]),
   ])
-  const facts = { status, mesh, topics, logs, members, shortfalls, at }
+  const facts = { status, mesh, topics, logs, members, shortfalls, balance, at }
   if (inventory !== undefined) return { ...facts, inventory }
   const [groups, queues] = await Promise.all([peer.groups(), peer.queues()])
   const disk = status.data === null ? undefined : await statfs(status.data).catch(expecting(isSystemError))

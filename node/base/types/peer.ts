@@ -1,5 +1,6 @@
 /** The public types for peers, namespace access, cluster members and backups. */
 
+import type { Balance, RebalanceOptions } from './balance.ts'
 import type { CommitWork, Schedules } from './commit.ts'
 import type { CodecName, PeerId, TopicName } from './common.ts'
 import type { Exchange, ExchangeOptions, ExchangeSummary } from './exchange.ts'
@@ -208,6 +209,15 @@ export interface Peer extends AsyncDisposable {
    * `InvalidOption`.
    */
   removePeer(name: string, options?: RemovePeerOptions): Promise<Member>
+  /** Returns how the partitions of logs are spread over the members, and the moves that are not complete. */
+  balance(): Promise<Balance>
+  /**
+   * Spreads the replicas and leaders of all logs evenly over the running members. Resolves with the plan as soon as it
+   * is stored. The moves then continue without this peer, and `balance()` shows what is left.
+   *
+   * Rejects with `InvalidOption`, which includes the case that a member runs an earlier version.
+   */
+  rebalance(options?: RebalanceOptions): Promise<Balance>
   /**
    * Returns the namespace with this name. A namespace corresponds to an AMQP vhost or an SQS account. You can use a
    * namespace without creating it first. Throws `InvalidOption`.

@@ -55,6 +55,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     zoneCopy: new ZoneCopy({ me: host.id, members }),
     bytesMax: ports.disk.bytesMax,
     keep: options.keep,
+    placedOf: (topic) => logs.placements.peersOf(topic),
     retention: options.retention,
     isRefusing: (topic) => {
       if (topic.startsWith(topicPrefixes.messages)) return options.neverDrop

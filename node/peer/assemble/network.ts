@@ -25,6 +25,7 @@ import { Pulses } from '../../messaging/group/membership/pulses.ts'
 import { logBindingKind } from '../../messaging/log/binding/entries.ts'
 import { growthKind, logKind } from '../../messaging/log/catalog/entries.ts'
 import { logDefaultsKind } from '../../messaging/log/catalog/namespace-defaults.ts'
+import { placementKind } from '../../messaging/log/placement/placements.ts'
 import { queueEngineKind } from '../../messaging/queue/engines.ts'
 import { policyKinds } from '../../messaging/queue/policies.ts'
 import { soleConsumerKind } from '../../messaging/queue/sole-consumers.ts'
@@ -146,6 +147,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       ...routingKinds,
       logKind,
       growthKind,
+      placementKind,
       logDefaultsKind,
       logBindingKind,
       requiredSchemaKind,

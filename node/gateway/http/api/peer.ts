@@ -5,6 +5,7 @@ import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
 import type {
   ClusterInventory,
+  Balance,
   FriendStatus,
   IssuedInvite,
   Member,
@@ -101,6 +102,21 @@ export const peerApi = {
     needs: 'administrator',
     body: z.strictObject({ peer: z.string(), force: z.boolean().optional(), timeoutMs: z.number().optional() }),
     answers: answer<Member>('Member'),
+  },
+  'GET /v1/peers/balance': {
+    summary: 'Returns how the partitions of logs are spread over the members, and the moves that are not complete.',
+    needs: 'read-only',
+    answers: answer<Balance>('Balance'),
+  },
+  'POST /v1/peers/rebalance': {
+    summary: 'Spreads the replicas and leaders of logs evenly. Responds with the plan, and the moves then continue.',
+    needs: 'administrator',
+    body: z.strictObject({
+      dryRun: z.boolean().optional(),
+      bytesPerSecond: z.number().optional(),
+      cancel: z.boolean().optional(),
+    }),
+    answers: answer<Balance>('Balance'),
   },
   'GET /v1/shortfalls': {
     summary: 'Lists everything that has too few running replicas or voters.',

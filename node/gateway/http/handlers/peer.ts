@@ -18,6 +18,8 @@ export function peerHandlers(peer: Peer & { archive?(): Promise<Readable> }): Ha
     'GET /v1/openapi.json': () => describeApi(),
     'GET /v1/peers': () => peer.peers(),
     'POST /v1/peers/remove': ({ body: { peer: name, ...options } }) => peer.removePeer(name, options),
+    'GET /v1/peers/balance': () => peer.balance(),
+    'POST /v1/peers/rebalance': ({ body }) => peer.rebalance(body),
     'GET /v1/shortfalls': () => peer.shortfalls(),
     'GET /v1/secret': () => peer.secret.status(),
     'POST /v1/secret/rotate': ({ body }) => peer.secret.rotate(body),

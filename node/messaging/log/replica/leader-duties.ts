@@ -85,14 +85,17 @@ export class LeaderDuties {
     const staying = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
     const withRoom = staying.filter((voter) => !isLowOnDisk(voter))
     const there = withRoom.length > 0 ? withRoom : staying
-    const first = there.find((voter) => voter === this.sources.main) ?? ranked(there)[0]
+    const preferred = there.find((voter) => this.#options.isPreferred(voter))
+    const first = preferred ?? there.find((voter) => voter === this.sources.main) ?? ranked(there)[0]
+    // A preferred leader that has only just returned gets a moment to settle.
+    const leadMsMin = preferred === undefined ? limits.logLeadMsMin : 2 * limits.logVoteMs
     const mustGo = !there.includes(me) && now - this.#invitedAt >= limits.logVoteMs
     if (
       first !== undefined &&
       first !== me &&
-      (mustGo || now - this.leadSince >= limits.logLeadMsMin) &&
+      (mustGo || now - this.leadSince >= leadMsMin) &&
       isCaughtUp(first) &&
-      (!there.includes(me) || this.#options.mayTransfer())
+      (!there.includes(me) || this.#options.mayTransfer(preferred !== undefined))
     ) {
       this.leadSince = this.#invitedAt = now
       send(first, { type: 'invite', term })

@@ -90,7 +90,9 @@ export interface PartitionOptions {
   /** Returns the voters with which a new partition begins. */
   foundingVoters(): readonly ReplicaId[]
   /** Whether the leader may now hand over to a better replica. Such transfers are spread over time. */
-  mayTransfer(): boolean
+  mayTransfer(isPreferred: boolean): boolean
+  /** Whether the partition's placement names the replica as the leader. */
+  isPreferred(replica: ReplicaId): boolean
   /**
    * Sends a batch to the peers that store the partition, and returns the peers that it was sent to. The leader calls
    * this before it writes the batch to its own disk. See `Sync.sendToCarriers` for the arguments.
@@ -534,6 +536,7 @@ export class Partition {
   #onHeld(from: ReplicaId, held: Position, isUnsure: boolean): void {
     const lead = this.#lead
     if (lead?.opening?.term !== held.term) return
+    if (held.seq === 0 && !this.#electors().includes(from)) lead.forget(from)
     lead.onHeld(from, held.seq)
     // An unsure replica may have lost data, so its vote is restricted. Once it has our whole log, we send `level` to
     // lift the restriction. See docs/architecture/logs.md, "Electing a leader", rule 10.
