@@ -157,9 +157,9 @@ export class Rebalancer {
   }
 
   #measureAll(): Promise<Measured[]> {
-    const all = this.#logs.entries.all().flatMap((entry) => topicsOf(entry).map((topic) => ({ entry, topic })))
+    const entries = this.#logs.entries.all().sort((a, b) => (a.name < b.name ? -1 : 1))
+    const all = entries.flatMap((entry) => topicsOf(entry).map((topic) => ({ entry, topic })))
     const running = this.#peers().map(({ id }) => id)
-    all.sort((a, b) => (a.topic < b.topic ? -1 : 1))
     return this.#each(all, ({ entry, topic }) => this.#measure(entry, topic, running))
   }
 
