@@ -97,7 +97,7 @@ export async function createBackup(options: BackupOptions): Promise<BackupInfo> 
 }
 
 /** Reads a whole backup file and checks it for damage. Rejects with `BackupInvalid` or `InvalidOption`. */
-export async function verifyBackup(options: Omit<BackupOptions, 'peer'>): Promise<BackupInfo> {
+export async function verifyBackup(options: Omit<BackupOptions, 'peer' | 'cluster'>): Promise<BackupInfo> {
   const backups = await import('./cluster/backup/backup.ts')
   return backups.verifyBackup(options)
 }

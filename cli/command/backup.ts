@@ -6,6 +6,7 @@ import {
   type BackupInfo,
   createBackup,
   GrapevineError,
+  type Omission,
   type Peer,
   restoreBackup,
   verifyBackup,
@@ -13,7 +14,7 @@ import {
 import { folder, knownFolder } from '../argument.ts'
 import { defaultFolder, upIn } from '../folder.ts'
 import { openPeer, type PlaceOptions } from '../open.ts'
-import { byteText, countOf, note, tell, writeJson } from '../output.ts'
+import { byteText, note, tell, writeJson } from '../output.ts'
 import { addPlaceOptions } from '../shared-options.ts'
 import { stopSignal } from '../stop.ts'
 
@@ -24,13 +25,12 @@ interface RestoreArguments {
   json?: boolean
 }
 
-const namesShownMax = 5
-
 export function addBackup(program: Command): void {
   const command = program
     .command('backup')
     .description('Write a backup of a peer to a file. The backup is a consistent snapshot, and the peer keeps running.')
     .argument('<file>')
+    .option('--cluster', 'first copy the topics and logs that only other peers store, so that one file has everything')
   addPlaceOptions(command, knownFolder).action(backup)
 }
 
@@ -49,7 +49,7 @@ export function addRestore(program: Command): void {
     .action(restore)
 }
 
-async function backup(file: string, options: PlaceOptions): Promise<void> {
+async function backup(file: string, options: PlaceOptions & { cluster?: boolean }): Promise<void> {
   if (file === '-')
     throw new GrapevineError(
       'InvalidOption',
@@ -71,22 +71,28 @@ async function backup(file: string, options: PlaceOptions): Promise<void> {
   const signal = stopSignal()
   const opened = await openPeer(options.api === undefined ? { ...options, data } : options, signal)
   try {
-    const info = await createBackup({ peer: opened.peer, file, signal })
+    const info = await createBackup({ peer: opened.peer, file, cluster: options.cluster, signal })
     if (options.json) await writeJson(info)
     else note(`wrote ${file}: ${describe(info)}`)
-    await tellMissing(opened.peer)
+    tellMissing(info.missing ?? (await topicsMissingOn(opened.peer)))
+    if (options.cluster && info.missing?.length) process.exitCode = 1
   } finally {
     await opened.end()
   }
 }
 
-async function tellMissing(peer: Peer): Promise<void> {
-  const names = (await peer.topics()).filter(({ held }) => held !== 'carry').map(({ name }) => name)
-  if (names.length === 0) return
-  const shown = `${names.slice(0, namesShownMax).join(', ')}${names.length > namesShownMax ? ', …' : ''}`
-  tell(
-    `This peer does not store ${countOf(names.length, 'topic')} of the cluster (${shown}): back up the other peers too.`,
-  )
+/** A peer of an earlier release does not list the omissions in its backup. */
+async function topicsMissingOn(peer: Peer): Promise<Omission[]> {
+  return (await peer.topics()).flatMap(({ held, name }) => (held === 'carry' ? [] : { kind: 'topic', name }))
+}
+
+function tellMissing(missing: readonly Omission[]): void {
+  if (missing.length === 0) return
+  tell('The backup lacks the following. Back up the other peers too, or use --cluster while they are running.')
+  for (const { kind, name, partitions } of missing) {
+    const numbers = partitions && `, partition${partitions.length === 1 ? '' : 's'} ${partitions.join(', ')}`
+    tell(`  ${kind}${kind === 'acknowledgements' ? ' of' : ''} ${name}${numbers ?? ''}`)
+  }
 }
 
 async function restore(file: string, { data, newId, check, json }: RestoreArguments): Promise<void> {
@@ -101,6 +107,7 @@ async function restore(file: string, { data, newId, check, json }: RestoreArgume
     note(`Start the peer with ${upIn(data)} and its previous options.`)
     note('If you restore a majority of the peers, run `grapevine log recover` when all of them are running.')
   }
+  if (check) tellMissing(info.missing ?? [])
 }
 
 function describe({ peer, name, time, bytes }: BackupInfo): string {

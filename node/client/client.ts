@@ -235,9 +235,9 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   }
 
   /** Returns a stream with the bytes of a new backup. Used by `createBackup`. */
-  async archive(): Promise<Readable> {
+  async archive(isWhole = false): Promise<Readable> {
     this.assertConnected()
-    const archive = await this.link.askStream('POST /v1/backup')
+    const archive = await this.link.askStream(isWhole ? 'POST /v1/backup/cluster' : 'POST /v1/backup')
     const open = this.adopt({ close: () => void archive.destroy(connectionClosed()) })
     return archive.once('close', () => this.release(open))
   }

@@ -266,6 +266,11 @@ class RunningPeer implements Peer {
     return this.#running.logs.rebalancer.rebalance(options)
   }
 
+  /** Resolves with false unless this peer has fetched what it missed within `waitMs`. Used by `/readyz`. */
+  async isCaughtUp(waitMs: number): Promise<boolean> {
+    return this.#running.membership.catchUp.isDone(waitMs)
+  }
+
   get users(): MeshUsers {
     return this.#running.broker.users
   }
@@ -334,17 +339,24 @@ class RunningPeer implements Peer {
   }
 
   /** Returns a stream with the bytes of a new backup. Used by `backup/backup.ts`. */
-  async archive(): Promise<Readable> {
-    const { snapshotOf } = await import('../cluster/backup/snapshot.ts')
+  async archive(isWhole = false): Promise<Readable> {
+    const [{ snapshotOf }, { backUp }] = await Promise.all([
+      import('../cluster/backup/snapshot.ts'),
+      import('./backup.ts'),
+    ])
     if (this.#closing !== undefined) throw closedError()
     const { store, presence } = this.#running
-    const origin = {
-      peer: this.id,
-      name: presence.self().name,
-      version,
-      time: Math.floor(this.#assembly.ports.clock.now()),
-    }
-    const archive = await snapshotOf({ store, disk: this.#assembly.disk, origin })
+    const { disk, ports } = this.#assembly
+    const archive = await backUp(this.#running, isWhole && !disk.isMemory, (missing) => {
+      const origin = {
+        peer: this.id,
+        name: presence.self().name,
+        version,
+        time: Math.floor(ports.clock.now()),
+        missing,
+      }
+      return snapshotOf({ store, disk, origin })
+    })
     if (this.#closing !== undefined) archive.destroy(closedError())
     this.#archives.add(archive.once('close', () => this.#archives.delete(archive)))
     return archive

@@ -10,6 +10,8 @@ export const membersLimits = {
   removePeerMs: 3_600 * second,
   /** The default rate at which a rebalance copies partitions. It is a quarter of a gigabit link. */
   rebalanceBytesPerSecond: 32 * MiB,
+  /** A restored peer that has met no other member for this long warns, and its `receive` calls return nothing. */
+  restoredAloneMs: 3 * second,
   /** How long `close` waits for the council to replace this peer as an arbiter. */
   closingHandOverMs: 1 * second,
   /** Claimed names that the council stores, at 1 KB each. At the limit, new claims are refused. */

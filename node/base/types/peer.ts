@@ -102,7 +102,18 @@ export interface BackupOptions {
   peer: Peer
   /** The path of the backup file. An existing file is replaced only when the new backup is complete. */
   file: string
+  /** If true, the peer first copies the topics and logs that only other peers store. Default: false. */
+  cluster?: boolean
   signal?: AbortSignal
+}
+
+/** A part of the cluster's data that a backup lacks. */
+export interface Omission {
+  /** `acknowledgements` are those of the queue with this name, or of the topic's groups and subscriptions. */
+  kind: 'topic' | 'queue' | 'log' | 'acknowledgements'
+  name: string
+  /** The missing partitions of a log. */
+  partitions?: number[]
 }
 
 export interface RestoreOptions {
@@ -125,6 +136,8 @@ export interface BackupInfo {
   version: string
   /** The backup contains everything that the peer had stored by this time, in ms since 1970. */
   time: number
+  /** What the peer did not store. Undefined if a release before 0.3.0 wrote the backup. */
+  missing?: Omission[] | undefined
   /** The size of the backup file. */
   bytes: number
 }

@@ -28,6 +28,8 @@ export interface MembersOptions {
    * concluded that it is alone.
    */
   searched(): Promise<void>
+  /** Returns the addresses and DNS names in `join`, and whether one of them has led to a peer, be it this peer. */
+  joins(): { readonly targets: readonly string[]; readonly isAnswered: boolean }
 }
 
 /** A member that counts in cluster-wide decisions, such as the choice of the council. */
@@ -218,6 +220,22 @@ export class Members {
    */
   untried(): string[] {
     return this.#options.friends().untried()
+  }
+
+  get isJoining(): boolean {
+    return this.#options.joins().targets.length > 0
+  }
+
+  /**
+   * Returns the targets in `join` while this peer knows no other member, and none of them has answered. Such a peer
+   * must not found a cluster. A peer that finds itself among its targets is one of the cluster's first peers.
+   */
+  unanswered(): readonly string[] {
+    const { me, joins } = this.#options
+    const { targets, isAnswered } = joins()
+    if (targets.length === 0 || isAnswered || this.entries.hasRemovals) return []
+    const known = [...this.cards().map(({ peer }) => peer), ...this.entries.peers(), ...this.#absences.keys()]
+    return known.some((peer) => peer !== me) ? [] : targets
   }
 
   /** Resolves when this peer has tried to reach every peer that it knows of, or when `signal` aborts. */

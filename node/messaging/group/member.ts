@@ -250,6 +250,11 @@ export class Member {
     return { group, slot, ...(holder && { holder }), attempts: progress.attempts(slot, feed, index), done }
   }
 
+  /** See `TopicsOptions.awaitsMember`. */
+  get isHeldBack(): boolean {
+    return this.#core.parts.topics.awaitsMember
+  }
+
   /** Resolves when this peer has fetched all records that its friends have. Rejects with `ReadTimeout`. */
   fetchRecords(): Promise<void> {
     return this.#core.parts.topics.catchUp(this.options.topic)

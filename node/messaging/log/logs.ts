@@ -211,7 +211,7 @@ export class Logs {
       onMisbehaved,
     })
     await this.replicas.resume()
-    for (const entry of this.entries.all()) this.#creation.openIfFounder(entry)
+    for (const entry of this.entries.all()) this.#onLog(entry)
     this.bindings.watch()
   }
 
@@ -448,10 +448,16 @@ export class Logs {
       this.#onDeleted(ref)
       return
     }
-    if (this.remotes !== undefined) this.#creation.openIfFounder(entry)
+    if (this.remotes !== undefined) this.#onLog(entry)
     // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
     // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
     for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.changed(topic)
+  }
+
+  #onLog(entry: LogEntry): void {
+    // Even without a replica, an earlier release would take the queue for an empty classic queue.
+    if (entry.queue) this.clock.tasks.run('raise the format', this.#options.store.raiseFormat(), diskErrors)
+    this.#creation.openIfFounder(entry)
   }
 
   #onDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): void {

@@ -99,6 +99,10 @@ export interface TopicsOptions {
    */
   discovers: boolean
   joins: boolean
+  /** On a restored peer, resolves when the acknowledgements in the control topic are up to date. */
+  restoring?(control: TopicName): Promise<void> | undefined
+  /** Whether this peer was restored, and delivers nothing until it meets another member. */
+  awaitsMember?(): boolean
   /** Returns the addresses in the `join` option, excluding this peer's own addresses. */
   joinAddresses(): string[]
   /** False if all of those addresses refuse connections. */
@@ -283,6 +287,14 @@ export class Topics {
       this.#assertOpen()
       throw error
     })
+  }
+
+  restoring(control: TopicName): Promise<void> | undefined {
+    return this.#options.restoring?.(control)
+  }
+
+  get awaitsMember(): boolean {
+    return this.#options.awaitsMember?.() === true
   }
 
   joined(): Promise<void> {

@@ -58,6 +58,8 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     state: store.state,
     clock: host.clock,
     isExcluded: (id) => rooms.gate?.keyring.excluded.includes(id) === true,
+    level: met,
+    onLimit: events.onLimit,
     drain: () => peer.drain(),
     onRemoved: () => {
       events.emit({ type: 'removed' })
@@ -142,6 +144,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
 async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   const { options, ports, events, onClose } = assembly
   const { store, members, friends, placement, routing, temporary, queues, logs, membership } = rooms
+  await membership.catchUp.load()
   await placement.resume(store.state)
   for (const [topic] of placement.held()) rooms.subjects.onHeld(topic)
   await logs.start()
@@ -164,6 +167,7 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   }
   for (const address of options.join) friends.join(address)
   await discover(assembly, rooms)
+  membership.catchUp.resume()
   const forgetting = ports.clock.after(earlyEventsMs, () => events.stream.forget())
   onClose(() => forgetting.cancel())
 }

@@ -103,6 +103,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     confirmTimeoutMs: options.confirmTimeoutMs,
     discovers: options.discover || joins || friends.remembersAny,
     joins,
+    awaitsMember: () => assembly.rooms?.membership.catchUp.awaitsMember === true,
+    restoring: (control) => assembly.rooms?.membership.catchUp.acknowledgements(control),
     joinAddresses: () => friends.joins().map(({ address }) => address),
     friendIds: () => friends.ids(),
     mayReachJoin: () => friends.mayReachJoin(),

@@ -210,6 +210,10 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     searched: async () => {
       await Promise.all([later().topics.joined(), ...assembly.discoveries.map(({ firstLook }) => firstLook)])
     },
+    joins: () => ({
+      targets: [...options.join, ...options.names.map(({ name, port }) => `dns:${name}:${port}`)],
+      isAnswered: friends.isJoinAnswered || assembly.discoveries.some(({ isAnswered }) => isAnswered),
+    }),
   })
   assembly.members = members
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')

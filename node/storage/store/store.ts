@@ -19,7 +19,7 @@ import { isSummed, type PassingKind, passingKindOf } from '../../base/wire/topic
 import { BatchCache } from './cache.ts'
 import { FeedState } from './feed-state.ts'
 import { OpenFiles } from './files.ts'
-import { checkFolder, markFolder, topicFolder, topicsOf } from './folder.ts'
+import { checkFolder, markFolder, raiseFormat, topicFolder, topicsOf } from './folder.ts'
 import { SegmentLog } from './log.ts'
 import { segmentsPerTopicMin, storageError } from './log-tail.ts'
 import { DiskSpace } from './space.ts'
@@ -39,6 +39,8 @@ export interface Store {
    */
   open(topic: TopicName): Promise<TopicLog>
   remove(topic: TopicName): Promise<void>
+  /** Makes the releases before 0.3.0 refuse the data directory. */
+  raiseFormat(): Promise<void>
   bytes(): number
   /**
    * Returns the current segment files of all logs. Only a repair modifies the first `bytes` bytes of a file. While a
@@ -91,6 +93,7 @@ class SegmentStore implements Store {
   readonly space: DiskSpace
   readonly found: DamageFound[] = []
   scrubbed = Promise.resolve()
+  #raising: Promise<void> | undefined
   readonly #ports: StorePorts
   readonly #options: StoreOptions
   readonly #files: OpenFiles
@@ -155,6 +158,14 @@ class SegmentStore implements Store {
     await this.#marks.remove(topic)
     await this.#ports.disk.remove(await topicFolder(this.#ports.disk, topic))
     await new FeedState(this.state, topic).clearStarts()
+  }
+
+  raiseFormat(): Promise<void> {
+    this.#raising ??= raiseFormat(this.#ports.disk).catch((error) => {
+      this.#raising = undefined
+      throw storageError(error, 'format')
+    })
+    return this.#raising
   }
 
   bytes(): number {

@@ -15,7 +15,7 @@ export const monitorApi = {
   },
   'GET /readyz': {
     summary:
-      'Returns 200 while the peer accepts records, and 503 while it drains, is closed, or its disk is full or failing.',
+      'Returns 200 while the peer accepts records, and 503 while it catches up, drains, is closed, or its disk is full or failing.',
     needs: 'login',
     answers: answer<{ state: string; friends: number }>('{ state, friends }'),
   },

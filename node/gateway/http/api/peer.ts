@@ -146,4 +146,9 @@ export const peerApi = {
     needs: 'token',
     answers: answer<Readable>('a gzip-compressed tar file'),
   },
+  'POST /v1/backup/cluster': {
+    summary: 'Like `/v1/backup`, but the peer first copies the topics and logs that only other peers store.',
+    needs: 'token',
+    answers: answer<Readable>('a gzip-compressed tar file'),
+  },
 } satisfies Definitions

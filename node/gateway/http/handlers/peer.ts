@@ -1,13 +1,22 @@
 /** Handles the routes for the peer and its cluster. */
 
 import type { Readable } from 'node:stream'
+import type { FastifyReply } from 'fastify'
 import { GrapevineError } from '../../../base/errors.ts'
 import type { Peer } from '../../../base/types.ts'
 import type { peerApi } from '../api/peer.ts'
 import { describeApi } from '../openapi.ts'
 import type { Handlers } from '../route.ts'
 
-export function peerHandlers(peer: Peer & { archive?(): Promise<Readable> }): Handlers<typeof peerApi> {
+export function peerHandlers(peer: Peer & { archive?(isWhole: boolean): Promise<Readable> }): Handlers<typeof peerApi> {
+  const backUp = async (reply: FastifyReply, isWhole: boolean) => {
+    if (peer.archive === undefined) throw new GrapevineError('ApiFailed', 'this peer has no backups', { status: 501 })
+    const archive = await peer.archive(isWhole)
+    // The client may have disconnected by now. An archive that is never read would keep its files open.
+    if (reply.raw.destroyed) archive.destroy()
+    reply.type('application/gzip')
+    return archive
+  }
   return {
     'GET /v1/status': () => peer.status(),
     'GET /v1/friends': () => peer.friends(),
@@ -24,13 +33,7 @@ export function peerHandlers(peer: Peer & { archive?(): Promise<Readable> }): Ha
     'GET /v1/secret': () => peer.secret.status(),
     'POST /v1/secret/rotate': ({ body }) => peer.secret.rotate(body),
     'POST /v1/secret/invite': ({ body }) => peer.secret.invite(body),
-    'POST /v1/backup': async ({ reply }) => {
-      if (peer.archive === undefined) throw new GrapevineError('ApiFailed', 'this peer has no backups', { status: 501 })
-      const archive = await peer.archive()
-      // The client may have disconnected by now. An archive that is never read would keep its files open.
-      if (reply.raw.destroyed) archive.destroy()
-      reply.type('application/gzip')
-      return archive
-    },
+    'POST /v1/backup': ({ reply }) => backUp(reply, false),
+    'POST /v1/backup/cluster': ({ reply }) => backUp(reply, true),
   }
 }

@@ -207,6 +207,7 @@ export class Replicas {
     const entry = known ?? this.#logs.entries.ofTopic(topic)
     if (entry === undefined || partitionOf(topic) >= entry.partitions)
       throw new GrapevineError('NoLog', 'the log was deleted', { log: topic })
+    if (entry.queue) await store.raiseFormat()
     if (this.#shed.has(topic)) {
       await this.#shed.get(topic)
       await saveShed(store.state, topic, false)
