@@ -18,8 +18,12 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   export: ['grapevine export > definitions.yaml'],
   reset: ['grapevine reset'],
   wait: ['grapevine wait', 'grapevine wait --peers 3 --timeout 2m'],
-  backup: ['grapevine backup peer.tgz'],
-  restore: ['grapevine restore peer.tgz --check', 'grapevine restore peer.tgz --data restored --new-id'],
+  backup: ['grapevine backup peer.tgz', 'grapevine backup all.tgz --cluster'],
+  restore: [
+    'grapevine restore peer.tgz --check',
+    'grapevine restore peer.tgz --data restored --new-id',
+    'grapevine restore peer.tgz --queue jobs --as jobs-restored',
+  ],
   open: ['grapevine open', 'grapevine open --print'],
   pub: [
     'grapevine pub orders \'{"id":1}\' --key customer-7',

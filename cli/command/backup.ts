@@ -1,7 +1,7 @@
 /** `grapevine backup` and `grapevine restore`. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import {
   type BackupInfo,
   createBackup,
@@ -12,9 +12,10 @@ import {
   verifyBackup,
 } from '../../node/index.ts'
 import { folder, knownFolder } from '../argument.ts'
-import { defaultFolder, upIn } from '../folder.ts'
+import { defaultFolder, runningIn, upIn } from '../folder.ts'
 import { openPeer, type PlaceOptions } from '../open.ts'
-import { byteText, note, tell, writeJson } from '../output.ts'
+import { byteText, countOf, note, tell, writeJson } from '../output.ts'
+import type { Wanted } from '../restore-one.ts'
 import { addPlaceOptions } from '../shared-options.ts'
 import { stopSignal } from '../stop.ts'
 
@@ -22,6 +23,11 @@ interface RestoreArguments {
   data?: string
   newId?: boolean
   check?: boolean
+  queue?: string
+  topic?: string
+  log?: string
+  as?: string
+  namespace?: string
   json?: boolean
 }
 
@@ -35,16 +41,34 @@ export function addBackup(program: Command): void {
 }
 
 export function addRestore(program: Command): void {
+  const kinds = ['queue', 'topic', 'log']
+  const one = (kind: string) =>
+    new Option(`--${kind} <name>`, `copy only this ${kind} into the running cluster`).conflicts([
+      ...kinds.filter((other) => other !== kind),
+      'newId',
+      'check',
+    ])
   program
     .command('restore')
-    .description('Restore a backup into a data directory. `grapevine up` then starts the restored peer.')
+    .description(
+      'Restore a backup into a data directory, from which `grapevine up` then starts the restored peer. Alternatively, copy one queue, topic or log from the backup into a running cluster.',
+    )
     .argument('<file>')
-    .option('--data <dir>', 'the data directory to create, which must be empty or not exist', folder)
+    .option(
+      '--data <dir>',
+      'the data directory to create, which must be empty or not exist. With --queue, --topic or --log: that of a running peer',
+      folder,
+    )
     .option(
       '--new-id',
       'give the restored peer a new identity. This is required if the original peer still runs or was removed from the cluster',
     )
     .option('--check', 'only verify that the backup is complete and undamaged')
+    .addOption(one('queue'))
+    .addOption(one('topic'))
+    .addOption(one('log'))
+    .option('--as <name>', 'the name of the copy, which must not exist (default: the original name)')
+    .option('--namespace <name>', 'the namespace of the queue, topic or log (default: /)')
     .option('--json', 'print the result as JSON')
     .action(restore)
 }
@@ -95,7 +119,31 @@ function tellMissing(missing: readonly Omission[]): void {
   }
 }
 
-async function restore(file: string, { data, newId, check, json }: RestoreArguments): Promise<void> {
+async function restorePart(file: string, kind: Wanted['kind'], options: RestoreArguments): Promise<void> {
+  const { data, json, [kind]: name = '', as = name, namespace = '/' } = options
+  const { restoreOne } = await import('../restore-one.ts')
+  const signal = stopSignal()
+  if ((await runningIn(data ?? defaultFolder())) === undefined) {
+    const message = `no peer runs in ${data ?? defaultFolder()}: give the data directory of a running peer with --data`
+    throw new GrapevineError('InvalidOption', message, { option: 'data' })
+  }
+  const opened = await openPeer({ data, discovery: true }, signal)
+  try {
+    const records = await restoreOne(opened.peer, { file, kind, name, as, namespace, signal })
+    if (json) await writeJson({ [kind]: as, records })
+    else note(`restored ${countOf(records, 'record')} to ${kind} ${as}`)
+  } finally {
+    await opened.end()
+  }
+}
+
+async function restore(file: string, options: RestoreArguments): Promise<void> {
+  const { data, newId, check, json } = options
+  const kind = (['queue', 'topic', 'log'] as const).find((each) => options[each] !== undefined)
+  if (kind !== undefined) return restorePart(file, kind, options)
+  const stray = (['as', 'namespace'] as const).find((each) => options[each] !== undefined)
+  if (stray !== undefined)
+    throw new GrapevineError('InvalidOption', `--${stray} needs --queue, --topic or --log`, { option: stray })
   const signal = stopSignal()
   const info = check
     ? await verifyBackup({ file, signal })

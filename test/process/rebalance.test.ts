@@ -1,7 +1,5 @@
 /** Three peers grow to five under load, and the peer that was asked to rebalance is killed during the moves. */
 import { randomBytes } from 'node:crypto'
-import { readdirSync, statSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { Neighbourhood, ok } from '../helper/process.ts'
@@ -12,21 +10,14 @@ const test = suite('process')
 const partitions = 19
 const ordersOn = ({ client }) => client.log('orders', { partitions, codec: 'bytes' })
 const jobsOn = ({ client }) => client.queue('jobs', { engine: 'log' })
+const sumOf = (values) => values.reduce((sum, value) => sum + value)
 const offEven = (values) => {
-  const mean = values.reduce((sum, value) => sum + value) / values.length
+  const mean = sumOf(values) / values.length
   return Math.max(...values.map((value) => Math.abs(value / mean - 1)))
 }
 
-function storedBytes({ data }) {
-  const files = readdirSync(join(data, 'topics'), { recursive: true }).filter((name) => name.endsWith('.seg'))
-  return files.reduce(
-    (sum, name) => sum + (statSync(join(data, 'topics', name), { throwIfNoEntry: false })?.size ?? 0),
-    0,
-  )
-}
-
 async function load(peer, confirmed, signal) {
-  for (let at = 0; !signal.aborted; at++, await sleep(20)) {
+  for (let at = 0; !signal.aborted; at++, await sleep(50)) {
     const key = `${peer.name}-${at}`
     confirmed.orders.push({ key, ...(await ordersOn(peer).append(randomBytes(100), { key })) })
     await jobsOn(peer).send(key)
@@ -59,14 +50,18 @@ test(
     )
     await c.kill()
     assert.ok(moves.some(({ to }) => to.includes(c.id)) && (await a.client.balance()).moves.length > 0)
-    const peers = [a, b, await up('c'), d, e]
+    await up('c')
     await until(async () => (await e.client.balance()).moves.length === 0, 90_000, 'the moves to end')
-    const leaders = (await e.client.balance()).peers.map(({ now }) => now.leaders)
+    const { peers } = await e.client.balance()
+    const leaders = peers.map(({ now }) => now.leaders)
     assert.ok(offEven(leaders) <= 0.2, `${leaders}`)
-    const placedBytes = (await e.client.balance()).peers.reduce((sum, { now }) => sum + now.bytes, 0)
-    const isEven = (bytes) => offEven(bytes) <= 0.2 && bytes.reduce((sum, each) => sum + each) < 1.1 * placedBytes
-    await until(() => isEven(peers.map(storedBytes)), 60_000, 'the old replicas to be deleted')
-    console.log(`bytes ${peers.map(storedBytes)}, leaders ${leaders}, ${confirmed.orders.length} appends`)
+    const placedBytes = sumOf(peers.map(({ now }) => now.bytes))
+    const evenBytes = async () => {
+      const stored = (await e.client.mesh()).map(({ bytes }) => bytes.stored)
+      return stored.length === 5 && offEven(stored) <= 0.2 && sumOf(stored) < 1.1 * placedBytes && stored
+    }
+    const stored = await until(evenBytes, 60_000, 'the old replicas to be deleted')
+    console.log(`bytes ${stored}, leaders ${leaders}, ${confirmed.orders.length} appends`)
     over.abort()
     await loading
 
