@@ -6,7 +6,6 @@ import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { sendHeaders } from '../node/base/message/headers.ts'
 import { storedNameOf } from '../node/base/namespace.ts'
 import { createPeer, GrapevineError, type Peer, restoreBackup } from '../node/index.ts'
 import { inside } from './open.ts'
@@ -27,6 +26,7 @@ interface Copy extends Wanted {
 }
 
 const bytes = { codec: 'bytes' } as const
+const dedupHeader = 'grapevine-dedup'
 const recordsAtOnce = 500
 const bytesAtOnce = 4 * 2 ** 20
 /** A read never ends by itself, so the temporary peer appends this record first, and the copy stops there. */
@@ -83,7 +83,7 @@ async function copyQueue({ source, target, name, as, signal }: Copy): Promise<nu
   for await (const some of inBatches(messages, signal))
     await target.topic(as, bytes).publishMany(
       // Messages that were sent far apart may share a deduplication id, and now arrive together.
-      some.map(({ value, key, headers: { [sendHeaders.dedup]: _id, ...headers } }) => ({ value, key, headers })),
+      some.map(({ value, key, headers: { [dedupHeader]: _id, ...headers } }) => ({ value, key, headers })),
     )
   return messages.length
 }

@@ -9,8 +9,8 @@ import { NamespaceView } from '../base/namespace.ts'
 import type {
   Applied,
   ApplyOptions,
-  ClusterInventory,
   Balance,
+  ClusterInventory,
   CodecName,
   CommitWork,
   Exchange,

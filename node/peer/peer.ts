@@ -10,8 +10,8 @@ import { NamespaceView } from '../base/namespace.ts'
 import { PeerEvents } from '../base/peer-events.ts'
 import { operatingErrors, withTasks } from '../base/tasks.ts'
 import type {
-  ClusterInventory,
   Balance,
+  ClusterInventory,
   ClusterSecret,
   CodecName,
   CommitWork,
@@ -342,7 +342,7 @@ class RunningPeer implements Peer {
   async archive(isWhole = false): Promise<Readable> {
     const [{ snapshotOf }, { backUp }] = await Promise.all([
       import('../cluster/backup/snapshot.ts'),
-      import('./backup.ts'),
+      import('./assemble/backup.ts'),
     ])
     if (this.#closing !== undefined) throw closedError()
     const { store, presence } = this.#running

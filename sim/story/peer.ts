@@ -6,8 +6,8 @@
 import { NamespaceView } from '../../node/base/namespace.ts'
 import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type {
-  ClusterInventory,
   Balance,
+  ClusterInventory,
   CodecName,
   DrainOptions,
   Exchange,

@@ -97,7 +97,7 @@ export class Workload {
     const application = () => new Application(this.#stage, this.#plan, peer as SimPeer)
     if (kinds.includes('selectors'))
       runSelectors(application(), this.#plan, () => isServed({ plan: this.#plan, history: this.#stage.history }))
-    if (kinds.includes('rebalance')) background(runOperator(application(), this.#plan))
+    if (peer instanceof SimPeer && kinds.includes('rebalance')) background(runOperator(application(), peer, this.#plan))
     if (kinds.includes('commits')) runCommits(application())
     if (kinds.includes('sharing')) background(runSharing(application(), this.#plan))
     if (peer instanceof SimPeer && gateways !== undefined)

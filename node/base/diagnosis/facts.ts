@@ -2,8 +2,8 @@
 import { statfs } from 'node:fs/promises'
 import { expecting, isSystemError } from '../tasks.ts'
 import type {
-  ClusterInventory,
   Balance,
+  ClusterInventory,
   GroupSummary,
   LogStatus,
   Member,

@@ -184,7 +184,9 @@ export class Receiver implements LocalConsumer {
    */
   async ask({ max, runs, selector }: Wanted, waitMs: number, signal?: AbortSignal): Promise<ReceivedRecord[]> {
     const joining = raceSignal(this.#joinGroup(), signal)
-    const joined = await (this.#member.isHeldBack ? waitAtMost(this.#clock, waitMs + limits.restoredAloneMs, joining) : joining)
+    const joined = await (this.#member.isHeldBack
+      ? waitAtMost(this.#clock, waitMs + limits.restoredAloneMs, joining)
+      : joining)
     if (joined === undefined) return []
     const { dispatcher, leftMs } = joined
     return new Promise((resolve, reject) => {

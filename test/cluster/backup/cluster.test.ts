@@ -22,7 +22,9 @@ test(
     await holder.queue('jobs', { engine: 'log' }).send('job')
     assert.is(readFileSync(join(data, 'format'), 'utf8'), 'grapevine 2\n')
     const peer = await peerOf(use, { data: dir(), role: 'guest', keep: 0, join: await addressesOf(holder) })
-    await until(async () => (await peer.logs()).length === 1 && (await peer.topics()).some(({ name }) => name === 'news'))
+    await until(
+      async () => (await peer.logs()).length === 1 && (await peer.topics()).some(({ name }) => name === 'news'),
+    )
 
     await createBackup({ peer, file })
     assert.equal((await verifyBackup({ file })).missing, [
@@ -36,7 +38,10 @@ test(
     await restoreBackup({ file, data: restored })
     const back = await peerOf(use, { data: restored })
     await back.removePeer(holder.id, { force: true })
-    const { log } = await back.queue('jobs').stats().catch((error) => error.data)
+    const { log } = await back
+      .queue('jobs')
+      .stats()
+      .catch((error) => error.data)
     await Promise.all([back.log('orders').recover(), back.log(log).recover()])
     assert.is((await back.log('orders').append('second', { partition: 1 })).offset, 1)
     assert.equal(await valuesOf(back.topic('news').subscribe({ from: 'earliest' }), 1), ['today'])

@@ -40,7 +40,8 @@ test('a peer that has met its cluster, or that is in its own join list, does not
 
 test('a restarted peer is ready only when it has the records that it missed', () =>
   withMesh(2, async ({ world, hosts: [first, second] }) => {
-    const publish = () => on(first, (peer) => peer.topic('news', { codec: 'bytes' }).publish(world.random.bytes(500_000)))
+    const publish = () =>
+      on(first, (peer) => peer.topic('news', { codec: 'bytes' }).publish(world.random.bytes(500_000)))
     await publish()
     await second.stop()
     for (let count = 0; count < 10; count++) await publish()

@@ -4,8 +4,8 @@ import type { Readable } from 'node:stream'
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
 import type {
-  ClusterInventory,
   Balance,
+  ClusterInventory,
   FriendStatus,
   IssuedInvite,
   Member,

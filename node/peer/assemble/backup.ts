@@ -1,12 +1,12 @@
 /** Finds what a backup of this peer would lack, and fetches it first for a backup of the whole cluster. */
 import type { Readable } from 'node:stream'
-import { limits } from '../base/limits.ts'
-import { expecting } from '../base/tasks.ts'
-import type { Omission, TopicName } from '../base/types.ts'
-import { isLogTopic, passingKindOf } from '../base/wire/topic.ts'
-import { parentOf } from '../cluster/registry/topics.ts'
-import { topicsOf } from '../messaging/log/catalog/entries.ts'
-import type { Rooms } from './assemble/assembly.ts'
+import { limits } from '../../base/limits.ts'
+import { expecting } from '../../base/tasks.ts'
+import type { Omission, TopicName } from '../../base/types.ts'
+import { isLogTopic, passingKindOf } from '../../base/wire/topic.ts'
+import { parentOf } from '../../cluster/registry/topics.ts'
+import { topicsOf } from '../../messaging/log/catalog/entries.ts'
+import type { Rooms } from './assembly.ts'
 
 const atOnce = 50
 
