@@ -70,8 +70,10 @@ test(
     for await (const { partition, offset, key } of ordersOn(d).read({ from: 'earliest' }))
       if (missing.delete(`${partition} ${offset} ${key}`) && missing.size === 0) break
     const jobs = new Set(confirmed.jobs)
-    for await (const job of jobsOn(e).consume({ concurrency: 2_000 }))
+    for await (const job of jobsOn(e).consume({ concurrency: 100 })) {
+      await job.ack()
       if (jobs.delete(job.value) && jobs.size === 0) break
+    }
   },
   { deadlineMs: 240_000 },
 )
