@@ -147,7 +147,11 @@ test('each route refuses a stranger, a change by a read-only user, and a user of
 test('looking at what does not exist creates nothing, and options do not get around the permissions', async (tools) => {
   const { peer, ask } = await shopOf(tools)
   await peer.users.setRights('shop', 'shop', { read: '^(orders|news|a/#)$', write: '^(orders|router)$' })
+  await peer.queue('unopened').send(1)
   const before = await stateOf(peer)
+  await ask('viewer', 'POST /v1/queue/stats', { queue: 'unopened', options: { fifo: true } })
+  const browsed = await ask('viewer', 'POST /v1/queue/browse', { queue: orders, options: {}, max: 0 })
+  assert.is(browsed.text, '{"records":[]}')
   const absent = 'vhost-shop.absent'
   for (const route of readsByPost) {
     const input = inputOf(api[route as keyof typeof api], route, '')

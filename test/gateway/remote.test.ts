@@ -92,6 +92,41 @@ test('a user works over TLS within its permissions and quotas, and its changes a
   assert.match((await refusal(jobs.send(4))).message, 'storage quota')
 })
 
+test('a redrive moves only the chosen dead letters of a queue, a topic or a log', async ({ use }) => {
+  const peer = await peerOf(use)
+  const { address, token } = use(await startGateway({ peer }))
+  const client = use(await connectPeer({ api: address, token }))
+  const [queue, topic, log] = [client.queue('jobs', { engine: 'log' }), client.topic('news'), client.log('events')]
+  await client.queue('jobs.dead', { engine: 'log' }).stats()
+  await log.create()
+  for (const value of [1, 2, 3]) await Promise.all([queue.send(value), topic.publish(value), log.append(value)])
+  const from = 'earliest'
+  for (const source of [queue, topic.group('g', { from }), log.group('g', { from })]) {
+    const letters = () => ('deadLetters' in source ? source.deadLetters() : client.queue('jobs.dead').browse())
+    const records = source.consume({ concurrency: 7 })[Symbol.asyncIterator]()
+    for (let n = 0; n < 3; n++) await (await records.next()).value.reject()
+    await until(async () => (await letters()).length === 3)
+    const ids = (await letters()).filter(({ value }) => value === 2).map(({ id }) => id)
+    assert.is(await source.redrive({ ids: [] }), 0)
+    assert.is(await source.redrive({ ids: [...ids, ...Array(limits.redriveIdsMax - 1).fill('gone/1')] }), 1)
+    await refusal(source.redrive({ ids: Array(limits.redriveIdsMax + 1).fill('gone/1') }))
+    const { value: again } = await records.next()
+    assert.is(again.value, 2)
+    assert.equal((await letters()).map(({ value }) => value).sort(), [1, 3])
+    if (source === queue) {
+      const { consumers = [] } = (await peer.inventory()).queues.find(({ name }) => name === 'jobs') ?? {}
+      const shown = consumers.map(({ address, prefetch, unacknowledged }) => [
+        address?.split(':')[0],
+        prefetch,
+        unacknowledged,
+      ])
+      assert.equal(shown, [['127.0.0.1', 7, 1]])
+    }
+    await again.ack()
+    await records.return?.()
+  }
+})
+
 test('a session resists other sites, and ends at a sign-out or with a new password', async (tools) => {
   const { first, gateway, ask } = await clusterOf(tools)
   const enter = async (body: object) => ({ authorization: `Bearer ${(await ask('/v1/session', {}, body)).token}` })

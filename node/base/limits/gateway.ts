@@ -53,6 +53,8 @@ export const gatewayLimits = {
   /** How long a browser's session lasts, and how often the sessions of open WebSockets are checked. */
   apiSessionMs: 12 * 60 * 60 * second,
   apiSessionCheckMs: 10 * second,
+  /** The dead letters that one redrive can choose by their ids. A longer list is refused. */
+  redriveIdsMax: 1_000,
   /** The body of a request that needs no login. A larger request is refused with status 413. */
   apiLoginBytesMax: 16 * KiB,
   /** A name that is checked against a user's permissions, or logged. A request with a longer name is refused. */

@@ -184,6 +184,8 @@ export interface ApiBroker {
    * to `BrokerQueue.receive`.
    */
   held(): ReadonlyMap<object, number>
+  /** The consumers of queues that the inventory lists with their clients. */
+  readonly consumers: LocalBroker['connections']['consumers']
 }
 
 export function apiBrokerOf(peer: Peer): ApiBroker {
@@ -221,6 +223,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
         : undefined
     },
     serving: local.broker?.serving ?? new Set(),
+    consumers: local.broker?.connections.consumers ?? new Set(),
     held: () => local.broker?.held() ?? new Map(),
   }
 }

@@ -6,6 +6,7 @@ import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import { hasWildcard } from '../../base/wire/topic.ts'
 import type { Account } from '../../broker/accounts.ts'
+import type { Right } from '../../broker/permissions.ts'
 import type { Broker } from '../contract.ts'
 import { fieldsOf, type Level, levels, type Need, type Permission, type Permit } from './api/need.ts'
 
@@ -69,6 +70,12 @@ export class Caller implements Permit {
     if (!this.sees(namespace)) throw this.#refusal(`it has no permissions in the namespace ${quoted(namespace)}`)
     if (permission !== 'see' && !this.account?.may(permission, namespace, name))
       throw this.#refusal(`it needs the permission ${permission} on ${quoted(name)} in ${quoted(namespace)}`)
+  }
+
+  /** Whether the caller has any permission on the stored name. */
+  uses(stored: string): boolean {
+    const may = (right: Right) => this.account?.may(right, namespaceOf(stored), nameOf(stored))
+    return this.has('administrator') || (['configure', 'write', 'read'] as const).some(may)
   }
 
   requireReadingAll(given: unknown): void {

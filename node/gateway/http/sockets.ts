@@ -2,6 +2,7 @@
 import type { FastifyInstance } from 'fastify'
 import type { WebSocket } from 'ws'
 import { limits } from '../../base/limits.ts'
+import type { Connected } from '../../broker/consumer.ts'
 import type { Broker } from '../contract.ts'
 import type { Connection, Served } from '../served.ts'
 import { sockets } from './api/api.ts'
@@ -18,7 +19,7 @@ import { SocketGate } from './socket-gate.ts'
 import { serveSubjects } from './subject.ts'
 import { serveSubscribe } from './subscribe.ts'
 
-type Serve = (socket: WebSocket, broker: ApiBroker, query: object, connection: Connection) => void
+type Serve = (socket: WebSocket, broker: ApiBroker, query: object, connection: Connection, client: Connected) => void
 
 const handlers: Record<keyof typeof sockets, Serve> = {
   '/v1/publish': servePublish,
@@ -56,7 +57,9 @@ export function addSockets(app: FastifyInstance, { broker, local, logins, served
       const connection = served.connectionOf(raw, apiCaller.account?.name)
       connection.did(shortNameOf(path))
       socket.on('message', () => connection.did(shortNameOf(path)))
-      handlers[path as keyof typeof sockets](socket, broker, Object(query), connection)
+      const { remoteAddress: remoteHost = '', remotePort = 0 } = raw.socket
+      const describe = () => ({ protocol: 'grapevine', remoteHost, remotePort, user: apiCaller.account?.name ?? '' })
+      handlers[path as keyof typeof sockets](socket, broker, Object(query), connection, { describe })
       const takesAnswers = path === '/v1/log/appends' || 'batches' in Object(query)
       const gate = apiCaller.account && new SocketGate(socket, definition, apiCaller, takesAnswers)
       const check = () => (logins.stillHolds(raw) ? gate?.recheck() : socket.terminate())

@@ -92,15 +92,7 @@ function Settings({ settings: { type, leaseMs, maxReceives, deadLetter, quorum }
   )
 }
 
-export function Members({
-  label,
-  members,
-  slots,
-}: {
-  label: string
-  members: GroupSummary['members']
-  slots?: number
-}) {
+function Members({ label, members, slots }: { label: string; members: GroupSummary['members']; slots?: number }) {
   if (members.length === 0) return <Empty>No consumer is connected.</Empty>
   return (
     <Table

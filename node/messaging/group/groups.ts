@@ -341,7 +341,7 @@ class PublicGroup<T> implements Group<T> {
     return this.#parts.dead(this.#member).browse(this.#codec, options) as Promise<Message<T>[]>
   }
 
-  redrive(options: { max?: number } = {}): Promise<number> {
+  redrive(options: { max?: number; ids?: readonly string[] | undefined } = {}): Promise<number> {
     return this.#parts.dead(this.#member).redrive(options)
   }
 

@@ -39,7 +39,7 @@ const tidyMs = 30_000
 
 export interface DeadLetters {
   browse(codec: Codec, options: { max?: number }): Promise<Message<unknown>[]>
-  redrive(options: { max?: number }): Promise<number>
+  redrive(options: { max?: number; ids?: readonly string[] | undefined }): Promise<number>
 }
 
 export interface RecordPlace {

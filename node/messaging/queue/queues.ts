@@ -33,7 +33,7 @@ import { Receiver } from './receiver.ts'
 import { isFrom, type RedriveParts, redrive } from './redrive.ts'
 import { RuleKeeping, type RuleKeepingOptions } from './rule-keeping.ts'
 import { backoffMsOf, groupSettingsOf, noRules, type Rules } from './rules.ts'
-import { checkMax, checkQueueOptions, defaultSettingsOf } from './settings.ts'
+import { checkIds, checkMax, checkQueueOptions, defaultSettingsOf } from './settings.ts'
 
 export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   topics: Topics
@@ -316,7 +316,7 @@ export class Queues {
         const dead = await this.#deadOf(member)
         const topic = topics.own<Uint8Array>(name, codecOf('bytes'))
         const targetOf = (headers: Headers) => (isFrom({ name, group }, headers) ? { topic, group } : undefined)
-        return redrive({ dead, targetOf, original: this.#original }, max)
+        return redrive({ dead, targetOf, original: this.#original }, max, checkIds(options))
       },
     }
   }

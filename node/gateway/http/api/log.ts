@@ -157,7 +157,7 @@ export const logApi = {
   },
   'POST /v1/log/group/dead': {
     summary: 'Returns the dead letters of a group on a log without removing them.',
-    needs: on('read', 'log'),
+    needs: all(on('read', 'log'), onAny('read', 'deadLetter')),
     isRoutine: true,
     body: deadBody,
     answers: answer<DeadLettersJson>('{ records }, each with its value as base64 and the topic that it is on'),
@@ -165,8 +165,8 @@ export const logApi = {
   'POST /v1/log/group/redrive': {
     summary:
       'Redelivers the dead letters of a group on a log to that group. Other readers of the log are not affected.',
-    needs: all(on('read', 'log'), on('write', 'log')),
-    body: deadBody,
+    needs: all(on('read', 'log'), on('write', 'log'), onAny('read', 'deadLetter')),
+    body: deadBody.extend({ ids: z.array(z.string()).optional() }),
     answers: answer<{ count: number }>('{ count }'),
   },
   'POST /v1/log/grow': {

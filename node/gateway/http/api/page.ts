@@ -93,6 +93,11 @@ export const pageApi = {
     }),
     answers: answer<LogsJson>('{ logs, groups }. A group has only `log` and `name` if its status is unavailable'),
   },
+  'POST /v1/connection/close': {
+    summary: "Closes a client's connection, given by its `peer` and `name` in the inventory.",
+    needs: 'administrator',
+    body: z.strictObject({ peer: z.string(), name: z.string() }),
+  },
   'GET /v1/queue/rules': {
     summary: 'Returns the rules of a queue, including those from AMQP arguments and policies. Does not open the queue.',
     needs: on('see', 'queue'),

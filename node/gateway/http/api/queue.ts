@@ -32,7 +32,11 @@ const settleBody = queueRef.extend({
   act: z.enum(['ack', 'nack', 'reject', 'extend', 'release']),
   ms: z.number().optional(),
 })
-const redriveBody = queueRef.extend({ max: z.number().optional(), to: z.string().optional() })
+const redriveBody = queueRef.extend({
+  max: z.number().optional(),
+  to: z.string().optional(),
+  ids: z.array(z.string()).optional(),
+})
 const purgeBody = queueRef.extend({ keepInFlight: z.boolean().optional() })
 const browseBody = queueRef.extend({
   max: z.number().default(browseMax),
@@ -100,7 +104,8 @@ export const queueApi = {
   },
   'POST /v1/queue/browse': {
     summary: 'Returns messages of a queue without consuming them.',
-    needs: onQueue('read'),
+    // The command line opens a queue by browsing no messages.
+    needs: (input, permit) => onQueue(input.max === 0 ? 'see' : 'read')(input, permit),
     isRoutine: true,
     body: browseBody,
     answers: answer<BrowsedJson>(
@@ -108,7 +113,8 @@ export const queueApi = {
     ),
   },
   'POST /v1/queue/redrive': {
-    summary: 'Moves the dead letters of a queue back to that queue, or to the queue `to`.',
+    summary:
+      'Moves the dead letters of a queue back to that queue, or to the queue `to`. `ids` chooses some, each as `FEED/INDEX`.',
     needs: all(onQueue('read'), ({ queue, to = queue }, permit) => permit.require('write', to)),
     body: redriveBody,
     answers: answer<{ count: number }>('{ count }'),

@@ -150,7 +150,7 @@ export const topicApi = {
   'POST /v1/group/redrive': {
     summary: 'Sends the dead letters of a group back to that group. Other readers of the topic do not receive them.',
     needs: all(onGroup('read'), on('write', 'topic')),
-    body: limitedOpening,
+    body: limitedOpening.extend({ ids: z.array(z.string()).optional() }),
     answers: answer<{ count: number }>('{ count }'),
   },
   'POST /v1/request': {

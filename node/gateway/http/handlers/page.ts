@@ -9,6 +9,7 @@ import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Rules } from '../../../broker/queue-catalog.ts'
 import { brokerOf } from '../../contract.ts'
 import type { LogGroupJson, pageApi } from '../api/page.ts'
+import { badRequest } from '../failures.ts'
 import { tokenOf } from '../guard.ts'
 import type { History } from '../history.ts'
 import type { ApiLogins } from '../logins.ts'
@@ -46,6 +47,12 @@ export function pageHandlers(peer: Peer, logins: ApiLogins, history: History): H
       const groups = await Promise.all(logs.flatMap((log) => log.groups.map((name) => groupOf(peer, log.name, name))))
       history.addLogs({ logs, groups })
       return { logs, groups }
+    },
+    'POST /v1/connection/close': async ({ body }) => {
+      const { connections } = brokerOf(peer, 'api')
+      const found = (await connections.list()).find((each) => each.peer === body.peer && each.name === body.name)
+      if (found === undefined || !(await connections.close(found, 'Closed by an operator')))
+        throw badRequest('the connection has ended, or its peer does not answer')
     },
     'GET /v1/queue/rules': async ({ query }) => rulesOf(peer, query.queue),
   }

@@ -1,5 +1,5 @@
 /** Handles the routes for queues. */
-import type { FastifyReply } from 'fastify'
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import { limits } from '../../../base/limits.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Served } from '../../served.ts'
@@ -17,6 +17,12 @@ const partRecords = 100
 
 export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeof queueApi> {
   const queueOf = ({ queue, options }: Body<'POST /v1/queue/stats'>) => broker.queue(queue, options)
+  // The first request for a queue decides whether it is a FIFO queue, which takes more than the right to see it.
+  const seenQueueOf = async (body: Body<'POST /v1/queue/stats'>, { apiCaller }: FastifyRequest) => {
+    if (!apiCaller.uses(body.queue) && !(await broker.peer.queues()).some(({ name }) => name === body.queue))
+      apiCaller.require('read', body.queue)
+    return queueOf(body)
+  }
   return {
     'GET /v1/queues': () => broker.peer.queues(),
     'POST /v1/queue/receive': async ({ query, body, request, reply }) => {
@@ -57,28 +63,33 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       else if (act === 'extend') await record.extend(ms ?? Number.NaN)
       else await record[act]()
     },
-    'POST /v1/queue/browse': async ({ body }) => {
+    'POST /v1/queue/browse': async ({ body, request }) => {
       const { max, offset, where } = body
-      const found = await queueOf(body).browsePart({ max, offset, where, bytesMax: limits.apiAnswerBytes })
+      const found = await (await seenQueueOf(body, request)).browsePart({
+        max,
+        offset,
+        where,
+        bytesMax: limits.apiAnswerBytes,
+      })
       const shown = found.slice(0, countFitting(found))
       const last = shown.at(-1)
       const mayBeMore = shown.length < found.length || shown.length >= max
       return { records: shown.map(jsonOf), ...(last && mayBeMore && { next: last.offset + 1 }) }
     },
     'POST /v1/queue/redrive': async ({ body }) => ({
-      count: await queueOf(body).redrive({ max: body.max, to: body.to }),
+      count: await queueOf(body).redrive({ max: body.max, to: body.to, ids: body.ids }),
     }),
     'POST /v1/queue/purge': async ({ body }) => ({
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }),
     }),
-    'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
+    'POST /v1/queue/configure': async ({ body, request }) => (await seenQueueOf(body, request)).configure(body.change),
     'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
     'POST /v1/queue/mark': async ({ body }) => {
       broker.onSent(parseTopic(body.queue))
       return {}
     },
-    'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
+    'POST /v1/queue/stats': async ({ body, request }) => (await seenQueueOf(body, request)).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
       broker.queue(queue, options).send(valueBytes(value, encoding), how),
     'POST /v1/queue/move': async ({ body }) => ({ count: await move(broker, body) }),

@@ -31,7 +31,7 @@ export function topicHandlers(broker: ApiBroker): Handlers<typeof topicApi> {
     'POST /v1/group/dead': async ({ body }) =>
       deadLettersJsonOf(await groupOf(body).deadLetters({ ...(body.max !== undefined && { max: body.max }) })),
     'POST /v1/group/redrive': async ({ body }) => ({
-      count: await groupOf(body).redrive({ ...(body.max !== undefined && { max: body.max }) }),
+      count: await groupOf(body).redrive({ ids: body.ids, ...(body.max !== undefined && { max: body.max }) }),
     }),
     'POST /v1/request': async ({ body: { topic, value, timeoutMs, headers } }) => {
       const given = await broker.peer.request<Uint8Array>(topic, Buffer.from(value, 'base64'), {
